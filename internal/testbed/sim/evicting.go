@@ -25,7 +25,13 @@ import (
 type evicting struct {
 	load
 	eviction placement.Eviction
-	sizes    map[katakv.ShardID][]kv.DatabaseSize // by the last report of a leader
+	sizes    map[reporter][]kv.DatabaseSize // by the last report of each
+}
+
+// reporter is a replica that has reported sizes. One that was cut off may report after the next leader has.
+type reporter struct {
+	node  katakv.NodeID
+	shard katakv.ShardID
 }
 
 const (
@@ -45,7 +51,7 @@ const (
 // newEvicting starts the clients in a share of the plans.
 func newEvicting(c *Cluster) *evicting {
 	rng := newRand(c.opts.Seed, "evicting")
-	l := &evicting{load: load{cluster: c, level: placement.LimitsLevel}, sizes: map[katakv.ShardID][]kv.DatabaseSize{}}
+	l := &evicting{load: load{cluster: c, level: placement.LimitsLevel}, sizes: map[reporter][]kv.DatabaseSize{}}
 	l.eviction = pick(rng, placement.NoEviction, placement.AllKeysLRU, placement.AllKeysLFU, placement.AllKeysRandom,
 		placement.VolatileLRU, placement.VolatileTTL)
 	if !chance(rng, evictingShare) {
@@ -156,11 +162,11 @@ func (c *cacheClient) read(k *cachedKey, key []byte) {
 	})
 }
 
-// note stores what a leader reports.
-func (l *evicting) note(reports []replica.DatabaseSizes) {
+// note stores what the leaders on a node report.
+func (l *evicting) note(node katakv.NodeID, reports []replica.DatabaseSizes) {
 	if l != nil {
 		for _, r := range reports {
-			l.sizes[r.Shard] = r.Databases
+			l.sizes[reporter{node, r.Shard}] = r.Databases
 		}
 	}
 }
@@ -207,9 +213,9 @@ func (l *evicting) compare(shard katakv.ShardID) error {
 		}
 		e.Measured(measured)
 		want, _ := e.Sizes()
-		if !reflect.DeepEqual(l.sizes[shard], want) {
+		if got := l.sizes[reporter{n.id, shard}]; !reflect.DeepEqual(got, want) {
 			return fmt.Errorf("the leader of %v counts %v in databases with a limit, and there are %v",
-				shard, l.sizes[shard], want)
+				shard, got, want)
 		}
 		if l.eviction != placement.NoEviction && want[0].Bytes > placement.MinMaxBytes {
 			return fmt.Errorf("database %d has %d bytes, more than its limit", cacheDatabase, want[0].Bytes)
