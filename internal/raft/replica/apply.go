@@ -3,7 +3,9 @@ package replica
 import (
 	"fmt"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -153,7 +155,8 @@ func (r *Replica) Finish(out *Output) {
 }
 
 // trimWindow keeps the window within its budget. While snapshots are being sent, it keeps the entries after them a
-// little longer, so that their receivers can continue with the log.
+// little longer, so that their receivers can continue with the log. Entries that all members have may take only a small
+// part of the budget.
 func (r *Replica) trimWindow() {
 	limit := r.state.Meta().Applied
 	for _, index := range r.snapshots.sending {
@@ -162,4 +165,19 @@ func (r *Replica) trimWindow() {
 		}
 	}
 	r.window.trim(uint64(limit), r.cfg.WindowBytes)
+	if budget := r.cfg.WindowBytes / commonShare; r.window.bytes > budget {
+		r.noteCommon()
+		r.window.trimCommon(uint64(limit), budget)
+	}
+}
+
+// noteCommon lets a leader find the entry up to which all members have the log. It tells followers in the Index field
+// of its heartbeats, which Raft leaves unused and earlier releases ignore.
+func (r *Replica) noteCommon() {
+	if !r.leads {
+		return
+	}
+	common := r.window.last()
+	r.raft.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) { common = min(common, p.Match) })
+	r.window.common = common
 }

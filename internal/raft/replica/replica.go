@@ -31,6 +31,9 @@ const (
 	// windowSlack is how many times its budget a window may grow while a snapshot is being sent whose receiver needs
 	// the entries after it.
 	windowSlack = 4
+	// commonShare is the part of a window's budget, as a divisor, for entries that all members have. They are kept only
+	// so that the window is trimmed in larger steps.
+	commonShare = 16
 )
 
 // Config holds the settings of a replica.
@@ -386,6 +389,10 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 		if !r.onlyCommit(m) {
 			out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
 		}
+	case raftpb.MsgHeartbeat:
+		r.noteCommon()
+		m.Index = new(r.window.common)
+		out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
 	case raftpb.MsgReadIndex:
 		// Raft forwards its read index request when it no longer leads. It is dropped here: the reads that caused it
 		// are refused with the end of the leadership, or ask the new leader in another round.

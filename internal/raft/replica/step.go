@@ -37,6 +37,9 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 		r.stepTimeoutNow(m)
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
 		r.checkLeader(m)
+		if t == raftpb.MsgHeartbeat && m.Index != nil {
+			r.window.common = m.GetIndex() // see noteCommon
+		}
 		r.mayConfirmCommit(m)
 		r.step(m)
 		r.noteLeaderMessage(m)

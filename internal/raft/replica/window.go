@@ -32,6 +32,8 @@ type window struct {
 	baseTerm uint64
 	entries  []*raftpb.Entry
 	bytes    int
+	// common is an index up to which all members had the log, when the leader last looked.
+	common uint64
 
 	// takeSnapshot is called when Raft wants to send a snapshot.
 	takeSnapshot func() (*raftpb.Snapshot, error)
@@ -136,6 +138,15 @@ func (w *window) trim(limit uint64, budget int) {
 	}
 	w.base, w.baseTerm = w.entries[n-1].GetIndex(), w.entries[n-1].GetTerm()
 	w.entries = slices.Clone(w.entries[n:])
+}
+
+// trimCommon is trim for the entries that all members have. While a member is far behind, they are few, and it drops
+// nothing: it would copy the others again and again.
+func (w *window) trimCommon(limit uint64, budget int) {
+	limit = min(limit, w.common)
+	if limit > w.base && limit-w.base >= uint64(len(w.entries)/trimFraction) {
+		w.trim(limit, budget)
+	}
 }
 
 // trimFraction says how far trim goes below the budget: by one part in trimFraction.
