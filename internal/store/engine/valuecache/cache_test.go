@@ -313,3 +313,23 @@ func TestStats(t *testing.T) {
 		t.Errorf("after 4 reads of a kilobyte: got %+v", got)
 	}
 }
+
+// TestFewKeysTakeLittleMemory: however large the cache may grow, and however often they are written.
+func TestFewKeysTakeLittleMemory(t *testing.T) {
+	const keys, entryBytes = 2000, 152
+	c, value := valuecache.New(128<<20), make([]byte, 128)
+	for round := range 100 {
+		value[0] = byte(round)
+		for i := range keys {
+			c.Set(racedKey(i), value, true)
+		}
+	}
+	if got := c.Stats().Bytes; got > 3*keys*entryBytes {
+		t.Errorf("entries of %d bytes take %d", keys*entryBytes, got)
+	}
+	for i := range keys {
+		if got, _ := c.Get(racedKey(i)); !bytes.Equal(got, value) {
+			t.Fatalf("key %d has the value %x, want %x", i, got, value)
+		}
+	}
+}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// chunkBytes is the size of a chunk, unless it holds large entries. The first one of a segment begins with
-	// firstBytes and doubles, so that a cache with few entries takes little memory.
+	// chunkBytes is the size of a chunk, unless it holds large entries. A segment with few entries has one
+	// chunk of twice their size, firstBytes at least, so that a cache that holds little takes little memory.
 	chunkBytes, firstBytes = 32 << 10, 2 << 10
 
 	// freshBytes is how much of a new chunk at least is not filled with entries of dropped ones.
@@ -190,8 +190,8 @@ func (s *segment) change(hash uint32, key, value []byte, keep keeping) {
 func (s *segment) put(hash uint32, key, value []byte) entry {
 	n := entryBytes(key, value)
 	if c := s.chunks[s.newest]; len(c) >= chunkBytes || len(c)+n > cap(c) {
-		if s.chunksBytes == cap(c) && len(c)+n <= chunkBytes {
-			s.growFirst(len(c) + n)
+		if needed := len(c) - s.removedBytes + n; s.oldest == s.newest && 2*needed <= chunkBytes {
+			s.replaceOnlyChunk(max(2*needed, firstBytes))
 		} else {
 			s.addChunk(n)
 		}
@@ -199,12 +199,19 @@ func (s *segment) put(hash uint32, key, value []byte) entry {
 	return s.append(hash, key, value)
 }
 
-// growFirst gives the only chunk more memory, for size bytes at least. Readers may still use the old memory.
-func (s *segment) growFirst(size int) {
-	c := &s.chunks[s.newest]
-	size = min(max(size, 2*cap(*c), firstBytes), chunkBytes)
-	*c = append(make(chunk, 0, size), *c...)
-	s.chunksBytes = size
+// replaceOnlyChunk moves the entries of the only chunk to a new one, without those that were removed.
+func (s *segment) replaceOnlyChunk(size int) {
+	old, c := s.chunks[s.newest], make(chunk, 0, size)
+	for at := 0; at < len(old); {
+		e := entry(old[at:])
+		if !e.is(removed) {
+			b := s.bucket(e.hash())
+			b[b.index(placeOf(e.hash(), s.newest, at))] = placeOf(e.hash(), s.newest, len(c))
+			c = append(c, e[:e.bytes()]...)
+		}
+		at += e.bytes()
+	}
+	s.chunks[s.newest], s.chunksBytes, s.removedBytes = c, size, 0
 }
 
 // append adds an entry to the newest chunk, which must have room for it.
