@@ -34,11 +34,7 @@ func (r *Router) traceRouted(g *group) {
 	if g.request.Leg == nil {
 		return
 	}
-	step := journey.Step{Kind: journey.Routed}
-	if l := r.leaders[g.request.Shard]; l != nil {
-		step.Peer = l.node
-	}
-	r.trace(g, step)
+	r.trace(g, journey.Step{Kind: journey.Routed, Peer: r.leaders[g.request.Shard].node})
 }
 
 // traceForward begins the journey of a peer's forward, if the peer wants a report.

@@ -1,12 +1,14 @@
 package router
 
 import (
+	"cmp"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// leader is what this node knows of a shard's leader.
+// leader is what this node knows of a shard's leader. The zero value says that nothing is known.
 type leader struct {
 	node katakv.NodeID // zero: no leader is known in term
 	last katakv.NodeID // the last known leader, also of earlier terms
@@ -35,12 +37,11 @@ func (r *Router) Leadership(reports []replica.Leadership) {
 // whether the known leader has changed.
 func (r *Router) forgetReplica(shard katakv.ShardID) bool {
 	l := r.leaders[shard]
-	if l == nil || l.node != 0 && l.node != r.self {
+	if l.node != 0 && l.node != r.self {
 		return false
 	}
-	led := l.node == r.self
-	l.node, l.term = 0, 0
-	return led
+	r.leaders[shard] = leader{last: l.last}
+	return l.node != 0
 }
 
 // Gossip handles a peer's list of the shards that it leads.
@@ -56,33 +57,19 @@ func (r *Router) Gossip(from katakv.NodeID, leading []wire.Leading) {
 // known: it must not replace what a replica or the leader itself has reported. It can never make this node believe that
 // it leads.
 func (r *Router) useLeaderHint(shard katakv.ShardID, node katakv.NodeID) {
-	term := katakv.Term(0)
-	if l := r.leaders[shard]; l != nil {
-		term = l.term
-		if l.node != 0 {
-			return
-		}
-	}
-	if node != r.self {
-		r.leadersChanged(r.recordLeader(shard, node, term))
+	if l := r.leaders[shard]; l.node == 0 && node != r.self {
+		r.leadersChanged(r.recordLeader(shard, node, l.term))
 	}
 }
 
 // recordLeader records a leader, and reports whether anything has changed. Reports from older terms are ignored.
 func (r *Router) recordLeader(shard katakv.ShardID, node katakv.NodeID, term katakv.Term) bool {
 	l := r.leaders[shard]
-	if l == nil {
-		l = &leader{}
-		r.leaders[shard] = l
-	}
 	if term < l.term || (term == l.term && node == l.node) {
 		return false
 	}
-	l.term, l.node = term, node
+	r.leaders[shard] = leader{node: node, last: cmp.Or(node, l.last), term: term}
 	r.changedLeaders = append(r.changedLeaders, shard)
-	if node != 0 {
-		l.last = node
-	}
 	return true
 }
 
@@ -93,7 +80,7 @@ func (r *Router) leadersChanged(changed bool) {
 	r.publish(r.topology.Map)
 	r.retryParked(func(g *group) bool {
 		l := r.leaders[g.request.Shard]
-		return l != nil && l.node != 0 && l.node != g.tried
+		return l.node != 0 && l.node != g.tried
 	})
 }
 
@@ -128,15 +115,12 @@ func (r *Router) ClearSuspicion(node katakv.NodeID) {
 // Leader returns the node that leads a shard as far as this router knows, or 0, and the latest known term.
 func (r *Router) Leader(shard katakv.ShardID) (katakv.NodeID, katakv.Term) {
 	l := r.leaders[shard]
-	if l == nil {
-		return 0, 0
-	}
 	return l.node, l.term
 }
 
 // liveLeader returns the node that leads a shard, or 0 if none is known or the node is suspected.
 func (r *Router) liveLeader(shard katakv.ShardID) katakv.NodeID {
-	if l := r.leaders[shard]; l != nil && !r.suspects[l.node] {
+	if l := r.leaders[shard]; !r.suspects[l.node] {
 		return l.node
 	}
 	return 0
@@ -150,7 +134,7 @@ func (r *Router) Leading() []wire.Leading {
 	}
 	for i := range r.topology.Map.Shards {
 		id := r.topology.Map.Shards[i].ID
-		if l := r.leaders[id]; l != nil && l.node == r.self {
+		if l := r.leaders[id]; l.node == r.self {
 			rows = append(rows, wire.Leading{Shard: id, Term: l.term})
 		}
 	}

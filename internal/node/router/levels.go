@@ -27,7 +27,7 @@ func (r *Router) allowAnyReplica(g *group, b *Batch) {
 // the group must go to the leader.
 func (r *Router) routeToAnyReplica(g *group) bool {
 	l := r.leaders[g.request.Shard]
-	led := l != nil && l.node != 0
+	led := l.node != 0
 	switch {
 	case g.batch != nil && g.batch.Mode == Redirect && (!led || l.node != r.self):
 		return false

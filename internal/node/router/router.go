@@ -108,7 +108,7 @@ type Router struct {
 	timeout time.Duration
 
 	topology *Topology
-	leaders  map[katakv.ShardID]*leader
+	leaders  map[katakv.ShardID]leader
 	// suspects are the nodes that are probably dead or cut off. Nothing is sent to them.
 	suspects map[katakv.NodeID]bool
 
@@ -154,7 +154,7 @@ func New(timeout time.Duration, boot katakv.BootID) *Router {
 		timeout:     timeout,
 		nextForward: boot.Numbers(),
 		topology:    NewTopology(0, nil, nil),
-		leaders:     make(map[katakv.ShardID]*leader),
+		leaders:     make(map[katakv.ShardID]leader),
 		suspects:    make(map[katakv.NodeID]bool),
 		forwards:    make(map[uint64]*group),
 		clockLeads:  make(map[katakv.NodeID]clockLead),
@@ -263,7 +263,7 @@ func (r *Router) route(g *group) {
 	l := r.leaders[g.request.Shard]
 	switch {
 	case g.anyReplica && r.routeToAnyReplica(g):
-	case l == nil || l.node == 0 || r.topology.Node(l.node) == nil: // the map has no such node, yet or any more
+	case l.node == 0 || r.topology.Node(l.node) == nil: // the map has no such node, yet or any more
 		g.leaderBusy = false
 		r.park(g)
 	case l.node == r.self:
@@ -290,7 +290,7 @@ func (r *Router) submit(g *group) {
 
 func (r *Router) notLeader(shard katakv.ShardID) *katakv.Error {
 	err := katakv.Errorf(katakv.CodeNotLeader, "%v is led elsewhere: ask there", shard)
-	if l := r.leaders[shard]; l != nil && l.node != r.self {
+	if l := r.leaders[shard]; l.node != r.self {
 		err.Leader = l.node
 	}
 	return err
@@ -417,7 +417,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
 		l := r.leaders[g.request.Shard]
 		g.hops++
-		if l != nil && l.node != 0 && l.node != g.tried && g.hops%maxHops != 0 {
+		if l.node != 0 && l.node != g.tried && g.hops%maxHops != 0 {
 			r.route(g)
 			return
 		}

@@ -57,13 +57,20 @@ func (t *Topology) withLeaders(leaders func(katakv.ShardID) katakv.NodeID) *Topo
 	return &next
 }
 
-// withChangedLeaders returns the same view with other leaders of some shards.
+// withChangedLeaders returns the same view with other leaders of some shards. If they are those that it has already,
+// as when a node that should lead reports that it does, both views share the list.
 func (t *Topology) withChangedLeaders(shards []katakv.ShardID, leaders func(katakv.ShardID) katakv.NodeID) *Topology {
-	next := *t
-	next.Leaders = slices.Clone(t.Leaders)
+	next, shared := *t, true
 	for _, id := range shards {
-		if i, found := t.Map.Position(id); found {
-			next.Leaders[i] = cmp.Or(leaders(id), t.Map.Shards[i].Leader)
+		i, found := t.Map.Position(id)
+		if !found {
+			continue
+		}
+		if node := cmp.Or(leaders(id), t.Map.Shards[i].Leader); node != next.Leaders[i] {
+			if shared {
+				next.Leaders, shared = slices.Clone(t.Leaders), false
+			}
+			next.Leaders[i] = node
 		}
 	}
 	return &next
@@ -108,7 +115,7 @@ func (r *Router) SetMap(self katakv.NodeID, m *placement.Map) {
 // publish makes a new view with the map and the known leaders, and puts it into the effects.
 func (r *Router) publish(m *placement.Map) {
 	last := func(s katakv.ShardID) katakv.NodeID {
-		if l := r.leaders[s]; l != nil && m.Node(l.last) != nil {
+		if l := r.leaders[s]; m.Node(l.last) != nil {
 			return l.last
 		}
 		return 0

@@ -111,11 +111,18 @@ func (w *Watch) acceptPromise(p *peer, m *wire.ProbeAnswer) {
 	if next.Session.Before(last.Session) || (next.Session == last.Session && next.Until <= last.Until) {
 		return
 	}
-	table := make(map[katakv.NodeID]replica.Promise, len(w.promises))
-	maps.Copy(table, w.promises)
-	maps.DeleteFunc(table, func(node katakv.NodeID, _ replica.Promise) bool { return w.peer(node) == nil })
+	table := maps.Clone(w.promises)
+	if table == nil {
+		table = map[katakv.NodeID]replica.Promise{}
+	}
 	table[p.node] = next
 	w.promises = table
+}
+
+// dropPromisesOfRemoved forgets the promises of nodes that are no peers any more.
+func (w *Watch) dropPromisesOfRemoved() {
+	w.promises = maps.Clone(w.promises)
+	maps.DeleteFunc(w.promises, func(node katakv.NodeID, _ replica.Promise) bool { return w.peer(node) == nil })
 }
 
 // leaseLength returns how long a leader may rely on a promise, counted from when it sent the probe. It is shorter than

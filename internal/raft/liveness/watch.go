@@ -131,6 +131,7 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	}
 	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.node, b.node) })
 	w.peers = peers
+	w.dropPromisesOfRemoved()
 }
 
 func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {

@@ -20,11 +20,17 @@ type Crowd struct {
 	now     time.Duration
 	nodes   []*crowdNode // by id, from 1
 	first   *placement.Map
+	newest  *placement.Map
 	sent    Traffic
 	restore io.Reader
 	failed  error
 	// measured has for each node measurements of about the usual size.
 	measured []wire.Measured
+	// gossip is the one that was transmitted last.
+	gossip struct {
+		sent, received *wire.Gossip
+		bytes          int
+	}
 }
 
 // Traffic counts what nodes have sent.
@@ -67,7 +73,7 @@ func NewCrowd(seed uint64, nodes, racks, shards int) (*Crowd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bootstrap: %w", err)
 	}
-	c := &Crowd{first: m, restore: cryptorand.Reader}
+	c := &Crowd{first: m, newest: m, restore: cryptorand.Reader}
 	cryptorand.Reader = &seededReader{rng: newRand(seed, "raft")}
 	c.measure()
 	for i := range m.Nodes {
@@ -93,6 +99,22 @@ func (c *Crowd) measure() {
 			})
 		}
 	}
+}
+
+// transmit returns a message as its receiver decodes it, and its size. The receivers of one gossip share its lists,
+// which nobody changes: else the simulation would hold a million copies of them.
+func (c *Crowd) transmit(m wire.Message) (received wire.Message, bytes int, err error) {
+	g, isGossip := m.(*wire.Gossip)
+	if isGossip && g == c.gossip.sent {
+		return new(*c.gossip.received), c.gossip.bytes, nil
+	}
+	payload := wire.Append(nil, m)
+	received, err = wire.Decode(payload)
+	bytes = len(payload) + wire.FrameHeaderBytes
+	if decoded, ok := received.(*wire.Gossip); ok && err == nil {
+		c.gossip.sent, c.gossip.received, c.gossip.bytes = g, new(*decoded), bytes
+	}
+	return received, bytes, err
 }
 
 // Close restores crypto/rand.Reader.

@@ -43,7 +43,7 @@ type crowdNode struct {
 
 type crowdMessage struct {
 	from    katakv.NodeID
-	payload []byte
+	message wire.Message
 }
 
 func newCrowdNode(c *Crowd, id katakv.NodeID) (*crowdNode, error) {
@@ -88,13 +88,9 @@ func (n *crowdNode) step() {
 	}
 	n.refused = nil
 	for _, m := range n.arrived {
-		message, err := wire.Decode(m.payload)
-		if err != nil {
-			n.fail(err)
-			return
-		}
-		n.machine.Receive(m.from, message)
+		n.machine.Receive(m.from, m.message)
 	}
+	clear(n.arrived)
 	if now >= n.pulseAt {
 		n.pulseAt = n.machine.Pulse()
 	}
@@ -150,10 +146,14 @@ func (n *crowdNode) Time() replica.Time {
 
 // Send delivers a message in the next step, unless the receiver is down.
 func (n *crowdNode) Send(to katakv.NodeID, m wire.Message) bool {
-	payload := wire.Append(nil, m)
-	n.crowd.sent.count(m, len(payload)+wire.FrameHeaderBytes)
+	copied, bytes, err := n.crowd.transmit(m)
+	if err != nil {
+		n.fail(err)
+		return false
+	}
+	n.crowd.sent.count(m, bytes)
 	if receiver := n.crowd.nodes[to-1]; !receiver.down {
-		receiver.underway = append(receiver.underway, crowdMessage{n.id, payload})
+		receiver.underway = append(receiver.underway, crowdMessage{n.id, copied})
 	}
 	return true
 }
@@ -210,8 +210,13 @@ func (n *crowdNode) Adopt(encoded []byte) {
 	n.AdoptMap(m)
 }
 
-// AdoptMap adopts a newer map at once.
+// AdoptMap adopts a newer map at once. Nodes share the newest one, to save memory.
 func (n *crowdNode) AdoptMap(m *placement.Map) {
+	if c := n.crowd; m.Epoch > c.newest.Epoch {
+		c.newest = m
+	} else if m.Epoch == c.newest.Epoch {
+		m = c.newest
+	}
 	if m.Epoch > n.topology.Map.Epoch {
 		n.machine.SetMap(m)
 		n.machine.Follow(n.id, m)
