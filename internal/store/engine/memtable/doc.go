@@ -8,13 +8,11 @@
 //	               \        |        /
 //	reads  <───────── the newest record of a key
 //
-// The table that was written last stays in memory for reads of single keys, until the next table is written.
-//
 // A table is partitioned by the first two bytes of the key: the kind of the record and the upper half of its slot. Each
 // partition has a B-tree, as small trees are searched faster than one large tree, and a hash map for reads and writes
 // of single keys. Most writes replace the value of a key that the table holds, in place, unless a view shows the old
-// value. New keys are inserted into the tree when a scan or a view needs the order, at the latest when the table is
-// written: inserting them sorted costs less than half.
+// value. New keys are inserted into the tree only when a scan or a view needs the order: inserting them sorted
+// costs less than half, and a table that nobody has scanned is written without its trees.
 //
 // The deletion of a range removes the table's own records there and hides the range in older tables and in the
 // underlying engine.

@@ -364,10 +364,7 @@ func (t *table) writeTo(b Writer, exists func(key []byte) bool) {
 		b.DeleteRange(span)
 	}
 	t.each(0, partitionCount-1, func(_ int, p *partition) {
-		p.Lock()
-		tree := p.sortedTree()
-		p.Unlock()
-		tree.Ascend(func(r record) bool {
+		p.ascendSealed(func(r record) bool {
 			switch {
 			case !r.deleted:
 				b.Set(r.key(), r.value())
@@ -378,6 +375,24 @@ func (t *table) writeTo(b Writer, exists func(key []byte) bool) {
 			return true
 		})
 	})
+}
+
+// ascendSealed visits all records of a sealed table's partition in order. If nobody has needed the tree yet, it only
+// sorts them.
+func (p *partition) ascendSealed(visit func(record) bool) {
+	p.Lock()
+	if p.tree.Len() > 0 {
+		tree := p.sortedTree()
+		p.Unlock()
+		tree.Ascend(visit)
+		return
+	}
+	records := slices.Clone(p.unsorted) // a view may sort those meanwhile
+	p.Unlock()
+	slices.SortFunc(records, compare)
+	for _, r := range records {
+		visit(r)
+	}
 }
 
 // anyContains reports whether a key lies in one of the spans.

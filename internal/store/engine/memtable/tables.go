@@ -16,10 +16,6 @@ type Tables struct {
 	// is never changed, only replaced.
 	all atomic.Pointer[[]*table]
 
-	// lastWritten is the table that was written last, or nil. The underlying engine has its records too, but a single
-	// key is found faster here.
-	lastWritten atomic.Pointer[table]
-
 	// longGap is how many deleted keys in a row make a gap that is hidden; see LongGap.
 	longGap int
 	// runningChanges is how many calls of ChangeUnderlying run, and underlyingChanges counts their starts and ends.
@@ -86,9 +82,6 @@ func (t *Tables) Get(key []byte) ([]byte, State) {
 			return value, state
 		}
 	}
-	if written := t.lastWritten.Load(); written != nil {
-		return written.get(key, hash)
-	}
 	return nil, Unknown
 }
 
@@ -114,14 +107,10 @@ func (t *Tables) Newest() Fill {
 	return Fill{newest.bytes.Load(), newest.committed.Load(), int(newest.rangeDeletions.Load())}
 }
 
-// Bytes returns the memory that all tables take, including the one written last.
+// Bytes returns the memory that all tables take.
 func (t *Tables) Bytes() (bytes int64) {
-	all, written := *t.all.Load(), t.lastWritten.Load()
-	for _, table := range all {
+	for _, table := range *t.all.Load() {
 		bytes += table.bytes.Load()
-	}
-	if written != nil && !slices.Contains(all, written) { // it is in both for a moment
-		bytes += written.bytes.Load()
 	}
 	return bytes
 }
@@ -152,13 +141,8 @@ func (t *Tables) Seal(minBytes int64) bool {
 	return true
 }
 
-// DropWritten drops the table that was written last. It is called before the underlying engine changes by other means,
-// and to free memory.
-func (t *Tables) DropWritten() { t.lastWritten.Store(nil) }
-
-// WriteOldest passes the oldest sealed table to write, which stores it in the underlying engine, and then removes the
-// table from views and scans; Get uses it until the next table is written. It returns false if no table is sealed. One
-// goroutine at a time may call it.
+// WriteOldest passes the oldest sealed table to write, which stores it in the underlying engine, and then drops the
+// table. It returns false if no table is sealed. One goroutine at a time may call it.
 //
 // write gets the approximate size in bytes and a function that writes all records to b. That function calls exists,
 // with ascending keys, to ask whether the underlying engine has a key.
@@ -173,7 +157,6 @@ func (t *Tables) WriteOldest(
 	if err := write(oldest.size(), oldest.writeTo); err != nil {
 		return false, err
 	}
-	t.lastWritten.Store(oldest) // before the table leaves the list, so that Get finds it in one of the two
 	t.commits.Lock()
 	defer t.commits.Unlock()
 	all = *t.all.Load()

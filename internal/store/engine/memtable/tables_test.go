@@ -527,14 +527,12 @@ func TestBytes(t *testing.T) {
 		t.Errorf("got %+v, want %+v", tables.Newest(), want)
 	}
 	tables.Seal(0)
-	for _, want := range []int64{committed, committed, 0} {
+	for _, want := range []int64{committed, 0} {
 		if got := tables.Bytes(); got != want {
 			t.Errorf("got %d bytes, want %d", got, want)
 		}
-		if written, err := tables.WriteOldest(beneath{}.write); err != nil {
+		if _, err := tables.WriteOldest(beneath{}.write); err != nil {
 			t.Fatal(err)
-		} else if !written {
-			tables.DropWritten()
 		}
 	}
 }

@@ -54,7 +54,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		opts.FS = e.removals
 	}
 	e.fs, e.staging = opts.FS, opts.FS.PathJoin(dir, stagingName)
-	e.options = opts.pebbleOptions(&e.counters, &e.writer.pace)
+	e.options = opts.pebbleOptions(&e.counters, e.writer)
 	cache, values := opts.caches()
 	defer cache.Unref()
 	e.options.Cache, e.values = cache, values
@@ -86,6 +86,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	if value, state := e.memtables.Get(key); state != memtable.Unknown {
 		return result(bytes.Clone(value), state)
 	}
+	e.writer.bulk.reads.Add(1)
 	return get(e.db, key)
 }
 
@@ -101,6 +102,7 @@ func (e *Engine) GetShared(key []byte) ([]byte, error) {
 	case memtable.Deleted:
 		return nil, engine.ErrNotFound
 	}
+	e.writer.bulk.reads.Add(1)
 	return getCopy(e.db, key, func(value []byte) []byte { return e.values.Add(place, key, value) })
 }
 
@@ -118,6 +120,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
+	e.writer.bulk.reads.Add(1)
 	var iter *pebble.Iterator
 	var err error
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
@@ -167,7 +170,7 @@ func (e *Engine) sweepValues() {
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
-	s := &snapshot{}
+	s := &snapshot{reads: &e.writer.bulk.reads}
 	s.view = e.memtables.View(func() { s.db = e.db.NewSnapshot() })
 	return s
 }

@@ -205,7 +205,6 @@ func (in *ingestion) ingest() error {
 	if len(in.tables) == 0 {
 		return nil // nothing to delete and nothing to add
 	}
-	in.engine.memtables.DropWritten()
 	if err := in.engine.db.Ingest(context.Background(), in.tables); err != nil {
 		return fmt.Errorf("ingest %d tables: %w", len(in.tables), err)
 	}

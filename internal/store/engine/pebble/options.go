@@ -3,6 +3,7 @@ package pebble
 import (
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -44,14 +45,14 @@ const (
 
 	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They take at
 	// most a fifth (openFilesShare) of the files that the process may open. Pebble itself needs 64.
-	maxOpenFiles   = 1000
+	maxOpenFiles   = 10_000
 	openFilesShare = 5
 
 	// bloomBitsPerKey makes one in a hundred reads of an absent key read a block needlessly.
 	bloomBitsPerKey = 10
 
 	// blockBytes is a compromise between the size of the index and the bytes that a read of one key must decompress.
-	blockBytes = 8 << 10
+	blockBytes = 4 << 10
 
 	// indexBlockBytes is the size above which an index gets a second level.
 	indexBlockBytes = 256 << 10
@@ -62,12 +63,22 @@ const (
 	// neverStopWrites replaces l0StopWrites in an engine without automatic compactions.
 	neverStopWrites = 1 << 20
 
-	// l0StopWrites is the read amplification of level 0 at which commits wait for compactions. It is far above the
-	// threshold, because a core that waits cannot serve any request.
-	l0StopWrites = 64
+	// l0StopWrites is the read amplification of level 0 at which commits wait for compactions. It is far above
+	// bulkLayers, because a core that waits cannot serve any request.
+	l0StopWrites = 96
 
-	// lBaseMaxBytes is the size of the first level below 0.
-	lBaseMaxBytes = 64 << 20
+	// lBaseMaxBytes is the size of the first level below 0. While that level is the only one, up to ten times this
+	// size, Pebble leaves two layers in level 0 for each lBaseMaxBytes of it, which every read has to look into.
+	lBaseMaxBytes = 256 << 20
+
+	// l0TableBytes is the size of a table in level 0; it doubles with each level. Each table is synced, and a read of
+	// one that is not open costs several reads of the disk. flushSplitBytes divides flushes at the same keys, so that
+	// one compaction takes only a part of level 0.
+	l0TableBytes, flushSplitBytes = 8 << 20, 2 << 20
+
+	// processorsPerCompaction is how many processors a node needs for each compaction that may run at a time; two always
+	// may. Further ones run only while the first cannot keep up.
+	processorsPerCompaction, leastCompactions = 2, 2
 
 	// stagedTableBytes is about the size, uncompressed, of one table of an ingestion.
 	stagedTableBytes = 32 << 20
@@ -105,7 +116,8 @@ type counters struct {
 	writeStalls atomic.Int64
 }
 
-func (o *Options) pebbleOptions(c *counters, pace *pace) *pebble.Options {
+func (o *Options) pebbleOptions(c *counters, w *tableWriter) *pebble.Options {
+	compactions := max(runtime.GOMAXPROCS(0)/processorsPerCompaction, leastCompactions)
 	fatal := fatalFunc(o.Fatal)
 	listener := o.listener(c, fatal)
 	p := &pebble.Options{
@@ -120,12 +132,15 @@ func (o *Options) pebbleOptions(c *counters, pace *pace) *pebble.Options {
 		L0CompactionThreshold:       l0CompactionThreshold,
 		L0StopWritesThreshold:       l0StopWrites,
 		LBaseMaxBytes:               lBaseMaxBytes,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		FlushSplitBytes:             flushSplitBytes,
+		CompactionConcurrencyRange:  func() (int, int) { return 1, compactions },
 		EventListener:               &listener,
 		Logger:                      logger{log: o.logger(), fatal: fatal},
 	}
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
+	p.TargetFileSizes[0] = l0TableBytes
 	if !o.ManualCompaction {
+		p.Experimental.CompactionScheduler = newScheduler(w.bulk.postponesCompactions)
 		p.MemTableSize /= pebbleShare
 		p.MemTableStopWritesThreshold *= pebbleShare
 	} else {
@@ -134,7 +149,7 @@ func (o *Options) pebbleOptions(c *counters, pace *pace) *pebble.Options {
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
 		p.Levels[i].IndexBlockSize = indexBlockBytes
-		p.Levels[i].FilterPolicy = throttledPolicy{bloom.FilterPolicy(bloomBitsPerKey), pace}
+		p.Levels[i].FilterPolicy = throttledPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.pace}
 	}
 	p.ApplyCompressionSettings(compression)
 	if o.tune != nil {

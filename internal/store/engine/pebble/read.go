@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -177,8 +178,9 @@ func visitAll(it *pebble.Iterator, dir *direction, visit func(key, value []byte)
 // snapshot is an engine.Snapshot of everything that was committed: a view of the memtables and a snapshot of Pebble,
 // taken between the same two commits.
 type snapshot struct {
-	view memtable.View
-	db   *pebble.Snapshot
+	view  memtable.View
+	db    *pebble.Snapshot
+	reads *atomic.Int64 // the engine's count of reads in Pebble
 }
 
 // Get implements engine.Reader.
@@ -186,6 +188,7 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 	if value, state := s.view.Get(key); state != memtable.Unknown {
 		return result(bytes.Clone(value), state)
 	}
+	s.reads.Add(1)
 	return get(s.db, key)
 }
 
@@ -206,6 +209,7 @@ func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value 
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
+	s.reads.Add(1)
 	iter, err := s.db.NewIter(bounds(span))
 	if err != nil {
 		return fmt.Errorf("scan state engine: %w", err)

@@ -51,6 +51,7 @@ type tableWriter struct {
 	fatal      func(error)
 
 	pace pace
+	bulk bulk
 
 	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
 	slots      chan struct{}
@@ -63,6 +64,7 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
 	}
+	w.bulk.committed = &w.pace.commits.bytes
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
 		w.pace.hurry()
@@ -128,11 +130,19 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// choosePace decides whether writing to Pebble keeps up with commits, so that it may pause for other goroutines.
+// choosePace decides whether writing to Pebble keeps up with commits, so that it may pause for other goroutines, and
+// whether compactions may wait.
 func (e *Engine) choosePace() {
-	m := e.db.Metrics()
-	e.writer.pace.behind.Store(len(e.writer.slots) == maxSealed ||
-		m.MemTable.Count > leisureMemTables || m.Compact.EstimatedDebt > leisureDebt)
+	w, m := e.writer, e.db.Metrics()
+	belowBytes := int64(0)
+	for level := 1; level < len(m.Levels); level++ {
+		belowBytes += m.Levels[level].TablesSize
+	}
+	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
+	w.bulk.noteRoom(int(m.Levels[0].Sublevels), belowBytes, w.tableBytes, int64(usage.AvailBytes))
+	postponed := w.bulk.postponesCompactions() && m.Compact.NumInProgress == 0
+	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables ||
+		m.Compact.EstimatedDebt > leisureDebt && !postponed)
 }
 
 // writeAll writes to Pebble everything that was committed.
@@ -140,7 +150,6 @@ func (e *Engine) writeAll() error {
 	e.writer.slots <- struct{}{}
 	if !e.memtables.Seal(0) {
 		<-e.writer.slots
-		e.memtables.DropWritten() // nothing was committed since the last flush: free the memory
 	}
 	return e.writeSealed()
 }

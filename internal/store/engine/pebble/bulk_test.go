@@ -1,0 +1,83 @@
+package pebble
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	library "github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/katakv/katakv/internal/base/require"
+)
+
+func TestBulkLoadsPostponeCompactions(t *testing.T) {
+	const table, much = 32 << 20, 10 * bulkBytes
+	for _, test := range []struct {
+		name                  string
+		committed, reads      int64
+		layers                int
+		belowBytes, freeBytes int64
+		want                  bool
+	}{
+		{"a load", much, 0, 5, 2 * table, bulkFreeBytes, true},
+		{"with some reads", much, much / bulkBytesPerRead, 5, 2 * table, bulkFreeBytes, true},
+		{"with more reads", much, much/bulkBytesPerRead + 1, 5, 2 * table, bulkFreeBytes, false},
+		{"few writes", bulkBytes / 2, 0, 5, 2 * table, bulkFreeBytes, false},
+		{"level 0 is large beside the rest", much, 0, 6, 2 * table, bulkFreeBytes, false},
+		{"level 0 is deep", much, 0, bulkLayers, 1000 * table, bulkFreeBytes, false},
+		{"a full disk", much, 0, 5, 2 * table, bulkFreeBytes - 1, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := bulk{committed: new(atomic.Int64)}
+			b.noteRoom(test.layers, test.belowBytes, table, test.freeBytes)
+			b.postponesCompactions()
+			b.committed.Add(test.committed)
+			b.reads.Add(test.reads)
+			time.Sleep(bulkPeriod)
+			if got := b.postponesCompactions(); got != test.want {
+				t.Errorf("%s: compactions wait: %t, want %t", test.name, got, test.want)
+			}
+			time.Sleep(bulkPeriod)
+			if b.postponesCompactions() {
+				t.Errorf("%s: compactions still wait when nothing is written", test.name)
+			}
+		})
+	}
+}
+
+// TestPostponedCompactionsRunLater: they start by themselves, also if nothing is written any more.
+func TestPostponedCompactionsRunLater(t *testing.T) {
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var postponed atomic.Bool
+	opts := &library.Options{FS: vfs.NewMem(), DisableWAL: true, L0CompactionThreshold: l0CompactionThreshold}
+	opts.Experimental.CompactionScheduler = newScheduler(postponed.Load)
+	db, err := library.Open("state", opts)
+	must(err)
+	defer func() { must(db.Close()) }()
+	for range 3 {
+		postponed.Store(true)
+		before := db.Metrics().Levels[0].Sublevels
+		const layers = 8
+		for i := range layers {
+			must(db.Set([]byte("key"), fmt.Append(nil, i), library.NoSync))
+			must(db.Flush())
+		}
+		if got := db.Metrics().Levels[0].Sublevels; got != before+layers {
+			t.Fatalf("level 0 has %d layers while compactions wait, want %d", got, before+layers)
+		}
+		postponed.Store(false)
+		require.Eventually(t, time.Minute, func() error {
+			if left := db.Metrics().Levels[0].Sublevels; left > 0 {
+				return fmt.Errorf("level 0 still has %d layers", left)
+			}
+			return nil
+		})
+	}
+}
