@@ -31,6 +31,8 @@ const (
 	// at most: a node that holds little takes little, however large its machine is. Where much is live, the heap may
 	// grow by one part in roomShare, since each collection takes as long as there is live data.
 	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
+	// A heap may always grow to smallHeapBytes, and beyond that by three quarters of what is live.
+	smallHeapBytes = 200 << 20
 	// leastPercent keeps the garbage collector from running all the time.
 	leastPercent = 4
 
@@ -61,7 +63,8 @@ func limitHeap(bytes int64) {
 // gcPercent returns the GOGC value for a heap with so many live bytes in a process with that memory limit. since is the
 // time between the last two collections.
 func gcPercent(live, limit int64, since time.Duration) int {
-	room := min(max(limit/100*fullPercent-live, leastRoom), max(mostRoom, live/roomShare))
+	wanted := min(max(smallHeapBytes-live, live/4*3), max(mostRoom, live/roomShare))
+	room := max(min(wanted, limit/100*fullPercent-live), leastRoom)
 	most := int64(collectPercent)
 	if since >= idleTime {
 		most = idlePercent

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// TestGrowth: the heap is collected at the same size whatever lives in it, within reason.
+// TestGrowth: a small heap stays small, and a large one within its limit.
 func TestGrowth(t *testing.T) {
 	const limit = 700 << 20
 	for _, test := range []struct {
 		live int64
 		want int
 	}{
-		{0, collectPercent}, {1 << 20, collectPercent}, {limit / 10, collectPercent}, {limit * 87 / 200, 100}, {limit * 87 / 174, 74}, {limit / 100 * fullPercent, 10}, {2 * limit, 4},
+		{0, collectPercent}, {1 << 20, collectPercent}, {smallHeapBytes / 4, 300}, {smallHeapBytes, 75}, {limit * 87 / 150, 50}, {limit / 100 * fullPercent, 10}, {2 * limit, 4},
 	} {
 		if got := gcPercent(test.live, limit, time.Second); got < test.want-1 || got > test.want {
 			t.Errorf("%d MiB live: the heap may grow by %d %%, want %d", test.live>>20, got, test.want)
