@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments bank redis-suite compat bench bench-peers bench-scale bench-collections bench-caches tools figures clean
+.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments bank redis-suite compat bench bench-peers bench-scale bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -105,6 +105,10 @@ bench-peers: build
 ## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys; fifteen minutes, 15 GB of disk and 10 of memory
 bench-scale: build
 	$(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 3 -warmup 1s -duration 3s -svg docs/scale.svg
+
+## bench-beyond: GETs of four times as much data as memory, beside the disk; CGROUP is the directory of a control group with a memory limit
+bench-beyond: build
+	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 3 -warmup 2s -duration 3s
 
 ## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; four minutes
 bench-collections: build

@@ -14,15 +14,20 @@ import (
 	"github.com/katakv/katakv/internal/testbed/bench"
 )
 
-// startKataKV runs `katakv up --json` and waits for its line.
+// startKataKV starts a cluster with default settings.
 func startKataKV(ctx context.Context, binary, dir string) (*system, error) {
+	return startUp(ctx, exec.Command(binary, "up"), dir)
+}
+
+// startUp runs a command line that ends with `katakv up` and some of its flags, and waits until the cluster is ready.
+func startUp(ctx context.Context, cmd *exec.Cmd, dir string) (*system, error) {
 	logName := filepath.Join(dir, "up.log")
 	logFile, err := os.Create(logName)
 	if err != nil {
 		return nil, fmt.Errorf("start KataKV: %w", err)
 	}
 	defer func() { _ = logFile.Close() }()
-	cmd := exec.Command(binary, "up", "--json", "--data", filepath.Join(dir, "data"))
+	cmd.Args = append(cmd.Args, "--json", "--data", filepath.Join(dir, "data"))
 	cmd.Stderr = logFile
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -73,7 +73,7 @@ const (
 	quietFor, quietTime = 250 * time.Millisecond, 50 * time.Millisecond
 
 	// mostUnrest is far more than what is put off under load takes.
-	mostUnrest = time.Minute
+	mostUnrest = 10 * time.Minute
 )
 
 // settle waits until a system has done what it put off while it was loaded: it would take processor time from the next one.

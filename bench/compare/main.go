@@ -46,6 +46,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	clients := flags.String("clients", "1,10,100,1000,3000", "numbers of clients for -scale")
 	keys := flags.String("keys", "100000,1000000,10000000", "numbers of keys for -scale, in ascending order")
 	caches := flags.Int("caches", 0, "measure caches of so many MiB instead: how often a key is there, by policy")
+	group := flags.String("beyond", "", "directory of a control group with a memory limit: measure reads of four times as much data instead")
 	connections := flags.Int("connections", 32, "that work on a collection at a time")
 	commands := flags.String("commands", "", "commands on collections to measure, such as ZRANK,LINDEX, or bytes for what elements take (default: all)")
 	if err := flags.Parse(args); err != nil {
@@ -57,6 +58,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		measure = func() error { return comparePeers(ctx, options, *etcd, *plot, stdout) }
 	case *scale:
 		measure = func() error { return compareAtScale(ctx, options, *clients, *keys, *plot, stdout) }
+	case *group != "":
+		measure = func() error { return compareWithDisk(ctx, options, *group, stdout) }
 	case *caches > 0:
 		measure = func() error { return compareCaches(ctx, options, *caches, stdout) }
 	case *collections != "":
@@ -98,6 +101,15 @@ func compareCaches(ctx context.Context, options bench.PeersOptions, mebibytes in
 	table, err := bench.MeasureCaches(ctx, bench.CachesOptions{
 		Binary: options.Binary, Dir: options.Dir, Bytes: mebibytes << 20, Keys: 1_000_000, Requests: 1_000_000,
 	})
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(stdout, table)
+	return err
+}
+
+func compareWithDisk(ctx context.Context, options bench.PeersOptions, group string, stdout io.Writer) error {
+	table, err := bench.MeasureBeyondMemory(ctx, options, group)
 	if err != nil {
 		return err
 	}
