@@ -11,11 +11,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
-
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -58,7 +57,7 @@ func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string
 		if err != nil {
 			return "", err
 		}
-		reads, err := readDisk(ctx, dir, gets.connections, options.Duration)
+		reads, err := readDisk(dir, gets.connections, options.Duration, uint64(round))
 		if err != nil {
 			return "", err
 		}
@@ -87,7 +86,7 @@ func memoryLimit(group string) (int64, error) {
 
 // readDisk returns how many random pages of the tables below a directory the disk reads in a second, past the kernel's
 // cache, if so many goroutines ask it.
-func readDisk(ctx context.Context, dir string, readers int, duration time.Duration) (perSecond float64, err error) {
+func readDisk(dir string, readers int, duration time.Duration, seed uint64) (perSecond float64, err error) {
 	tables, err := openTables(dir)
 	defer func() {
 		for _, t := range tables {
@@ -97,27 +96,26 @@ func readDisk(ctx context.Context, dir string, readers int, duration time.Durati
 	if err != nil {
 		return 0, err
 	}
-	pages, err := unix.Mmap(-1, 0, readers*pageBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	pages, err := syscall.Mmap(-1, 0, readers*pageBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
 		return 0, fmt.Errorf("allocate aligned memory: %w", err)
 	}
-	defer func() { err = errors.Join(err, unix.Munmap(pages)) }()
+	defer func() { err = errors.Join(err, syscall.Munmap(pages)) }()
 	var reads atomic.Int64
-	var group errgroup.Group
-	began := time.Now()
+	var group sync.WaitGroup
+	began, errs := time.Now(), make([]error, readers)
 	for i := range readers {
-		group.Go(func() error {
-			for page := pages[i*pageBytes:][:pageBytes]; time.Since(began) < duration && ctx.Err() == nil; reads.Add(1) {
-				t := tables[rand.IntN(len(tables))]
-				if _, err := t.ReadAt(page, rand.Int64N(t.pages)*pageBytes); err != nil {
-					return err
-				}
+		group.Go(func() {
+			rng, page := rand.New(rand.NewPCG(seed, uint64(i))), pages[i*pageBytes:][:pageBytes]
+			for errs[i] == nil && time.Since(began) < duration {
+				t := tables[rng.IntN(len(tables))]
+				_, errs[i] = t.ReadAt(page, rng.Int64N(t.pages)*pageBytes)
+				reads.Add(1)
 			}
-			return ctx.Err()
 		})
 	}
-	err = group.Wait()
-	return float64(reads.Load()) / time.Since(began).Seconds(), err
+	group.Wait()
+	return float64(reads.Load()) / time.Since(began).Seconds(), errors.Join(errs...)
 }
 
 // openTable is a file of the engine that is read past the kernel's cache.
@@ -136,7 +134,7 @@ func openTables(dir string) (tables []openTable, err error) {
 		if err != nil || info.Size() < 1<<20 {
 			return err
 		}
-		f, err := os.OpenFile(name, os.O_RDONLY|unix.O_DIRECT, 0)
+		f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
 		if err == nil {
 			tables = append(tables, openTable{f, info.Size() / pageBytes})
 		}

@@ -76,8 +76,8 @@ const (
 	// one compaction takes only a part of level 0.
 	l0TableBytes, flushSplitBytes = 8 << 20, 2 << 20
 
-	// processorsPerCompaction is how many processors a node needs for each compaction that may run at a time; two always
-	// may. Further ones run only while the first cannot keep up.
+	// processorsPerCompaction is how many processors a node needs for each compaction that may run at a time. Two
+	// always may. Further ones run only while the first cannot keep up.
 	processorsPerCompaction, leastCompactions = 2, 2
 
 	// stagedTableBytes is about the size, uncompressed, of one table of an ingestion.
