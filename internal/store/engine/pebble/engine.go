@@ -83,6 +83,7 @@ func (e *Engine) clearStaging() error {
 
 // Get implements engine.Reader.
 func (e *Engine) Get(key []byte) ([]byte, error) {
+	e.writer.pace.usage.countRead()
 	if value, state := e.memtables.Get(key); state != memtable.Unknown {
 		return result(bytes.Clone(value), state)
 	}
@@ -92,6 +93,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 
 // GetShared implements engine.Reader.
 func (e *Engine) GetShared(key []byte) ([]byte, error) {
+	e.writer.pace.usage.countRead()
 	value, place := e.values.Get(key)
 	if value != nil {
 		return value, nil
@@ -143,7 +145,7 @@ func (e *Engine) Commit(b engine.Batch) error {
 	if err := e.sealBeforeDeleting(own); err != nil {
 		return err
 	}
-	e.writer.pace.commits.bytes.Add(int64(own.Bytes()))
+	e.writer.pace.usage.committed.Add(int64(own.Bytes()))
 	e.memtables.Commit(own)
 	own.Replay(e.values) // after the memtables, or a reader could put an old value back into the cache
 	own.Reset()

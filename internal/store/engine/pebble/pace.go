@@ -27,6 +27,10 @@ const (
 	// quietBytes is how much may be committed in a period of measurePeriod that counts as quiet. The work keeps up with
 	// ten times as much, rests included.
 	quietBytes, measurePeriod = 128 << 10, 100 * time.Millisecond
+
+	// idleReads is how many reads a quiet period must have for the work to slow down for them. With fewer, it leaves
+	// out all rests but one in idleTurns, and is done before readers come.
+	idleReads, idleTurns = 50, 8
 )
 
 // pace decides whether writing, flushing and compacting tables pauses for other goroutines. It does, unless somebody
@@ -34,30 +38,55 @@ const (
 type pace struct {
 	waiters atomic.Int32 // callers of hurry that have not called done
 	behind  atomic.Bool  // set by choosePace
-	commits commitRate
+	usage   usage
+	turns   atomic.Uint32 // calls of rest while the engine is idle
 }
 
-// commitRate measures how many bytes are committed.
-type commitRate struct {
-	bytes atomic.Int64 // of all commits
+// activity is how much an engine was used lately.
+type activity uint8
+
+const (
+	busy  activity = iota // many commits came
+	quiet                 // few commits, and many reads
+	idle                  // few of both
+)
+
+// usage measures how much is committed and read.
+type usage struct {
+	committed atomic.Int64 // bytes of all commits
+	reads     atomic.Int64 // in the current period, up to idleReads
 
 	mu sync.Mutex // guards the fields below
-	// began is when the current period began, and before what bytes was then. quiet is the result of the last period.
+	// began is when the current period began, and before what committed was then. last is the result of the last period.
 	began  time.Time
 	before int64
-	quiet  bool
+	last   activity
 }
 
-// isQuiet reports whether few commits came lately.
-func (r *commitRate) isQuiet() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now, bytes := clock.Wall(), r.bytes.Load()
-	if length := now.Sub(r.began); length >= measurePeriod {
-		r.quiet = !r.began.IsZero() && (bytes-r.before)/int64(length/measurePeriod) <= quietBytes
-		r.began, r.before = now, bytes
+// countRead counts a read. Once there are enough, readers no longer write to memory that they share.
+func (u *usage) countRead() {
+	if u.reads.Load() < idleReads {
+		u.reads.Add(1)
 	}
-	return r.quiet
+}
+
+// activity returns how much the engine was used lately.
+func (u *usage) activity() activity {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	now, committed := clock.Wall(), u.committed.Load()
+	if length := now.Sub(u.began); length >= measurePeriod {
+		switch reads := u.reads.Swap(0); {
+		case u.began.IsZero() || (committed-u.before)/int64(length/measurePeriod) > quietBytes:
+			u.last = busy
+		case reads >= idleReads:
+			u.last = quiet
+		default:
+			u.last = idle
+		}
+		u.began, u.before = now, committed
+	}
+	return u.last
 }
 
 // hurry stops the pauses until done is called.
@@ -68,11 +97,10 @@ func (p *pace) hurry() (done func()) {
 
 // rest pauses the caller, unless somebody waits or the work falls behind.
 func (p *pace) rest() {
-	quiet := p.commits.isQuiet()
-	switch {
-	case p.waiters.Load() > 0 || p.behind.Load() && !quiet:
+	switch now := p.usage.activity(); {
+	case p.waiters.Load() > 0, now == busy && p.behind.Load(), now == idle && p.turns.Add(1)%idleTurns != 0:
 		runtime.Gosched()
-	case quiet:
+	case now == quiet:
 		<-clock.After(quietRest)
 	default:
 		<-clock.After(throttleRest)

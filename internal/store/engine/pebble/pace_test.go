@@ -34,8 +34,8 @@ func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pace{}
 		took := func(keys int) time.Duration {
-			p.commits.isQuiet()
-			p.commits.bytes.Add(quietBytes + 1)
+			p.usage.activity()
+			p.usage.committed.Add(quietBytes + 1)
 			time.Sleep(measurePeriod)
 			began, turns := time.Now(), throttle{pace: p}
 			for range keys {
@@ -55,13 +55,20 @@ func TestPace(t *testing.T) {
 		if got := took(3 * throttleKeys); got != 0 {
 			t.Errorf("rested for %v while too much piled up", got)
 		}
-		time.Sleep(measurePeriod)
-		began, turns := time.Now(), throttle{pace: p}
-		for range 3 * throttleKeys {
-			turns.countKey()
-		}
-		if got := time.Since(began); got != 3*quietRest {
-			t.Errorf("rested for %v while nobody wrote, want %v", got, 3*quietRest)
+		for reads, want := range map[int]time.Duration{idleReads: idleTurns * quietRest, idleReads - 1: throttleRest} {
+			time.Sleep(measurePeriod)
+			p.usage.activity()
+			for range reads {
+				p.usage.countRead()
+			}
+			time.Sleep(measurePeriod)
+			began, turns := time.Now(), throttle{pace: p}
+			for range idleTurns * throttleKeys {
+				turns.countKey()
+			}
+			if got := time.Since(began); got != want {
+				t.Errorf("rested for %v after %d reads and no writes, want %v", got, reads, want)
+			}
 		}
 	})
 }

@@ -64,7 +64,7 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
 	}
-	w.bulk.committed = &w.pace.commits.bytes
+	w.bulk.committed = &w.pace.usage.committed
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
 		w.pace.hurry()
