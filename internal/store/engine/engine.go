@@ -24,9 +24,20 @@ type Reader interface {
 
 // SharedScanner is a Reader that keeps records which are read together again and again.
 type SharedScanner interface {
-	// ScanShared is Scan for a few records. Whenever it gets the same span and version, the span must have the same
-	// records. unchanged is called after records were read, and reports whether they surely are those of the version.
-	ScanShared(span Span, version uint64, unchanged func() bool, visit func(key, value []byte) bool) error
+	// ScanShared is Scan for a few records, if the reader keeps them. It returns how many bytes it has visited; 0 means
+	// that it has not called visit, and the caller must scan the span.
+	ScanShared(group Group, visit func(name, value []byte) bool) (bytes int, err error)
+}
+
+// Group is a span whose records are read together.
+type Group struct {
+	Span Span
+	// PrefixBytes is how many bytes all keys of the span have in common at least. A name is the rest of a key.
+	PrefixBytes int
+	// Version is the same only while the span has the same records.
+	Version uint64
+	// Unchanged is called after records were read, and reports whether they surely are those of the version.
+	Unchanged func() bool
 }
 
 // Span is the half-open range [Start, End) of keys.

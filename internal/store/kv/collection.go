@@ -294,10 +294,16 @@ func (c *elements) Group(from, to []byte, visit func(name, value []byte) bool) {
 	if r.written == 0 || t.refusal != nil || string(span.Start) >= string(span.End) {
 		return
 	}
-	visit = c.counted(visit)
-	t.fail(shared.ScanShared(span, uint64(r.revision), t.stateIsCurrent, func(key, value []byte) bool {
-		return visit(key[prefixBytes:], value)
-	}), "read a collection")
+	// What the engine keeps belongs to the revision, so it counts as one part: the state is not checked for each.
+	bytes, err := shared.ScanShared(engine.Group{
+		Span: span, PrefixBytes: prefixBytes, Version: uint64(r.revision), Unchanged: t.stateIsCurrent,
+	}, visit)
+	t.fail(err, "read a collection")
+	if bytes == 0 {
+		c.Ascend(from, to, visit)
+	} else {
+		t.mayReadMore(bytes)
+	}
 }
 
 // stateIsCurrent reports whether all that was read belongs to one state.

@@ -3,6 +3,7 @@ package pebble
 import (
 	"bytes"
 	"encoding/binary"
+	"sync"
 
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -12,49 +13,65 @@ const (
 	// of the engine has it.
 	sharedKind = 0x80
 
-	// maxSharedBytes is how large shared records may be: they are searched from their beginning.
-	maxSharedBytes = 16 << 10
+	// maxSharedBytes is how large the records of a group may be: a little more than a node in the tree of a collection
+	// covers.
+	maxSharedBytes = 72 << 10
+
+	// versionBytes is the size of the version that precedes the records in the cache.
+	versionBytes = 8
 )
 
 var _ engine.SharedScanner = (*Engine)(nil)
 
-// ScanShared implements engine.SharedScanner. The first scan of a version only leaves a mark in the cache, the second
-// one keeps the records there: where a span changes with nearly every scan, copying its records would be in vain.
-func (e *Engine) ScanShared(
-	span engine.Span, version uint64, unchanged func() bool, visit func(key, value []byte) bool,
-) error {
-	if len(span.Start) == 0 {
-		return e.Scan(span, visit)
+// sharedBuffers has memory in which the records of a group are collected.
+var sharedBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// ScanShared implements engine.SharedScanner. The first scan of a version only leaves that version in the cache, the
+// second one keeps the records there: where a span changes with nearly every scan, copying its records would be in
+// vain. A version replaces the one before.
+func (e *Engine) ScanShared(g engine.Group, visit func(name, value []byte) bool) (visited int, err error) {
+	if len(g.Span.Start) == 0 {
+		return 0, nil
 	}
-	key := make([]byte, 0, len(span.Start)+len(span.End)+2*binary.MaxVarintLen64)
-	key = append(append(key, span.Start...), span.End...)
-	key = binary.BigEndian.AppendUint64(binary.AppendUvarint(key, uint64(len(span.Start))), version)
+	key := make([]byte, 0, len(g.Span.Start)+len(g.Span.End)+binary.MaxVarintLen64)
+	key = binary.AppendUvarint(append(append(key, g.Span.Start...), g.Span.End...), uint64(len(g.Span.Start)))
 	key[0] |= sharedKind
-	records, place := e.values.Get(key)
-	if records == nil {
-		e.values.Add(place, key, nil)
-		return e.Scan(span, visit)
+	kept, _ := e.values.Get(key)
+	if kept == nil || binary.BigEndian.Uint64(kept) != g.Version {
+		e.values.Set(key, binary.BigEndian.AppendUint64(nil, g.Version), true)
+		return 0, nil
 	}
-	if len(records) == 0 {
-		err := e.Scan(span, func(key, value []byte) bool {
-			records = appendShared(records, key, value)
-			return len(records) <= maxSharedBytes
-		})
-		if err != nil {
-			return err
+	if len(kept) == versionBytes {
+		buffer, _ := sharedBuffers.Get().(*[]byte)
+		defer sharedBuffers.Put(buffer)
+		kept = append((*buffer)[:0], kept...)
+		if kept, err = e.appendGroup(kept, g); err != nil || kept == nil || !g.Unchanged() {
+			return 0, err
 		}
-		if len(records) == 0 || len(records) > maxSharedBytes || !unchanged() {
-			return e.Scan(span, visit)
-		}
-		e.values.Set(key, records, true)
+		*buffer = kept
+		e.values.Set(key, kept, true)
 	}
+	records := kept[versionBytes:]
 	for more := true; more && len(records) > 0; {
-		var key, value []byte
-		key, records = takeShared(records)
+		var name, value []byte
+		name, records = takeShared(records)
 		value, records = takeShared(records)
-		more = visit(key, value)
+		more = visit(name, value)
 	}
-	return nil
+	return len(kept) - versionBytes - len(records), nil
+}
+
+// appendGroup appends the records of a group. It returns nil if they are too large.
+func (e *Engine) appendGroup(records []byte, g engine.Group) ([]byte, error) {
+	err := e.Scan(g.Span, func(key, value []byte) bool {
+		if len(records)+len(key)+len(value) > maxSharedBytes {
+			records = nil
+			return false
+		}
+		records = appendShared(records, key[g.PrefixBytes:], value)
+		return true
+	})
+	return records, err
 }
 
 // sharedSpan returns the span of the keys under which the cache of values has shared records of a span.
@@ -68,9 +85,9 @@ func sharedSpan(span engine.Span) engine.Span {
 	return engine.Span{Start: start, End: end}
 }
 
-// appendShared appends a record: the length of the key, the key, and the value in the same way.
-func appendShared(records, key, value []byte) []byte {
-	records = append(binary.AppendUvarint(records, uint64(len(key))), key...)
+// appendShared appends a record: the length of the name, the name, and the value in the same way.
+func appendShared(records, name, value []byte) []byte {
+	records = append(binary.AppendUvarint(records, uint64(len(name))), name...)
 	return append(binary.AppendUvarint(records, uint64(len(value))), value...)
 }
 
