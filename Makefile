@@ -102,9 +102,9 @@ bench-peers: build
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd-load ./load
 	$(GO) run ./bench/compare -peers -katakv bin/katakv -etcd bin/etcd,bin/etcd-load -rounds 5 -warmup 300ms -duration 1200ms $(if $(VALKEY),-valkey $(VALKEY)) -svg docs/peers.svg
 
-## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys; fifteen minutes, 15 GB of disk and 10 of memory
+## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; 25 minutes, 15 GB of disk
 bench-scale: build
-	$(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 3 -warmup 1s -duration 3s -svg docs/scale.svg
+	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 3 -warmup 500ms -duration 2s -svg docs/scale.svg
 
 ## bench-beyond: GETs of four times as much data as memory, beside the disk; CGROUP is the directory of a control group with a memory limit
 bench-beyond: build

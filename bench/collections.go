@@ -20,6 +20,9 @@ import (
 const (
 	// filledAtOnce is how many elements a command adds before anything is measured.
 	filledAtOnce = 1000
+
+	// A collection of largeElements or more is read for largeWarmup before its reads are measured.
+	largeElements, largeWarmup = 100_000, 3 * time.Second
 )
 
 // collectionLoad is a command on a collection of some size, which stays about as it is.
@@ -185,6 +188,15 @@ func (c *collection) fill(ctx context.Context, conn *client.Conn, kind string, s
 		err = c.deliver(ctx, conn, size)
 	}
 	return err == nil, err
+}
+
+// prepare waits until the system has come to rest. Before reads of a large collection it fills the caches.
+func (c *collection) prepare(ctx context.Context, l *collectionLoad, size, connections int) error {
+	if err := c.settle(ctx); err != nil || l.writes || size < largeElements {
+		return err
+	}
+	_, err := c.load(ctx, l, size, connections, timing{duration: largeWarmup})
+	return err
 }
 
 // load runs a command in a closed loop. It returns operations a second, the servers' CPU time for each in microseconds, and the median and the 99th

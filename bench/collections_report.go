@@ -29,6 +29,11 @@ func (r *collectionsReport) measure(ctx context.Context, options CollectionsOpti
 				made[l.key] = append(made[l.key], c)
 			}
 		}
+		for _, c := range made[l.key] {
+			if err := c.prepare(ctx, l, size, options.Connections); err != nil {
+				return err
+			}
+		}
 		var values, ratios [4][]float64
 		for range options.Rounds {
 			var m [2][4]float64

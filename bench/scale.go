@@ -60,6 +60,9 @@ func (r *PeersReport) measure(ctx context.Context, options ScaleOptions, peers [
 			if err := r.measureOne(ctx, options, peers, load, at, uint64(n)); err != nil {
 				return err
 			}
+			if err := peers[at].settle(ctx); err != nil {
+				return fmt.Errorf("%s, after %s: %w", peers[at].name, r.loads[load].name, err)
+			}
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ polyline { fill: none; stroke-width: 2; stroke: #8b979e } .own { stroke: #0b7a75
 	return svg.String()
 }
 
-// chart draws a column for some of the loads, which stand at equal distances: each is ten times as large as the one before.
+// chart draws a column for some of the loads, which stand at equal distances.
 func (r *ScaleReport) chart(svg *strings.Builder, column, from, to, x, y int) {
 	most := 0.0
 	for load := from; load < to; load++ {

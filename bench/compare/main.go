@@ -44,7 +44,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	collections := flags.String("collections", "", "measure single collections of these sizes instead, such as 10,1000,1000000")
 	scale := flags.Bool("scale", false, "measure with different numbers of clients and of keys instead")
 	clients := flags.String("clients", "1,10,100,1000,3000", "numbers of clients for -scale")
-	keys := flags.String("keys", "100000,1000000,10000000", "numbers of keys for -scale, in ascending order")
+	keys := flags.String("keys", "100000,3000000,10000000", "numbers of keys for -scale, in ascending order")
 	caches := flags.Int("caches", 0, "measure caches of so many MiB instead: how often a key is there, by policy")
 	group := flags.String("beyond", "", "directory of a control group with a memory limit: measure reads of four times as much data instead")
 	connections := flags.Int("connections", 32, "that work on a collection at a time")
