@@ -51,9 +51,10 @@ func (f *flusher) run(stop <-chan struct{}) {
 		case <-f.wake:
 			err = f.release()
 		case <-pressure.C:
-			if now := clock.Monotonic(); now-last >= flushInterval || f.pressed() {
-				last = now
-				err = f.backend.engine.Flush()
+			if now := clock.Monotonic(); f.pressed() {
+				last, err = now, f.backend.engine.Flush()
+			} else if now-last >= flushInterval {
+				last, err = now, f.backend.engine.FlushAtLeisure()
 			}
 		}
 		if err != nil {

@@ -180,6 +180,11 @@ func (e *Engine) NewSnapshot() engine.Snapshot {
 // Flush implements engine.Engine.
 func (e *Engine) Flush() error {
 	defer e.writer.pace.hurry()()
+	return e.FlushAtLeisure()
+}
+
+// FlushAtLeisure is Flush for a caller that can wait: the flush and running compactions go on pausing for requests.
+func (e *Engine) FlushAtLeisure() error {
 	if err := e.writeAll(); err != nil {
 		return err
 	}

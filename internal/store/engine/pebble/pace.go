@@ -40,6 +40,8 @@ type pace struct {
 	behind  atomic.Bool  // set by choosePace
 	usage   usage
 	turns   atomic.Uint32 // calls of rest while the engine is idle
+	// resting makes quiet rests follow each other, so that several compactions together take no more than one.
+	resting sync.Mutex
 }
 
 // activity is how much an engine was used lately.
@@ -101,6 +103,8 @@ func (p *pace) rest() {
 	case p.waiters.Load() > 0, now == busy && p.behind.Load(), now == idle && p.turns.Add(1)%idleTurns != 0:
 		runtime.Gosched()
 	case now == quiet:
+		p.resting.Lock()
+		defer p.resting.Unlock()
 		<-clock.After(quietRest)
 	default:
 		<-clock.After(throttleRest)
