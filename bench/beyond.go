@@ -48,7 +48,7 @@ func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string
 	if err := s.fill(ctx, gets.keys); err != nil {
 		return "", fmt.Errorf("write %d keys: %w", gets.keys, err)
 	}
-	if err := s.settle(ctx); err != nil {
+	if err := s.settleAfterFill(ctx); err != nil {
 		return "", err
 	}
 	var own, disk, ratios, processor []float64

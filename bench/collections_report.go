@@ -23,6 +23,9 @@ func (r *collectionsReport) measure(ctx context.Context, options CollectionsOpti
 		if made[l.key] == nil {
 			for _, s := range systems {
 				c, err := s.fillCollection(ctx, l.key, l.key, size)
+				if err == nil && size >= largeElements {
+					err = s.settleAfterFill(ctx)
+				}
 				if err != nil {
 					return err
 				}
