@@ -64,9 +64,10 @@ type Config struct {
 	Version string
 }
 
-// DefaultCores returns how many cores suit a number of processors. Of the time that a node spends on writes, cores take
-// a third at most. On two processors a second core costs a tenth, since each then handles fewer events at a time.
-func DefaultCores(processors int) int { return max(1, processors/3) }
+// DefaultCores returns how many cores suit a number of processors: two for five, rounded, since cores take two fifths
+// of the time that a node spends on writes. On two processors a second core costs a tenth, since each then handles
+// fewer events at a time.
+func DefaultCores(processors int) int { return max(1, (2*processors+2)/5) }
 
 func (cfg *Config) setDefaults() {
 	cfg.Cores = cmp.Or(cfg.Cores, DefaultCores(runtime.GOMAXPROCS(0)))

@@ -44,7 +44,7 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Join }),
 	{
 		"cores", "N",
-		"goroutines that execute writes, each for a share of the node's shards; auto: one for each three processors",
+		"goroutines that execute writes, each for a share of the node's shards; auto: two for each five processors",
 		func(c *Config) string {
 			if c.Cores == 0 {
 				return auto
