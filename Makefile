@@ -110,7 +110,7 @@ bench-scale: build
 bench-beyond: build
 	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 3 -warmup 2s -duration 3s
 
-## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; four minutes
+## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; ten minutes
 bench-collections: build
 	$(GO) run ./bench/compare -katakv bin/katakv -rounds 3 -warmup 100ms -duration 500ms -collections 10,1000,1000000
 

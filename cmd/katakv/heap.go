@@ -31,7 +31,8 @@ const (
 	// at most: a node that holds little takes little, however large its machine is. Where much is live, the heap may
 	// grow by one part in roomShare, since each collection takes as long as there is live data.
 	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
-	// A heap may always grow to smallHeapBytes, and beyond that by three quarters of what is live.
+	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
+	// quarters.
 	smallHeapBytes = 200 << 20
 	// leastPercent keeps the garbage collector from running all the time.
 	leastPercent = 4

@@ -59,7 +59,7 @@ type usage struct {
 	reads     atomic.Int64 // in the current period, up to idleReads
 
 	mu sync.Mutex // guards the fields below
-	// began is when the current period began, and before what committed was then. last is the result of the last period.
+	// began is when the current period began, and before what committed was then. last is that of the period before.
 	began  time.Time
 	before int64
 	last   activity
