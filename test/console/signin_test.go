@@ -26,12 +26,12 @@ func TestSignIn(t *testing.T) {
 	page.do("open the console again", chromedp.Navigate("http://"+c.nodes[0].HTTP+"/"))
 	page.wait("it asks for a password", `location.pathname === '/console/signin.html' && document.getElementById('password')`)
 	page.picture("signin")
-	page.do("guess", chromedp.SendKeys(chromedp.CSS("#password"), "wrong"+kb.Enter))
+	page.enter("password", "wrong")
 	page.wait("that is wrong", `document.getElementById('problem').textContent === 'The user or the password is wrong.'`)
-	page.do("type the right one", chromedp.SendKeys(chromedp.CSS("#password"), "hush"+kb.Enter))
+	page.enter("password", "hush")
 	page.wait("the console", `location.pathname === '/console/' && document.getElementById('state')?.textContent === 'All is well'`)
 	page.wait("every node has rates: the others believe this one", `[...document.querySelectorAll('.node dd')].filter((d) => d.textContent.endsWith('/s')).length === 6`)
-	page.do("get a key", chromedp.SendKeys(chromedp.CSS("#key"), "user:101\r"))
+	page.enter("key", "user:101")
 	page.wait("its value", `document.getElementById('value').value === 'Alice'`)
 	page.wait("three replicas have it", `document.querySelectorAll('#replicas tbody tr').length === 3 && !document.querySelector('#replicas .problem')`)
 
@@ -41,6 +41,16 @@ func TestSignIn(t *testing.T) {
 	page.wait("nobody is signed in", `document.getElementById('leave')?.hidden && document.getElementById('state').textContent === ''`)
 	page.do("try the console", chromedp.Navigate("http://"+c.nodes[0].HTTP+"/console/"))
 	page.wait("it asks again", `location.pathname === '/console/signin.html'`)
+}
+
+// enter types a text and Enter into the field with an id. It finds the field by a script: after a page has sent the
+// browser to another one, chromedp's selectors may still return nodes of the old page.
+func (p *tab) enter(id, text string) {
+	p.t.Helper()
+	field := fmt.Sprintf("document.getElementById(%q)", id)
+	p.wait("the field "+id+" has the focus",
+		fmt.Sprintf("document.readyState === 'complete' && (%[1]s.focus(), document.activeElement === %[1]s)", field))
+	p.do("type "+text, chromedp.KeyEvent(text+kb.Enter))
 }
 
 // redis sends a command to the node's plain port.
