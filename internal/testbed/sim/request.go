@@ -55,11 +55,21 @@ func (e *request) run() {
 		e.firstSent = c.queue.now
 	}
 	n := c.anyNode(e.rng)
-	if n == nil || n.savedMap.FeatureLevel < max(collectionsLevel, e.level) {
+	if n == nil || !e.isOfferedBy(n) {
 		c.after(retryPause, kindClient, uint64(e.number), e.run)
 		return
 	}
 	e.sendTo(n)
+}
+
+// isOfferedBy reports whether a node has the feature level that the request needs. For several slots that is the level
+// of its router, which gets a map last: until then it reads each shard at a moment of its own.
+func (e *request) isOfferedBy(n *Node) bool {
+	m := n.savedMap
+	if e.level >= command.PartsLevel {
+		m = n.router.Topology().Map
+	}
+	return m != nil && m.FeatureLevel >= max(collectionsLevel, e.level)
 }
 
 // maxTorn is how often a read is sent that finds its shards at different moments. Then it counts as refused.
