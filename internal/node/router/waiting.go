@@ -45,12 +45,19 @@ func (r *Router) beginWait(g *group) {
 		return
 	}
 	g.batch.waiting, g.named = g, g.request.Operations[0].Once != nil
-	g.sendBy, g.request.Until = g.waitsUntil, 0
-	if g.batch.Received != 0 && g.waitsUntil != forEver {
-		g.request.Until = g.batch.Received + g.waitsUntil - r.now
-	}
+	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
 		g.asksFor, g.request.Operations[0] = &op, op.AskLastIDs()
+	}
+	g.setWaitEnd()
+}
+
+// setWaitEnd tells the leader when the wait of a client's group ends, if that is known. The question for the last ids
+// gets no such deadline: it does not wait for elements, so the leader would refuse it when the time is over.
+func (g *group) setWaitEnd() {
+	g.request.Until = 0
+	if wait := g.request.Operations[0].Wait; wait != nil && g.batch.Received != 0 && g.waitsUntil != forEver {
+		g.request.Until = g.batch.Received + wait.Timeout
 	}
 }
 
@@ -68,6 +75,7 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 		r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})
 		return true
 	}
+	g.setWaitEnd()
 	r.route(g)
 	return true
 }

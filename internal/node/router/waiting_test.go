@@ -315,6 +315,24 @@ func TestReadsGoOnFromWhereTheyBegan(t *testing.T) {
 	}
 }
 
+// TestQuestionOutlastsAShortWait checks that only the XREAD itself has the deadline of the wait. A leader refuses any
+// other request that is still queued at its deadline, as the question for the last ids is behind a transaction.
+func TestQuestionOutlastsAShortWait(t *testing.T) {
+	h := newHarness(t)
+	h.lead(1, 1, 5)
+	read := command.New("xread", []byte("BLOCK"), []byte("1"), []byte("STREAMS"), h.key(1, 0), []byte("$"))
+	h.router.Start(h.now, &router.Batch{Mode: router.Forward, Received: time.Hour, Calls: []router.Call{{Operation: read}}})
+	asked := h.router.Effects().Submit[0]
+	if asked.Until != 0 {
+		t.Errorf("the question is refused at %v", asked.Until)
+	}
+	last := []command.Reply{{Kind: command.ReplyArray, Array: []command.Reply{command.BulkReply([]byte("7-1"))}}}
+	h.router.Completed(h.now+time.Second, []replica.Completion{{Request: asked, Replies: last}})
+	if got, want := h.router.Effects().Submit[0].Until, time.Hour+time.Millisecond; got != want {
+		t.Errorf("the read waits until %v, want %v", got, want)
+	}
+}
+
 // TestUnblockedWhileAsking has a wait end before the router knows from where on it reads.
 func TestUnblockedWhileAsking(t *testing.T) {
 	h := newHarness(t)
