@@ -101,6 +101,8 @@ func (n *Node) openEngine(m *backend) error {
 		CacheBytes:    n.cfg.CacheBytes,
 		MemTableBytes: n.cfg.MemTableBytes,
 		MustExist:     true, // since the node became a member
+		// A core reads its keys one after the other, and would wait for all clients at each of them.
+		ReadsMayYield: func() bool { return n.busyCores.Load() == 0 },
 		Logger:        n.cfg.Logger,
 		OnFlush: func() {
 			if m.flusher != nil {

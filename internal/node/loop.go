@@ -56,7 +56,10 @@ func (l *coreLoop) run(stop <-chan struct{}) (err error) {
 		if len(l.spare) > 0 {
 			l.queued.note(1, began-since)
 		}
-		if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
+		l.node.busyCores.Add(1)
+		err := l.node.machine.Turn(l, l.core, l.spare)
+		l.node.busyCores.Add(-1)
+		if err != nil {
 			return err
 		}
 		l.passes.note(1, clock.BootByNow()-began)

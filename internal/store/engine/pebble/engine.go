@@ -43,7 +43,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
-	opts.FS = disk.New(opts.FS)
+	opts.FS = &tableFiles{FS: disk.New(opts.FS), mayYield: opts.ReadsMayYield}
 	longGap := memtable.LongGap
 	if opts.ManualCompaction {
 		longGap = longGapManual

@@ -98,6 +98,9 @@ type Options struct {
 	ManualCompaction bool
 	// MustExist makes Open fail if dir has no engine, so that a lost engine is not replaced by an empty one.
 	MustExist bool
+	// ReadsMayYield reports whether a read that has to wait for the disk may let other goroutines run first. Then the
+	// disk serves many reads at once, but a single one takes longer on busy processors. Nil means never.
+	ReadsMayYield func() bool
 	// Logger gets Pebble's messages; nil discards them.
 	Logger *slog.Logger
 	// OnFlush is called after each flush, when Durable shows its effect. The package comment says what it may do.
