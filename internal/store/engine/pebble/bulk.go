@@ -1,11 +1,13 @@
 package pebble
 
 import (
-	"sync"
+	"errors"
 	"sync/atomic"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // A compaction of level 0 rewrites all of the level below, however little level 0 holds. It is done for readers, who
@@ -16,49 +18,63 @@ const (
 	// bulkPeriod is for how long commits and reads are counted. A short pause does not end a bulk load.
 	bulkPeriod = time.Second
 
-	// bulkBytes is how much must be committed in that time, and bulkBytesPerRead how much for each read of Pebble: a
+	// bulkBytes is how much must be committed in a second, and bulkBytesPerRead how much for each read of Pebble: a
 	// read through a deep level 0 costs as much as is saved on about a quarter of that.
 	bulkBytes, bulkBytesPerRead = 1 << 20, 4 << 10
 
-	// bulkGrowth limits the memtables that level 0 holds to a multiple of the size of the other levels, since they may
-	// all be overwritten records. On disk that is about twice the size.
+	// bulkGrowth limits the memtables that level 0 holds to a multiple of the size of the other levels, unless they
+	// bring new keys. So overwritten records take about twice the space of the others at most.
 	bulkGrowth = 3
 
-	// bulkLayers is how deep level 0 may get by waiting: about 900 MB with memtables of the default size.
-	bulkLayers = 40
+	// sampleKeys is of how many keys of a memtable one is looked up, to find out whether they are new. That costs less
+	// than a hundredth of writing the memtable.
+	sampleKeys = 4096
 
-	// bulkFreeBytes is how much of the disk must be free: several times what level 0 and its compactions then take.
+	// bulkLayers is how deep level 0 may get by waiting: about 1.8 GB with memtables of the default size.
+	bulkLayers = 80
+
+	// bulkFreeBytes is how much of the disk must be free: more than level 0 and its compactions then take.
 	bulkFreeBytes = 4 << 30
 )
 
 // bulk recognizes bulk loads, and says when compactions wait for them.
 type bulk struct {
-	committed *atomic.Int64 // bytes of all commits
-	reads     atomic.Int64  // of keys and spans in Pebble
-	hasRoom   atomic.Bool   // level 0 may grow
-
-	mu sync.Mutex // guards the fields below
-	// began is when the current period began, with the counts of that time. loading is the result of the last period.
-	began                        time.Time
-	committedBefore, readsBefore int64
-	loading                      bool
+	usage   *usage
+	loading periods[bool]
+	newKeys atomic.Bool // most keys of the last memtable were new
+	hasRoom atomic.Bool // level 0 may grow
 }
 
 // noteRoom takes the number of layers in level 0, and the sizes of the other levels, a memtable and the free disk.
 func (b *bulk) noteRoom(layers int, belowBytes, tableBytes, freeBytes int64) {
-	b.hasRoom.Store(int64(layers) < min(bulkGrowth*belowBytes/tableBytes, bulkLayers) && freeBytes >= bulkFreeBytes)
+	wastesLittle := b.newKeys.Load() || int64(layers) < bulkGrowth*belowBytes/tableBytes
+	b.hasRoom.Store(wastesLittle && layers < bulkLayers && freeBytes >= bulkFreeBytes)
 }
 
 // postponesCompactions reports whether compactions should wait.
 func (b *bulk) postponesCompactions() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	now := clock.Wall()
-	if length := now.Sub(b.began); length >= bulkPeriod {
-		committed, reads := b.committed.Load(), b.reads.Load()
-		bytes := committed - b.committedBefore
-		b.loading = float64(bytes) >= bulkBytes*length.Seconds() && bytes >= (reads-b.readsBefore)*bulkBytesPerRead
-		b.began, b.committedBefore, b.readsBefore = now, committed, reads
-	}
-	return b.loading && b.hasRoom.Load()
+	loading := b.loading.conclude(b.usage, bulkPeriod, func(r rates) bool {
+		return r.committed >= bulkBytes && r.committed >= r.fileReads*bulkBytesPerRead
+	})
+	return loading && b.hasRoom.Load()
 }
+
+// keySample looks up some of the keys that are about to be written to Pebble.
+type keySample struct {
+	db                 pebble.Reader
+	keys, asked, found int
+}
+
+// add takes the next key. A key that cannot be looked up counts as found.
+func (s *keySample) add(key []byte) {
+	if s.keys++; s.keys%sampleKeys != 0 {
+		return
+	}
+	s.asked++
+	if _, err := getCopy(s.db, key, func([]byte) []byte { return nil }); !errors.Is(err, engine.ErrNotFound) {
+		s.found++
+	}
+}
+
+// mostlyNew reports whether Pebble had fewer than half of the keys. It is false of too few keys to tell.
+func (s *keySample) mostlyNew() bool { return 2*s.found < s.asked }

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -20,22 +21,24 @@ func TestBulkLoadsPostponeCompactions(t *testing.T) {
 		committed, reads      int64
 		layers                int
 		belowBytes, freeBytes int64
-		want                  bool
+		newKeys, want         bool
 	}{
-		{"a load", much, 0, 5, 2 * table, bulkFreeBytes, true},
-		{"with some reads", much, much / bulkBytesPerRead, 5, 2 * table, bulkFreeBytes, true},
-		{"with more reads", much, much/bulkBytesPerRead + 1, 5, 2 * table, bulkFreeBytes, false},
-		{"few writes", bulkBytes / 2, 0, 5, 2 * table, bulkFreeBytes, false},
-		{"level 0 is large beside the rest", much, 0, 6, 2 * table, bulkFreeBytes, false},
-		{"level 0 is deep", much, 0, bulkLayers, 1000 * table, bulkFreeBytes, false},
-		{"a full disk", much, 0, 5, 2 * table, bulkFreeBytes - 1, false},
+		{"a load", much, 0, 5, 2 * table, bulkFreeBytes, false, true},
+		{"with some reads", much, much / bulkBytesPerRead, 5, 2 * table, bulkFreeBytes, false, true},
+		{"with more reads", much, much/bulkBytesPerRead + 1, 5, 2 * table, bulkFreeBytes, true, false},
+		{"few writes", bulkBytes / 2, 0, 5, 2 * table, bulkFreeBytes, true, false},
+		{"level 0 is large beside the rest", much, 0, 6, 2 * table, bulkFreeBytes, false, false},
+		{"but its keys are new", much, 0, 6, 2 * table, bulkFreeBytes, true, true},
+		{"level 0 is deep", much, 0, bulkLayers, 1000 * table, bulkFreeBytes, true, false},
+		{"a full disk", much, 0, 5, 2 * table, bulkFreeBytes - 1, true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := bulk{committed: new(atomic.Int64)}
+			b := bulk{usage: &usage{}}
+			b.newKeys.Store(test.newKeys)
 			b.noteRoom(test.layers, test.belowBytes, table, test.freeBytes)
 			b.postponesCompactions()
-			b.committed.Add(test.committed)
-			b.reads.Add(test.reads)
+			b.usage.committed.Add(test.committed)
+			b.usage.fileReads.Add(test.reads)
 			time.Sleep(bulkPeriod)
 			if got := b.postponesCompactions(); got != test.want {
 				t.Errorf("%s: compactions wait: %t, want %t", test.name, got, test.want)
@@ -45,6 +48,30 @@ func TestBulkLoadsPostponeCompactions(t *testing.T) {
 				t.Errorf("%s: compactions still wait when nothing is written", test.name)
 			}
 		})
+	}
+}
+
+func TestNewKeysAreToldFromOverwrittenOnes(t *testing.T) {
+	e, err := Open("state", Options{FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = e.Close() }()
+	const keys = 4 * sampleKeys
+	for _, step := range []struct {
+		first int
+		want  bool
+	}{{0, true}, {0, false}, {keys / 4, false}, {keys, true}} {
+		b := e.NewBatch()
+		for i := range keys {
+			b.Set(fmt.Appendf(nil, "key %06d", step.first+i), []byte("value"))
+		}
+		if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		if got := e.writer.bulk.newKeys.Load(); got != step.want {
+			t.Errorf("the keys from %d on count as new: %t, want %t", step.first, got, step.want)
+		}
 	}
 }
 

@@ -87,7 +87,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	if value, state := e.memtables.Get(key); state != memtable.Unknown {
 		return result(bytes.Clone(value), state)
 	}
-	e.writer.bulk.reads.Add(1)
+	e.writer.pace.usage.fileReads.Add(1)
 	return get(e.db, key)
 }
 
@@ -104,7 +104,7 @@ func (e *Engine) GetShared(key []byte) ([]byte, error) {
 	case memtable.Deleted:
 		return nil, engine.ErrNotFound
 	}
-	e.writer.bulk.reads.Add(1)
+	e.writer.pace.usage.fileReads.Add(1)
 	return getCopy(e.db, key, func(value []byte) []byte { return e.values.Add(place, key, value) })
 }
 
@@ -122,7 +122,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
-	e.writer.bulk.reads.Add(1)
+	e.writer.pace.usage.fileReads.Add(1)
 	var iter *pebble.Iterator
 	var err error
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
@@ -172,7 +172,7 @@ func (e *Engine) sweepValues() {
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
-	s := &snapshot{reads: &e.writer.bulk.reads}
+	s := &snapshot{reads: &e.writer.pace.usage.fileReads}
 	s.view = e.memtables.View(func() { s.db = e.db.NewSnapshot() })
 	return s
 }

@@ -65,7 +65,7 @@ const (
 
 	// l0StopWrites is the read amplification of level 0 at which commits wait for compactions. It is far above
 	// bulkLayers, because a core that waits cannot serve any request.
-	l0StopWrites = 96
+	l0StopWrites = 160
 
 	// lBaseMaxBytes is the size of the first level below 0. While that level is the only one, up to ten times this
 	// size, Pebble leaves two layers in level 0 for each lBaseMaxBytes of it, which every read has to look into.

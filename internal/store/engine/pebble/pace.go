@@ -24,9 +24,16 @@ const (
 	// at most from those who read.
 	quietRest = 3 * time.Millisecond
 
-	// quietBytes is how much may be committed in a period of measurePeriod that counts as quiet. The work keeps up with
-	// ten times as much, rests included.
-	quietBytes, measurePeriod = 128 << 10, 100 * time.Millisecond
+	// measurePeriod is for how long commits and reads are counted to choose the pace.
+	measurePeriod = 100 * time.Millisecond
+
+	// quietBytes is how much may be committed in a second that counts as quiet. The work keeps up with ten times as
+	// much, rests included.
+	quietBytes = 1280 << 10
+
+	// quietFileReads is how often Pebble may be read in such a second. More of these reads lose more time to a deep
+	// level 0 than to the compactions that remove it.
+	quietFileReads = 1000
 
 	// idleReads is how many reads a quiet period must have for the work to slow down for them. With fewer, it leaves
 	// out all rests but one in idleTurns, and is done before readers come.
@@ -34,11 +41,12 @@ const (
 )
 
 // pace decides whether writing, flushing and compacting tables pauses for other goroutines. It does, unless somebody
-// waits for the result or the work falls behind while commits come.
+// waits for the result or the work falls behind while the engine is busy.
 type pace struct {
 	waiters atomic.Int32 // callers of hurry that have not called done
 	behind  atomic.Bool  // set by choosePace
 	usage   usage
+	periods periods[activity]
 	turns   atomic.Uint32 // calls of rest while the engine is idle
 	// resting makes quiet rests follow each other, so that several compactions together take no more than one.
 	resting sync.Mutex
@@ -48,47 +56,22 @@ type pace struct {
 type activity uint8
 
 const (
-	busy  activity = iota // many commits came
-	quiet                 // few commits, and many reads
-	idle                  // few of both
+	busy  activity = iota // many commits, or many reads of Pebble
+	quiet                 // few of those, and many reads from memory
+	idle                  // few of all
 )
 
-// usage measures how much is committed and read.
-type usage struct {
-	committed atomic.Int64 // bytes of all commits
-	reads     atomic.Int64 // in the current period, up to idleReads
-
-	mu sync.Mutex // guards the fields below
-	// began is when the current period began, and before what committed was then. last is that of the period before.
-	began  time.Time
-	before int64
-	last   activity
-}
-
-// countRead counts a read. Once there are enough, readers no longer write to memory that they share.
-func (u *usage) countRead() {
-	if u.reads.Load() < idleReads {
-		u.reads.Add(1)
-	}
-}
-
 // activity returns how much the engine was used lately.
-func (u *usage) activity() activity {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	now, committed := clock.Wall(), u.committed.Load()
-	if length := now.Sub(u.began); length >= measurePeriod {
-		switch reads := u.reads.Swap(0); {
-		case u.began.IsZero() || (committed-u.before)/int64(length/measurePeriod) > quietBytes:
-			u.last = busy
+func (p *pace) activity() activity {
+	return p.periods.conclude(&p.usage, measurePeriod, func(r rates) activity {
+		switch reads := p.usage.reads.Swap(0); {
+		case r.committed > quietBytes || r.fileReads > quietFileReads:
+			return busy
 		case reads >= idleReads:
-			u.last = quiet
-		default:
-			u.last = idle
+			return quiet
 		}
-		u.began, u.before = now, committed
-	}
-	return u.last
+		return idle
+	})
 }
 
 // hurry stops the pauses until done is called.
@@ -99,7 +82,7 @@ func (p *pace) hurry() (done func()) {
 
 // rest pauses the caller, unless somebody waits or the work falls behind.
 func (p *pace) rest() {
-	switch now := p.usage.activity(); {
+	switch now := p.activity(); {
 	case p.waiters.Load() > 0, now == busy && p.behind.Load(), now == idle && p.turns.Add(1)%idleTurns != 0:
 		runtime.Gosched()
 	case now == quiet:

@@ -34,7 +34,7 @@ func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pace{}
 		took := func(keys int) time.Duration {
-			p.usage.activity()
+			p.activity()
 			p.usage.committed.Add(quietBytes + 1)
 			time.Sleep(measurePeriod)
 			began, turns := time.Now(), throttle{pace: p}
@@ -55,10 +55,19 @@ func TestPace(t *testing.T) {
 		if got := took(3 * throttleKeys); got != 0 {
 			t.Errorf("rested for %v while too much piled up", got)
 		}
-		for reads, want := range map[int]time.Duration{idleReads: idleTurns * quietRest, idleReads - 1: throttleRest} {
+		p.behind.Store(false)
+		for _, test := range []struct {
+			reads, fileReads int64
+			want             time.Duration
+		}{
+			{idleReads - 1, 0, throttleRest},
+			{idleReads, 0, idleTurns * quietRest},
+			{idleReads, quietFileReads, idleTurns * throttleRest},
+		} {
 			time.Sleep(measurePeriod)
-			p.usage.activity()
-			for range reads {
+			p.activity()
+			p.usage.fileReads.Add(test.fileReads)
+			for range test.reads {
 				p.usage.countRead()
 			}
 			time.Sleep(measurePeriod)
@@ -66,8 +75,8 @@ func TestPace(t *testing.T) {
 			for range idleTurns * throttleKeys {
 				turns.countKey()
 			}
-			if got := time.Since(began); got != want {
-				t.Errorf("rested for %v after %d reads and no writes, want %v", got, reads, want)
+			if got := time.Since(began); got != test.want {
+				t.Errorf("rested for %v without writes, after %+v", got, test)
 			}
 		}
 	})

@@ -64,7 +64,7 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
 	}
-	w.bulk.committed = &w.pace.usage.committed
+	w.bulk.usage = &w.pace.usage
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
 		w.pace.hurry()
@@ -164,8 +164,12 @@ func (e *Engine) writeSealed() error {
 		) error {
 			b := e.db.NewBatchWithSize(bytes + batchRoom) // growing the batch would copy all of it without a pause
 			lookup := keyLookup{db: e.db}
-			writeTo(&batch{b: b, throttle: throttle{pace: &e.writer.pace}}, lookup.exists)
+			to := &batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: keySample{db: e.db}}
+			writeTo(to, lookup.exists)
 			lookup.close()
+			if to.sample.asked > 0 {
+				e.writer.bulk.newKeys.Store(to.sample.mostlyNew())
+			}
 			if err := e.db.Apply(b, pebble.NoSync); err != nil {
 				return fmt.Errorf("write to state engine: %w", err)
 			}
@@ -186,11 +190,13 @@ func (e *Engine) writeSealed() error {
 type batch struct {
 	b        *pebble.Batch
 	throttle throttle
+	sample   keySample
 }
 
 // Set implements memtable.Writer.
 func (b *batch) Set(key, value []byte) {
 	b.throttle.countKey()
+	b.sample.add(key)
 	op := b.b.SetDeferred(len(key), len(value))
 	copy(op.Key, key)
 	copy(op.Value, value)

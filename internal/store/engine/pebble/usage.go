@@ -1,0 +1,52 @@
+package pebble
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// usage counts what an engine is asked to do. Flushes and compactions choose their pace by it.
+type usage struct {
+	committed atomic.Int64 // bytes of all commits
+	fileReads atomic.Int64 // of keys and spans in Pebble
+	// reads counts reads of keys, wherever they are found, since pace last took the count. It stops at idleReads.
+	reads atomic.Int64
+}
+
+// countRead counts a read. Once there are enough, readers no longer write to memory that they share.
+func (u *usage) countRead() {
+	if u.reads.Load() < idleReads {
+		u.reads.Add(1)
+	}
+}
+
+// rates says how many bytes were committed in a second, and how often Pebble was read.
+type rates struct{ committed, fileReads float64 }
+
+// periods divides time into periods, and remembers a conclusion from the usage in the last one.
+type periods[T any] struct {
+	mu sync.Mutex
+	// began is when the current period began, with the counts of that time.
+	began                time.Time
+	committed, fileReads int64
+	last                 T
+}
+
+// conclude returns the conclusion from the last period, or T's zero value during the first. If the current period has
+// lasted for length, conclude ends it first and calls from.
+func (p *periods[T]) conclude(u *usage, length time.Duration, from func(rates) T) T {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := clock.Wall()
+	if lasted := now.Sub(p.began); lasted >= length {
+		committed, fileReads := u.committed.Load(), u.fileReads.Load()
+		if seconds := lasted.Seconds(); !p.began.IsZero() {
+			p.last = from(rates{float64(committed-p.committed) / seconds, float64(fileReads-p.fileReads) / seconds})
+		}
+		p.began, p.committed, p.fileReads = now, committed, fileReads
+	}
+	return p.last
+}
