@@ -20,16 +20,16 @@ const (
 	// polls the network only every ten milliseconds, and a write would wait for that on each node that it passes.
 	throttleRest = time.Millisecond
 
-	// quietRest replaces throttleRest while few commits come. What is left of a load then takes a tenth of a processor
-	// at most from those who read.
-	quietRest = 3 * time.Millisecond
+	// quietRest replaces throttleRest while few commits come. What is left of a load then takes about a twentieth of a
+	// processor from those who read.
+	quietRest = 8 * time.Millisecond
 
 	// measurePeriod is for how long commits and reads are counted to choose the pace.
 	measurePeriod = 100 * time.Millisecond
 
 	// quietBytes is how much may be committed in a second that counts as quiet. The work keeps up with ten times as
 	// much, rests included.
-	quietBytes = 1280 << 10
+	quietBytes = 512 << 10
 
 	// quietFileReads is how often Pebble may be read in such a second. More of these reads lose more time to a deep
 	// level 0 than to the compactions that remove it.
