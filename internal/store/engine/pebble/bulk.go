@@ -26,9 +26,9 @@ const (
 	// bring new keys. So overwritten records take about twice the space of the others at most.
 	bulkGrowth = 3
 
-	// sampleKeys is of how many keys of a memtable one is looked up, to find out whether they are new. That costs less
-	// than a hundredth of writing the memtable.
-	sampleKeys = 4096
+	// sampleBytes says how many keys of a memtable are looked up to find out whether they are new: one for so many bytes
+	// of keys and values, or about fifty of a full one.
+	sampleBytes = 512 << 10
 
 	// bulkLayers is how deep level 0 may get by waiting: about 1.8 GB with memtables of the default size.
 	bulkLayers = 80
@@ -61,20 +61,27 @@ func (b *bulk) postponesCompactions() bool {
 
 // keySample looks up some of the keys that are about to be written to Pebble.
 type keySample struct {
-	db                 pebble.Reader
-	keys, asked, found int
+	db           pebble.Reader
+	bytes        int // since the last lookup
+	asked, found int
 }
 
-// add takes the next key. A key that cannot be looked up counts as found.
-func (s *keySample) add(key []byte) {
-	if s.keys++; s.keys%sampleKeys != 0 {
+// add takes the next record. A key that cannot be looked up counts as found.
+func (s *keySample) add(key, value []byte) {
+	if s.bytes += len(key) + len(value); s.bytes < sampleBytes {
 		return
 	}
+	s.bytes = 0
 	s.asked++
 	if _, err := getCopy(s.db, key, func([]byte) []byte { return nil }); !errors.Is(err, engine.ErrNotFound) {
 		s.found++
 	}
 }
 
-// mostlyNew reports whether Pebble had fewer than half of the keys. It is false of too few keys to tell.
-func (s *keySample) mostlyNew() bool { return 2*s.found < s.asked }
+// noteSample records whether Pebble had fewer than half of the keys. A memtable that was too small for a lookup changes
+// nothing.
+func (b *bulk) noteSample(s *keySample) {
+	if s.asked > 0 {
+		b.newKeys.Store(2*s.found < s.asked)
+	}
+}

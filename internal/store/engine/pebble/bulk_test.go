@@ -57,14 +57,14 @@ func TestNewKeysAreToldFromOverwrittenOnes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = e.Close() }()
-	const keys = 4 * sampleKeys
+	const keys, valueBytes = 4 * 128, sampleBytes / 128
 	for _, step := range []struct {
 		first int
 		want  bool
 	}{{0, true}, {0, false}, {keys / 4, false}, {keys, true}} {
 		b := e.NewBatch()
 		for i := range keys {
-			b.Set(fmt.Appendf(nil, "key %06d", step.first+i), []byte("value"))
+			b.Set(fmt.Appendf(nil, "key %06d", step.first+i), make([]byte, valueBytes))
 		}
 		if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
 			t.Fatal(err)

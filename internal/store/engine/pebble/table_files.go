@@ -58,11 +58,12 @@ func (t *bufferedTable) Sync() error { return t.flushAnd(t.File.Sync) }
 // SyncData implements vfs.File.
 func (t *bufferedTable) SyncData() error { return t.flushAnd(t.File.SyncData) }
 
-// SyncTo implements vfs.File. It only starts writing to the disk, and never reports the whole file as synced: the end
-// may still be in the buffer.
+// SyncTo implements vfs.File.
 func (t *bufferedTable) SyncTo(length int64) (fullSync bool, err error) {
-	_, err = t.File.SyncTo(length)
-	return false, err
+	if err := t.buffer.Flush(); err != nil {
+		return false, err
+	}
+	return t.File.SyncTo(length)
 }
 
 // Close implements vfs.File.
@@ -77,8 +78,8 @@ func (t *bufferedTable) flushAnd(sync func() error) error {
 
 // yieldingTable is a table whose readers let other goroutines run while the disk works.
 //
-// A goroutine in a system call keeps its processor for up to ten milliseconds. So with plain reads the disk
-// gets only one request for each processor at a time, and the processors are idle meanwhile.
+// A goroutine in a system call keeps its processor for up to ten milliseconds. So with plain reads the disk gets only
+// one request for each processor at a time, and the processors are idle meanwhile.
 type yieldingTable struct {
 	vfs.File
 	fd       int

@@ -167,9 +167,7 @@ func (e *Engine) writeSealed() error {
 			to := &batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: keySample{db: e.db}}
 			writeTo(to, lookup.exists)
 			lookup.close()
-			if to.sample.asked > 0 {
-				e.writer.bulk.newKeys.Store(to.sample.mostlyNew())
-			}
+			e.writer.bulk.noteSample(&to.sample)
 			if err := e.db.Apply(b, pebble.NoSync); err != nil {
 				return fmt.Errorf("write to state engine: %w", err)
 			}
@@ -196,7 +194,7 @@ type batch struct {
 // Set implements memtable.Writer.
 func (b *batch) Set(key, value []byte) {
 	b.throttle.countKey()
-	b.sample.add(key)
+	b.sample.add(key, value)
 	op := b.b.SetDeferred(len(key), len(value))
 	copy(op.Key, key)
 	copy(op.Value, value)
