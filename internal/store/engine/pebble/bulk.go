@@ -26,8 +26,8 @@ const (
 	// bring new keys. So overwritten records take about twice the space of the others at most.
 	bulkGrowth = 3
 
-	// sampleBytes says how many keys of a memtable are looked up to find out whether they are new: one for so many bytes
-	// of keys and values, or about fifty of a full one.
+	// sampleBytes says how many keys of a memtable are looked up to find out whether they are new: one for so many
+	// bytes of keys and values, or about fifty of a full one.
 	sampleBytes = 512 << 10
 
 	// bulkLayers is how deep level 0 may get by waiting: about 1.8 GB with memtables of the default size.
