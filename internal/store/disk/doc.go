@@ -4,10 +4,11 @@
 // others are closed. A failed sync cannot be repeated, whatever its cause: the operating system marks the pages that it
 // could not write as clean. The next sync succeeds, and readers get data from memory that is on no disk.
 //
-// A [SyncedWriter] is for logs: many small writes, each followed by a sync.
+// A [SyncedWriter] is for logs: many small writes, each followed by a sync. A [ReadQueue] is for many small reads of
+// more data than the kernel can cache.
 //
 // # Concurrency
 //
 // File systems and files of this package may be used by as many goroutines as those that they wrap, a SyncedWriter by
-// one at a time.
+// one at a time, a ReadQueue by any number.
 package disk

@@ -19,7 +19,7 @@ type SyncedWriter struct {
 	Direct bool
 
 	file   vfs.File
-	queue  *aioQueue   // nil until the first file that can be written directly
+	queue  *writeQueue // nil until the first file that can be written directly
 	direct *directFile // a second descriptor of file; nil if writes go through the page cache
 }
 
@@ -32,7 +32,7 @@ func (w *SyncedWriter) Use(f vfs.File) {
 		return
 	}
 	if w.queue == nil {
-		if w.queue = newAIOQueue(); w.queue == nil {
+		if w.queue = newWriteQueue(); w.queue == nil {
 			w.Direct = false
 			return
 		}

@@ -1,0 +1,154 @@
+package disk
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/invariant"
+)
+
+const (
+	// queuedReads is how many reads a ReadQueue has under way; more wait for a place. It keeps a fast SSD busy.
+	queuedReads = 256
+
+	// maxBatchReads is how many reads are submitted together at most. The disk would be idle while more are collected.
+	maxBatchReads = 16
+
+	// maxQueuedBytes is the size of each read's buffer. A larger read costs the processor little for its bytes anyway.
+	maxQueuedBytes = 4 * blockBytes
+)
+
+// ReadQueue does small reads of many goroutines past the page cache. It submits those that come together with one
+// system call, and no thread blocks. That takes less processor time than a read that misses the page cache.
+//
+// The zero value is ready for use, and takes nothing from the kernel before its first read.
+type ReadQueue struct {
+	starting   sync.Once
+	aio        *aioQueue // nil if the kernel gives none
+	reads      []queuedRead
+	free       chan *queuedRead
+	delivering sync.WaitGroup
+	submitted  atomic.Int64
+
+	mu      sync.Mutex
+	batch   [maxBatchReads]*request // not submitted yet
+	batched int
+}
+
+// queuedRead is a place in a ReadQueue. Its index is the number of its request.
+type queuedRead struct {
+	request *request
+	buffer  []byte
+	result  chan int64 // as in an event
+}
+
+func (q *ReadQueue) start() {
+	if q.aio = newAIOQueue(queuedReads); q.aio == nil {
+		return
+	}
+	q.reads, q.free = make([]queuedRead, queuedReads), make(chan *queuedRead, queuedReads)
+	buffers := alignedBuffer(queuedReads * maxQueuedBytes)
+	for i := range q.reads {
+		r := &q.reads[i]
+		r.request, r.result = q.aio.newRequest(opcodeRead), make(chan int64, 1)
+		r.request.number, r.buffer = uint64(i), buffers[i*maxQueuedBytes:][:maxQueuedBytes]
+		q.free <- r
+	}
+	q.delivering.Go(q.deliver)
+}
+
+// Close releases the queue. No read may be under way, or follow.
+func (q *ReadQueue) Close() {
+	if q.aio != nil {
+		q.aio.close()
+		q.delivering.Wait()
+	}
+}
+
+// Reads returns how many reads the kernel has taken.
+func (q *ReadQueue) Reads() int64 { return q.submitted.Load() }
+
+// deliver wakes the goroutines whose reads are completed, until the queue is closed.
+func (q *ReadQueue) deliver() {
+	events := make([]event, queuedReads)
+	_ = q.aio.raw.Read(func(uintptr) bool {
+		n, errno := q.aio.completed(events)
+		invariant.Check(errno == 0, "ask for completed reads: %v", errno)
+		for _, e := range events[:n] {
+			q.reads[e.number].result <- e.result
+		}
+		return false
+	})
+}
+
+// submit adds a request to the batch. The goroutine that begins a batch lets all others run, so that they can add their
+// requests, and then passes it to the kernel, unless it became full before.
+func (q *ReadQueue) submit(r *request) {
+	q.mu.Lock()
+	q.batch[q.batched] = r
+	q.batched++
+	if q.batched == 1 {
+		q.mu.Unlock()
+		runtime.Gosched()
+		q.mu.Lock()
+	} else if q.batched < maxBatchReads {
+		q.mu.Unlock()
+		return
+	}
+	batch, n := q.batch, q.batched
+	q.batched = 0
+	q.mu.Unlock()
+	if n == 0 {
+		return
+	}
+	taken := q.aio.submit(batch[:n])
+	q.submitted.Add(int64(taken))
+	for _, refused := range batch[taken:n] {
+		q.reads[refused.number].result <- -int64(unix.EAGAIN)
+	}
+}
+
+// QueuedFile is a file that is read through a ReadQueue.
+type QueuedFile struct {
+	queue *ReadQueue
+	fd    int
+}
+
+// Open opens the file of fd a second time. It returns nil if the kernel or the file system cannot serve the queue.
+func (q *ReadQueue) Open(fd uintptr) *QueuedFile {
+	again, ok := reopenDirect(fd, unix.O_RDONLY)
+	if !ok {
+		return nil
+	}
+	f := &QueuedFile{queue: q, fd: again}
+	if q.starting.Do(q.start); q.aio == nil {
+		f.Close()
+		return nil
+	}
+	return f
+}
+
+// Close closes the second descriptor.
+func (f *QueuedFile) Close() { _ = unix.Close(f.fd) } // it was only read
+
+// TryReadAt fills p with the bytes at an offset. It returns false if p is too large, the file ends before, or the read
+// fails. An ordinary read then gives the bytes or the error.
+func (f *QueuedFile) TryReadAt(p []byte, offset int64) bool {
+	before := int(offset % blockBytes)
+	end := before + len(p)
+	if len(p) == 0 || end > maxQueuedBytes {
+		return false
+	}
+	r := <-f.queue.free
+	defer func() { f.queue.free <- r }()
+	r.request.aim(f.fd, r.buffer[:(end+blockBytes-1)/blockBytes*blockBytes], offset-int64(before))
+	f.queue.submit(r.request)
+	if <-r.result < int64(end) {
+		return false
+	}
+	copy(p, r.buffer[before:])
+	return true
+}
