@@ -124,6 +124,11 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 			Counter: true, Value: float64(m.CacheMisses),
 		},
 		{
+			Name:    "katakv_state_direct_reads_total",
+			Help:    "Blocks that were read past the kernel's cache, because the data is far larger than memory.",
+			Counter: true, Value: float64(m.DirectReads),
+		},
+		{
 			Name:    "katakv_state_flushes_total",
 			Help:    "Memtables that the state engine has written to disk.",
 			Counter: true, Value: float64(m.Flushes),

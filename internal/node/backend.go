@@ -100,6 +100,7 @@ func (n *Node) openEngine(m *backend) error {
 	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
 		CacheBytes:    n.cfg.CacheBytes,
 		MemTableBytes: n.cfg.MemTableBytes,
+		MachineBytes:  n.cfg.MachineBytes,
 		MustExist:     true, // since the node became a member
 		// A core reads its keys one after the other, and would wait for all clients at each of them.
 		ReadsMayYield: func() bool { return n.busyCores.Load() == 0 },

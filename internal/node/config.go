@@ -49,6 +49,7 @@ type Config struct {
 	InflightBytes          int
 	CacheBytes             int64
 	MemTableBytes          int64
+	MachineBytes           int64
 	WindowBytes            int
 	SnapshotBytesPerSecond int
 

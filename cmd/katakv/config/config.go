@@ -57,6 +57,8 @@ type Config struct {
 	Cores int
 	// MemoryBytes is the resident memory that the node aims to stay below; 0 until FitMemory has chosen the default.
 	MemoryBytes int64
+	// MachineBytes is no setting: FitMemory sets it to the memory of the machine, or of the container if that is less.
+	MachineBytes int64
 	// CopyBytesPerSecond limits what the node sends when replicas are copied.
 	CopyBytesPerSecond int64
 	// InsecureListen allows to listen beyond loopback without TLS, and to serve clients of other machines while no

@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -93,6 +94,9 @@ func TestMemoryOfANode(t *testing.T) {
 		problem := cfg.MemoryProblem(test.container)
 		if cfg.MemoryBytes != test.want || !strings.Contains(problem, test.problem) || (test.problem == "") != (problem == "") {
 			t.Errorf("%+v: got %s, %q", test, config.FormatBytes(cfg.MemoryBytes), problem)
+		}
+		if want := cmp.Or(test.container, test.machine>>10<<10); cfg.MachineBytes != want {
+			t.Errorf("%+v: the machine counts as %d bytes, want %d", test, cfg.MachineBytes, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"strconv"
@@ -32,9 +33,12 @@ func FindRoom(root fs.FS, nodes string) Room {
 	return Room{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
 }
 
-// FitMemory sets the memory of a node that was given none. sized says that the node's memory follows the machine, which
-// is not so for nodes of earlier releases.
+// FitMemory sets MachineBytes, and the memory of a node that was given none. sized says that the node's memory follows
+// the machine, which is not so for nodes of earlier releases.
 func (c *Config) FitMemory(room Room, sized bool) {
+	if c.MachineBytes = room.MachineBytes; room.ContainerBytes > 0 {
+		c.MachineBytes = min(cmp.Or(room.MachineBytes, room.ContainerBytes), room.ContainerBytes)
+	}
 	if c.MemoryBytes != 0 {
 		return
 	}

@@ -130,6 +130,7 @@ type Metrics struct {
 	// value there, and the others.
 	ValueCacheBytes        int64
 	CacheHits, CacheMisses uint64
+	DirectReads            int64 // of blocks, past the kernel's page cache
 	Flushes                int64
 	Compactions            int64
 	WriteStalls            int64

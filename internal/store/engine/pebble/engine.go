@@ -27,6 +27,7 @@ type Engine struct {
 	options      *pebble.Options
 	memtables    *memtable.Tables // commits that Pebble does not have yet
 	writer       *tableWriter
+	reads        *tableReads
 	values       *valuecache.Cache
 	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
 	staging      string
@@ -43,12 +44,13 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
-	opts.FS = &tableFiles{FS: disk.New(opts.FS), mayYield: opts.ReadsMayYield}
+	reads := &tableReads{mayYield: opts.ReadsMayYield, pageCache: pageCache{machineBytes: opts.MachineBytes}}
+	opts.FS = &tableFiles{FS: disk.New(opts.FS), reads: reads}
 	longGap := memtable.LongGap
 	if opts.ManualCompaction {
 		longGap = longGapManual
 	}
-	e := &Engine{memtables: memtable.New(longGap), writer: newTableWriter(&opts)}
+	e := &Engine{memtables: memtable.New(longGap), writer: newTableWriter(&opts), reads: reads}
 	if opts.ManualCompaction {
 		e.removals = newDeferredRemovals(opts.FS)
 		opts.FS = e.removals
@@ -59,6 +61,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 	defer cache.Unref()
 	e.options.Cache, e.values = cache, values
 	db, err := pebble.Open(dir, e.options)
+	if err != nil {
+		reads.queue.Close()
+	}
 	if errors.Is(err, pebble.ErrDBDoesNotExist) {
 		return nil, fmt.Errorf("%s holds no state engine any more: the data directory is damaged; %s",
 			dir, katakv.RejoinAdvice)
@@ -68,7 +73,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	}
 	e.db = db
 	if err := errors.Join(e.removeObsolete(), e.clearStaging()); err != nil {
-		return nil, errors.Join(fmt.Errorf("open state engine: clear %s: %w", e.staging, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("open state engine: clear %s: %w", e.staging, err), e.Close())
 	}
 	return e, nil
 }
@@ -233,6 +238,7 @@ func (e *Engine) Metrics() engine.Metrics {
 		DiskBytes:     int64(m.DiskSpaceUsage()),
 		MemTableBytes: int64(m.MemTable.Size) + e.memtables.Bytes(),
 		CacheBytes:    m.BlockCache.Size,
+		DirectReads:   e.reads.queue.Reads(),
 		Flushes:       m.Flush.Count,
 		Compactions:   m.Compact.Count,
 		WriteStalls:   e.counters.writeStalls.Load(),
@@ -244,6 +250,7 @@ func (e *Engine) Close() error {
 	defer e.writer.pace.hurry()()
 	e.writer.background.Wait()
 	err := e.db.Close()
+	e.reads.queue.Close()
 	if e.removals != nil {
 		err = errors.Join(err, e.removals.removeAll())
 	}

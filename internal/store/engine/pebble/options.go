@@ -43,10 +43,11 @@ const (
 	// flushed.
 	usualMemTables = 2
 
-	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They take at
-	// most a fifth (openFilesShare) of the files that the process may open. Pebble itself needs 64.
+	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They are at most
+	// a tenth (openFilesShare) of the files that the process may open, since each may be opened a second time to bypass
+	// the page cache. Pebble itself needs 64.
 	maxOpenFiles   = 10_000
-	openFilesShare = 5
+	openFilesShare = 10
 
 	// bloomBitsPerKey makes one in a hundred reads of an absent key read a block needlessly.
 	bloomBitsPerKey = 10
@@ -101,6 +102,9 @@ type Options struct {
 	// ReadsMayYield reports whether a read that has to wait for the disk may let other goroutines run first. Then the
 	// disk serves many reads at once, but a single one takes longer on busy processors. Nil means never.
 	ReadsMayYield func() bool
+	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if the
+	// tables are larger than that and the cache seldom has what they want. 0 means never.
+	MachineBytes int64
 	// Logger gets Pebble's messages; nil discards them.
 	Logger *slog.Logger
 	// OnFlush is called after each flush, when Durable shows its effect. The package comment says what it may do.

@@ -3,12 +3,10 @@ package pebble
 import (
 	"bufio"
 	"errors"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"golang.org/x/sys/unix"
 )
 
 // tableWriteBytes is how much of a table is written at a time. Pebble would make a system call for each 4 KiB, and the
@@ -19,7 +17,7 @@ const tableWriteBytes = 256 << 10
 // pointer, because Pebble compares file systems.
 type tableFiles struct {
 	vfs.FS
-	mayYield func() bool // see Options.ReadsMayYield
+	reads *tableReads
 }
 
 // Unwrap implements vfs.FS.
@@ -37,10 +35,10 @@ func (fs *tableFiles) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 // Open implements vfs.FS. Pebble opens a table for random reads, and a second time if it reads much of it in order.
 func (fs *tableFiles) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.Open(name, opts...)
-	if err != nil || fs.mayYield == nil || !slices.Contains(opts, vfs.RandomReadsOption) || f.Fd() == vfs.InvalidFd {
+	if err != nil || !slices.Contains(opts, vfs.RandomReadsOption) {
 		return f, err
 	}
-	return &yieldingTable{File: f, fd: int(f.Fd()), mayYield: fs.mayYield}, nil
+	return fs.reads.wrap(f)
 }
 
 // bufferedTable is a table that is being written. Nobody reads it before it is closed.
@@ -74,31 +72,4 @@ func (t *bufferedTable) flushAnd(sync func() error) error {
 		return err
 	}
 	return sync()
-}
-
-// yieldingTable is a table whose readers let other goroutines run while the disk works.
-//
-// A goroutine in a system call keeps its processor for up to ten milliseconds. So with plain reads the disk gets only
-// one request for each processor at a time, and the processors are idle meanwhile.
-type yieldingTable struct {
-	vfs.File
-	fd       int
-	mayYield func() bool
-}
-
-// ReadAt implements vfs.File. If the kernel does not have the bytes in memory, it starts reading them, lets others
-// start their reads, and then waits. The last step alone gives the result, so errors of the others do not matter.
-func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
-	if !t.mayYield() {
-		return t.File.ReadAt(p, offset)
-	}
-	n, err := unix.Preadv2(t.fd, [][]byte{p}, offset, unix.RWF_NOWAIT)
-	switch {
-	case err == nil && n == len(p):
-		return n, nil
-	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
-		_ = unix.Fadvise(t.fd, offset, int64(len(p)), unix.FADV_WILLNEED)
-		runtime.Gosched()
-	}
-	return t.File.ReadAt(p, offset)
 }

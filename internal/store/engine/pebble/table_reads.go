@@ -1,0 +1,89 @@
+package pebble
+
+import (
+	"errors"
+	"runtime"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+// tableReads is what the reads of all tables share.
+type tableReads struct {
+	mayYield  func() bool // see Options.ReadsMayYield
+	pageCache pageCache
+	queue     disk.ReadQueue
+}
+
+// wrap returns a table that reads f. It closes f after an error.
+func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
+	if r.mayYield == nil || f.Fd() == vfs.InvalidFd {
+		return f, nil
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	r.pageCache.tableBytes.Add(info.Size())
+	return &yieldingTable{File: f, fd: int(f.Fd()), bytes: info.Size(), reads: r}, nil
+}
+
+// yieldingTable is a table whose readers let other goroutines run while the disk works.
+//
+// A goroutine in a system call keeps its processor for up to ten milliseconds. So with plain reads the disk gets only
+// one request for each processor at a time, and the processors are idle meanwhile.
+type yieldingTable struct {
+	vfs.File
+	fd    int
+	bytes int64
+	reads *tableReads
+
+	opening sync.Once
+	queued  *disk.QueuedFile // nil before the first read past the page cache, or if there can be none
+}
+
+// ReadAt implements vfs.File. If a faster way fails, a plain read gives the bytes or the error.
+func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
+	if t.reads.mayYield() && (t.tryPastPageCache(p, offset) || t.tryPageCache(p, offset)) {
+		return len(p), nil
+	}
+	return t.File.ReadAt(p, offset)
+}
+
+// tryPastPageCache fills p from the disk, if the page cache is not worth asking.
+func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
+	if t.reads.pageCache.worthAsking(clock.Monotonic()) {
+		return false
+	}
+	t.opening.Do(func() { t.queued = t.reads.queue.Open(uintptr(t.fd)) })
+	return t.queued != nil && t.queued.TryReadAt(p, offset)
+}
+
+// tryPageCache fills p if the kernel has the bytes in memory. Otherwise it has the kernel fetch them, and lets other
+// goroutines start their reads.
+func (t *yieldingTable) tryPageCache(p []byte, offset int64) bool {
+	n, err := unix.Preadv2(t.fd, [][]byte{p}, offset, unix.RWF_NOWAIT)
+	switch {
+	case err == nil && n == len(p):
+		t.reads.pageCache.noteHit()
+		return true
+	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
+		t.reads.pageCache.noteMiss()
+		_ = unix.Fadvise(t.fd, offset, int64(len(p)), unix.FADV_WILLNEED)
+		runtime.Gosched()
+	}
+	return false
+}
+
+// Close implements vfs.File.
+func (t *yieldingTable) Close() error {
+	if t.queued != nil {
+		t.queued.Close()
+	}
+	t.reads.pageCache.tableBytes.Add(-t.bytes)
+	return t.File.Close()
+}
