@@ -106,9 +106,9 @@ bench-peers: build
 bench-scale: build
 	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 3 -warmup 500ms -duration 2s -svg docs/scale.svg
 
-## bench-beyond: GETs of four times as much data as memory, beside the disk; CGROUP is the directory of a control group with a memory limit
+## bench-beyond: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
 bench-beyond: build
-	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 3 -warmup 2s -duration 3s
+	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 9 -warmup 2s -duration 3s
 
 ## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; ten minutes
 bench-collections: build

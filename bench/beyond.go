@@ -2,33 +2,28 @@ package bench
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"syscall"
 	"time"
 )
 
-const (
-	// beyondFactor is how many times the memory limit the data takes, with storedKeyBytes for each key.
-	beyondFactor, storedKeyBytes = 4, 160
-
-	// pageBytes is the size of a read of the disk.
-	pageBytes = 4 << 10
-)
+// beyondFactor is how many times the memory limit the data takes, with storedKeyBytes for each key.
+const beyondFactor, storedKeyBytes = 4, 160
 
 // MeasureBeyondMemory runs one node in a control group of Linux, and gives it four times as much data as the group may
 // have memory. It returns a table of the node's GETs, beside the reads that the disk does in turn with them. group is
 // the directory of the control group, which must have a memory limit.
 func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string) (table string, err error) {
+	if _, err := exec.LookPath("fio"); err != nil {
+		return "", fmt.Errorf("install fio, which measures the disk: %w", err)
+	}
 	limit, err := memoryLimit(group)
 	if err != nil {
 		return "", err
@@ -44,32 +39,56 @@ func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string
 		return "", err
 	}
 	defer s.stop()
-	gets := load{connections: workloadConnections, depth: 1, reads: 100, keys: beyondFactor * limit / storedKeyBytes}
-	if err := s.fill(ctx, gets.keys); err != nil {
-		return "", fmt.Errorf("write %d keys: %w", gets.keys, err)
+	keys := beyondFactor * limit / storedKeyBytes
+	if err := s.fill(ctx, keys); err != nil {
+		return "", fmt.Errorf("write %d keys: %w", keys, err)
 	}
 	if err := s.settleAfterFill(ctx); err != nil {
 		return "", err
 	}
-	var own, disk, ratios, processor []float64
-	for round := range options.Rounds {
-		result, err := s.measure(ctx, gets, timing{options.Warmup, options.Duration}, uint64(round))
-		if err != nil {
+	rows := []beyondRow{{name: "GET", depth: 1}, {name: "GET, 16 in a pipeline", depth: 16}}
+	for turn := range options.Rounds * len(rows) {
+		if err := rows[turn%len(rows)].measure(ctx, s, options, keys, uint64(turn)); err != nil {
 			return "", err
 		}
-		reads, err := readDisk(dir, gets.connections, options.Duration, uint64(round))
-		if err != nil {
-			return "", err
-		}
-		own, disk = append(own, result.OperationsPerSecond), append(disk, reads)
-		ratios = append(ratios, result.OperationsPerSecond/reads)
-		processor = append(processor, result.ServerMicrosPerOperation)
 	}
-	ratio := newRange(ratios)
-	return fmt.Sprintf("| keys | memory | GETs a second | processor time for each | reads of the disk a second | ratio |\n"+
-		"| --- | --- | --- | --- | --- | --- |\n| %d | %d MiB | %.0f | %.0f µs | %.0f | %.2f (%.2f to %.2f) |\n",
-		gets.keys, limit>>20, newRange(own).Median, newRange(processor).Median, newRange(disk).Median,
-		ratio.Median, ratio.Min, ratio.Max), nil
+	table = fmt.Sprintf("%d keys, %d MiB of memory\n\n", keys, limit>>20) +
+		"| work | a second | processor time for each | reads of the disk a second | ratio |\n| --- | --- | --- | --- | --- |\n"
+	for _, row := range rows {
+		table += row.String()
+	}
+	return table, nil
+}
+
+// beyondRow has the figures of each round for one load.
+type beyondRow struct {
+	name                         string
+	depth                        int
+	own, processor, disk, ratios []float64
+}
+
+// measure loads the node once, and then the disk. A connection has one read of the disk under way, whatever its depth.
+func (r *beyondRow) measure(ctx context.Context, s *system, options PeersOptions, keys int64, seed uint64) error {
+	gets := load{connections: workloadConnections, depth: r.depth, reads: 100, keys: keys}
+	result, err := s.measure(ctx, gets, timing{options.Warmup, options.Duration}, seed)
+	if err != nil {
+		return err
+	}
+	reads, err := readDisk(ctx, s.dir, gets.connections, options.Duration, seed)
+	if err != nil {
+		return err
+	}
+	r.own, r.processor = append(r.own, result.OperationsPerSecond), append(r.processor, result.ServerMicrosPerOperation)
+	r.disk, r.ratios = append(r.disk, reads), append(r.ratios, result.OperationsPerSecond/reads)
+	_, _ = fmt.Fprintf(options.Progress, "%-24s %8.0f/s  %6.1f us  disk %8.0f/s\n",
+		r.name, result.OperationsPerSecond, result.ServerMicrosPerOperation, reads)
+	return nil
+}
+
+func (r *beyondRow) String() string {
+	ratio := newRange(r.ratios)
+	return fmt.Sprintf("| %s | %.0f | %.0f µs | %.0f | %.2f (%.2f to %.2f) |\n", r.name,
+		newRange(r.own).Median, newRange(r.processor).Median, newRange(r.disk).Median, ratio.Median, ratio.Min, ratio.Max)
 }
 
 // memoryLimit returns the limit of a control group of version 2 or 1.
@@ -84,64 +103,37 @@ func memoryLimit(group string) (int64, error) {
 	return 0, fmt.Errorf("%s is no control group with a memory limit", group)
 }
 
-// readDisk returns how many random pages of the tables below a directory the disk reads in a second, past the kernel's
-// cache, if so many goroutines ask it.
-func readDisk(dir string, readers int, duration time.Duration, seed uint64) (perSecond float64, err error) {
-	tables, err := openTables(dir)
-	defer func() {
-		for _, t := range tables {
-			_ = t.Close() // it was only read
-		}
-	}()
-	if err != nil {
-		return 0, err
-	}
-	pages, err := syscall.Mmap(-1, 0, readers*pageBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
-	if err != nil {
-		return 0, fmt.Errorf("allocate aligned memory: %w", err)
-	}
-	defer func() { err = errors.Join(err, syscall.Munmap(pages)) }()
-	var reads atomic.Int64
-	var group sync.WaitGroup
-	began, errs := time.Now(), make([]error, readers)
-	for i := range readers {
-		group.Go(func() {
-			rng, page := rand.New(rand.NewPCG(seed, uint64(i))), pages[i*pageBytes:][:pageBytes]
-			for errs[i] == nil && time.Since(began) < duration {
-				t := tables[rng.IntN(len(tables))]
-				_, errs[i] = t.ReadAt(page, rng.Int64N(t.pages)*pageBytes)
-				reads.Add(1)
-			}
-		})
-	}
-	group.Wait()
-	return float64(reads.Load()) / time.Since(began).Seconds(), errors.Join(errs...)
-}
-
-// openTable is a file of the engine that is read past the kernel's cache.
-type openTable struct {
-	*os.File
-	pages int64
-}
-
-// openTables opens the large tables below a directory. It returns those that are open also with an error.
-func openTables(dir string) (tables []openTable, err error) {
-	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+// readDisk returns how many random pages of the large tables below a directory the disk reads in a second, past the
+// kernel's cache, with so many reads under way. It asks fio: goroutines that block in reads reach only a third of that.
+func readDisk(ctx context.Context, dir string, depth int, duration time.Duration, seed uint64) (float64, error) {
+	job := "[pages]\nrw=randread\nbs=4k\ndirect=1\nioengine=libaio\nfile_service_type=random\nnorandommap\ntime_based\n" +
+		fmt.Sprintf("iodepth=%d\niodepth_batch_submit=%d\niodepth_batch_complete_max=%[1]d\n", depth, depth/4) +
+		fmt.Sprintf("runtime=%dms\nrandseed=%d\n", duration.Milliseconds(), seed)
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".sst" {
 			return err
 		}
 		info, err := entry.Info()
-		if err != nil || info.Size() < 1<<20 {
-			return err
-		}
-		f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
-		if err == nil {
-			tables = append(tables, openTable{f, info.Size() / pageBytes})
+		if err == nil && info.Size() >= 1<<20 {
+			job += "filename=" + name + "\n"
 		}
 		return err
 	})
-	if err == nil && len(tables) == 0 {
-		err = fmt.Errorf("no tables are in %s", dir)
+	if err != nil {
+		return 0, fmt.Errorf("look for tables: %w", err)
 	}
-	return tables, err
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "fio", "--readonly", "--output-format=json", "-")
+	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, strings.NewReader(job), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return 0, fmt.Errorf("run fio: %w: %s", err, &stderr)
+	}
+	var report struct {
+		Jobs []struct{ Read struct{ IOPS float64 } }
+	}
+	if json.Unmarshal(out, &report) != nil || len(report.Jobs) != 1 || report.Jobs[0].Read.IOPS == 0 {
+		return 0, fmt.Errorf("fio reports no reads: %s", out)
+	}
+	return report.Jobs[0].Read.IOPS, nil
 }
