@@ -333,3 +333,25 @@ func TestFewKeysTakeLittleMemory(t *testing.T) {
 		}
 	}
 }
+
+// TestCacheWithRoomLosesHardlyAnyKey: a full bucket of the hash table drops a key. Just after a bulk load, a read of that
+// key costs as much as twenty others.
+func TestCacheWithRoomLosesHardlyAnyKey(t *testing.T) {
+	for keys := 40_000; keys < 90_000; keys += 8000 { // the tables double once in between
+		c, lost := valuecache.New(32<<20), 0
+		rng := rand.New(rand.NewPCG(1, 2))
+		all := make([]string, keys)
+		for i := range all {
+			all[i] = fmt.Sprint("k", rng.Uint64())
+			c.Set([]byte(all[i]), []byte("value"), true)
+		}
+		for _, key := range all {
+			if !has(c, key) {
+				lost++
+			}
+		}
+		if lost > keys/1000 {
+			t.Errorf("%d of %d keys are lost", lost, keys)
+		}
+	}
+}

@@ -17,8 +17,9 @@ const (
 	freshBytes = chunkBytes / 16
 
 	// bucketPlaces is the number of entries that a bucket has room for: it then fills one cache line of the processor.
-	// The number of buckets doubles once they hold usualEntries on average, so few are ever full.
-	bucketPlaces, usualEntries, bucketBytes = 16, 10, 64
+	// The number of buckets doubles once they hold usualEntries on average. A full bucket drops an entry, which then
+	// happens to one in 4,000.
+	bucketPlaces, usualEntries, bucketBytes = 16, 7, 64
 )
 
 // segment is a part of the cache with its own lock and memory budget. It appends entries to its newest chunk, and drops
