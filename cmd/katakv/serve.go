@@ -204,9 +204,9 @@ func nodeConfig(cfg *config.Config, ports *openPorts, dial transport.DialFunc, l
 		Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
-		MachineBytes: cfg.MachineBytes, WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
-		ArchiveKeyFile: cfg.ArchiveKeyFile,
-		Logger:         logger, Version: versionString(),
+		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
+		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile,
+		Logger: logger, Version: versionString(),
 	}
 }
 

@@ -49,9 +49,11 @@ type Config struct {
 	InflightBytes          int
 	CacheBytes             int64
 	MemTableBytes          int64
-	MachineBytes           int64
 	WindowBytes            int
 	SnapshotBytesPerSecond int
+
+	// MachineBytes is the memory of the machine or container; 0: unknown.
+	MachineBytes int64
 
 	// ArchiveKeyFile has the keys that encrypt what this node writes to the cluster's archive; see [archive.ReadKeys].
 	// Without it nothing is encrypted.

@@ -43,9 +43,9 @@ const (
 	// flushed.
 	usualMemTables = 2
 
-	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They are at most
-	// a tenth (openFilesShare) of the files that the process may open, since each may be opened a second time to bypass
-	// the page cache. Pebble itself needs 64.
+	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They are at
+	// most a tenth (openFilesShare) of the files that the process may open, since each may be opened a second time to
+	// bypass the page cache. Pebble itself needs 64.
 	maxOpenFiles   = 10_000
 	openFilesShare = 10
 
@@ -102,8 +102,8 @@ type Options struct {
 	// ReadsMayYield reports whether a read that has to wait for the disk may let other goroutines run first. Then the
 	// disk serves many reads at once, but a single one takes longer on busy processors. Nil means never.
 	ReadsMayYield func() bool
-	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if the
-	// tables are larger than that and the cache seldom has what they want. 0 means never.
+	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if
+	// the tables are larger than that and the cache seldom has what they want. 0 means never.
 	MachineBytes int64
 	// Logger gets Pebble's messages; nil discards them.
 	Logger *slog.Logger

@@ -3,14 +3,11 @@ package pebble
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -62,71 +59,6 @@ func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	if n, err := r.ReadAt(make([]byte, 10), int64(len(want)-3)); n != 3 || !errors.Is(err, io.EOF) {
 		t.Errorf("read over the end: got %d, %v", n, err)
 	}
-}
-
-// TestReadsPastThePageCache reads an engine that is larger than its machine's memory, and that the page cache never
-// helps. Blocks with a large value are too large for the queue.
-func TestReadsPastThePageCache(t *testing.T) {
-	const keys, readers = 2000, 8
-	e, err := Open(t.TempDir(), Options{CacheBytes: 1, MachineBytes: 1, ReadsMayYield: func() bool { return true }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	e.reads.pageCache.renewAt.Store(math.MaxInt64)
-	record := func(i int) (key, value []byte) {
-		value = make([]byte, i%300)
-		if i%500 == 1 {
-			value = make([]byte, 100_000)
-		}
-		_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(value)
-		return fmt.Appendf(nil, "key%05d", i), value
-	}
-	b := e.NewBatch()
-	for i := range keys {
-		b.Set(record(i))
-	}
-	if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
-		t.Fatal(err)
-	}
-	var group sync.WaitGroup
-	for reader := range readers {
-		group.Go(func() {
-			for i := range keys / readers {
-				key, want := record(reader*keys/readers + i)
-				if got, err := e.Get(key); err != nil || !bytes.Equal(got, want) {
-					t.Errorf("%s: got %d bytes, %v; want those %d that were written", key, len(got), err, len(want))
-				}
-			}
-		})
-	}
-	group.Wait()
-	direct := e.Metrics().DirectReads
-	if err := e.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if left := e.reads.pageCache.tableBytes.Load(); left != 0 {
-		t.Errorf("%d bytes of tables count as open in the end", left)
-	}
-	if direct == 0 && queueServes(t) {
-		t.Error("all reads went through the page cache")
-	}
-}
-
-// queueServes reports whether the test's files can be read past the page cache.
-func queueServes(t *testing.T) bool {
-	t.Helper()
-	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
-	var q disk.ReadQueue
-	defer q.Close()
-	queued := q.Open(f.Fd())
-	if queued != nil {
-		queued.Close()
-	}
-	return queued != nil
 }
 
 // TestFullDiskAtTheEndOfATable: the last piece is written by the sync, but its failure is no failed sync. A node

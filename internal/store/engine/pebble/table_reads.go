@@ -4,6 +4,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -44,6 +45,8 @@ type yieldingTable struct {
 
 	opening sync.Once
 	queued  *disk.QueuedFile // nil before the first read past the page cache, or if there can be none
+	// prefetchedFrom and prefetchedTo are the offsets of the last Prefetch.
+	prefetchedFrom, prefetchedTo atomic.Int64
 }
 
 // ReadAt implements vfs.File. If a faster way fails, a plain read gives the bytes or the error.
@@ -54,9 +57,18 @@ func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
 	return t.File.ReadAt(p, offset)
 }
 
+// Prefetch implements vfs.File. Pebble calls it when a scan reads blocks in a row. The page cache then gets the next
+// ones, so their reads must not bypass it.
+func (t *yieldingTable) Prefetch(offset, length int64) error {
+	t.prefetchedFrom.Store(offset)
+	t.prefetchedTo.Store(offset + length)
+	return t.File.Prefetch(offset, length)
+}
+
 // tryPastPageCache fills p from the disk, if the page cache is not worth asking.
 func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
-	if t.reads.pageCache.worthAsking(clock.Monotonic()) {
+	prefetched := offset >= t.prefetchedFrom.Load() && offset < t.prefetchedTo.Load()
+	if prefetched || t.reads.pageCache.worthAsking(clock.Monotonic()) {
 		return false
 	}
 	t.opening.Do(func() { t.queued = t.reads.queue.Open(uintptr(t.fd)) })
