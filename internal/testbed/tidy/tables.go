@@ -75,6 +75,7 @@ var Packages = map[string]Rule{
 	"internal/store/engine":            {Pure: true, Except: []string{"sync"}},
 	"internal/store/engine/enginetest": {TestHelp: true, Goroutines: true},
 	"internal/store/engine/pebble":     {Goroutines: true},
+	"internal/store/disk":              {Goroutines: true},
 	"internal/store/geo":               {Pure: true},
 	"internal/store/hyperloglog":       {Pure: true},
 	"internal/store/kv":                {Pure: true},
