@@ -83,6 +83,9 @@ func newAIOQueue(requests int) *aioQueue {
 		q.file = os.NewFile(uintptr(q.eventFD), "eventfd")
 		q.raw, err = q.file.SyscallConn()
 	}
+	if err == nil {
+		err = q.file.SetDeadline(time.Time{}) // fails if Go's poller has not taken the file, so that nobody could wait
+	}
 	if err != nil {
 		q.close()
 		return nil

@@ -71,7 +71,7 @@ func (q *ReadQueue) Close() {
 // Reads returns how many reads the kernel has taken.
 func (q *ReadQueue) Reads() int64 { return q.submitted.Load() }
 
-// deliver wakes the goroutines whose reads are completed, until the queue is closed.
+// deliver wakes the goroutines whose reads are completed, until closing the queue makes Read fail.
 func (q *ReadQueue) deliver() {
 	events := make([]event, queuedReads)
 	_ = q.aio.raw.Read(func(uintptr) bool {
