@@ -75,6 +75,7 @@ var differences = []difference{
 	{command: "lmpop", answer: "CROSSSLOT", seldom: true, why: "the same"},
 	{command: "xreadgroup", answer: "CROSSSLOT", seldom: true, why: "an id is taken for a key if there are too many arguments"},
 	{command: "xread", answer: "CROSSSLOT", seldom: true, why: "the same"},
+	{command: "xsetid", answer: "current max_deleted_entry_id", seldom: true, why: "Redis 7.0 does not compare with deleted ids; later ones do"},
 	{command: "fcall", answer: "umber of keys", seldom: true, why: "Redis looks for the function first"},
 	{command: "fcall_ro", answer: "umber of keys", seldom: true, why: "the same"},
 	{command: "function|dump", answer: "$", why: "Redis compresses the libraries"},
