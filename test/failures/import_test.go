@@ -163,7 +163,9 @@ func TestImportWays(t *testing.T) {
 	})
 	for _, program := range otherServers(t) {
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) {
-			source := startServer(t, program)
+			source := startServer(t, program, "--enable-debug-command", "local")
+			// Expired fields stay in what DUMP returns until the server removes them: within 100 ms, or now never.
+			harness.Do(t, harness.Dial(t, source.addr), "DEBUG", "SET-ACTIVE-EXPIRE", 0)
 			writers := startRedisWriters(t, redisPlace{addr: source.addr})
 			run := into(t, "redis://"+source.addr, "--switch")
 			run.wantSwitched(t)
@@ -530,7 +532,10 @@ func drawWrites(random *rand.Rand, at redisPlace) [][]any {
 	case 47:
 		return one("HPEXPIRE", prefix+"largeHSET", 10000000+number(), "FIELDS", 1, largeName(random.IntN(largeElements)))
 	case 48:
-		return one("HSETEX", key(), "PX", 1+random.IntN(20), "FIELDS", 1, number(), number())
+		return [][]any{
+			{"HSETEX", key(), "PX", 1 + random.IntN(20), "FIELDS", 1, number(), number()},
+			{"HSETEX", prefix + "largeHSET", "PX", 1 + random.IntN(20), "FIELDS", 1, fmt.Sprint("brief", number()), 1},
+		}
 	case 49:
 		return one("HGETDEL", key(), "FIELDS", 2, number(), number())
 	case 50:
@@ -687,23 +692,26 @@ func expiryOf(t *testing.T, conn *client.Conn, name string) int64 {
 	return time.Now().UnixMilli() + left
 }
 
-// fieldExpiries returns when the fields of a hash expire, but for those that never do.
-func fieldExpiries(t *testing.T, conn *client.Conn, name string, pairs [][]string) string {
+// lastingFields adds to each field of a hash when it expires, and leaves out those that do so within a minute.
+func lastingFields(t *testing.T, conn *client.Conn, name string, pairs [][]string) [][]string {
 	args := []any{"HPEXPIRETIME", name, "FIELDS", len(pairs)}
 	for _, pair := range pairs {
 		args = append(args, pair[0])
 	}
 	times, err := conn.Do(t.Context(), args...)
 	if err != nil { // older versions do not know it
-		return ""
+		return pairs
 	}
-	text := ""
+	var lasting [][]string
 	for i, at := range times.Elems {
-		if at.Int > 0 {
-			text += fmt.Sprint(" ", pairs[i][0], " expires ", at.Int)
+		switch {
+		case at.Int == -1:
+			lasting = append(lasting, pairs[i])
+		case at.Int > time.Now().Add(time.Minute).UnixMilli():
+			lasting = append(lasting, []string{pairs[i][0], pairs[i][1], fmt.Sprint("expires ", at.Int)})
 		}
 	}
-	return text
+	return lasting
 }
 
 type readValue struct {
@@ -749,10 +757,12 @@ func readAll(t *testing.T, addr string) map[string]readValue {
 					pairs = append(pairs, texts[i:i+step])
 				}
 				slices.SortFunc(pairs, slices.Compare[[]string])
-				texts = []string{fmt.Sprint(pairs)}
 				if kind == "hash" {
-					texts = append(texts, fieldExpiries(t, conn, name, pairs))
+					if pairs = lastingFields(t, conn, name, pairs); len(pairs) == 0 {
+						continue // all have expired, or are about to
+					}
 				}
+				texts = []string{fmt.Sprint(pairs)}
 			}
 			expires := expiryOf(t, conn, name)
 			if expires == -2 {

@@ -121,19 +121,21 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	return err
 }
 
-// places are taken by who works on something of which there may be only so many at a time.
-type places chan struct{}
+// hugePlaces are taken by who works on a value of hugeBytes or more.
+type hugePlaces chan struct{}
 
-func (p places) enter(ctx context.Context) error {
+// enter waits for a place, if a value of that size needs one.
+func (p hugePlaces) enter(ctx context.Context, bytes int) (leave func(), err error) {
+	if bytes < hugeBytes {
+		return func() {}, nil
+	}
 	select {
 	case p <- struct{}{}:
-		return nil
+		return func() { <-p }, nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 }
-
-func (p places) leave() { <-p }
 
 // expiresSoon reports whether a time in Unix milliseconds is near or past. 0 is never.
 func expiresSoon(at int64) bool {
@@ -164,12 +166,11 @@ func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 // long as the key is large, later changes are then executed on the target instead of copying it again.
 func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	state := w.lane.follow(key, true) // from now on its changes are kept
-	if state.bytes >= hugeBytes {
-		if err := w.run.huge.enter(ctx); err != nil {
-			return err
-		}
-		defer w.run.huge.leave()
+	leave, err := w.run.huge.enter(ctx, state.bytes)
+	if err != nil {
+		return err
 	}
+	defer leave()
 	compares := t.compares() && state.history != ""
 	covered := uint64(0)
 	if !compares {
@@ -277,7 +278,8 @@ var lengthCommands = map[string]string{
 	"string": "STRLEN", "list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN",
 }
 
-// glance compares the type, length and expiry of a large collection. There is no time for more while nobody can write.
+// glance compares the type, length and expiry of a large collection. There is no time for more while nobody can write,
+// unless these differ: the length of a hash counts expired fields until the server removes them.
 func (w *worker) glance(ctx context.Context, e entry) error {
 	conn, err := w.connect(ctx, w.run.masters.of(e.key.Name), e.key.Database)
 	if err != nil {
@@ -292,7 +294,7 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		return w.readFollowed(ctx, e.key, taskChanged)
 	}
 	commands := [][]any{{"TYPE", e.key.Name}, {length, e.key.Name}, {w.run.expiryCommand(), e.key.Name}}
-	text := ""
+	same := true
 	for i, here := range w.run.config.Target.run(ctx, w.run.databaseFor(e.key.Database), commands) {
 		if here.err != nil && !isRefusal(here.err) {
 			return here.err
@@ -302,8 +304,13 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 			return err
 		}
 		if there.Text() != here.value.Text() && (i < 2 || w.run.exactExpiry) {
-			text = fmt.Sprintf("%s answers %s at the source, and %s at the target", commands[i][0], there.Text(),
-				here.value.Text())
+			same = false
+		}
+	}
+	text := ""
+	if !same {
+		if text, err = w.wholeDifference(ctx, e.key); err != nil {
+			return err
 		}
 	}
 	w.run.compared(e, text)
@@ -311,4 +318,18 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		return nil
 	}
 	return w.readFollowed(ctx, e.key, taskChanged)
+}
+
+// wholeDifference reads all of a followed key at both sides, and returns how they differ.
+func (w *worker) wholeDifference(ctx context.Context, key Key) (string, error) {
+	leave, err := w.run.huge.enter(ctx, w.lane.state(key).bytes)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
+	v, _, err := w.readExactly(ctx, w.run.masters.of(key.Name), key)
+	if err != nil {
+		return "", err
+	}
+	return w.run.largeDifference(ctx, w.run.databaseFor(key.Database), key.Name, v)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -20,39 +21,43 @@ const (
 // largeDifference is [difference] for a large collection. Reading all of it at once would hold up the target's other
 // commands, so it is read in pages; meanwhile nobody writes it.
 func (r *run) largeDifference(ctx context.Context, database int, key string, source value) (string, error) {
+	if source.payload == nil || source.payload[0] == rdb.StringForm { // there is nothing to divide
+		here, err := r.readTarget(ctx, database, key)
+		return difference(source, here, r.tolerance(), clock.Wall()), err
+	}
 	v, refused := parseValue(source.payload)
 	if refused != nil {
 		return "cannot be read at the source: " + refused.Error(), nil
 	}
-	if v.Type == rdb.String { // it cannot be divided
-		here, err := r.readTarget(ctx, database, key)
-		return difference(source, here, r.tolerance(), clock.Wall()), err
-	}
 	answers := r.config.Target.run(ctx, database, [][]any{{"TYPE", key}, {r.expiryCommand(), key}})
-	for _, a := range answers {
-		if a.err != nil {
-			return "", a.err
-		}
+	if err := errors.Join(answers[0].err, answers[1].err); err != nil {
+		return "", err
 	}
-	here := value{expires: r.valueOf(answers[0].value, answers[1].value).expires}
-	kind := answers[0].value.Text()
-	if kind != "none" {
-		here.payload = source.payload // so that only existence and expiry are compared first
-	}
+	// With the source's payload only existence and expiry are compared.
+	here := r.valueOf(client.Value{Bytes: source.payload}, answers[1].value)
 	if text := difference(source, here, r.tolerance(), clock.Wall()); text != "" || here.payload == nil {
 		return text, nil
 	}
-	if kind != typeNames[v.Type] {
+	if kind := answers[0].value.Text(); kind != typeNames[v.Type] {
 		return "is a " + typeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
 	}
+	text, err := r.differenceInPages(ctx, database, key, &v)
+	if isPast(here.expires, clock.Wall()) { // the last pages may have been empty
+		return "", nil
+	}
+	return text, err
+}
+
+// differenceInPages compares the elements of a collection that has the same type at the target.
+func (r *run) differenceInPages(ctx context.Context, database int, key string, v *rdb.Value) (string, error) {
 	if v.Type == rdb.StreamType {
 		return (&streamPages{run: r, database: database, key: key}).difference(ctx, v.Stream)
 	}
-	elements, err := r.readElements(ctx, database, key, &v)
+	elements, err := r.readElements(ctx, database, key, v)
 	if err != nil {
 		return "", err
 	}
-	return differentElements(v.Type, elementsOf(&v), elements), nil
+	return differentElements(v.Type, elementsOf(v), elements, clock.Wall()), nil
 }
 
 // readTarget reads a whole value of the target.
@@ -89,7 +94,7 @@ func (r *run) readElements(ctx context.Context, database int, key string, v *rdb
 		}
 		some := pageOf(v.Type, page.keys)
 		if v.Times != nil {
-			if err := r.readTimes(ctx, database, key, some); err != nil {
+			if some, err = r.withExpiries(ctx, database, key, some); err != nil {
 				return nil, err
 			}
 		}
@@ -131,18 +136,22 @@ func pageOf(t rdb.Type, words []string) []element {
 	return elements
 }
 
-// readTimes reads when fields of a hash expire.
-func (r *run) readTimes(ctx context.Context, database int, key string, fields []element) error {
+// withExpiries reads when fields of a hash expire. It leaves out those that have expired since they were read.
+func (r *run) withExpiries(ctx context.Context, database int, key string, fields []element) ([]element, error) {
 	if len(fields) == 0 {
-		return nil
+		return nil, nil
 	}
 	args := []any{"HPEXPIRETIME", key, "FIELDS", len(fields)}
 	for _, f := range fields {
 		args = append(args, f.name)
 	}
 	answer := r.config.Target.run(ctx, database, [][]any{args})[0]
+	var left []element
 	for i, at := range answer.value.Elems {
-		fields[i].expires = max(at.Int, 0)
+		if at.Int != absent {
+			fields[i].expires = max(at.Int, 0)
+			left = append(left, fields[i])
+		}
 	}
-	return answer.err
+	return left, answer.err
 }

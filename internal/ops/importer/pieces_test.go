@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -66,7 +67,7 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := differentValues(source.payload, here.payload); text != "" {
+	if text := differentValues(source.payload, here.payload, time.Time{}); text != "" {
 		t.Error(text)
 	}
 	copied, _ := rdb.Parse(here.payload, maxParsedBytes)

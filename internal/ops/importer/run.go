@@ -30,9 +30,9 @@ type run struct {
 	config      Config
 	queue       *queue
 	masters     *masters
-	exactExpiry bool          // both sides have PEXPIRETIME
-	closed      atomic.Bool   // nobody writes to the source any more
-	huge        places        // for values of hugeBytes and more
+	exactExpiry bool        // both sides have PEXPIRETIME
+	closed      atomic.Bool // nobody writes to the source any more
+	huge        hugePlaces
 	moreJobs    chan struct{} // has an element when a job may have come
 	settling    sync.Mutex    // is held by settle, and taken before mu
 	savedAt     time.Time     // when the state was last saved; belongs to who holds settling
@@ -181,7 +181,7 @@ func newRun(ctx context.Context, config Config) (*run, error) {
 	}
 	r := &run{
 		config: config, queue: newQueue(workers), masters: found, exactExpiry: config.Target.exactExpiry(),
-		moreJobs: make(chan struct{}, 1), huge: make(places, hugeAtOnce),
+		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
 	}
 	r.queue.together = config.Method == MethodFeed
 	r.queue.startNoting()

@@ -18,6 +18,19 @@ type value struct {
 	expires int64  // in milliseconds since 1970; 0: never
 }
 
+// isPast reports whether an expiry in Unix milliseconds has come. 0 is never.
+func isPast(expires int64, now time.Time) bool { return expires != 0 && expires <= now.UnixMilli() }
+
+// isGone reports whether clients find nothing under the key: it does not exist, or it or all its fields have expired.
+func (v value) isGone(now time.Time) bool {
+	if v.payload == nil || isPast(v.expires, now) {
+		return true
+	}
+	parsed, err := parseValue(v.payload)
+	lives := func(expires int64) bool { return !isPast(expires, now) }
+	return err == nil && len(parsed.Times) > 0 && !slices.ContainsFunc(parsed.Times, lives)
+}
+
 // expiryTolerance is how far expiries may be apart if the source only tells how long a key still lives.
 const expiryTolerance = time.Second
 
@@ -42,20 +55,20 @@ var typeNames = map[rdb.Type]string{
 // onlyAtTarget is a difference that is mended by deleting the key.
 const onlyAtTarget = "exists at the target only"
 
-// difference returns how the target's value differs from the source's, or "".
+// difference returns how the target's value differs from the source's, or "". now is a time after both were read. What
+// has expired by then does not count: the sides were read one after the other, and DUMP of Redis and Valkey has the
+// expired fields of a hash until the server removes them.
 func difference(source, here value, tolerance time.Duration, now time.Time) string {
 	switch {
-	case source.payload == nil && here.payload == nil:
+	case here.payload == nil && source.isGone(now), source.payload == nil && here.isGone(now):
 		return ""
-	case here.payload == nil && source.expires != 0 && source.expires <= now.UnixMilli():
-		return "" // it has expired meanwhile
 	case source.payload == nil:
 		return onlyAtTarget
 	case here.payload == nil:
 		return "is missing at the target"
 	}
 	if !bytes.Equal(source.payload, here.payload) {
-		if text := differentValues(source.payload, here.payload); text != "" {
+		if text := differentValues(source.payload, here.payload, now); text != "" {
 			return text
 		}
 	}
@@ -74,7 +87,7 @@ func at(milliseconds int64) string {
 }
 
 // differentValues compares payloads, which each server packs in its own way.
-func differentValues(source, here []byte) string {
+func differentValues(source, here []byte, now time.Time) string {
 	a, errA := parseValue(source)
 	b, errB := parseValue(here)
 	switch {
@@ -90,11 +103,13 @@ func differentValues(source, here []byte) string {
 	case a.Type == rdb.StreamType:
 		return streamDifference(a.Stream, b.Stream)
 	}
-	return differentElements(a.Type, elementsOf(&a), elementsOf(&b))
+	return differentElements(a.Type, elementsOf(&a), elementsOf(&b), now)
 }
 
-// differentElements compares two collections of a type.
-func differentElements(t rdb.Type, source, here []element) string {
+// differentElements compares two collections of a type, without the elements that have expired.
+func differentElements(t rdb.Type, source, here []element, now time.Time) string {
+	expired := func(e element) bool { return isPast(e.expires, now) }
+	source, here = slices.DeleteFunc(source, expired), slices.DeleteFunc(here, expired)
 	if len(source) != len(here) {
 		return fmt.Sprintf("is a %s with %d elements at the source, and %d at the target",
 			typeNames[t], len(source), len(here))

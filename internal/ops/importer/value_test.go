@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -15,6 +16,15 @@ func hash(pairs ...string) []byte {
 		e.Text([]byte(text))
 	}
 	return e.Payload()
+}
+
+// expiringHash returns a hash whose fields expire at these times; 0: never. Each is named after its time.
+func expiringHash(times ...int64) []byte {
+	v := rdb.Value{Type: rdb.Hash, Times: times}
+	for _, at := range times {
+		v.Elements = append(v.Elements, fmt.Append(nil, at), []byte("value"))
+	}
+	return payloadOf(&v)
 }
 
 func sortedSet(member string, score float64) []byte {
@@ -52,11 +62,44 @@ func TestDifferences(t *testing.T) {
 		{value{payload: list("a", "b")}, value{payload: list("a")}, "with 2 elements at the source, and 1"},
 		{value{payload: sortedSet("m", 1.5)}, value{payload: sortedSet("m", 1.25)}, `element "m" differs`},
 		{value{payload: text("a")}, value{payload: []byte("damaged, but long enough")}, "cannot be read"},
+		// What has expired may be there still. It is 500 ms after the beginning of time.
+		{value{payload: text("a"), expires: 500}, value{}, ""},
+		{value{}, value{payload: text("a"), expires: 500}, ""},
+		{value{payload: text("a"), expires: 500}, value{payload: text("a")}, "and never at the target"},
+		{value{payload: expiringHash(400, 500)}, value{}, ""},
+		{value{}, value{payload: expiringHash(500)}, ""},
+		{value{payload: expiringHash(500, 501)}, value{}, "is missing"},
+		{value{payload: expiringHash(500, 0)}, value{payload: hash("0", "value")}, ""},
+		{value{payload: expiringHash(501)}, value{payload: expiringHash(400, 501)}, ""},
+		{value{payload: expiringHash(501, 0)}, value{payload: hash("0", "value")}, "2 elements at the source, and 1"},
 	}
 	for i, test := range tests {
-		got := difference(test.source, test.here, 0, time.UnixMilli(0))
+		got := difference(test.source, test.here, 0, time.UnixMilli(500))
 		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%d: got %q, want %q", i, got, test.want)
+		}
+	}
+}
+
+// TestKeyExpiresWhileItIsRead: DUMP still finds the key, and the command after it finds no time left, or no key.
+func TestKeyExpiresWhileItIsRead(t *testing.T) {
+	dumped := client.Value{Bytes: list("a")}
+	for _, left := range []int64{0, -2} {
+		if v := (&run{}).valueOf(dumped, client.Value{Int: left}); v.payload != nil && v.expires == 0 {
+			t.Errorf("PTTL answers %d, and the key would be copied to live for ever", left)
+		}
+	}
+}
+
+func TestCollectionWithoutElementsIsNoKey(t *testing.T) {
+	damaged := rdb.Seal([]byte{hash()[0], 1}, 8) // it announces a field
+	for _, test := range []struct {
+		payload []byte
+		exists  bool
+	}{{hash(), false}, {list(), false}, {list(""), true}, {rdb.NewString(nil).Payload(), true}, {damaged, true}} {
+		v := (&run{}).valueOf(client.Value{Bytes: test.payload}, client.Value{Int: -1})
+		if exists := v.payload != nil; exists != test.exists {
+			t.Errorf("%q: exists is %v, want %v", test.payload, exists, test.exists)
 		}
 	}
 }

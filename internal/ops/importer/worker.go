@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 const (
@@ -371,10 +372,16 @@ func (r *run) expiryCommand() string {
 	return "PTTL"
 }
 
-// valueOf makes a value of the replies to DUMP and expiryCommand.
+// absent is what the commands that tell an expiry answer for a key or field that does not exist.
+const absent = -2
+
+// valueOf makes a value of the replies to DUMP and expiryCommand. The key may have expired between the two.
 func (r *run) valueOf(dumped, expires client.Value) value {
+	if expires.Int == absent || rdb.HoldsNothing(dumped.Bytes) {
+		return value{}
+	}
 	v := value{payload: dumped.Bytes}
-	if expires.Int > 0 {
+	if expires.Int >= 0 {
 		v.expires = expires.Int
 		if !r.exactExpiry {
 			v.expires += clock.Wall().UnixMilli()

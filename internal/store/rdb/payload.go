@@ -85,3 +85,21 @@ func ParseUpTo(payload []byte, maxBytes, maxElements int) (v Value, err *katakv.
 	}
 	return v, err
 }
+
+// maxEmptyBytes is more than the payload of a collection without elements has, in any form.
+const maxEmptyBytes = 40
+
+// HoldsNothing reports whether a payload is that of a collection without elements, which [Parse] refuses as RESTORE
+// does. Valkey 9 makes one when it copies a hash whose fields have all expired.
+func HoldsNothing(payload []byte) bool {
+	if len(payload) <= trailerBytes || len(payload) > maxEmptyBytes || payload[0] == StringForm {
+		return false
+	}
+	data, version, err := unseal(payload)
+	if err != nil {
+		return false
+	}
+	d := decoder{data: data[1:], maxBytes: maxEmptyBytes, maxUnpacked: maxEmptyBytes}
+	form, err := d.formOf(data[0], version)
+	return err == nil && len(form.read(&d)) == 0 && !d.failed && !d.tooLong && len(d.data) == 0
+}
