@@ -547,6 +547,7 @@ func drawWrites(random *rand.Rand, at redisPlace) [][]any {
 			{"DELIFEQ", key(), number()},
 			{"DELEX", key(), "IFEQ", number()},
 			{"XADD", prefix + "stream", "IDMP", number(), number(), "*", "field", number()},
+			{"XADD", prefix + "largeXADD", "IDMP", "producer", random.IntN(20), "*", "field", number()}, // often repeated
 			{"XDELEX", prefix + "stream", "DELREF", "IDS", 1, "1-1"},
 		}
 	case 43:

@@ -30,6 +30,10 @@ func TestEffects(t *testing.T) {
 		{"SWAPDB 1 2", "[] [1 2] 4 false"},
 		{"MULTI", "[] [] 4 false"},
 		{"REPLCONF GETACK *", "[] [] 4 false"},
+		{"XADD a IDMP p m 5-0 f *", "[{4 a}] [] 4 false"},
+		{"XADD a IDMP p m * f 1", "[] [] 4 false"}, // a repeated message
+		{"xadd a nomkstream minid = 3-0 limit 5 idmpauto * * f 1", "[] [] 4 false"},
+		{"XADD a MAXLEN 3 IDMP * * 5-0 f 1", "[{4 a}] [] 4 false"},
 		{"JSON.SET a $ 1", "[] [] 4 true"},
 	}
 	for _, test := range tests {
