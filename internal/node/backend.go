@@ -102,8 +102,7 @@ func (n *Node) openEngine(m *backend) error {
 		MemTableBytes: n.cfg.MemTableBytes,
 		MachineBytes:  n.cfg.MachineBytes,
 		MustExist:     true, // since the node became a member
-		// A core reads its keys one after the other, and would wait for all clients at each of them.
-		ReadsMayYield: func() bool { return n.busyCores.Load() == 0 },
+		ReadsYield:    true,
 		Logger:        n.cfg.Logger,
 		OnFlush: func() {
 			if m.flusher != nil {
@@ -136,7 +135,7 @@ func (n *Node) buildCore(
 	l := &coreLoop{inbox: newInbox(), node: n, index: i}
 	l.logs.writers = logsOf(i, n.cfg.Cores, m.writers)
 	l.logs.durable = make([]uint64, len(l.logs.writers))
-	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine
+	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes = n.cfg.WindowBytes / n.cfg.Cores
 	cfg.Tickets = m.tickets
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }

@@ -56,10 +56,7 @@ func (l *coreLoop) run(stop <-chan struct{}) (err error) {
 		if len(l.spare) > 0 {
 			l.queued.note(1, began-since)
 		}
-		l.node.busyCores.Add(1)
-		err := l.node.machine.Turn(l, l.core, l.spare)
-		l.node.busyCores.Add(-1)
-		if err != nil {
+		if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
 			return err
 		}
 		l.passes.note(1, clock.BootByNow()-began)

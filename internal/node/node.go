@@ -50,7 +50,6 @@ type Node struct {
 	promises       atomic.Pointer[map[katakv.NodeID]replica.Promise]
 	diskNearlyFull atomic.Bool
 	expired        atomic.Int64 // keys that have expired in shards that this node led
-	busyCores      atomic.Int32 // cores that are in a turn
 	failing        atomic.Bool
 	takesPart      atomic.Bool // this node takes part: its data directory is not an old copy
 	stopping       atomic.Bool // the node is handing over the shards that it leads

@@ -45,7 +45,7 @@ func (t *tickets) close() {
 }
 
 // read answers a batch of strong reads on the caller's goroutine if the read tickets allow that. Else it returns false,
-// and the batch is unchanged. wall must have been read after the batch arrived.
+// and the batch is unchanged; what it needs from the disk was read ahead. wall must have been read after it arrived.
 func (n *Node) read(batch *router.Batch, r *router.LocalRead, wall time.Time) bool {
 	m := n.backend.Load()
 	if m == nil {
@@ -53,6 +53,9 @@ func (n *Node) read(batch *router.Batch, r *router.LocalRead, wall time.Time) bo
 	}
 	m.tickets.reading.RLock()
 	defer m.tickets.reading.RUnlock()
+	if m.engine.WaitsForDisk() {
+		n.readAhead(m, batch)
+	}
 	now := replica.Time{Monotonic: clock.BootAt(wall), Wall: wall.UnixMilli()}
 	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
 		return false

@@ -83,6 +83,8 @@ type setRecordOptions struct {
 	expiry    expiry
 }
 
+func (o *setRecordOptions) needsOld() bool { return o.keepTTL || !o.condition.Always() }
+
 func parseSetRecord(args [][]byte) (o setRecordOptions, err *katakv.Error) {
 	rest := args[4:]
 	if len(rest) > 1 && equalFold(rest[0], "if") {
@@ -225,7 +227,7 @@ func setRecord(tx Tx, args [][]byte) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
-	if o.keepTTL || !o.condition.Always() {
+	if o.needsOld() {
 		v := tx.Find(args[2])
 		if !o.condition.holds(v) {
 			return Change{Revision: v.Revision}.Reply()

@@ -13,6 +13,25 @@ type setOptions struct {
 	expiry     expiry
 }
 
+func (o *setOptions) needsOld() bool {
+	return o.returnOld || o.keepTTL || o.comparison.by != compareNone
+}
+
+// OnlyOverwrites reports whether the operation sets its keys to strings, whatever they hold.
+func (op *Operation) OnlyOverwrites() bool {
+	switch op.Spec.FullName() {
+	case "set":
+		o, _ := parseSet(op.Args)
+		return !o.needsOld()
+	case "kata|set":
+		o, _ := parseSetRecord(op.Args)
+		return !o.needsOld()
+	case "mset", "setex", "psetex":
+		return true
+	}
+	return false
+}
+
 func parseSet(args [][]byte) (o setOptions, err *katakv.Error) {
 	for i := 3; i < len(args); i++ {
 		switch rest := args[i:]; {
@@ -62,7 +81,7 @@ func set(tx Tx, args [][]byte) Reply {
 		return ErrorReply(err)
 	}
 	ifSet, ifNotSet := OKReply(), Reply{}
-	if o.returnOld || o.keepTTL || o.comparison.by != compareNone {
+	if o.needsOld() {
 		v := tx.Find(key)
 		if o.returnOld {
 			ifSet = stringReply(tx, key)

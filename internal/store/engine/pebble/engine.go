@@ -28,6 +28,7 @@ type Engine struct {
 	memtables    *memtable.Tables // commits that Pebble does not have yet
 	writer       *tableWriter
 	reads        *tableReads
+	helpers      helpers
 	values       *valuecache.Cache
 	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
 	staging      string
@@ -44,13 +45,14 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
-	reads := &tableReads{mayYield: opts.ReadsMayYield, pageCache: pageCache{machineBytes: opts.MachineBytes}}
+	reads := &tableReads{yields: opts.ReadsYield, pageCache: pageCache{machineBytes: opts.MachineBytes}}
 	opts.FS = &tableFiles{FS: disk.New(opts.FS), reads: reads}
 	longGap := memtable.LongGap
 	if opts.ManualCompaction {
 		longGap = longGapManual
 	}
 	e := &Engine{memtables: memtable.New(longGap), writer: newTableWriter(&opts), reads: reads}
+	e.helpers.calls = make(chan *aheadCall)
 	if opts.ManualCompaction {
 		e.removals = newDeferredRemovals(opts.FS)
 		opts.FS = e.removals
@@ -98,11 +100,20 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 
 // GetShared implements engine.Reader.
 func (e *Engine) GetShared(key []byte) ([]byte, error) {
-	e.writer.pace.usage.countRead()
-	value, place := e.values.Get(key)
+	value, place := e.getCached(key)
 	if value != nil {
 		return value, nil
 	}
+	return e.getUncached(key, place)
+}
+
+// getCached is the first step of GetShared. If it returns no value, getUncached is the second one.
+func (e *Engine) getCached(key []byte) ([]byte, valuecache.Place) {
+	e.writer.pace.usage.countRead()
+	return e.values.Get(key)
+}
+
+func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error) {
 	switch value, state := e.memtables.Get(key); state {
 	case memtable.Present:
 		return e.values.Add(place, key, value), nil
@@ -249,6 +260,7 @@ func (e *Engine) Metrics() engine.Metrics {
 func (e *Engine) Close() error {
 	defer e.writer.pace.hurry()()
 	e.writer.background.Wait()
+	e.helpers.stop()
 	err := e.db.Close()
 	e.reads.queue.Close()
 	if e.removals != nil {

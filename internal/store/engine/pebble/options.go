@@ -99,9 +99,9 @@ type Options struct {
 	ManualCompaction bool
 	// MustExist makes Open fail if dir has no engine, so that a lost engine is not replaced by an empty one.
 	MustExist bool
-	// ReadsMayYield reports whether a read that has to wait for the disk may let other goroutines run first. Then the
-	// disk serves many reads at once, but a single one takes longer on busy processors. Nil means never.
-	ReadsMayYield func() bool
+	// ReadsYield makes a read that has to wait for the disk let other goroutines run first. Then the disk serves many
+	// reads at once, but a single one takes longer on busy processors; see [Engine.Urgent].
+	ReadsYield bool
 	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if
 	// the tables are larger than that and the cache seldom has what they want. 0 means never.
 	MachineBytes int64

@@ -28,7 +28,7 @@ func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	}
 	want := make([]byte, 2*tableWriteBytes+1000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
-	fs := &tableFiles{FS: vfs.Default, reads: &tableReads{mayYield: func() bool { return true }}}
+	fs := &tableFiles{FS: vfs.Default, reads: &tableReads{yields: true}}
 	name := filepath.Join(t.TempDir(), "000001.sst")
 	w, err := fs.Create(name, vfs.WriteCategoryUnspecified)
 	must(err)

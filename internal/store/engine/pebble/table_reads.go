@@ -15,14 +15,16 @@ import (
 
 // tableReads is what the reads of all tables share.
 type tableReads struct {
-	mayYield  func() bool // see Options.ReadsMayYield
+	yields    bool         // see Options.ReadsYield
+	urgent    atomic.Int32 // reads under way that must not yield
+	ahead     aheadCredit
 	pageCache pageCache
 	queue     disk.ReadQueue
 }
 
 // wrap returns a table that reads f. It closes f after an error.
 func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
-	if r.mayYield == nil || f.Fd() == vfs.InvalidFd {
+	if !r.yields || f.Fd() == vfs.InvalidFd {
 		return f, nil
 	}
 	info, err := f.Stat()
@@ -51,7 +53,8 @@ type yieldingTable struct {
 
 // ReadAt implements vfs.File. If a faster way fails, a plain read gives the bytes or the error.
 func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
-	if t.reads.mayYield() && (t.tryPastPageCache(p, offset) || t.tryPageCache(p, offset)) {
+	mayYield := t.reads.urgent.Load() == 0
+	if mayYield && t.tryPastPageCache(p, offset) || t.tryPageCache(p, offset, mayYield) {
 		return len(p), nil
 	}
 	return t.File.ReadAt(p, offset)
@@ -72,12 +75,16 @@ func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
 		return false
 	}
 	t.opening.Do(func() { t.queued = t.reads.queue.Open(uintptr(t.fd)) })
-	return t.queued != nil && t.queued.TryReadAt(p, offset)
+	if t.queued == nil {
+		return false
+	}
+	t.reads.ahead.noteWait()
+	return t.queued.TryReadAt(p, offset)
 }
 
-// tryPageCache fills p if the kernel has the bytes in memory. Otherwise it has the kernel fetch them, and lets other
-// goroutines start their reads.
-func (t *yieldingTable) tryPageCache(p []byte, offset int64) bool {
+// tryPageCache fills p if the kernel has the bytes in memory. Otherwise, if it may yield, it has the kernel fetch them,
+// and lets other goroutines start their reads.
+func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool {
 	n, err := unix.Preadv2(t.fd, [][]byte{p}, offset, unix.RWF_NOWAIT)
 	switch {
 	case err == nil && n == len(p):
@@ -85,8 +92,11 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64) bool {
 		return true
 	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
 		t.reads.pageCache.noteMiss()
-		_ = unix.Fadvise(t.fd, offset, int64(len(p)), unix.FADV_WILLNEED)
-		runtime.Gosched()
+		t.reads.ahead.noteWait()
+		if mayYield {
+			_ = unix.Fadvise(t.fd, offset, int64(len(p)), unix.FADV_WILLNEED)
+			runtime.Gosched()
+		}
 	}
 	return false
 }

@@ -31,7 +31,7 @@ func beyondRecord(i int) (key, value []byte) {
 func openBeyondMemory(t *testing.T) *Engine {
 	t.Helper()
 	skipWithoutQueue(t)
-	e, err := Open(t.TempDir(), Options{CacheBytes: 1, MachineBytes: 1, ReadsMayYield: func() bool { return true }})
+	e, err := Open(t.TempDir(), Options{CacheBytes: 1, MachineBytes: 1, ReadsYield: true})
 	if err != nil {
 		t.Fatal(err)
 	}

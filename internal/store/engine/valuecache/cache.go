@@ -72,11 +72,28 @@ func (c *Cache) Get(key []byte) (value []byte, p Place) {
 // of the value, which must not be changed either.
 func (c *Cache) Add(p Place, key, value []byte) []byte {
 	if entryBytes(key, value) <= c.maxEntryBytes {
-		if own := p.segment.add(p.hash, p.version, key, value); own != nil {
+		if own := p.segment.add(p.hash, p.version, 0, key, value); own != nil {
 			return own
 		}
 	}
 	return append(make([]byte, 0, len(value)), value...)
+}
+
+// Lacks reports whether the cache has no value for a key. It does not count as a read. The caller may read the engine
+// and pass the result to AddAhead with the place.
+func (c *Cache) Lacks(key []byte) (p Place, lacks bool) {
+	c.noteKind(kindOf(key))
+	p = c.place(key)
+	lacks, p.version = p.segment.lacks(p.hash, key)
+	return p, lacks
+}
+
+// AddAhead is Add for a value that is about to be asked for. The first Get returns it, but counts as a miss, so that
+// values that are read once do not displace those that are read often.
+func (c *Cache) AddAhead(p Place, key, value []byte) {
+	if entryBytes(key, value) <= c.maxEntryBytes {
+		p.segment.add(p.hash, p.version, ahead, key, value)
+	}
 }
 
 // Set informs the cache that the engine has a new value for a key. The cache keeps the value if the old one was read

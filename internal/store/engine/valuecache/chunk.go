@@ -22,7 +22,9 @@ const (
 
 	// marked is the flag of an entry that was read since it was added, removed that of one that is no longer found.
 	marked, removed uint32 = 1 << 31, 1 << 30
-	keyBytesMask           = removed - 1
+	// ahead is the flag of an entry that was added before the read that needs it. That read does not mark it.
+	ahead        uint32 = 1 << 29
+	keyBytesMask        = ahead - 1
 )
 
 func entryBytes(key, value []byte) int {
@@ -46,6 +48,7 @@ func (e entry) hash() uint32        { return binary.LittleEndian.Uint32(e) }
 func (e entry) keyAndFlags() uint32 { return binary.LittleEndian.Uint32(e[8:]) }
 func (e entry) is(flag uint32) bool { return e.keyAndFlags()&flag != 0 }
 func (e entry) set(flag uint32)     { binary.LittleEndian.PutUint32(e[8:], e.keyAndFlags()|flag) }
+func (e entry) unset(flag uint32)   { binary.LittleEndian.PutUint32(e[8:], e.keyAndFlags()&^flag) }
 func (e entry) key() []byte         { return e[headBytes : headBytes+e.keyAndFlags()&keyBytesMask] }
 func (e entry) bytes() int          { return entryBytes(e.key(), e.value()) }
 

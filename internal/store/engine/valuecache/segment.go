@@ -142,16 +142,28 @@ func (s *segment) get(hash uint32, key []byte) (value []byte, version uint32) {
 		s.misses++
 		return nil, s.version
 	}
-	s.hits++
 	e := s.at(*p)
+	if e.is(ahead) {
+		s.misses++
+		e.unset(ahead)
+		return e.value(), s.version
+	}
+	s.hits++
 	if !e.is(marked) {
 		e.set(marked)
 	}
 	return e.value(), s.version
 }
 
-// add keeps a value and returns the copy, or nil if a key of the segment has changed since version.
-func (s *segment) add(hash, version uint32, key, value []byte) []byte {
+// lacks is get without an effect on the entry or the counts.
+func (s *segment) lacks(hash uint32, key []byte) (lacks bool, version uint32) {
+	s.lock()
+	defer s.mu.Unlock()
+	return s.find(hash, key) == nil, s.version
+}
+
+// add keeps a value with some flags and returns the copy, or nil if a key of the segment has changed since version.
+func (s *segment) add(hash, version, flags uint32, key, value []byte) []byte {
 	s.lock()
 	defer s.mu.Unlock()
 	if s.version != version {
@@ -160,7 +172,9 @@ func (s *segment) add(hash, version uint32, key, value []byte) []byte {
 	if p := s.find(hash, key); p != nil {
 		return s.at(*p).value() // another reader has added it
 	}
-	return s.put(hash, key, value).value()
+	e := s.put(hash, key, value)
+	e.set(flags)
+	return e.value()
 }
 
 // keeping says when a new value is kept.

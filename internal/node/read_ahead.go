@@ -1,0 +1,36 @@
+package node
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// readAhead brings the records that a batch will read on this node from the disk into memory, many at a time. Commands
+// are executed one after the other, so each would otherwise wait for the disk, and a write would hold up its core.
+func (n *Node) readAhead(m *backend, batch *router.Batch) {
+	t := n.Topology()
+	if t.Map == nil || batch.Meta || m.tickets.closed.Load() || isOneRead(batch) {
+		return
+	}
+	var keys [][]byte
+	for i := range batch.Calls {
+		op := &batch.Calls[i].Operation
+		anyReplica := !op.Writes() && batch.Read.Anywhere()
+		keys = kv.AppendRecordsRead(keys, op, func(slot katakv.Slot) bool {
+			shard, leader := t.ShardAt(slot)
+			_, hasReplica := shard.ReplicaOn(t.Self)
+			return leader == t.Self || anyReplica && hasReplica
+		})
+	}
+	m.engine.ReadAhead(keys)
+}
+
+// isOneRead reports whether a batch is a strong read of one key, which its own goroutine answers anyway.
+func isOneRead(batch *router.Batch) bool {
+	if len(batch.Calls) != 1 || batch.Read != (katakv.Consistency{}) {
+		return false
+	}
+	op := &batch.Calls[0].Operation
+	return !op.Writes() && op.NumKeys() == 1
+}

@@ -1,0 +1,27 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
+// wanted. The elements of collections and the parts of long strings are not among them.
+func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
+	if t := op.Transaction(); t != nil {
+		for _, inner := range t.Commands {
+			inner.DB = op.DB
+			keys = AppendRecordsRead(keys, &inner, wanted)
+		}
+		return keys
+	}
+	if op.OnlyOverwrites() {
+		return keys
+	}
+	for i := range op.NumKeys() {
+		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
+			keys = append(keys, appendRecordKeyAt(make([]byte, 0, databaseKeyBytes+len(key)), op.DB, s, key))
+		}
+	}
+	return keys
+}
