@@ -114,6 +114,10 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 			Help: "Bytes of the state engine's cache of values.", Value: float64(m.ValueCacheBytes),
 		},
 		{
+			Name: "katakv_state_table_map_bytes",
+			Help: "Bytes that filters and indexes take from the cache of values.", Value: float64(m.TableMapBytes),
+		},
+		{
 			Name:    "katakv_state_value_cache_hits_total",
 			Help:    "Reads that found their value in the cache.",
 			Counter: true, Value: float64(m.CacheHits),

@@ -130,6 +130,7 @@ type Metrics struct {
 	// value there, and the others.
 	ValueCacheBytes        int64
 	CacheHits, CacheMisses uint64
+	TableMapBytes          int64 // of the filters and indexes that are kept beside the cache of blocks
 	DirectReads            int64 // of blocks, past the kernel's page cache
 	Flushes                int64
 	Compactions            int64

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
+	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 	"github.com/katakv/katakv/internal/store/engine/valuecache"
 )
 
@@ -30,6 +31,7 @@ type Engine struct {
 	reads        *tableReads
 	helpers      helpers
 	values       *valuecache.Cache
+	tables       *tablemap.Map
 	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
 	staging      string
 	removals     *deferredRemovals // nil, except with ManualCompaction
@@ -58,10 +60,11 @@ func Open(dir string, opts Options) (*Engine, error) {
 		opts.FS = e.removals
 	}
 	e.fs, e.staging = opts.FS, opts.FS.PathJoin(dir, stagingName)
-	e.options = opts.pebbleOptions(&e.counters, e.writer)
 	cache, values := opts.caches()
 	defer cache.Unref()
-	e.options.Cache, e.values = cache, values
+	e.values, e.tables = values, opts.tableMap(values)
+	e.options = opts.pebbleOptions(&e.counters, e.writer, e.tables)
+	e.options.Cache = cache
 	db, err := pebble.Open(dir, e.options)
 	if err != nil {
 		reads.queue.Close()
@@ -74,6 +77,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, fmt.Errorf("open state engine in %s: %w", dir, err)
 	}
 	e.db = db
+	if !opts.ManualCompaction {
+		e.tables.Start(db, dir, e.options)
+	}
 	if err := errors.Join(e.removeObsolete(), e.clearStaging()); err != nil {
 		return nil, errors.Join(fmt.Errorf("open state engine: clear %s: %w", e.staging, err), e.Close())
 	}
@@ -120,8 +126,17 @@ func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error)
 	case memtable.Deleted:
 		return nil, engine.ErrNotFound
 	}
+	return e.getToCache(key, func(value []byte) []byte { return e.values.Add(place, key, value) })
+}
+
+// getToCache is getCopy for a key that the memtables lack, and whose value goes into the cache. So its block need not
+// be cached, and the map of tables can read it.
+func (e *Engine) getToCache(key []byte, add func([]byte) []byte) ([]byte, error) {
 	e.writer.pace.usage.fileReads.Add(1)
-	return getCopy(e.db, key, func(value []byte) []byte { return e.values.Add(place, key, value) })
+	if value, state := e.tables.Get(key, add); state != memtable.Unknown {
+		return result(value, state)
+	}
+	return getCopy(e.db, key, add)
 }
 
 // Scan implements engine.Reader.
@@ -249,6 +264,7 @@ func (e *Engine) Metrics() engine.Metrics {
 		DiskBytes:     int64(m.DiskSpaceUsage()),
 		MemTableBytes: int64(m.MemTable.Size) + e.memtables.Bytes(),
 		CacheBytes:    m.BlockCache.Size,
+		TableMapBytes: e.tables.Bytes(),
 		DirectReads:   e.reads.queue.Reads(),
 		Flushes:       m.Flush.Count,
 		Compactions:   m.Compact.Count,
@@ -261,6 +277,7 @@ func (e *Engine) Close() error {
 	defer e.writer.pace.hurry()()
 	e.writer.background.Wait()
 	e.helpers.stop()
+	e.tables.Close()
 	err := e.db.Close()
 	e.reads.queue.Close()
 	if e.removals != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -205,7 +206,10 @@ func (in *ingestion) ingest() error {
 	if len(in.tables) == 0 {
 		return nil // nothing to delete and nothing to add
 	}
-	if err := in.engine.db.Ingest(context.Background(), in.tables); err != nil {
+	err := in.engine.tables.Change(func() (pebble.SeqNum, error) {
+		return 0, in.engine.db.Ingest(context.Background(), in.tables)
+	})
+	if err != nil {
 		return fmt.Errorf("ingest %d tables: %w", len(in.tables), err)
 	}
 	in.tables = nil // Pebble has removed the staged files

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 	"github.com/katakv/katakv/internal/store/engine/valuecache"
 )
 
@@ -43,11 +44,11 @@ const (
 	// flushed.
 	usualMemTables = 2
 
-	// maxOpenFiles bounds the open table files, whose index and filter blocks are counted in the cache. They are at
-	// most a tenth (openFilesShare) of the files that the process may open, since each may be opened a second time to
-	// bypass the page cache. Pebble itself needs 64.
+	// maxOpenFiles bounds the tables that Pebble has open, and those that the map of tables has. Each may be opened a
+	// second time to bypass the page cache. So that all these take at most a fifth of the files that the process may
+	// open, the bound is at most a twentieth (openFilesShare) of them. Pebble itself needs 64.
 	maxOpenFiles   = 10_000
-	openFilesShare = 10
+	openFilesShare = 20
 
 	// bloomBitsPerKey makes one in a hundred reads of an absent key read a block needlessly.
 	bloomBitsPerKey = 10
@@ -123,10 +124,10 @@ type counters struct {
 	writeStalls atomic.Int64
 }
 
-func (o *Options) pebbleOptions(c *counters, w *tableWriter) *pebble.Options {
+func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Map) *pebble.Options {
 	compactions := max(runtime.GOMAXPROCS(0)/processorsPerCompaction, leastCompactions)
 	fatal := fatalFunc(o.Fatal)
-	listener := o.listener(c, fatal)
+	listener := o.listener(c, fatal, tables)
 	p := &pebble.Options{
 		FS:                          &fatalDirs{FS: o.FS, fatal: fatal},
 		ErrorIfNotExists:            o.MustExist,
@@ -135,7 +136,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter) *pebble.Options {
 		FormatMajorVersion:          formatVersion,
 		MemTableSize:                uint64(orDefault(o.MemTableBytes, DefaultMemTableBytes)),
 		MemTableStopWritesThreshold: memTables,
-		MaxOpenFiles:                min(maxOpenFiles, disk.MaxOpenFiles()/openFilesShare),
+		MaxOpenFiles:                openTables(),
 		L0CompactionThreshold:       l0CompactionThreshold,
 		L0StopWritesThreshold:       l0StopWrites,
 		LBaseMaxBytes:               lBaseMaxBytes,
@@ -191,6 +192,17 @@ func (o *Options) caches() (*pebble.Cache, *valuecache.Cache) {
 		valuecache.New(bytes - bytes/blocksShare)
 }
 
+// tableMapShare lets the map of tables take up to a third of the cache memory from the values. Filters and indexes are
+// a seventieth of the data, and each read that the cache cannot answer needs them.
+const tableMapShare = 3
+
+func (o *Options) tableMap(values *valuecache.Cache) *tablemap.Map {
+	bytes := orDefault(o.CacheBytes, DefaultCacheBytes) / tableMapShare
+	return tablemap.New(tablemap.Limits{Tables: openTables(), Bytes: bytes, OnBytes: values.Reserve})
+}
+
+func openTables() int { return min(maxOpenFiles, disk.MaxOpenFiles()/openFilesShare) }
+
 // BlockBytes returns how much memory Pebble's block cache takes. A program with cgo allocates it outside Go's heap.
 func BlockBytes(cacheBytes, memTableBytes int64) int64 {
 	return cacheBytes/blocksShare + usualMemTables*memTableBytes/pebbleShare
@@ -204,7 +216,7 @@ func (o *Options) logger() *slog.Logger {
 }
 
 // listener returns handlers for the events that the node needs. Others stay nil, so that Pebble does not prepare them.
-func (o *Options) listener(c *counters, fatal func(error)) pebble.EventListener {
+func (o *Options) listener(c *counters, fatal func(error), tables *tablemap.Map) pebble.EventListener {
 	log := o.logger()
 	onFlush := o.OnFlush
 	return pebble.EventListener{
@@ -216,6 +228,7 @@ func (o *Options) listener(c *counters, fatal func(error)) pebble.EventListener 
 			fatal(&disk.CorruptError{Cause: fmt.Errorf("state engine: corrupt file %s: %w", info.Path, info.Details)})
 		},
 		FlushEnd: func(info pebble.FlushInfo) {
+			tables.Flushed(info)
 			// info.Err is ignored: it is also set when a flush had nothing to write, and a flush that failed calls
 			// BackgroundError.
 			if onFlush != nil {
@@ -223,6 +236,7 @@ func (o *Options) listener(c *counters, fatal func(error)) pebble.EventListener 
 			}
 			log.Debug("flushed", "inputBytes", info.InputBytes, "duration", info.TotalDuration)
 		},
+		TableDeleted: func(pebble.TableDeleteInfo) { tables.TablesChanged() },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			c.writeStalls.Add(1)
 			log.Warn("commits wait for flushes or compactions", "reason", info.Reason)

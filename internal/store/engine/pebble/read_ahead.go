@@ -91,8 +91,7 @@ func (c *aheadCall) read(key []byte) {
 	if _, state := e.memtables.Get(key); state != memtable.Unknown {
 		return
 	}
-	e.writer.pace.usage.fileReads.Add(1)
-	_, _ = getCopy(e.db, key, func(value []byte) []byte {
+	_, _ = e.getToCache(key, func(value []byte) []byte {
 		e.values.AddAhead(place, key, value)
 		c.bytes.Add(int64(len(key) + len(value)))
 		return nil

@@ -20,6 +20,25 @@ type tableReads struct {
 	ahead     aheadCredit
 	pageCache pageCache
 	queue     disk.ReadQueue
+
+	mu   sync.Mutex
+	open map[string]int // how often each table is open
+}
+
+// noteOpen counts a table once for the page cache, however often it is open. by is 1 or -1.
+func (r *tableReads) noteOpen(name string, bytes int64, by int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open == nil {
+		r.open = map[string]int{}
+	}
+	if r.open[name] == 0 {
+		r.pageCache.tableBytes.Add(bytes)
+	}
+	if r.open[name] += by; r.open[name] == 0 {
+		r.pageCache.tableBytes.Add(-bytes)
+		delete(r.open, name)
+	}
 }
 
 // wrap returns a table that reads f. It closes f after an error.
@@ -31,8 +50,8 @@ func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	r.pageCache.tableBytes.Add(info.Size())
-	return &yieldingTable{File: f, fd: int(f.Fd()), bytes: info.Size(), reads: r}, nil
+	r.noteOpen(info.Name(), info.Size(), 1)
+	return &yieldingTable{File: f, fd: int(f.Fd()), name: info.Name(), bytes: info.Size(), reads: r}, nil
 }
 
 // yieldingTable is a table whose readers let other goroutines run while the disk works.
@@ -42,6 +61,7 @@ func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 type yieldingTable struct {
 	vfs.File
 	fd    int
+	name  string
 	bytes int64
 	reads *tableReads
 
@@ -106,6 +126,6 @@ func (t *yieldingTable) Close() error {
 	if t.queued != nil {
 		t.queued.Close()
 	}
-	t.reads.pageCache.tableBytes.Add(-t.bytes)
+	t.reads.noteOpen(t.name, t.bytes, -1)
 	return t.File.Close()
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
@@ -168,7 +169,7 @@ func (e *Engine) writeSealed() error {
 			writeTo(to, lookup.exists)
 			lookup.close()
 			e.writer.bulk.noteSample(&to.sample)
-			if err := e.db.Apply(b, pebble.NoSync); err != nil {
+			if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
 				return fmt.Errorf("write to state engine: %w", err)
 			}
 			return b.Close()
@@ -181,6 +182,15 @@ func (e *Engine) writeSealed() error {
 			e.choosePace()
 		}
 	}
+}
+
+// apply commits a batch to Pebble, and returns the number of its last record, or 0.
+func (e *Engine) apply(b *pebble.Batch) (pebble.SeqNum, error) {
+	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
+	if err := e.db.Apply(b, pebble.NoSync); err != nil || records == 0 {
+		return 0, err
+	}
+	return batchrepr.ReadSeqNum(data) + records - 1, nil
 }
 
 // batch is a memtable.Writer that fills one of Pebble's batches. It ignores the errors of Pebble's methods, which only

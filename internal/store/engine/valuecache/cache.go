@@ -27,6 +27,7 @@ const (
 type Cache struct {
 	segments  []*segment
 	deletions deletions
+	budget    int // of each segment, while nothing is reserved
 	// maxEntryBytes is the size above which an entry is not kept.
 	maxEntryBytes int
 	// kinds has a bit for each first byte of the keys that were read through the cache. Changes of other keys are
@@ -37,12 +38,23 @@ type Cache struct {
 // New returns an empty cache that takes up to the given number of bytes, as values are added.
 func New(bytes int64) *Cache {
 	c := &Cache{segments: make([]*segment, min(max(bytes/segmentBytes, 1), maxSegments))}
-	budget := min(int(bytes)/len(c.segments), maxBudget)
-	c.maxEntryBytes = min(budget/maxShare, largestBytes)
+	c.budget = min(int(bytes)/len(c.segments), maxBudget)
+	c.maxEntryBytes = min(c.budget/maxShare, largestBytes)
 	for i := range c.segments {
-		c.segments[i] = newSegment(budget, &c.deletions)
+		c.segments[i] = newSegment(c.budget, &c.deletions)
 	}
 	return c
+}
+
+// Reserve leaves so many bytes of the cache's size to others, instead of those that were reserved before, but at most a
+// half. The cache shrinks as values are added.
+func (c *Cache) Reserve(bytes int64) {
+	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/2)
+	for _, s := range c.segments {
+		s.mu.Lock()
+		s.budget = budget
+		s.mu.Unlock()
+	}
 }
 
 // Place is where the value of a key belongs in the cache, and the segment's version when Get did not find the key.

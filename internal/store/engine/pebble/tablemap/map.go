@@ -1,0 +1,236 @@
+package tablemap
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/katakv/katakv/internal/store/engine/memtable"
+)
+
+const (
+	// worthLookups is how many lookups there must be before further tables are opened. In Pebble they take about as
+	// long as it takes to open one.
+	worthLookups = 256
+
+	// tablesAtOnce is how many tables are opened before lookups may use them: that takes about a tenth of a second.
+	tablesAtOnce = 32
+)
+
+// Limits bound the open tables. The newest tables come first, because a lookup passes them on its way to older ones.
+type Limits struct {
+	Tables int
+	// Bytes is for their filters and indexes. The last table may exceed it.
+	Bytes int64
+	// OnBytes is told how many bytes they take, after each change.
+	OnBytes func(int64)
+}
+
+// Map finds keys in the tables of one database.
+type Map struct {
+	limits  Limits
+	db      *pebble.DB
+	dir     string
+	options *pebble.Options
+
+	usable  atomic.Pointer[layers] // nil unless they have all that Pebble has
+	lookups atomic.Int32           // since tables were last opened; it stops at worthLookups
+	whole   atomic.Bool            // no further table can be opened
+	bytes   atomic.Int64
+
+	wake, stop chan struct{}
+	following  sync.WaitGroup
+	// open and latest belong to the goroutine that follows.
+	open   map[pebble.TableNum]*table
+	latest *layers
+
+	mu struct {
+		sync.Mutex
+		changes, running int           // calls of Change: all so far, and those under way
+		written, flushed pebble.SeqNum // the latest record that Pebble has, and the latest that is in a table
+	}
+}
+
+// New returns a map that answers nothing before Start. Pebble's events may be passed to it already.
+func New(limits Limits) *Map {
+	return &Map{limits: limits, wake: make(chan struct{}, 1), stop: make(chan struct{}), latest: &layers{}}
+}
+
+// Start begins to follow a database that was opened in dir with these options, and has nothing in its memtables.
+func (m *Map) Start(db *pebble.DB, dir string, options *pebble.Options) {
+	m.db, m.dir, m.options = db, dir, options
+	m.following.Go(func() {
+		for {
+			select {
+			case <-m.wake:
+				m.refresh()
+			case <-m.stop:
+				return
+			}
+		}
+	})
+}
+
+// Close closes all tables. Call it before the database is closed.
+func (m *Map) Close() {
+	close(m.stop)
+	m.following.Wait()
+	m.replace(&layers{}, nil)
+}
+
+// Get returns the state of a key in Pebble, or Unknown. It passes a value to clone, and returns the result.
+func (m *Map) Get(key []byte, clone func([]byte) []byte) ([]byte, memtable.State) {
+	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.whole.Load() {
+		m.TablesChanged()
+	}
+	l := m.usable.Load()
+	if l == nil {
+		return nil, memtable.Unknown
+	}
+	r, _ := blockReaders.Get().(*blockReader)
+	defer blockReaders.Put(r)
+	value, state := l.get(key, r)
+	if state != memtable.Present {
+		return nil, state
+	}
+	return clone(value), state
+}
+
+// Change must wrap every change of Pebble's records. change returns the number of the last record that it has left in
+// Pebble's memtables, or 0.
+func (m *Map) Change(change func() (pebble.SeqNum, error)) error {
+	m.mu.Lock()
+	m.mu.changes++
+	m.mu.running++
+	m.usable.Store(nil)
+	m.mu.Unlock()
+
+	written, err := change()
+	if err != nil { // nobody knows what Pebble has now, so the change never ends
+		return err
+	}
+
+	m.mu.Lock()
+	m.mu.running--
+	m.mu.written = max(m.mu.written, written)
+	m.mu.Unlock()
+	m.TablesChanged()
+	return nil
+}
+
+// Flushed takes Pebble's event at the end of a flush.
+func (m *Map) Flushed(info pebble.FlushInfo) {
+	if info.Err != nil {
+		return
+	}
+	m.mu.Lock()
+	for i := range info.Output {
+		m.mu.flushed = max(m.mu.flushed, info.Output[i].LargestSeqNum)
+	}
+	m.mu.Unlock()
+	m.TablesChanged()
+}
+
+// TablesChanged makes the map look at Pebble's tables again. Call it when one is deleted: as long as it is open here,
+// it takes room on the disk.
+func (m *Map) TablesChanged() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Bytes returns how much memory the open tables take.
+func (m *Map) Bytes() int64 { return m.bytes.Load() }
+
+// refresh maps the tables that Pebble has now. Lookups use them if they have all records.
+func (m *Map) refresh() {
+	m.whole.Store(false)
+	wanted := m.lookups.Load() >= worthLookups
+	if !wanted && len(m.open) == 0 && m.usable.Load() == nil {
+		return
+	}
+	m.mu.Lock()
+	changes, allInTables := m.mu.changes, m.mu.running == 0 && m.mu.flushed >= m.mu.written
+	m.mu.Unlock()
+	levels, err := m.db.SSTables()
+	if err != nil { // a table was deleted meanwhile, so refresh is called again
+		return
+	}
+	slices.Reverse(levels[0]) // Pebble lists the oldest first
+	mayOpen := 0
+	if wanted {
+		mayOpen = tablesAtOnce
+	}
+	next, open, whole := m.mapTables(slices.Concat(levels...), mayOpen)
+
+	m.mu.Lock()
+	if allInTables && changes == m.mu.changes {
+		m.usable.Store(next)
+	}
+	m.mu.Unlock()
+	m.replace(next, open)
+	m.whole.Store(whole)
+	if wanted {
+		m.lookups.Store(0)
+	}
+}
+
+// mapTables returns the layers of tables that are listed newest first, and those of them that are open. whole is false
+// if more than mayOpen would have to be opened.
+func (m *Map) mapTables(
+	tables []pebble.SSTableInfo, mayOpen int,
+) (next *layers, open map[pebble.TableNum]*table, whole bool) {
+	next, open, whole = &layers{}, map[pebble.TableNum]*table{}, true
+	bytes := int64(0)
+	for i := range tables {
+		info := &tables[i]
+		t := m.open[info.FileNum]
+		switch {
+		case info.Virtual || len(open) >= m.limits.Tables || bytes >= m.limits.Bytes:
+			t = nil
+		case t == nil && mayOpen == 0:
+			whole = false
+		case t == nil:
+			t, _ = m.openFile(info) // it may be deleted already; any other error is left to Pebble
+			mayOpen--
+		}
+		if t != nil {
+			open[info.FileNum] = t
+			bytes += t.bytes()
+		}
+		next.add(placeOf(info, t))
+	}
+	return next, open, whole
+}
+
+func (m *Map) openFile(info *pebble.SSTableInfo) (*table, error) {
+	fs := m.options.FS
+	file, err := fs.Open(fs.PathJoin(m.dir, fmt.Sprintf("%s.sst", info.BackingSSTNum)), vfs.RandomReadsOption)
+	if err != nil {
+		return nil, err
+	}
+	return openTable(file, m.options)
+}
+
+// replace takes other layers and their open tables, and closes the tables that they lack.
+func (m *Map) replace(next *layers, open map[pebble.TableNum]*table) {
+	m.latest.retire()
+	for number, t := range m.open {
+		if open[number] == nil {
+			_ = t.file.Close() // it was only read
+		}
+	}
+	m.latest, m.open = next, open
+	bytes := int64(0)
+	for _, t := range open {
+		bytes += t.bytes()
+	}
+	if m.bytes.Swap(bytes) != bytes {
+		m.limits.OnBytes(bytes)
+	}
+}
