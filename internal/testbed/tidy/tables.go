@@ -72,17 +72,18 @@ var Packages = map[string]Rule{
 	"internal/store/command":                   {Pure: true},
 	"internal/store/commandlog":                {Pure: true},
 	// any goroutine may read the in-memory engine, as it may read one on disk
-	"internal/store/engine":            {Pure: true, Except: []string{"sync"}},
-	"internal/store/engine/enginetest": {TestHelp: true, Goroutines: true},
-	"internal/store/engine/pebble":     {Goroutines: true},
-	"internal/store/disk":              {Goroutines: true},
-	"internal/store/geo":               {Pure: true},
-	"internal/store/hyperloglog":       {Pure: true},
-	"internal/store/kv":                {Pure: true},
-	"internal/store/kv/kvtest":         {TestHelp: true},
-	"internal/store/lcs":               {Pure: true},
-	"internal/store/lua":               {Pure: true},
-	"internal/store/rdb":               {Pure: true},
+	"internal/store/engine":                 {Pure: true, Except: []string{"sync"}},
+	"internal/store/engine/enginetest":      {TestHelp: true, Goroutines: true},
+	"internal/store/engine/pebble":          {Goroutines: true},
+	"internal/store/engine/pebble/tablemap": {Goroutines: true},
+	"internal/store/disk":                   {Goroutines: true},
+	"internal/store/geo":                    {Pure: true},
+	"internal/store/hyperloglog":            {Pure: true},
+	"internal/store/kv":                     {Pure: true},
+	"internal/store/kv/kvtest":              {TestHelp: true},
+	"internal/store/lcs":                    {Pure: true},
+	"internal/store/lua":                    {Pure: true},
+	"internal/store/rdb":                    {Pure: true},
 	// a cache of compiled scripts, which does not affect results
 	"internal/store/script": {Pure: true, Except: []string{"sync"}},
 
@@ -184,10 +185,10 @@ var kernelOwners = []string{
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
 // only these parts have owners.
 var Owners = []Owner{
-	{pebblePath, []string{"internal/store/engine/pebble"}},
+	{pebblePath, []string{"internal/store/engine/pebble", "internal/store/engine/pebble/tablemap"}},
 	{pebbleV2Path + "/vfs", []string{
-		"internal/store/disk", "internal/store/engine/pebble", "internal/store/raftlog",
-		"internal/testbed/crashfs", "internal/testbed/sim",
+		"internal/store/disk", "internal/store/engine/pebble", "internal/store/engine/pebble/tablemap",
+		"internal/store/raftlog", "internal/testbed/crashfs", "internal/testbed/sim",
 	}},
 	{raftPath, []string{"internal/raft/replica"}},
 	{raftPath + "/raftpb", []string{

@@ -18,7 +18,7 @@ const (
 	maxAheadBytes = 1 << 20
 
 	// Reading ahead pays only if reads wait for the disk. Each one that does earns waitCredit, up to maxAheadCredit. A
-	// key costs 1, and lookupCost if Pebble is asked. So little time is lost on keys that are in memory or do not exist.
+	// key costs 1, and lookupCost if the tables are asked. So keys that are in memory or absent waste little time.
 	waitCredit, maxAheadCredit, lookupCost = 256, 16 * waitCredit, 32
 )
 

@@ -28,10 +28,10 @@ func beyondRecord(i int) (key, value []byte) {
 }
 
 // openBeyondMemory returns an engine that is larger than its machine's memory, and whose page cache has no credit.
-func openBeyondMemory(t *testing.T) *Engine {
+func openBeyondMemory(t *testing.T, cacheBytes int64) *Engine {
 	t.Helper()
 	skipWithoutQueue(t)
-	e, err := Open(t.TempDir(), Options{CacheBytes: 1, MachineBytes: 1, ReadsYield: true})
+	e, err := Open(t.TempDir(), Options{CacheBytes: cacheBytes, MachineBytes: 1, ReadsYield: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func skipWithoutQueue(t *testing.T) {
 
 func TestReadsPastThePageCache(t *testing.T) {
 	const readers = 8
-	e := openBeyondMemory(t)
+	e := openBeyondMemory(t, 1)
 	var group sync.WaitGroup
 	for reader := range readers {
 		group.Go(func() {
@@ -89,7 +89,7 @@ func TestReadsPastThePageCache(t *testing.T) {
 
 // TestScanReadsWhatWasPrefetched: only the first blocks of a scan come one by one from the disk.
 func TestScanReadsWhatWasPrefetched(t *testing.T) {
-	e := openBeyondMemory(t)
+	e := openBeyondMemory(t, 1)
 	from, _ := beyondRecord(2)
 	to, _ := beyondRecord(500)
 	if _, err := e.Get(from); err != nil { // opens the table

@@ -145,6 +145,40 @@ func TestCacheKeepsWhatIsRead(t *testing.T) {
 	}
 }
 
+// TestReadingAheadIsNoSecondRead: else values that are read once would displace those that are read often.
+func TestReadingAheadIsNoSecondRead(t *testing.T) {
+	c, key := valuecache.New(1<<20), []byte("key")
+	place, lacks := c.Lacks(key)
+	c.AddAhead(place, key, []byte("old"))
+	if _, still := c.Lacks(key); !lacks || still || !has(c, "key") {
+		t.Fatalf("the cache lacks the key: %v before it is added, %v after", lacks, still)
+	}
+	if got := c.Stats(); got.Hits != 0 || got.Misses != 1 {
+		t.Errorf("got %+v, want one miss", got)
+	}
+	place, _ = c.Lacks(key)
+	if c.Set(key, []byte("new"), false); has(c, "key") {
+		t.Error("the new value is kept, as if the old one had been read twice")
+	}
+	if c.AddAhead(place, key, []byte("old")); has(c, "key") {
+		t.Error("a value is kept that was read before the key changed")
+	}
+}
+
+func TestReserve(t *testing.T) {
+	const size = 4 << 20
+	c := valuecache.New(size)
+	for _, reserved := range []int64{0, size / 4, size, 0} {
+		c.Reserve(reserved)
+		for i := range 2 * size / 1000 {
+			add(c, fmt.Sprint(reserved, " ", i), string(make([]byte, 1000)))
+		}
+		if got, want := c.Stats().Bytes, max(size-reserved, size/2); got > want*21/20 || got < want*9/10 {
+			t.Errorf("%d bytes are reserved: the cache takes %d, want about %d", reserved, got, want)
+		}
+	}
+}
+
 func TestCacheValues(t *testing.T) {
 	c := valuecache.New(4 << 20)
 	for _, n := range []int{0, 1, 7, 8, 1000, 5000} {
