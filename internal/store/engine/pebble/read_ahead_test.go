@@ -126,7 +126,12 @@ func (c *counting) check(random *rand.Rand) error {
 
 // TestNoReadIsStale reads ahead and by the map of tables while Pebble takes writes and ingestions, and compacts.
 func TestNoReadIsStale(t *testing.T) {
-	e, err := Open("state", Options{FS: vfs.NewMem(), CacheBytes: 96 << 10, MemTableBytes: 8 << 20})
+	t.Run("a round goes into Pebble's memtable", func(t *testing.T) { testNoReadIsStale(t, 8<<20) })
+	t.Run("a round is too large for it", func(t *testing.T) { testNoReadIsStale(t, 1<<20) })
+}
+
+func testNoReadIsStale(t *testing.T, memTableBytes int64) {
+	e, err := Open("state", Options{FS: vfs.NewMem(), CacheBytes: 96 << 10, MemTableBytes: memTableBytes})
 	if err != nil {
 		t.Fatal(err)
 	}
