@@ -44,7 +44,7 @@ type Map struct {
 
 	wake, stop chan struct{}
 	following  sync.WaitGroup
-	// open and latest belong to the goroutine that follows.
+	// open and latest belong to the goroutine that follows. A table that could not be opened is nil, and stays so.
 	open   map[pebble.TableNum]*table
 	latest *layers
 
@@ -189,20 +189,20 @@ func (m *Map) mapTables(
 	bytes := int64(0)
 	for i := range tables {
 		info := &tables[i]
-		t := m.open[info.FileNum]
+		t, tried := m.open[info.FileNum]
 		switch {
 		case info.Virtual || len(open) >= m.limits.Tables || bytes >= m.limits.Bytes:
 			t = nil
-		case t == nil && mayOpen == 0:
+		case tried:
+			open[info.FileNum] = t
+		case mayOpen == 0:
 			whole = false
-		case t == nil:
+		default:
 			t, _ = m.openFile(info) // it may be deleted already; any other error is left to Pebble
+			open[info.FileNum] = t
 			mayOpen--
 		}
-		if t != nil {
-			open[info.FileNum] = t
-			bytes += t.bytes()
-		}
+		bytes += t.bytes()
 		next.add(placeOf(info, t))
 	}
 	return next, open, whole
@@ -221,7 +221,7 @@ func (m *Map) openFile(info *pebble.SSTableInfo) (*table, error) {
 func (m *Map) replace(next *layers, open map[pebble.TableNum]*table) {
 	m.latest.retire()
 	for number, t := range m.open {
-		if open[number] == nil {
+		if t != nil && open[number] == nil {
 			_ = t.file.Close() // it was only read
 		}
 	}

@@ -209,6 +209,22 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// TestTablesThatCannotBeOpened are not tried again and again, which would keep a processor busy.
+func TestTablesThatCannotBeOpened(t *testing.T) {
+	m := newMapped(t, 0, noLimits)
+	for range tablesAtOnce + 1 {
+		m.must(errors.Join(m.db.Set(keyOf(0), nil, pebble.NoSync), m.db.Flush()))
+	}
+	m.dir = "elsewhere"
+	for range 2 {
+		m.lookups.Store(worthLookups)
+		m.refresh()
+	}
+	if _, state := m.Get(keyOf(0), bytes.Clone); !m.whole.Load() || state != memtable.Unknown {
+		t.Errorf("all tables were tried: %v; the state of their key is %d", m.whole.Load(), state)
+	}
+}
+
 // TestDeletedTablesAreClosed also if nobody looks up keys any more.
 func TestDeletedTablesAreClosed(t *testing.T) {
 	m := newMapped(t, 0, noLimits)

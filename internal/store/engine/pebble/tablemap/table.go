@@ -130,8 +130,11 @@ func (t *table) loadDeletions(ctx context.Context, reader *sstable.Reader) error
 	return err
 }
 
-// bytes returns how much memory the table takes.
+// bytes returns how much memory the table takes, which may be nil.
 func (t *table) bytes() int64 {
+	if t == nil {
+		return 0
+	}
 	size := cap(t.filter) + dataBlockBytes*len(t.blocks) + len(t.separators)
 	for _, d := range t.deletions {
 		size += deletionBytes + len(d.start) + len(d.end)
