@@ -5,6 +5,9 @@
 // log, a crash leaves the commits of all flushed memtables and nothing else: the prefix that engine.Engine promises.
 // [Engine.Durable] reads exactly that, with IterOptions.OnlyReadGuaranteedDurable.
 //
+// GetShared asks the cache of values (package valuecache), our memtables, the map of tables (package tablemap) and
+// Pebble, in that order. Other reads ask the memtables and Pebble.
+//
 // An ingestion writes sorted tables to a staging directory as records arrive, so its size is not limited by memory.
 // Each table lies within one span and deletes its part of the span with a range deletion. One call of Ingest adds all
 // tables in one change of the manifest, which is durable on return. Two details are needed for that promise:

@@ -1,5 +1,5 @@
 // Package tablemap reads single keys straight from Pebble's tables. It keeps their filters and indexes in memory, so a
-// read asks some filters, searches one index, and reads one block. Pebble's Get takes three times as long: it builds
+// read asks some filters, searches one index, and reads one block. Pebble's Get takes much longer: it builds
 // iterators on each level, and puts each block into its cache.
 //
 // The map is only a shortcut, and changes no file. It answers [memtable.Unknown], and the caller asks Pebble,
