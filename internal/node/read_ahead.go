@@ -9,11 +9,16 @@ import (
 // readAhead brings the records that a batch will read on this node from the disk into memory, many at a time. Commands
 // are executed one after the other, so each would otherwise wait for the disk, and a write would hold up its core.
 func (n *Node) readAhead(m *backend, batch *router.Batch) {
-	t := n.Topology()
-	if t.Map == nil || batch.Meta || m.tickets.closed.Load() || isOneRead(batch) {
-		return
+	if m.engine.WaitsForDisk() && !m.tickets.closed.Load() {
+		m.engine.ReadAhead(recordsRead(batch, n.Topology()))
 	}
-	var keys [][]byte
+}
+
+// recordsRead returns the engine keys of the records that are worth reading ahead for a batch.
+func recordsRead(batch *router.Batch, t *router.Topology) (keys [][]byte) {
+	if t.Map == nil || batch.Meta || isOneRead(batch) {
+		return nil
+	}
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
 		anyReplica := !op.Writes() && batch.Read.Anywhere()
@@ -23,7 +28,7 @@ func (n *Node) readAhead(m *backend, batch *router.Batch) {
 			return leader == t.Self || anyReplica && hasReplica
 		})
 	}
-	m.engine.ReadAhead(keys)
+	return keys
 }
 
 // isOneRead reports whether a batch is a strong read of one key, which its own goroutine answers anyway.

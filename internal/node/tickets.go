@@ -53,9 +53,7 @@ func (n *Node) read(batch *router.Batch, r *router.LocalRead, wall time.Time) bo
 	}
 	m.tickets.reading.RLock()
 	defer m.tickets.reading.RUnlock()
-	if m.engine.WaitsForDisk() {
-		n.readAhead(m, batch)
-	}
+	n.readAhead(m, batch)
 	now := replica.Time{Monotonic: clock.BootAt(wall), Wall: wall.UnixMilli()}
 	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
 		return false

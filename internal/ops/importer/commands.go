@@ -214,7 +214,9 @@ func splitXADD(args [][]byte) (options [][][]byte, entry [][]byte) {
 }
 
 // isProducer reports whether an option of XADD has the ids by which its producer may repeat it.
-func isProducer(option [][]byte) bool { return bytes.HasPrefix(bytes.ToLower(option[0]), []byte("idmp")) }
+func isProducer(option [][]byte) bool {
+	return bytes.HasPrefix(bytes.ToLower(option[0]), []byte("idmp"))
+}
 
 // isRepeated reports whether an XADD has changed nothing, since its producer had sent the message before. Redis 8
 // replicates it all the same, with * where others have the id of the new entry.

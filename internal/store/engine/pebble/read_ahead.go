@@ -18,7 +18,7 @@ const (
 	maxAheadBytes = 1 << 20
 
 	// Reading ahead pays only if reads wait for the disk. Each one that does earns waitCredit, up to maxAheadCredit. A
-	// key costs 1, and lookupCost if the tables are asked. So keys that are in memory or absent waste little time.
+	// key or an empty call costs 1, and asking the tables lookupCost. So keys in memory or absent waste little time.
 	waitCredit, maxAheadCredit, lookupCost = 256, 16 * waitCredit, 32
 )
 
@@ -45,10 +45,10 @@ func (e *Engine) WaitsForDisk() bool { return e.reads.ahead.Load() > 0 }
 // ReadAhead brings the values of keys into the cache, so that GetShared need not wait for the disk. It reads many of
 // them at a time, and may leave out any. Errors are left to GetShared. It changes the slice.
 func (e *Engine) ReadAhead(keys [][]byte) {
+	defer e.reads.ahead.spend(max(len(keys), 1))
 	if len(keys) == 0 {
 		return
 	}
-	asked := len(keys)
 	call := &aheadCall{engine: e, keys: slices.DeleteFunc(keys, func(key []byte) bool {
 		_, lacks := e.values.Lacks(key)
 		return !lacks
@@ -60,7 +60,6 @@ func (e *Engine) ReadAhead(keys [][]byte) {
 	}
 	call.work()
 	call.helping.Wait()
-	e.reads.ahead.spend(asked)
 }
 
 // aheadCall is a call of ReadAhead. The caller and its helpers each take the next key.
