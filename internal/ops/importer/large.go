@@ -21,7 +21,7 @@ const (
 // largeDifference is [difference] for a large collection. Reading all of it at once would hold up the target's other
 // commands, so it is read in pages; meanwhile nobody writes it.
 func (r *run) largeDifference(ctx context.Context, database int, key string, source value) (string, error) {
-	if source.payload == nil || source.payload[0] == rdb.StringForm { // there is nothing to divide
+	if len(source.payload) == 0 || source.payload[0] == rdb.StringForm { // there is nothing to divide
 		here, err := r.readTarget(ctx, database, key)
 		return difference(source, here, r.tolerance(), clock.Wall()), err
 	}
@@ -38,18 +38,20 @@ func (r *run) largeDifference(ctx context.Context, database int, key string, sou
 	if text := difference(source, here, r.tolerance(), clock.Wall()); text != "" || here.payload == nil {
 		return text, nil
 	}
-	if kind := answers[0].value.Text(); kind != typeNames[v.Type] {
-		return "is a " + typeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
-	}
-	text, err := r.differenceInPages(ctx, database, key, &v)
-	if isPast(here.expires, clock.Wall()) { // the last pages may have been empty
+	text, err := r.differenceInPages(ctx, database, key, &v, answers[0].value.Text())
+	if isPast(here.expires, clock.Wall()) { // it may have been gone before all was read
 		return "", nil
 	}
 	return text, err
 }
 
-// differenceInPages compares the elements of a collection that has the same type at the target.
-func (r *run) differenceInPages(ctx context.Context, database int, key string, v *rdb.Value) (string, error) {
+// differenceInPages compares a collection with the target's, for which TYPE has answered kind.
+func (r *run) differenceInPages(
+	ctx context.Context, database int, key string, v *rdb.Value, kind string,
+) (string, error) {
+	if kind != typeNames[v.Type] {
+		return "is a " + typeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
+	}
 	if v.Type == rdb.StreamType {
 		return (&streamPages{run: r, database: database, key: key}).difference(ctx, v.Stream)
 	}
