@@ -111,6 +111,7 @@ func (n *Node) stopAll() {
 	m := n.backend.Load()
 	if m != nil && !n.failing.Load() {
 		n.evacuate()
+		n.machine.Gossip() // so that the others send nothing more here, even if they know no new leader yet
 	}
 	if m != nil {
 		n.closeCores(m)

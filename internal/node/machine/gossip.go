@@ -158,6 +158,9 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		}
 		m.lastGossip[from] = g
 		r.Gossip(from, g.Leading)
+		if g.Stopping {
+			r.Stopping(from, g.Leading)
+		}
 	})
 	if g.Stopping != stopped {
 		m.onEveryCore(func(c *core.Core) { c.SetStopping(from, g.Stopping) })

@@ -91,6 +91,31 @@ func TestGossipWithoutMeasurements(t *testing.T) {
 	}
 }
 
+// TestStoppingNodeHasHandedOver: it closes its connections soon, and this node may hear of the next leader only later.
+// Writes that were sent to it meanwhile would have an unknown outcome.
+func TestStoppingNodeHasHandedOver(t *testing.T) {
+	m, _ := start(t, 3)
+	leading := func(term katakv.Term) []wire.Leading { return []wire.Leading{{Shard: 1, Term: term}} }
+	for i, c := range []struct {
+		from   katakv.NodeID
+		gossip wire.Gossip
+		leader katakv.NodeID
+	}{
+		{2, wire.Gossip{Leading: leading(5)}, 2},
+		{2, wire.Gossip{Leading: leading(5), Stopping: true}, 2},
+		{2, wire.Gossip{Stopping: true}, 0},
+		{3, wire.Gossip{Leading: leading(6)}, 3},
+		{2, wire.Gossip{Stopping: true}, 3},
+	} {
+		m.Receive(c.from, &c.gossip)
+		m.Route(func(r *router.Router) {
+			if leader, _ := r.Leader(1); leader != c.leader {
+				t.Errorf("after gossip %d requests go to node %d, want %d", i, leader, c.leader)
+			}
+		})
+	}
+}
+
 // TestBrokenConnection: a node that is not probed all the time is asked when a connection to it breaks. Requests go to
 // it, and nobody else may notice that only this node is cut off from it.
 func TestBrokenConnection(t *testing.T) {

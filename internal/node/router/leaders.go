@@ -2,6 +2,7 @@ package router
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -49,6 +50,23 @@ func (r *Router) Gossip(from katakv.NodeID, leading []wire.Leading) {
 	changed := false
 	for _, l := range leading {
 		changed = r.recordLeader(l.Shard, from, l.Term) || changed
+	}
+	r.leadersChanged(changed)
+}
+
+// Stopping handles the list of shards that a peer still leads while it stops. Requests for those that it has handed
+// over wait for the next leader: if the peer's connection closed under them, their outcome would be unknown.
+func (r *Router) Stopping(from katakv.NodeID, leading []wire.Leading) {
+	if r.topology.Map == nil {
+		return
+	}
+	changed := false
+	for i := range r.topology.Map.Shards {
+		shard := r.topology.Map.Shards[i].ID
+		listed := func(l wire.Leading) bool { return l.Shard == shard }
+		if l := r.leaders[shard]; l.node == from && !slices.ContainsFunc(leading, listed) {
+			changed = r.recordLeader(shard, 0, l.term) || changed
+		}
 	}
 	r.leadersChanged(changed)
 }
