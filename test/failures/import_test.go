@@ -76,6 +76,7 @@ func TestImportLosesNothing(t *testing.T) {
 	_ = second.Wait()
 
 	last := startImport(t, append(args, "--switch")...)
+	harness.Eventually(t, func() error { return last.said("keys read") }) // it gives up if its first connection fails
 	for range 10 {
 		until := writers.written.Load() + 100
 		harness.Eventually(t, func() error {

@@ -114,8 +114,9 @@ func (d *Disk) unmountLocked() error {
 // others: without it the process would use the disks of tests that run at the same time, which then cannot restore
 // them. It keeps what is mounted at one directory, if that is not "".
 func LeaveToOthers(keep string) string {
-	return fmt.Sprintf(`while read -r _ d _; do d=$(printf %%b "$d"); `+
-		`case $d in '%s') ;; '%s'/*) umount -l "$d";; esac; done </proc/self/mounts`+"\n",
+	// The list is read whole first: each unmount shortens it, and the shell would skip the next line.
+	return fmt.Sprintf(`printf '%%s\n' "$(cat /proc/self/mounts)" | while read -r _ d _; do d=$(printf %%b "$d"); `+
+		`case $d in '%s') ;; '%s'/*) umount -l "$d";; esac; done`+"\n",
 		keep, strings.TrimSuffix(os.TempDir(), "/"))
 }
 

@@ -187,6 +187,19 @@ func TestReadOnly(t *testing.T) {
 	must(t, create(t, d, "other", "writable").Sync())
 }
 
+// TestLeaveToOthers mounts several file systems in a row, among mounts of its own: none may be left.
+func TestLeaveToOthers(t *testing.T) {
+	require.Root(t)
+	dir := t.TempDir()
+	script := `for n in 1 2 3 4; do mkdir "$0/$n" && mount -t tmpfs none "$0/$n" || exit; done` + "\n" +
+		powercut.LeaveToOthers("") + "cat /proc/self/mounts"
+	out, err := exec.Command(require.Tool(t, "unshare"), "--mount", "--propagation", "private",
+		require.Tool(t, "bash"), "-c", script, dir).CombinedOutput()
+	if err != nil || strings.Contains(string(out), dir) {
+		t.Errorf("%v; %d mounts are left:\n%s", err, strings.Count(string(out), dir), out)
+	}
+}
+
 // TestRestoreSeesOtherMounts has a process whose mounts are a copy of ours: until it ends the disk lives on in it.
 func TestRestoreSeesOtherMounts(t *testing.T) {
 	d := disk(t)
