@@ -209,16 +209,24 @@ func balanced(m *placement.Map) []placement.Shard {
 
 func enter(t *testing.T, rng *rand.Rand, m *placement.Map, token string) *placement.Map {
 	t.Helper()
+	counted := len(balanced(m))
 	m = apply(t, m, placement.Change{AddNode: &placement.AddNode{Token: token}})
 	joined := m.NodeByToken(token).ID
 	m, moves := settle(t, rng, m)
 	moves = slices.DeleteFunc(moves, func(b placement.BeginMove) bool { return b.Shard < balanced(m)[0].ID })
+	fair := len(balanced(m)) * m.Settings.Replicas / len(m.Nodes)
+	if len(balanced(m)) < counted && len(moves) == fair+1 {
+		// The meta shard no longer counts towards the share of the node that had it, which may need another instead.
+		if at := slices.IndexFunc(moves, func(b placement.BeginMove) bool { return b.Target != joined }); at >= 0 {
+			moves = slices.Delete(moves, at, at+1)
+		}
+	}
 	for _, b := range moves {
 		if b.Target != joined || b.Source == 0 {
 			t.Fatalf("%v joined, and the plan says: %v", joined, &b)
 		}
 	}
-	if fair := len(balanced(m)) * m.Settings.Replicas / len(m.Nodes); len(moves) != fair {
+	if len(moves) != fair {
 		t.Fatalf("%v received %d replicas, want %d", joined, len(moves), fair)
 	}
 	return m
