@@ -1,10 +1,8 @@
 package collection
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
-	"slices"
 )
 
 // Counted is a sequence of elements in order of their keys, in which ranks are found fast: how many elements lie before
@@ -41,6 +39,14 @@ type Counted struct {
 	// changes in a row are found to have the same path, as repeated says.
 	end                []byte
 	endKnown, repeated bool
+	// ends is nil if the caller does not know them.
+	ends ends
+}
+
+// ends tells between which keys all elements lie.
+type ends interface {
+	firstKey() []byte
+	behindLastKey() []byte
 }
 
 const (
@@ -90,92 +96,6 @@ func (c *Counted) AppendState(dst []byte) []byte {
 // Get returns the value of an element, if it exists.
 func (c *Counted) Get(key []byte) (value []byte, found bool) { return c.store.Part(c.partName(0, key)) }
 
-// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. Descend visits them in
-// reverse order. A nil to means no upper bound. key and value are valid during the call of visit, which must not change
-// the sequence.
-func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
-	c.ascend(0, from, to, visit)
-}
-
-// Descend is described at Ascend.
-func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
-	c.descend(0, from, to, visit)
-}
-
-// Rank returns how many elements have smaller keys.
-func (c *Counted) Rank(key []byte) int {
-	if len(key) == 0 {
-		return 0
-	}
-	rank, from, to := 0, []byte(nil), []byte(nil)
-	for level := c.levels; level > 0; level-- {
-		elements := 0 // of the last node whose key is not above key
-		c.group(level, from, to, func(name, value []byte) bool {
-			if bytes.Compare(name, key) > 0 {
-				to = slices.Clone(name)
-				return false
-			}
-			rank += elements
-			from, elements = append(from[:0], name...), c.readNode(value).elements
-			return true
-		})
-	}
-	c.group(0, from, to, func(name, _ []byte) bool {
-		if bytes.Compare(name, key) >= 0 {
-			return false
-		}
-		rank++
-		return true
-	})
-	return rank
-}
-
-// At returns the element with a rank, counted from 0, if it exists. The caller owns both slices.
-func (c *Counted) At(rank int) (key, value []byte, found bool) {
-	c.AscendAt(rank, func(k, v []byte) bool {
-		key, value, found = slices.Clone(k), slices.Clone(v), true
-		return false
-	})
-	return key, value, found
-}
-
-// AscendAt is Ascend from the element with a rank on.
-func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
-	if rank < 0 {
-		return
-	}
-	from, to := []byte(nil), []byte(nil)
-	for level := c.levels; level > 0; level-- {
-		inside := false
-		c.group(level, from, to, func(name, value []byte) bool {
-			if inside {
-				to = slices.Clone(name)
-				return false
-			}
-			elements := c.readNode(value).elements
-			if inside = rank < elements; inside {
-				from = append(from[:0], name...)
-			} else {
-				rank -= elements
-			}
-			return true
-		})
-		if !inside {
-			return
-		}
-	}
-	more := true
-	c.group(0, from, to, func(key, value []byte) bool {
-		if rank--; rank < 0 {
-			more = visit(key, value)
-		}
-		return more
-	})
-	if more && to != nil {
-		c.Ascend(to, nil, visit)
-	}
-}
-
 // partName returns the name of a part.
 func (c *Counted) partName(level int, key []byte) []byte {
 	return append(append(make([]byte, 0, 1+len(key)), c.firstByte+byte(level)), key...)
@@ -183,12 +103,6 @@ func (c *Counted) partName(level int, key []byte) []byte {
 
 func (c *Counted) ascend(level int, from, to []byte, visit func(key, value []byte) bool) {
 	c.store.Ascend(c.partName(level, from), c.upperBound(level, to),
-		func(name, value []byte) bool { return visit(name[1:], value) })
-}
-
-// group is ascend for all children of one node.
-func (c *Counted) group(level int, from, to []byte, visit func(key, value []byte) bool) {
-	c.store.Group(c.partName(level, from), c.upperBound(level, to),
 		func(name, value []byte) bool { return visit(name[1:], value) })
 }
 
@@ -208,15 +122,22 @@ func (c *Counted) upperBound(level int, to []byte) []byte {
 // successor returns the smallest key above key.
 func successor(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1), key...), 0) }
 
-// readNode decodes the value of a node's part.
+// readNode decodes the value of a node's part, or reports damage.
 func (c *Counted) readNode(value []byte) node {
+	n, ok := decodeNode(value)
+	if !ok {
+		c.store.Damaged("what a node of its tree counts is cut short")
+	}
+	return n
+}
+
+func decodeNode(value []byte) (n node, ok bool) {
 	weight, size := binary.Uvarint(value)
 	elements, more := binary.Uvarint(value[max(size, 0):])
 	if size <= 0 || more <= 0 || max(weight, elements) > math.MaxUint32 {
-		c.store.Damaged("what a node of its tree counts is cut short")
-		return node{}
+		return node{}, false
 	}
-	return node{weight: int(weight), elements: int(elements)}
+	return node{weight: int(weight), elements: int(elements)}, true
 }
 
 // weightOf returns how much an element adds to the weight of its node. A child node adds one.

@@ -57,8 +57,16 @@ func (r *run) reopen() {
 	r.SetMaxWeight(r.maxWeight)
 }
 
-// check compares ranks and ranges around one place.
+// check compares ranks and ranges around one place, now and then so often that the store keeps the groups on the way.
 func (r *run) check(key string, length int) {
+	r.t.Helper()
+	r.checkOnce(key, length)
+	for i := 0; len(r.keys)%8 == 0 && i < 40; i++ {
+		r.checkOnce(key, length)
+	}
+}
+
+func (r *run) checkOnce(key string, length int) {
 	r.t.Helper()
 	at, found := slices.BinarySearch(r.keys, key)
 	if got := r.Rank([]byte(key)); got != at {
@@ -76,7 +84,7 @@ func (r *run) check(key string, length int) {
 	if end < len(r.keys) {
 		to = []byte(r.keys[end])
 	}
-	var up, down []string
+	var up, down, byRank []string
 	r.Ascend([]byte(key), to, func(k, _ []byte) bool {
 		up = append(up, string(k))
 		return true
@@ -85,9 +93,16 @@ func (r *run) check(key string, length int) {
 		down = append(down, string(k))
 		return true
 	})
+	r.AscendAt(at, func(k, _ []byte) bool {
+		if len(byRank) == length {
+			return false
+		}
+		byRank = append(byRank, string(k))
+		return true
+	})
 	slices.Reverse(down)
-	if want := r.keys[at:end]; !slices.Equal(up, want) || !slices.Equal(down, want) {
-		r.t.Fatalf("from %q: up %q, down %q, want %q", key, up, down, want)
+	if want := r.keys[at:end]; !slices.Equal(up, want) || !slices.Equal(down, want) || !slices.Equal(byRank, want) {
+		r.t.Fatalf("from %q: up %q, down %q, by rank %q, want %q", key, up, down, byRank, want)
 	}
 }
 

@@ -57,6 +57,7 @@ func OpenList(store Store) *List {
 		l.first, head = readPosition(head)
 		l.last, head = readPosition(head)
 		l.size, l.parts = store.Size(), NewCounted(store, listFirstPart, head)
+		l.parts.ends = l
 		return l
 	}
 	size := store.Size()
@@ -191,7 +192,7 @@ func (l *List) Ascend(index int, visit func(element []byte) bool) {
 		return
 	}
 	if l.parts != nil {
-		l.parts.Ascend(l.keyAt(index), successor(l.last.key()), func(_, element []byte) bool { return visit(element) })
+		l.parts.Ascend(l.keyAt(index), l.behindLastKey(), func(_, element []byte) bool { return visit(element) })
 		return
 	}
 	for _, element := range l.packed[index:] {
@@ -207,7 +208,7 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 		return
 	}
 	if l.parts != nil {
-		l.parts.Descend(l.first.key(), successor(l.keyAt(index)),
+		l.parts.Descend(l.firstKey(), successor(l.keyAt(index)),
 			func(_, element []byte) bool { return visit(element) })
 		return
 	}

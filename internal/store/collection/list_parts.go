@@ -108,10 +108,13 @@ func (l *List) findEnds() {
 	l.first, l.last = ends[0], ends[1]
 }
 
+func (l *List) firstKey() []byte      { return l.first.key() }
+func (l *List) behindLastKey() []byte { return successor(l.last.key()) }
+
 // visitFrom visits the elements from an end on until take returns false. It scans only from first to last: recently
 // deleted elements may lie beyond, and the engine skips those slowly.
 func (l *List) visitFrom(from End, take func(key, element []byte) bool) {
-	first, behindLast := l.first.key(), successor(l.last.key())
+	first, behindLast := l.firstKey(), l.behindLastKey()
 	if from == Left {
 		l.parts.Ascend(first, behindLast, take)
 	} else {
@@ -188,7 +191,7 @@ func (l *List) insertPart(index int, element []byte) {
 
 // positionBefore returns the position of the element before a key.
 func (l *List) positionBefore(key []byte) (p position) {
-	l.parts.Descend(l.first.key(), key, func(key, _ []byte) bool {
+	l.parts.Descend(l.firstKey(), key, func(key, _ []byte) bool {
 		p = positionOf(key)
 		return false
 	})

@@ -27,11 +27,12 @@ type Store interface {
 	// not write to the Store.
 	Ascend(from, to []byte, visit func(name, value []byte) bool)
 	Descend(from, to []byte, visit func(name, value []byte) bool)
-	// Group is Ascend for parts that are read together again and again, always between the same two names while the
-	// collection does not change.
-	Group(from, to []byte, visit func(name, value []byte) bool)
 	// Names is Ascend without the values, which do not count as read: a command may pass over many large parts.
 	Names(from, to []byte, visit func(name []byte) bool)
+	// Kept returns what the group's Pack made of its parts, or nil if the Store does not keep that. The result stays
+	// valid. MayRead counts the bytes of a part that is taken from there, and reports whether the command may read on.
+	Kept(g Group) []byte
+	MayRead(bytes int) bool
 	// SetPart writes a part. Its name is not empty: [command.Tx.Move] deletes such a part to leave a mark in the
 	// history of changes.
 	SetPart(name, value []byte)

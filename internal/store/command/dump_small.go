@@ -48,8 +48,11 @@ func (*small) Ascend(_, _ []byte, _ func(name, value []byte) bool) {}
 // Descend implements [collection.Store].
 func (*small) Descend(_, _ []byte, _ func(name, value []byte) bool) {}
 
-// Group implements [collection.Store].
-func (*small) Group(_, _ []byte, _ func(name, value []byte) bool) {}
+// Kept implements [collection.Store].
+func (*small) Kept(collection.Group) []byte { return nil }
+
+// MayRead implements [collection.Store].
+func (*small) MayRead(int) bool { return true }
 
 // Names implements [collection.Store].
 func (*small) Names(_, _ []byte, _ func(name []byte) bool) {}

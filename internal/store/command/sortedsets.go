@@ -278,6 +278,17 @@ type elementsReply struct {
 	array  []Reply
 }
 
+// maxExpectedMembers is for how many members a reply has room before they are read: the command may yet be refused.
+const maxExpectedMembers = 1024
+
+// expect makes room for n members.
+func (r *elementsReply) expect(n int) {
+	if n = min(n, maxExpectedMembers); r.scores {
+		n *= 2
+	}
+	r.array = slices.Grow(r.array, n)
+}
+
 func (r *elementsReply) add(e collection.Scored) {
 	r.array = append(r.array, BulkReply(append([]byte{}, e.Member...)))
 	if r.scores {

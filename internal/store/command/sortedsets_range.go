@@ -151,6 +151,10 @@ func (c rangeCommand) exec(tx Tx, args [][]byte) Reply {
 		return ErrorReply(err)
 	}
 	found := elementsReply{scores: r.scores}
+	if c.store == 0 && r.by == byRank {
+		first, last := ranksWithin(r.first, r.last, s.Len())
+		found.expect(last - first + 1)
+	}
 	var elements []collection.Scored
 	r.visit(s, func(e collection.Scored) bool {
 		if c.store > 0 {

@@ -22,23 +22,18 @@ type Reader interface {
 	ScanDown(span Span, visit func(key, value []byte) bool) error
 }
 
-// SharedScanner is a Reader that keeps records which are read together again and again.
-type SharedScanner interface {
-	// ScanShared is Scan for a few records, if the reader keeps them. It returns how many bytes it has visited; 0 means
-	// that it has not called visit, and the caller must scan the span.
-	ScanShared(group Group, visit func(name, value []byte) bool) (bytes int, err error)
+// Keeper is a Reader that keeps data which callers derive from its records, as long as it has room. The key of such data
+// is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans; after
+// other changes the caller must notice that the data is out of date.
+type Keeper interface {
+	// Derived returns the data, which nobody may change, or nil.
+	Derived(key []byte) []byte
+	// KeepDerived keeps a copy of the data, in place of what was there.
+	KeepDerived(key, data []byte)
 }
 
-// Group is a span whose records are read together.
-type Group struct {
-	Span Span
-	// PrefixBytes is how many bytes all keys of the span have in common at least. A name is the rest of a key.
-	PrefixBytes int
-	// Version is the same only while the span has the same records.
-	Version uint64
-	// Unchanged is called after records were read, and reports whether they surely are those of the version.
-	Unchanged func() bool
-}
+// DerivedBit is never set in the first byte of a record's key.
+const DerivedBit = 0x80
 
 // Span is the half-open range [Start, End) of keys.
 type Span struct {

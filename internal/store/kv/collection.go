@@ -281,31 +281,6 @@ func (c *elements) Ascend(from, to []byte, visit func(name, value []byte) bool) 
 	c.walk(from, to, false, c.counted(visit))
 }
 
-// Group implements [collection.Store]. The engine keeps the parts for later reads, as they change only with the
-// revision of the record.
-func (c *elements) Group(from, to []byte, visit func(name, value []byte) bool) {
-	t, r := c.tx, c.load()
-	shared, ok := t.reader.(engine.SharedScanner)
-	if !ok || t.writer != nil {
-		c.Ascend(from, to, visit)
-		return
-	}
-	span, prefixBytes := c.spanOf(from, to)
-	if r.written == 0 || t.refusal != nil || string(span.Start) >= string(span.End) {
-		return
-	}
-	// What the engine keeps belongs to the revision, so it counts as one part: the state is not checked for each.
-	bytes, err := shared.ScanShared(engine.Group{
-		Span: span, PrefixBytes: prefixBytes, Version: uint64(r.revision), Unchanged: t.stateIsCurrent,
-	}, visit)
-	t.fail(err, "read a collection")
-	if bytes == 0 {
-		c.Ascend(from, to, visit)
-	} else {
-		t.mayReadMore(bytes)
-	}
-}
-
 // stateIsCurrent reports whether all that was read belongs to one state.
 func (t *tx) stateIsCurrent() bool { return t.stateCheck == nil || t.stateCheck.StateIsCurrent() }
 

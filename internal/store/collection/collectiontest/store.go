@@ -25,6 +25,13 @@ type Store struct {
 	Damage string
 	// deleted are the ranges of parts that were deleted, whose names must not be used again.
 	deleted [][2]string
+	// groups are those that were asked for since the last write, by the name at which they begin.
+	groups map[string]group
+}
+
+type group struct {
+	reads  int
+	packed []byte
 }
 
 var _ collection.Store = (*Store)(nil)
@@ -39,7 +46,7 @@ func New() *Store { return &Store{parts: btree.NewG(32, less)} }
 // Clone returns an independent copy.
 func (s *Store) Clone() *Store {
 	c := *s
-	c.parts, c.deleted = s.parts.Clone(), slices.Clone(s.deleted)
+	c.parts, c.deleted, c.groups = s.parts.Clone(), slices.Clone(s.deleted), nil
 	return &c
 }
 
@@ -75,6 +82,7 @@ func (s *Store) Set(size int, head []byte) {
 func (s *Store) wrote(n int) {
 	s.Writes++
 	s.Bytes += n
+	s.groups = nil
 }
 
 // Damaged implements [collection.Store].
@@ -107,10 +115,28 @@ func (s *Store) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	})
 }
 
-// Group implements [collection.Store].
-func (s *Store) Group(from, to []byte, visit func(name, value []byte) bool) {
-	s.Ascend(from, to, visit)
+// Kept implements [collection.Store]. It keeps groups as a node does for reads, so commands meet both kinds.
+func (s *Store) Kept(g collection.Group) []byte {
+	if s.Refuses {
+		return nil
+	}
+	if s.groups == nil {
+		s.groups = map[string]group{}
+	}
+	from, to := append([]byte{g.First}, g.From...), []byte{g.First + 1}
+	if g.To != nil {
+		to = append([]byte{g.First}, g.To...)
+	}
+	kept := s.groups[string(from)]
+	if kept.reads++; kept.packed == nil && kept.reads >= g.Reads {
+		kept.packed = g.Pack(func(yield func(name, value []byte) bool) { s.Ascend(from, to, yield) })
+	}
+	s.groups[string(from)] = kept
+	return kept.packed
 }
+
+// MayRead implements [collection.Store].
+func (s *Store) MayRead(int) bool { return !s.Refuses }
 
 // Names implements [collection.Store].
 func (s *Store) Names(from, to []byte, visit func(name []byte) bool) {

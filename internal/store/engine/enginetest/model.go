@@ -160,49 +160,6 @@ func checkShared(t *testing.T, e engine.Engine, state map[string]string) {
 	}
 }
 
-// checkSharedScans reads a span several times as one version: the engine may keep what it has read.
-func checkSharedScans(t *testing.T, e engine.Engine, state map[string]string, version int) {
-	t.Helper()
-	shared, ok := e.(engine.SharedScanner)
-	if !ok {
-		return
-	}
-	want := maps.Clone(state)
-	maps.DeleteFunc(want, func(key, _ string) bool { return key < "k20" || key >= "k45" })
-	lastVisited := firstFrom(want, "k40")
-	maps.DeleteFunc(want, func(key, _ string) bool { return key > lastVisited })
-	for i, unchanged := range []bool{true, false, true, true} {
-		got, last := map[string]string{}, ""
-		group := engine.Group{
-			Span: span("k20", "k45"), PrefixBytes: 1, Version: uint64(version),
-			Unchanged: func() bool { return unchanged },
-		}
-		bytes, err := shared.ScanShared(group, func(name, value []byte) bool {
-			key := "k" + string(name)
-			if key <= last {
-				t.Fatalf("shared scan: %q comes behind %q", key, last)
-			}
-			last, got[key] = key, string(value)
-			return last < "k40"
-		})
-		if kept := i >= 2; err != nil || (bytes > 0) != (len(got) > 0) || kept && !maps.Equal(got, want) ||
-			!kept && bytes > 0 {
-			t.Fatalf("shared scan %d: got %v in %d bytes, %v; the span has %v", i+1, got, bytes, err, want)
-		}
-	}
-}
-
-// firstFrom returns the first key of a state that is not below from, or one above all keys.
-func firstFrom(state map[string]string, from string) string {
-	first := "\xff"
-	for key := range state {
-		if key >= from {
-			first = min(first, key)
-		}
-	}
-	return first
-}
-
 // testModel compares an engine with the model after every step, its durable view included.
 func testModel(t *testing.T, e engine.Engine, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -216,7 +173,6 @@ func testModel(t *testing.T, e engine.Engine, seed uint64) {
 			t.Fatalf("step %d: got %v, want %v", step, got, want)
 		}
 		checkShared(t, e, m.State(m.Commits()))
-		checkSharedScans(t, e, m.State(m.Commits()), step)
 		d, err := e.Durable()
 		if err != nil {
 			t.Fatalf("step %d: durable: %v", step, err)

@@ -215,7 +215,7 @@ func (in *ingestion) ingest() error {
 	in.tables = nil // Pebble has removed the staged files
 	for _, span := range in.spans {
 		in.engine.values.DeleteRange(span)
-		in.engine.values.DeleteRange(sharedSpan(span))
+		in.engine.values.DeleteRange(derivedSpan(span))
 	}
 	in.engine.sweepValues()
 	return in.engine.removeObsolete()

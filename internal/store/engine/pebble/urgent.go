@@ -44,10 +44,3 @@ func (u urgent) ScanDown(span engine.Span, visit func(key, value []byte) bool) e
 	defer u.end()
 	return u.Engine.ScanDown(span, visit)
 }
-
-// ScanShared implements engine.SharedScanner.
-func (u urgent) ScanShared(g engine.Group, visit func(name, value []byte) bool) (visited int, err error) {
-	u.begin()
-	defer u.end()
-	return u.Engine.ScanShared(g, visit)
-}

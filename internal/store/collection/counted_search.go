@@ -1,0 +1,219 @@
+package collection
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+)
+
+// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. Descend visits them in
+// reverse order. A nil to means no upper bound. key and value are valid during the call of visit, which must not change
+// the sequence.
+func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
+	for to == nil || bytes.Compare(from, to) < 0 {
+		leaf, elements := c.keptLeaf(goal{by: atKey, key: from}, from, to)
+		if elements == nil {
+			c.ascend(0, from, to, visit)
+			return
+		}
+		for i, end := elements.between(from, to); i < end; i++ {
+			if !c.visitKept(elements, i, visit) {
+				return
+			}
+		}
+		if from = leaf.to; from == nil {
+			return
+		}
+	}
+}
+
+// Descend is described at Ascend.
+func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
+	for to == nil || bytes.Compare(from, to) < 0 {
+		leaf, elements := c.keptLeaf(goal{by: beforeKey, key: to}, from, to)
+		if elements == nil {
+			c.descend(0, from, to, visit)
+			return
+		}
+		for first, i := elements.between(from, to); i > first; i-- {
+			if !c.visitKept(elements, i-1, visit) {
+				return
+			}
+		}
+		if to = leaf.from; len(to) == 0 {
+			return
+		}
+	}
+}
+
+// Rank returns how many elements have smaller keys.
+func (c *Counted) Rank(key []byte) int {
+	if len(key) == 0 {
+		return 0
+	}
+	leaf, elements := c.findLeaf(goal{by: atKey, key: key})
+	if elements != nil {
+		return leaf.before + elements.below(key)
+	}
+	rank := leaf.before
+	c.ascend(0, leaf.from, key, func(_, _ []byte) bool {
+		rank++
+		return true
+	})
+	return rank
+}
+
+// At returns the element with a rank, counted from 0, if it exists. The caller owns both slices.
+func (c *Counted) At(rank int) (key, value []byte, found bool) {
+	var at struct { // one allocation instead of three
+		key, value []byte
+		found      bool
+	}
+	c.AscendAt(rank, func(key, value []byte) bool {
+		at.key, at.value, at.found = slices.Clone(key), slices.Clone(value), true
+		return false
+	})
+	return at.key, at.value, at.found
+}
+
+// AscendAt is Ascend from the element with a rank on.
+func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
+	if rank < 0 {
+		return
+	}
+	leaf, elements := c.findLeaf(goal{by: atRank, rank: rank})
+	if elements == nil {
+		skip := rank - leaf.before
+		c.ascend(0, leaf.from, nil, func(key, value []byte) bool {
+			skip--
+			return skip >= 0 || visit(key, value)
+		})
+		return
+	}
+	for i := rank - leaf.before; i < elements.len(); i++ {
+		if !c.visitKept(elements, i, visit) {
+			return
+		}
+	}
+	if leaf.to != nil {
+		c.Ascend(leaf.to, nil, visit)
+	}
+}
+
+// visitKept visits an element of a group, and reports whether to go on.
+func (c *Counted) visitKept(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
+	key, value := elements.child(i)
+	return c.store.MayRead(len(key)+len(value)) && visit(key, value)
+}
+
+// goal is the place in the sequence that a search looks for.
+type goal struct {
+	by   goalKind
+	key  []byte
+	rank int
+}
+
+type goalKind uint8
+
+const (
+	atRank goalKind = iota
+	atKey
+	beforeKey // just before it; a nil key is the end of the sequence
+)
+
+// precedes reports whether the goal lies before a node, which has a key and so many elements before it.
+func (g goal) precedes(key []byte, before int) bool {
+	switch g.by {
+	case atRank:
+		return g.rank < before
+	case atKey:
+		return bytes.Compare(g.key, key) < 0
+	default:
+		return g.key != nil && bytes.Compare(g.key, key) <= 0
+	}
+}
+
+// cover is what a node covers: the keys in [from, to), before which lie so many elements. The zero value is the root's.
+type cover struct {
+	from, to []byte
+	before   int
+}
+
+// findLeaf returns the node on level 1 that covers a goal, and its elements if the store keeps them.
+func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
+	for level := c.levels; level > 0; level-- {
+		child, ok := c.keptChild(level, at, g, rankReads)
+		if !ok {
+			child = c.scanChild(level, at, g)
+		}
+		at = child
+	}
+	return at, c.keptElements(at, rankReads)
+}
+
+// keptLeaf is findLeaf for a read of the keys in [from, to). It gives up where the store keeps nothing: then elements is
+// nil.
+func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
+	for level := c.levels; level > 0; level-- {
+		var ok bool
+		if at, ok = c.keptChild(level, at, g, rangeReads); !ok {
+			return at, nil
+		}
+	}
+	// Beyond the ends of a queue lie many deleted elements, which the engine skips slowly. A read that would not pass
+	// them must not do so for the sake of a group.
+	if c.ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
+		return at, nil
+	}
+	return at, c.keptElements(at, rangeReads)
+}
+
+// keptElements returns the elements that a node on level 1 covers, or nil if the store does not keep them.
+func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
+	if c.ends != nil && len(leaf.from) == 0 {
+		leaf.from = c.ends.firstKey()
+	}
+	if c.ends != nil && leaf.to == nil {
+		leaf.to = c.ends.behindLastKey()
+	}
+	return c.store.Kept(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
+}
+
+// keptChild returns the child of a node that covers a goal, if the store keeps the children. They lie on a level.
+func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
+	nodes := packedGroup(c.store.Kept(Group{
+		First: c.firstByte + byte(level), From: parent.from, To: parent.to, Reads: reads, Pack: packNodes,
+	}))
+	if nodes == nil {
+		return child, false
+	}
+	next := sort.Search(nodes.len(), func(i int) bool {
+		key, before := nodes.node(i)
+		return g.precedes(key, parent.before+before)
+	})
+	if next == 0 { // the first child is missing
+		return child, false
+	}
+	from, before := nodes.node(next - 1)
+	child = cover{from: from, to: parent.to, before: parent.before + before}
+	if next < nodes.len() {
+		child.to, _ = nodes.node(next)
+	}
+	return child, true
+}
+
+// scanChild is keptChild that reads the children one after the other.
+func (c *Counted) scanChild(level int, parent cover, g goal) cover {
+	child, before := parent, parent.before
+	child.from = slices.Clone(parent.from)
+	c.ascend(level, parent.from, parent.to, func(key, value []byte) bool {
+		if g.precedes(key, before) {
+			child.to = slices.Clone(key)
+			return false
+		}
+		child.from, child.before = append(child.from[:0], key...), before
+		before += c.readNode(value).elements
+		return true
+	})
+	return child
+}

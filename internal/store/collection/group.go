@@ -1,0 +1,113 @@
+package collection
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"sort"
+)
+
+// Group stands for the children of one node of a [Counted]. A [Store] may keep them packed while the collection does
+// not change, so that a search takes neither an iterator nor a look at each of them.
+type Group struct {
+	// First is the first byte of their names, and the rest lies in [From, To). A nil To means no upper bound. While the
+	// collection does not change, First and From determine To and Pack.
+	First    byte
+	From, To []byte
+	// Reads is how often the group must be asked for without a change in between before it is worth packing.
+	Reads int
+	// Pack returns the parts as the Store is to keep them, or nil if it should not.
+	Pack func(parts iter.Seq2[[]byte, []byte]) []byte
+}
+
+const (
+	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that for
+	// ranges, which mostly read a tenth of them.
+	rankReads, rangeReads = 2, 16
+
+	// maxGroupBytes is how large a packed group may be: a little more than a node covers, unless it has one large
+	// element.
+	maxGroupBytes = 72 << 10
+	// usualGroupBytes is enough for short elements.
+	usualGroupBytes = 4 << 10
+
+	offsetBytes = 4
+)
+
+// packedGroup has the children of a node in the order of their keys. It is never stored on disk.
+//
+//	{ length of the key(uvarint)  key  value }  { offset of each child(u32) }  offset of the offsets(u32)
+//
+// The value of a node is how many elements the nodes before it in the group cover (u64).
+type packedGroup []byte
+
+// packElements is [Group.Pack] for elements.
+func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
+	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*maxNodeWeight)
+	for name, value := range parts {
+		if len(packed)+len(name)+len(value) > maxGroupBytes {
+			return nil
+		}
+		key := name[1:]
+		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(len(packed)))
+		packed = append(append(binary.AppendUvarint(packed, uint64(len(key))), key...), value...)
+	}
+	return binary.LittleEndian.AppendUint32(append(packed, offsets...), uint32(len(packed)))
+}
+
+// packNodes is [Group.Pack] for nodes. It returns nil if one is damaged: the scan that follows reports that.
+func packNodes(parts iter.Seq2[[]byte, []byte]) []byte {
+	sound := true
+	packed := packElements(func(yield func(name, value []byte) bool) {
+		before, encoded := 0, []byte(nil)
+		for name, value := range parts {
+			var n node
+			encoded = binary.LittleEndian.AppendUint64(encoded[:0], uint64(before))
+			if n, sound = decodeNode(value); !sound || !yield(name, encoded) {
+				return
+			}
+			before += n.elements
+		}
+	})
+	if !sound {
+		return nil
+	}
+	return packed
+}
+
+func (g packedGroup) offsets() []byte { return g[binary.LittleEndian.Uint32(g[len(g)-offsetBytes:]):] }
+
+// len returns the number of children.
+func (g packedGroup) len() int { return len(g.offsets())/offsetBytes - 1 }
+
+// child returns the key and the value of a child.
+func (g packedGroup) child(i int) (key, value []byte) {
+	offsets := g.offsets()[i*offsetBytes:]
+	child := g[binary.LittleEndian.Uint32(offsets):binary.LittleEndian.Uint32(offsets[offsetBytes:])]
+	length, n := binary.Uvarint(child)
+	end := n + int(length)
+	return child[n:end:end], child[end:len(child):len(child)]
+}
+
+// node returns the key of a child that is a node, and how many elements the children before it cover.
+func (g packedGroup) node(i int) (key []byte, before int) {
+	key, value := g.child(i)
+	return key, int(binary.LittleEndian.Uint64(value))
+}
+
+// below returns how many children have smaller keys.
+func (g packedGroup) below(key []byte) int {
+	return sort.Search(g.len(), func(i int) bool {
+		other, _ := g.child(i)
+		return bytes.Compare(other, key) >= 0
+	})
+}
+
+// between returns the indexes of the first child whose key lies in [from, to), and of the child behind the last one. A
+// nil to means no upper bound.
+func (g packedGroup) between(from, to []byte) (first, end int) {
+	if to == nil {
+		return g.below(from), g.len()
+	}
+	return g.below(from), g.below(to)
+}

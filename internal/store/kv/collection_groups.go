@@ -1,0 +1,66 @@
+package kv
+
+import (
+	"encoding/binary"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// The engine keeps a group of parts in memory, as derived data under the key at which its parts begin:
+//
+//	revision of the collection(u64)  how often it was asked for(1 B)  the packed parts, once that was often enough
+//
+// So a collection that changes all the time is never packed, and a new revision replaces the one before.
+const groupReadsAt, groupPartsAt = 8, 9
+
+// Kept implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that the
+// engine does not have yet.
+func (c *elements) Kept(g collection.Group) []byte {
+	t, r := c.tx, c.load()
+	keeper, ok := t.reader.(engine.Keeper)
+	if !ok || t.writer != nil || r.written == 0 || t.refusal != nil {
+		return nil
+	}
+	t.key = append(append(appendCreation(t.key[:0], t.database, c.slot, r.creation), g.First), g.From...)
+	t.key[0] |= engine.DerivedBit
+	reads := 1
+	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.revision {
+		if len(kept) > groupPartsAt {
+			return kept[groupPartsAt:]
+		}
+		reads += int(kept[groupReadsAt])
+	}
+	var packed []byte
+	if reads >= g.Reads {
+		packed, reads = c.pack(g), 0
+	}
+	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupPartsAt+len(packed)), uint64(r.revision))
+	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
+	return packed
+}
+
+// pack reads the parts of a group and returns them packed, or nil. They count as one part: the state is checked once,
+// after all were read.
+func (c *elements) pack(g collection.Group) []byte {
+	to := []byte{g.First + 1}
+	if g.To != nil {
+		to = append([]byte{g.First}, g.To...)
+	}
+	span, prefixBytes := c.spanOf(append([]byte{g.First}, g.From...), to)
+	if string(span.Start) >= string(span.End) {
+		return nil
+	}
+	packed := g.Pack(func(yield func(name, value []byte) bool) {
+		err := c.tx.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
+		c.tx.fail(err, "read a collection")
+	})
+	if !c.tx.mayReadMore(len(packed)) {
+		return nil
+	}
+	return packed
+}
+
+// MayRead implements [collection.Store].
+func (c *elements) MayRead(bytes int) bool { return c.tx.mayReadMore(bytes) }
