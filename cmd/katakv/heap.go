@@ -33,7 +33,7 @@ const (
 	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
 	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
 	// quarters.
-	smallHeapBytes = 200 << 20
+	smallHeapBytes = 160 << 20
 	// leastPercent keeps the garbage collector from running all the time.
 	leastPercent = 4
 

@@ -2,7 +2,6 @@ package valuecache
 
 import (
 	"hash/crc32"
-	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -30,9 +29,8 @@ type Cache struct {
 	budget    int // of each segment, while nothing is reserved
 	// maxEntryBytes is the size above which an entry is not kept.
 	maxEntryBytes int
-	// kinds has a bit for each first byte of the keys that were read through the cache. Changes of other keys are
-	// ignored.
-	kinds [4]atomic.Uint64
+	// areas are those of the keys that were read through the cache. Changes of other keys are ignored.
+	areas areas
 }
 
 // New returns an empty cache that takes up to the given number of bytes, as values are added.
@@ -74,7 +72,7 @@ func (c *Cache) place(key []byte) Place {
 // Get returns the value of a key, which must not be changed. If the cache does not have it, value is nil, and the
 // caller may read the engine and pass the result to Add with the place.
 func (c *Cache) Get(key []byte) (value []byte, p Place) {
-	c.noteKind(kindOf(key))
+	c.areas.add(key)
 	p = c.place(key)
 	value, p.version = p.segment.get(p.hash, key)
 	return value, p
@@ -94,7 +92,7 @@ func (c *Cache) Add(p Place, key, value []byte) []byte {
 // Lacks reports whether the cache has no value for a key. It does not count as a read. The caller may read the engine
 // and pass the result to AddAhead with the place.
 func (c *Cache) Lacks(key []byte) (p Place, lacks bool) {
-	c.noteKind(kindOf(key))
+	c.areas.add(key)
 	p = c.place(key)
 	lacks, p.version = p.segment.lacks(p.hash, key)
 	return p, lacks
@@ -115,7 +113,7 @@ func (c *Cache) Set(key, value []byte, expectReads bool) {
 	if entryBytes(key, value) > c.maxEntryBytes {
 		keep = keepNot
 	} else if expectReads {
-		c.noteKind(kindOf(key))
+		c.areas.add(key)
 		keep = keepAlways
 	}
 	c.change(key, value, keep)
@@ -125,7 +123,7 @@ func (c *Cache) Set(key, value []byte, expectReads bool) {
 func (c *Cache) Delete(key []byte) { c.change(key, nil, keepNot) }
 
 func (c *Cache) change(key, value []byte, keep keeping) {
-	if kind := kindOf(key); c.anyKindRead(kind, kind) {
+	if c.areas.has(key) {
 		p := c.place(key)
 		p.segment.change(p.hash, key, value, keep)
 	}
@@ -133,7 +131,7 @@ func (c *Cache) change(key, value []byte, keep keeping) {
 
 // DeleteRange informs the cache that keys in a span were changed or deleted in the engine. Sweep frees their memory.
 func (c *Cache) DeleteRange(span engine.Span) {
-	if c.anyKindRead(kindOf(span.Start), kindOf(span.End)) {
+	if c.areas.overlap(span) {
 		c.deletions.add(span)
 	}
 }
@@ -171,33 +169,6 @@ func (c *Cache) Sweep() bool {
 		s.lock()
 		s.mu.Unlock()
 		swept++
-	}
-	return false
-}
-
-// kindOf returns the first byte of a key, which is the kind of its record.
-func kindOf(key []byte) byte {
-	if len(key) == 0 {
-		return 0
-	}
-	return key[0]
-}
-
-// noteKind records that keys of a kind are read through the cache. It must happen before the engine is read, so that no
-// change of the key is ignored.
-func (c *Cache) noteKind(kind byte) {
-	word, bit := &c.kinds[kind/64], uint64(1)<<(kind%64)
-	if word.Load()&bit == 0 {
-		word.Or(bit)
-	}
-}
-
-// anyKindRead reports whether keys of a kind between from and to, both included, are read through the cache.
-func (c *Cache) anyKindRead(from, to byte) bool {
-	for kind := int(from); kind <= int(to); kind++ {
-		if c.kinds[kind/64].Load()&(1<<(kind%64)) != 0 {
-			return true
-		}
 	}
 	return false
 }
