@@ -151,8 +151,8 @@ func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
 	return at, c.keptElements(at, rankReads)
 }
 
-// keptLeaf is findLeaf for a read of the keys in [from, to). It gives up where the store keeps nothing: then elements is
-// nil.
+// keptLeaf is findLeaf for a read of the keys in [from, to). It gives up where the store keeps nothing: then elements
+// is nil.
 func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
 		var ok bool

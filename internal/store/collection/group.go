@@ -21,8 +21,8 @@ type Group struct {
 }
 
 const (
-	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that for
-	// ranges, which mostly read a tenth of them.
+	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that
+	// for ranges, which mostly read a tenth of them.
 	rankReads, rangeReads = 2, 16
 
 	// maxGroupBytes is how large a packed group may be: a little more than a node covers, unless it has one large

@@ -22,9 +22,9 @@ type Reader interface {
 	ScanDown(span Span, visit func(key, value []byte) bool) error
 }
 
-// Keeper is a Reader that keeps data which callers derive from its records, as long as it has room. The key of such data
-// is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans; after
-// other changes the caller must notice that the data is out of date.
+// Keeper is a Reader that keeps data which callers derive from its records, as long as it has room. The key of such
+// data is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans;
+// after other changes the caller must notice that the data is out of date.
 type Keeper interface {
 	// Derived returns the data, which nobody may change, or nil.
 	Derived(key []byte) []byte

@@ -204,7 +204,8 @@ func (in *ingestion) stage() error {
 // ingest adds all tables to Pebble in one step, which is durable on return.
 func (in *ingestion) ingest() error {
 	if len(in.tables) == 0 {
-		return nil // nothing to delete and nothing to add
+		in.dropCached() // what was derived from deleted records
+		return nil      // nothing to delete and nothing to add
 	}
 	err := in.engine.tables.Change(func() (pebble.SeqNum, error) {
 		return 0, in.engine.db.Ingest(context.Background(), in.tables)
@@ -213,12 +214,17 @@ func (in *ingestion) ingest() error {
 		return fmt.Errorf("ingest %d tables: %w", len(in.tables), err)
 	}
 	in.tables = nil // Pebble has removed the staged files
+	in.dropCached()
+	return in.engine.removeObsolete()
+}
+
+// dropCached removes the spans from the cache of values.
+func (in *ingestion) dropCached() {
 	for _, span := range in.spans {
 		in.engine.values.DeleteRange(span)
 		in.engine.values.DeleteRange(derivedSpan(span))
 	}
 	in.engine.sweepValues()
-	return in.engine.removeObsolete()
 }
 
 // Abort implements engine.Ingestion. The next Open removes files that cannot be removed now.
