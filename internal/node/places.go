@@ -13,10 +13,15 @@ import (
 type places[T any] struct {
 	all     atomic.Pointer[map[katakv.ShardID]*T]
 	growing sync.Mutex
+	// first has the first shards again, which are all that most clusters have. Each GET looks here twice.
+	first [64]atomic.Pointer[T]
 }
 
 // find returns the T of a shard, or nil.
 func (p *places[T]) find(shard katakv.ShardID) *T {
+	if shard < katakv.ShardID(len(p.first)) {
+		return p.first[shard].Load()
+	}
 	return p.known()[shard]
 }
 
@@ -44,5 +49,8 @@ func (p *places[T]) of(shard katakv.ShardID) *T {
 	}
 	larger[shard] = place
 	p.all.Store(&larger)
+	if shard < katakv.ShardID(len(p.first)) {
+		p.first[shard].Store(place)
+	}
 	return place
 }

@@ -58,19 +58,34 @@ type shared struct {
 	bytes  []byte
 }
 
-// Room is memory for the arguments of a small command. See [Parser.Lend].
+// Room is memory for the arguments of small commands. See [Parser.Lend].
 type Room struct {
-	slices [maxSharedArgs][]byte
-	bytes  [maxSharedBytes]byte
+	shared
+	// lastInput is how many bytes waited when it was lent last.
+	lastInput int
 }
 
+const (
+	// maxRoomBytes is for how much input a Room grows at most: a pipeline of about a hundred GETs.
+	maxRoomBytes = 4 << 10
+	// usualArgBytes is how much input an argument of a small command takes, with its length.
+	usualArgBytes = 12
+)
+
 // Lend lets the next commands use the memory of room, as far as it suffices, until Lend is called again with another
-// room or nil. Lend the same room again only once nothing refers to the arguments of these commands any more.
+// room or nil. Lend the same room again only once nothing refers to the arguments of these commands any more. It then
+// grows to fit as much input as the last time.
 func (p *Parser) Lend(room *Room) {
 	p.shared = shared{}
-	if room != nil {
-		p.shared = shared{room.slices[:], room.bytes[:]}
+	if room == nil {
+		return
 	}
+	if size := max(min(room.lastInput, maxRoomBytes), maxSharedBytes); len(room.bytes) < size {
+		size = min(max(size, 2*len(room.bytes)), maxRoomBytes)
+		room.shared = shared{make([][]byte, size/usualArgBytes), make([]byte, size)}
+	}
+	room.lastInput = len(p.in.unread())
+	p.shared = room.shared
 }
 
 // args returns a slice for the arguments of a command. take then marks its memory as used.

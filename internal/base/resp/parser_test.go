@@ -352,24 +352,28 @@ func TestParserUsesMemoryThatWasLent(t *testing.T) {
 		return args
 	}
 	in := []string{"GET", "user:101"}
-	encoded := resp.AppendCommandStrings(nil, in...)
-	if allocs := testing.AllocsPerRun(100, func() {
-		p.Lend(room)
-		p.Commit(copy(p.Space(len(encoded)), encoded))
-		if _, err := p.Next(); err != nil {
-			t.Fatal(err)
+	for _, depth := range []int{1, 50} {
+		encoded := bytes.Repeat(resp.AppendCommandStrings(nil, in...), depth)
+		if allocs := testing.AllocsPerRun(100, func() {
+			p.Commit(copy(p.Space(len(encoded)), encoded))
+			p.Lend(room)
+			for range depth {
+				if _, err := p.Next(); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}); allocs > 0 {
+			t.Errorf("got %v allocations for %d commands, want none", allocs, depth)
 		}
-	}); allocs > 0 {
-		t.Errorf("got %v allocations for a command, want none", allocs)
 	}
 	p.Lend(room)
 	next(in...)
-	large := next("GET", strings.Repeat("k", 1000))
+	large := next("GET", strings.Repeat("k", 10_000))
 	p.Lend(nil)
 	kept := next(in...)
 	p.Lend(room)
 	next("DEL", "user:202")
-	if string(kept[1]) != "user:101" || len(large[1]) != 1000 {
+	if string(kept[1]) != "user:101" || len(large[1]) != 10_000 {
 		t.Errorf("got %q and a key of %d bytes from memory that was not lent", kept, len(large[1]))
 	}
 }

@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// segmentBytes is the usual budget of a segment, which has a lock of its own: a lock is then held for a millisecond
-	// at most, while the segment's hash table grows.
-	segmentBytes = 1 << 20
-	maxSegments  = 4096
+	// segmentBytes is the usual budget of a segment, which has a lock of its own: a lock is then held for a few
+	// milliseconds at most, while the segment's hash table grows. More and smaller segments would not stay in the
+	// processor's caches. Only a small cache has them, down to leastSegmentBytes, so that it has manySegments locks.
+	segmentBytes, leastSegmentBytes = 4 << 20, 1 << 20
+	manySegments, maxSegments       = 64, 4096
 
 	// maxShare limits one value to an eighth of a segment's budget, so that a few large values do not evict all others.
 	maxShare = 8
 
-	// sweptSegments is how many segments Sweep handles at a time: that takes about a fifth of a millisecond.
-	sweptSegments = 4
+	// sweptBytes is the size of the segments that Sweep handles at a time: that takes about a fifth of a millisecond.
+	sweptBytes = 4 << 20
 
 	// largestBytes is the size above which a value is not kept in any cache.
 	largestBytes = 1 << 20
@@ -24,7 +25,7 @@ const (
 
 // Cache holds copies of values of one engine.
 type Cache struct {
-	segments  []*segment
+	segments  []segment
 	deletions deletions
 	budget    int // of each segment, while nothing is reserved
 	// maxEntryBytes is the size above which an entry is not kept.
@@ -35,11 +36,12 @@ type Cache struct {
 
 // New returns an empty cache that takes up to the given number of bytes, as values are added.
 func New(bytes int64) *Cache {
-	c := &Cache{segments: make([]*segment, min(max(bytes/segmentBytes, 1), maxSegments))}
+	segments := max(bytes/segmentBytes, min(bytes/leastSegmentBytes, manySegments), 1)
+	c := &Cache{segments: make([]segment, min(segments, maxSegments))}
 	c.budget = min(int(bytes)/len(c.segments), maxBudget)
 	c.maxEntryBytes = min(c.budget/maxShare, largestBytes)
 	for i := range c.segments {
-		c.segments[i] = newSegment(c.budget, &c.deletions)
+		c.segments[i].init(c.budget, &c.deletions)
 	}
 	return c
 }
@@ -48,7 +50,8 @@ func New(bytes int64) *Cache {
 // half. The cache shrinks as values are added.
 func (c *Cache) Reserve(bytes int64) {
 	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/2)
-	for _, s := range c.segments {
+	for i := range c.segments {
+		s := &c.segments[i]
 		s.mu.Lock()
 		s.budget = budget
 		s.mu.Unlock()
@@ -66,7 +69,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // place returns the place of a key. The hash has no random seed, so that runs of the simulator are reproducible.
 func (c *Cache) place(key []byte) Place {
 	hash, n := crc32.Checksum(key, castagnoli), uint32(len(c.segments))
-	return Place{segment: c.segments[hash%n], hash: hash / n}
+	return Place{segment: &c.segments[hash%n], hash: hash / n}
 }
 
 // Get returns the value of a key, which must not be changed. If the cache does not have it, value is nil, and the
@@ -144,7 +147,8 @@ type Stats struct {
 
 // Stats locks one segment after the other.
 func (c *Cache) Stats() (all Stats) {
-	for _, s := range c.segments {
+	for i := range c.segments {
+		s := &c.segments[i]
 		s.mu.Lock()
 		all.Bytes += int64(s.chunksBytes + bucketBytes*len(s.buckets))
 		all.Hits, all.Misses = all.Hits+s.hits, all.Misses+s.misses
@@ -159,16 +163,17 @@ func (c *Cache) Deletions() uint64 { return c.deletions.count.Load() }
 // Sweep frees memory of deleted spans in some of the segments. It returns false if there is none left to free.
 func (c *Cache) Sweep() bool {
 	swept := 0
-	for _, s := range c.segments {
+	for i := range c.segments {
+		s := &c.segments[i]
 		if s.deleted.Load() == c.deletions.count.Load() {
 			continue
 		}
-		if swept == sweptSegments {
+		if swept >= sweptBytes {
 			return true
 		}
 		s.lock()
 		s.mu.Unlock()
-		swept++
+		swept += c.budget
 	}
 	return false
 }

@@ -66,10 +66,9 @@ func placeOf(hash uint32, chunk, at int) place {
 // tagOf returns the bits of a hash in a place. They depend on all bits, unlike the number of the bucket.
 func tagOf(hash uint32) place { return place(hash*0x9E3779B1) >> positionBits << positionBits }
 
-func newSegment(budget int, d *deletions) *segment {
-	return &segment{
-		deletions: d, buckets: make([]bucket, 1), chunks: make([]chunk, budget/chunkBytes+2), budget: budget,
-	}
+func (s *segment) init(budget int, d *deletions) {
+	s.deletions, s.budget = d, budget
+	s.buckets, s.chunks = make([]bucket, 1), make([]chunk, budget/chunkBytes+2)
 }
 
 // lock locks the segment and removes entries that belong to deleted spans.
