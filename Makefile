@@ -104,7 +104,7 @@ bench-peers: build
 
 ## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; 25 minutes, 15 GB of disk
 bench-scale: build
-	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 3 -warmup 500ms -duration 2s -svg docs/scale.svg
+	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 400ms -duration 1200ms -svg docs/scale.svg
 
 ## bench-beyond: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
 bench-beyond: build
