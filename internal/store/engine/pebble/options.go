@@ -17,7 +17,7 @@ import (
 
 // formatVersion is the format of the files on disk. It is fixed here so that an upgrade of the library does not change
 // it. This version has columnar blocks and a checksum in every table's footer; the next ones bring value separation,
-// which has not been measured here.
+// which makes reads of small values slower.
 const formatVersion = pebble.FormatTableFormatV6
 
 // Sizes. Together they bound a node's memory: the cache, usualMemTables times the size of one, and open files.
