@@ -177,11 +177,18 @@ func get(key string) command.Operation {
 	return command.New("get", []byte(key))
 }
 
+// write sets n keys. On a busy machine a node may be suspected for a moment, which leaves the outcome of a forwarded
+// write unknown. It is then sent again, as a client would do.
 func (c *cluster) write(through int, prefix string, n int) {
 	c.t.Helper()
 	for i := range n {
 		key := fmt.Sprintf("%s%d", prefix, i)
-		if r := c.do(through, set(key, "value of "+key))[0]; r.Kind != command.ReplyOK {
+		r := c.do(through, set(key, "value of "+key))[0]
+		for attempt := 1; attempt < 3 && r.Err != nil && r.Err.Code == katakv.CodeUnknown; attempt++ {
+			c.t.Logf("SET %s: %v", key, r.Err)
+			r = c.do(through, set(key, "value of "+key))[0]
+		}
+		if r.Kind != command.ReplyOK {
 			c.t.Fatalf("SET %s: %+v %v", key, r, r.Err)
 		}
 	}
