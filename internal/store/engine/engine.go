@@ -45,6 +45,18 @@ func (s Span) Contains(key []byte) bool {
 	return string(key) >= string(s.Start) && string(key) < string(s.End)
 }
 
+// Partition returns the first two bytes of a key as a number: the kind of the record and the upper half of its slot.
+// Partitions are in key order.
+func Partition(key []byte) int {
+	switch len(key) {
+	case 0:
+		return 0
+	case 1:
+		return int(key[0]) << 8
+	}
+	return int(key[0])<<8 | int(key[1])
+}
+
 // Batch collects writes that take effect together. Later writes to a key win. Set, Delete and DeleteRange
 // copy what they are given.
 type Batch interface {

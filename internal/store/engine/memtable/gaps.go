@@ -122,7 +122,7 @@ func (t *table) hideGap(gap engine.Span) {
 
 // dropDeletion removes the deletion r, unless the key has been written again.
 func (t *table) dropDeletion(r record) {
-	p := t.partition(partitionOf(r.key()))
+	p := t.partition(engine.Partition(r.key()))
 	p.Lock()
 	defer p.Unlock()
 	if current, _ := p.sortedTree().Get(r); current.cell != r.cell {

@@ -97,17 +97,6 @@ func before(a, b record) bool { return compare(a, b) < 0 }
 
 type tree = btree.BTreeG[record]
 
-// partitionOf returns the index of a key's partition. Partitions are in key order.
-func partitionOf(key []byte) int {
-	switch len(key) {
-	case 0:
-		return 0
-	case 1:
-		return int(key[0]) << 8
-	}
-	return int(key[0])<<8 | int(key[1])
-}
-
 // partition holds the keys with the same first two bytes, in a tree and in a map by hash.
 type partition struct {
 	sync.RWMutex
@@ -189,7 +178,7 @@ func (p *partition) find(key []byte, hash uint32) *cell {
 
 // get returns the table's record of a key. It returns Deleted also for a key in a hidden range.
 func (t *table) get(key []byte, hash uint32) ([]byte, State) {
-	if p := t.partition(partitionOf(key)); p != nil {
+	if p := t.partition(engine.Partition(key)); p != nil {
 		p.RLock()
 		defer p.RUnlock()
 		if c := p.find(key, hash); c != nil {
@@ -205,7 +194,7 @@ func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 // put applies a Set or Delete, and returns by how many bytes the table grows.
 func (t *table) put(c *change) int {
 	key := c.key()
-	p, hash := t.ensurePartition(partitionOf(key)), hashOf(key)
+	p, hash := t.ensurePartition(engine.Partition(key)), hashOf(key)
 	p.Lock()
 	defer p.Unlock()
 	deleted := c.kind == changeDelete
@@ -297,7 +286,7 @@ func (t *table) deleteRange(span engine.Span) {
 	t.hidden.Store(new(append(slices.Clone(t.hiddenSpans()), span)))
 	t.hiddenMu.Unlock()
 	t.rangeDeletions.Add(1)
-	t.each(partitionOf(span.Start), partitionOf(span.End), func(index int, p *partition) {
+	t.each(engine.Partition(span.Start), engine.Partition(span.End), func(index int, p *partition) {
 		p.Lock()
 		defer p.Unlock()
 		var removed []record
@@ -314,7 +303,7 @@ func (t *table) deleteRange(span engine.Span) {
 // holdsMoreThan reports whether the table has more than limit records in a span.
 func (t *table) holdsMoreThan(span engine.Span, limit int) bool {
 	n := 0
-	t.each(partitionOf(span.Start), partitionOf(span.End), func(index int, p *partition) {
+	t.each(engine.Partition(span.Start), engine.Partition(span.End), func(index int, p *partition) {
 		p.Lock()
 		defer p.Unlock()
 		ascend(p.sortedTree(), index, span, func(record) bool {
@@ -336,7 +325,7 @@ func (t *table) hiddenSpans() []engine.Span {
 // ascend visits the records of a partition's tree that lie in a span, in ascending order, until visit returns false.
 func ascend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	inside := func(r record) bool { return string(r.key()) < string(span.End) && visit(r) }
-	if index == partitionOf(span.Start) {
+	if index == engine.Partition(span.Start) {
 		tree.AscendGreaterOrEqual(searchRecord(span.Start), inside)
 	} else {
 		tree.Ascend(inside)
@@ -346,7 +335,7 @@ func ascend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 // descend is ascend in descending order.
 func descend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	inside := func(r record) bool { return string(r.key()) >= string(span.Start) && visit(r) }
-	if index != partitionOf(span.End) {
+	if index != engine.Partition(span.End) {
 		tree.Descend(inside)
 		return
 	}

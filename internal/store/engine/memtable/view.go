@@ -53,11 +53,11 @@ func (t *Tables) changedLocked() bool {
 
 // ViewOf is View for the keys of one span.
 func (t *Tables) ViewOf(span engine.Span, openUnderlying func()) View {
-	t.sort(partitionOf(span.Start), partitionOf(span.End))
+	t.sort(engine.Partition(span.Start), engine.Partition(span.End))
 	t.commits.Lock()
 	defer t.commits.Unlock()
 	openUnderlying()
-	return View{t, (*t.all.Load())[0], t.underlyingChanges, t.layers(partitionOf(span.Start), partitionOf(span.End))}
+	return View{t, (*t.all.Load())[0], t.underlyingChanges, t.layers(engine.Partition(span.Start), engine.Partition(span.End))}
 }
 
 // sort inserts unsorted records into their trees before commits are blocked, so that little is left to do then.
@@ -99,7 +99,7 @@ func (v *View) Empty() bool { return len(v.layers) == 0 }
 func (v *View) Get(key []byte) ([]byte, State) {
 	for i := range v.layers {
 		l := &v.layers[i]
-		if n := firstTree(l.trees, key); n < len(l.trees) && l.trees[n].partition == partitionOf(key) {
+		if n := firstTree(l.trees, key); n < len(l.trees) && l.trees[n].partition == engine.Partition(key) {
 			if r, ok := l.trees[n].tree.Get(searchRecord(key)); ok {
 				return r.result()
 			}
@@ -152,7 +152,7 @@ func (v *View) CursorDown(span engine.Span) *Cursor {
 	for i := range v.layers {
 		trees := v.layers[i].trees
 		n := firstTree(trees, span.End)
-		if n < len(trees) && trees[n].partition == partitionOf(span.End) {
+		if n < len(trees) && trees[n].partition == engine.Partition(span.End) {
 			n++
 		}
 		c.layers[i] = layerIterator{span: span, trees: trees[:n], down: true}
@@ -163,7 +163,7 @@ func (v *View) CursorDown(span engine.Span) *Cursor {
 
 // firstTree returns the index of the first tree that may hold key or a higher one.
 func firstTree(trees []partitionTree, key []byte) int {
-	n, _ := slices.BinarySearchFunc(trees, partitionOf(key),
+	n, _ := slices.BinarySearchFunc(trees, engine.Partition(key),
 		func(p partitionTree, at int) int { return p.partition - at })
 	return n
 }
@@ -235,7 +235,7 @@ func (w *layerIterator) fill() {
 		w.fillDown()
 		return
 	}
-	for len(w.trees) > 0 && w.trees[0].partition <= partitionOf(w.span.End) {
+	for len(w.trees) > 0 && w.trees[0].partition <= engine.Partition(w.span.End) {
 		take := func(r record) bool {
 			if w.last.cell != nil && bytes.Equal(r.key(), w.last.key()) {
 				return true
@@ -261,7 +261,7 @@ func (w *layerIterator) fillDown() {
 		w.records = append(w.records, r)
 		return len(w.records) < bufferedRecords
 	}
-	for n := len(w.trees) - 1; n >= 0 && w.trees[n].partition >= partitionOf(w.span.Start); n-- {
+	for n := len(w.trees) - 1; n >= 0 && w.trees[n].partition >= engine.Partition(w.span.Start); n-- {
 		descend(w.trees[n].tree, w.trees[n].partition, w.span, take)
 		if len(w.records) > 0 {
 			w.span.End = w.records[len(w.records)-1].key()

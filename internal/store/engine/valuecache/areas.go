@@ -6,34 +6,24 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// areas is a set of areas, each of which has the keys with the same first two bytes: the kind of the record and the
-// upper half of its slot. Most keys of the shards that a node only follows lie in areas that nobody reads.
+// areas is a set of areas, each of which has the keys of one [engine.Partition]. Most keys of the shards that a node
+// only follows lie in areas that nobody reads.
 type areas [1 << 16 / 64]atomic.Uint64
-
-func areaOf(key []byte) int {
-	switch len(key) {
-	case 0:
-		return 0
-	case 1:
-		return int(key[0]) << 8
-	}
-	return int(key[0])<<8 | int(key[1])
-}
 
 // add adds the area of a key. That must happen before the engine is read, so that no change of the key is ignored.
 func (a *areas) add(key []byte) {
-	if area := areaOf(key); !a.hasArea(area) {
+	if area := engine.Partition(key); !a.hasArea(area) {
 		a[area/64].Or(1 << (area % 64))
 	}
 }
 
-func (a *areas) has(key []byte) bool { return a.hasArea(areaOf(key)) }
+func (a *areas) has(key []byte) bool { return a.hasArea(engine.Partition(key)) }
 
 func (a *areas) hasArea(area int) bool { return a[area/64].Load()&(1<<(area%64)) != 0 }
 
 // overlap reports whether a key of a span may lie in one of the areas.
 func (a *areas) overlap(span engine.Span) bool {
-	for area, last := areaOf(span.Start), areaOf(span.End); area <= last; area++ {
+	for area, last := engine.Partition(span.Start), engine.Partition(span.End); area <= last; area++ {
 		if a.hasArea(area) {
 			return true
 		}
