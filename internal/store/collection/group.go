@@ -20,6 +20,15 @@ type Group struct {
 	Pack func(parts iter.Seq2[[]byte, []byte]) []byte
 }
 
+// Bounds returns the range [from, to) in which the whole names lie.
+func (g Group) Bounds() (from, to []byte) {
+	from = append([]byte{g.First}, g.From...)
+	if g.To == nil {
+		return from, []byte{g.First + 1}
+	}
+	return from, append([]byte{g.First}, g.To...)
+}
+
 const (
 	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that
 	// for ranges, which mostly read a tenth of them.

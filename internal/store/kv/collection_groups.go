@@ -44,11 +44,7 @@ func (c *elements) Kept(g collection.Group) []byte {
 // pack reads the parts of a group and returns them packed, or nil. They count as one part: the state is checked once,
 // after all were read.
 func (c *elements) pack(g collection.Group) []byte {
-	to := []byte{g.First + 1}
-	if g.To != nil {
-		to = append([]byte{g.First}, g.To...)
-	}
-	span, prefixBytes := c.spanOf(append([]byte{g.First}, g.From...), to)
+	span, prefixBytes := c.spanOf(g.Bounds())
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}

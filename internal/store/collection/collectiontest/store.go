@@ -123,10 +123,7 @@ func (s *Store) Kept(g collection.Group) []byte {
 	if s.groups == nil {
 		s.groups = map[string]group{}
 	}
-	from, to := append([]byte{g.First}, g.From...), []byte{g.First + 1}
-	if g.To != nil {
-		to = append([]byte{g.First}, g.To...)
-	}
+	from, to := g.Bounds()
 	kept := s.groups[string(from)]
 	if kept.reads++; kept.packed == nil && kept.reads >= g.Reads {
 		kept.packed = g.Pack(func(yield func(name, value []byte) bool) { s.Ascend(from, to, yield) })
