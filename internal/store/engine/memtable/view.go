@@ -53,11 +53,12 @@ func (t *Tables) changedLocked() bool {
 
 // ViewOf is View for the keys of one span.
 func (t *Tables) ViewOf(span engine.Span, openUnderlying func()) View {
-	t.sort(engine.Partition(span.Start), engine.Partition(span.End))
+	first, last := engine.Partition(span.Start), engine.Partition(span.End)
+	t.sort(first, last)
 	t.commits.Lock()
 	defer t.commits.Unlock()
 	openUnderlying()
-	return View{t, (*t.all.Load())[0], t.underlyingChanges, t.layers(engine.Partition(span.Start), engine.Partition(span.End))}
+	return View{t, (*t.all.Load())[0], t.underlyingChanges, t.layers(first, last)}
 }
 
 // sort inserts unsorted records into their trees before commits are blocked, so that little is left to do then.
