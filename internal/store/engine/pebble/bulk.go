@@ -2,6 +2,7 @@ package pebble
 
 import (
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,13 +23,12 @@ const (
 	// read through a deep level 0 costs as much as is saved on about a quarter of that.
 	bulkBytes, bulkBytesPerRead = 1 << 20, 4 << 10
 
-	// bulkGrowth limits the memtables that level 0 holds to a multiple of the size of the other levels, unless they
-	// bring new keys. So overwritten records take about twice the space of the others at most.
-	bulkGrowth = 3
+	// bulkWaste limits the bytes in level 0 that overwrite or delete records to a multiple of all others.
+	bulkWaste = 2
 
 	// sampleBytes says how many keys of a memtable are looked up to find out whether they are new: one for so many
-	// bytes of keys and values, or about fifty of a full one.
-	sampleBytes = 512 << 10
+	// bytes of keys and values, or about ten of a full one. Each lookup passes all layers of level 0.
+	sampleBytes = 2 << 20
 
 	// bulkLayers is how deep level 0 may get by waiting: about 1.8 GB with memtables of the default size.
 	bulkLayers = 80
@@ -41,14 +41,27 @@ const (
 type bulk struct {
 	usage   *usage
 	loading periods[bool]
-	newKeys atomic.Bool // most keys of the last memtable were new
 	hasRoom atomic.Bool // level 0 may grow
+
+	mu       sync.Mutex
+	newBytes int64 // about how much of level 0 has keys that no older table has
 }
 
-// noteRoom takes the number of layers in level 0, and the sizes of the other levels, a memtable and the free disk.
-func (b *bulk) noteRoom(layers int, belowBytes, tableBytes, freeBytes int64) {
-	wastesLittle := b.newKeys.Load() || int64(layers) < bulkGrowth*belowBytes/tableBytes
-	b.hasRoom.Store(wastesLittle && layers < bulkLayers && freeBytes >= bulkFreeBytes)
+// sizes are those of Pebble's levels and of the disk.
+type sizes struct {
+	layers      int   // of level 0
+	level0Bytes int64 // with what Pebble has not flushed yet
+	belowBytes  int64 // of the other levels
+	freeBytes   int64
+}
+
+// noteRoom decides whether level 0 may grow.
+func (b *bulk) noteRoom(s sizes) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.newBytes = min(b.newBytes, s.level0Bytes) // the rest was compacted
+	wastesLittle := s.level0Bytes-b.newBytes <= bulkWaste*(s.belowBytes+b.newBytes)
+	b.hasRoom.Store(wastesLittle && s.layers < bulkLayers && s.freeBytes >= bulkFreeBytes)
 }
 
 // postponesCompactions reports whether compactions should wait.
@@ -61,27 +74,25 @@ func (b *bulk) postponesCompactions() bool {
 
 // keySample looks up some of the keys that are about to be written to Pebble.
 type keySample struct {
-	db           pebble.Reader
-	bytes        int // since the last lookup
-	asked, found int
+	db       pebble.Reader
+	bytes    int   // since the last lookup
+	newBytes int64 // of the records for which a new key stands
 }
 
-// add takes the next record. A key that cannot be looked up counts as found.
+// add takes the next record. A key that cannot be looked up does not count as new.
 func (s *keySample) add(key, value []byte) {
 	if s.bytes += len(key) + len(value); s.bytes < sampleBytes {
 		return
 	}
-	s.bytes = 0
-	s.asked++
-	if _, err := getCopy(s.db, key, func([]byte) []byte { return nil }); !errors.Is(err, engine.ErrNotFound) {
-		s.found++
+	if _, err := getCopy(s.db, key, func([]byte) []byte { return nil }); errors.Is(err, engine.ErrNotFound) {
+		s.newBytes += int64(s.bytes)
 	}
+	s.bytes = 0
 }
 
-// noteSample records whether Pebble had fewer than half of the keys. A memtable that was too small for a lookup changes
-// nothing.
+// noteSample takes the sample of a memtable that Pebble has got.
 func (b *bulk) noteSample(s *keySample) {
-	if s.asked > 0 {
-		b.newKeys.Store(2*s.found < s.asked)
-	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.newBytes += s.newBytes
 }

@@ -15,27 +15,28 @@ import (
 )
 
 func TestBulkLoadsPostponeCompactions(t *testing.T) {
-	const table, much = 32 << 20, 10 * bulkBytes
+	const table, much, free = 32 << 20, 10 * bulkBytes, bulkFreeBytes
 	for _, test := range []struct {
-		name                  string
-		committed, reads      int64
-		layers                int
-		belowBytes, freeBytes int64
-		newKeys, want         bool
+		name             string
+		committed, reads int64
+		sizes            sizes
+		newBytes         int64
+		want             bool
 	}{
-		{"a load", much, 0, 5, 2 * table, bulkFreeBytes, false, true},
-		{"with some reads", much, much / bulkBytesPerRead, 5, 2 * table, bulkFreeBytes, false, true},
-		{"with more reads", much, much/bulkBytesPerRead + 1, 5, 2 * table, bulkFreeBytes, true, false},
-		{"few writes", bulkBytes / 2, 0, 5, 2 * table, bulkFreeBytes, true, false},
-		{"level 0 is large beside the rest", much, 0, 6, 2 * table, bulkFreeBytes, false, false},
-		{"but its keys are new", much, 0, 6, 2 * table, bulkFreeBytes, true, true},
-		{"level 0 is deep", much, 0, bulkLayers, 1000 * table, bulkFreeBytes, true, false},
-		{"a full disk", much, 0, 5, 2 * table, bulkFreeBytes - 1, true, false},
+		{"a load", much, 0, sizes{4, 4 * table, 2 * table, free}, 0, true},
+		{"with some reads", much, much / bulkBytesPerRead, sizes{4, 4 * table, 2 * table, free}, 0, true},
+		{"with more reads", much, much/bulkBytesPerRead + 1, sizes{4, 4 * table, 2 * table, free}, 0, false},
+		{"few writes", bulkBytes / 2, 0, sizes{4, 4 * table, 2 * table, free}, 0, false},
+		{"level 0 is large beside the rest", much, 0, sizes{5, 5 * table, 2 * table, free}, 0, false},
+		{"but its keys are new", much, 0, sizes{50, 50 * table, 0, free}, 50 * table, true},
+		{"new keys are overwritten twice", much, 0, sizes{60, 60 * table, 0, free}, 20 * table, true},
+		{"and once more", much, 0, sizes{61, 61 * table, 0, free}, 20 * table, false},
+		{"level 0 is deep", much, 0, sizes{bulkLayers, table, 1000 * table, free}, table, false},
+		{"a full disk", much, 0, sizes{4, 4 * table, 2 * table, free - 1}, table, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := bulk{usage: &usage{}}
-			b.newKeys.Store(test.newKeys)
-			b.noteRoom(test.layers, test.belowBytes, table, test.freeBytes)
+			b := bulk{usage: &usage{}, newBytes: test.newBytes}
+			b.noteRoom(test.sizes)
 			b.postponesCompactions()
 			b.usage.committed.Add(test.committed)
 			b.usage.fileReads.Add(test.reads)
@@ -51,26 +52,36 @@ func TestBulkLoadsPostponeCompactions(t *testing.T) {
 	}
 }
 
+func TestNewKeysCountOnlyUntilTheyAreCompacted(t *testing.T) {
+	const table = 32 << 20
+	b := bulk{newBytes: 10 * table}
+	b.noteRoom(sizes{0, 0, 10 * table, bulkFreeBytes})
+	if b.noteRoom(sizes{21, 21 * table, 10 * table, bulkFreeBytes}); b.hasRoom.Load() {
+		t.Error("level 0 may grow, although it overwrites all records more than twice")
+	}
+}
+
 func TestNewKeysAreToldFromOverwrittenOnes(t *testing.T) {
-	e, err := Open("state", Options{FS: vfs.NewMem()})
+	uncompacted := func(o *library.Options) { o.DisableAutomaticCompactions = true }
+	e, err := Open("state", Options{FS: vfs.NewMem(), tune: uncompacted})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = e.Close() }()
-	const keys, valueBytes = 4 * 128, sampleBytes / 128
+	const perSample, keyBytes = 128, 10
+	const keys = 4 * perSample
 	for _, step := range []struct {
-		first int
-		want  bool
-	}{{0, true}, {0, false}, {keys / 4, false}, {keys, true}} {
+		first, wantSamples int
+	}{{0, 4}, {0, 4}, {perSample, 5}, {2 * keys, 9}} {
 		b := e.NewBatch()
 		for i := range keys {
-			b.Set(fmt.Appendf(nil, "key %06d", step.first+i), make([]byte, valueBytes))
+			b.Set(fmt.Appendf(nil, "%0*d", keyBytes, step.first+i), make([]byte, sampleBytes/perSample-keyBytes))
 		}
 		if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
 			t.Fatal(err)
 		}
-		if got := e.writer.bulk.newKeys.Load(); got != step.want {
-			t.Errorf("the keys from %d on count as new: %t, want %t", step.first, got, step.want)
+		if got, want := e.writer.bulk.newBytes, int64(step.wantSamples*sampleBytes); got != want {
+			t.Errorf("after the keys from %d on, %d bytes count as new, want %d", step.first, got, want)
 		}
 	}
 }

@@ -135,12 +135,15 @@ func (e *Engine) seal(minBytes int64) error {
 // whether compactions may wait.
 func (e *Engine) choosePace() {
 	w, m := e.writer, e.db.Metrics()
-	belowBytes := int64(0)
-	for level := 1; level < len(m.Levels); level++ {
-		belowBytes += m.Levels[level].TablesSize
-	}
 	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
-	w.bulk.noteRoom(int(m.Levels[0].Sublevels), belowBytes, w.tableBytes, int64(usage.AvailBytes))
+	s := sizes{
+		layers: int(m.Levels[0].Sublevels), level0Bytes: m.Levels[0].TablesSize + int64(m.MemTable.Size),
+		freeBytes: int64(usage.AvailBytes),
+	}
+	for level := 1; level < len(m.Levels); level++ {
+		s.belowBytes += m.Levels[level].TablesSize
+	}
+	w.bulk.noteRoom(s)
 	postponed := w.bulk.postponesCompactions() && m.Compact.NumInProgress == 0
 	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables ||
 		m.Compact.EstimatedDebt > leisureDebt && !postponed)
@@ -168,10 +171,10 @@ func (e *Engine) writeSealed() error {
 			to := &batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: keySample{db: e.db}}
 			writeTo(to, lookup.exists)
 			lookup.close()
-			e.writer.bulk.noteSample(&to.sample)
 			if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
 				return fmt.Errorf("write to state engine: %w", err)
 			}
+			e.writer.bulk.noteSample(&to.sample)
 			return b.Close()
 		})
 		if !written || err != nil {
