@@ -76,7 +76,7 @@ func (b *bulk) postponesCompactions() bool {
 type keySample struct {
 	db       pebble.Reader
 	bytes    int   // since the last lookup
-	newBytes int64 // of the records for which a new key stands
+	newBytes int64 // of the records up to each key that was new
 }
 
 // add takes the next record. A key that cannot be looked up does not count as new.
