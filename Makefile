@@ -102,9 +102,9 @@ bench-peers: build
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd-load ./load
 	$(GO) run ./bench/compare -peers -katakv bin/katakv -etcd bin/etcd,bin/etcd-load -rounds 5 -warmup 300ms -duration 1200ms $(if $(VALKEY),-valkey $(VALKEY)) -svg docs/peers.svg
 
-## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; 25 minutes, 15 GB of disk
+## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; half an hour, 15 GB of disk
 bench-scale: build
-	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 400ms -duration 1200ms -svg docs/scale.svg
+	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 600ms -duration 1400ms -svg docs/scale.svg
 
 ## bench-beyond: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
 bench-beyond: build

@@ -71,7 +71,7 @@ func TestPeersReport(t *testing.T) {
 func TestMeasureScale(t *testing.T) {
 	require.Measurement(t)
 	report, err := MeasureScale(t.Context(), ScaleOptions{
-		PeersOptions: PeersOptions{Binary: builtKataKV(t), Rounds: 1, Duration: 100 * time.Millisecond, Dir: t.TempDir(), Progress: t.Output()},
+		PeersOptions: PeersOptions{Binary: builtKataKV(t), Rounds: 1, Duration: 400 * time.Millisecond, Dir: t.TempDir(), Progress: t.Output()},
 		Clients:      []int{1, 10}, Keys: []int64{1000, 2000, 4000},
 	})
 	if err != nil {

@@ -26,6 +26,17 @@ var (
 	pipelinedKind = peerLoad{"GET, 16 in a pipeline", load{depth: 16, reads: 100}}
 )
 
+// turnsPerRound is into how many shorter rounds each one is divided for the loads by keys. A shared machine changes its
+// speed within seconds, so many short turns give a steadier ratio than a few long ones. Thousands of clients need long
+// turns to connect.
+const turnsPerRound = 4
+
+// inShortTurns returns the options for the loads by keys.
+func (o ScaleOptions) inShortTurns() ScaleOptions {
+	o.Rounds, o.Warmup, o.Duration = o.Rounds*turnsPerRound, o.Warmup/turnsPerRound, o.Duration/turnsPerRound
+	return o
+}
+
 // MeasureScale loads KataKV and a Redis as durable as it gets with more and more clients, then with more and more keys.
 func MeasureScale(ctx context.Context, options ScaleOptions) (report *ScaleReport, err error) {
 	dir, remove, err := temporaryDir(options.Dir)
@@ -45,16 +56,20 @@ func MeasureScale(ctx context.Context, options ScaleOptions) (report *ScaleRepor
 				return nil, err
 			}
 		}
-		if err := report.measure(ctx, options, peers, i, options.Rounds); err != nil {
+		turns := options
+		if i >= report.clients {
+			turns = options.inShortTurns()
+		}
+		if err := report.measure(ctx, turns, peers, i); err != nil {
 			return nil, err
 		}
 	}
 	return report, nil
 }
 
-// measure loads each system in turn, so many rounds.
-func (r *PeersReport) measure(ctx context.Context, options ScaleOptions, peers []peer, load, rounds int) error {
-	for n := range rounds {
+// measure loads each system in turn, in each round.
+func (r *PeersReport) measure(ctx context.Context, options ScaleOptions, peers []peer, load int) error {
+	for n := range options.Rounds {
 		for turn := range peers { // each begins in turn
 			at := (turn + n) % len(peers)
 			if err := r.measureOne(ctx, options, peers, load, at, uint64(n)); err != nil {
@@ -99,5 +114,5 @@ func (r *ScaleReport) fill(ctx context.Context, options ScaleOptions, peers []pe
 			return fmt.Errorf("%s, after %d keys were written: %w", p.name, keys, err)
 		}
 	}
-	return r.many.measure(ctx, options, peers, fresh+1, options.Rounds)
+	return r.many.measure(ctx, options.inShortTurns(), peers, fresh+1)
 }
