@@ -9,7 +9,8 @@ import (
 )
 
 // happening is what an application says: "added" if the store has taken a job, "unsure" if nobody knows, "done" for each time that a job was done, "kept" if it was not
-// done and will be, "checked" if a result was looked at again, "wrong" for a fault, and "error" for what a command has answered.
+// done and will be, "returned" if the library has put it back into the queue, possibly before it began, "checked" if a result was looked at again,
+// "wrong" for a fault, and "error" for what a command has answered.
 type happening struct {
 	Event string
 	ID    string
@@ -104,6 +105,9 @@ func (c *course) check(t *testing.T) {
 		}
 		for i := 1; i < len(done); i++ {
 			repeated++
+			if i <= len(times["returned"][id]) {
+				continue
+			}
 			if apart := done[i].Sub(done[i-1]); c.again == 0 || apart < c.again {
 				t.Errorf("job %s was done twice, %v apart", id, apart)
 			}

@@ -8,7 +8,8 @@ const queue = new Queue("thumbnails", {
   activateDelayedJobs: true,
 });
 queue.on("error", (error) => tell("error", error.message));
-queue.on("stalled", (id) => tell("stalled", id));
+// A worker fetches a job's data after it has taken the job. If a node dies meanwhile, the job may count as stalled before it begins.
+queue.on("stalled", (id) => tell("returned", id));
 queue.checkStalledJobs(1000, () => {});
 process.on("unhandledRejection", (error) => tell("error", error.message)); // of a later check, which is repeated
 
