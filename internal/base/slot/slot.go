@@ -10,23 +10,24 @@ import (
 // reflection, no final exclusive or. Source: Redis Cluster specification, appendix A.
 const crcPolynomial = 0x1021
 
-// crcTable holds the CRC16 of every single byte.
-var crcTable = makeCRCTable()
+// crcTables[n] holds the CRC16 of every single byte that is followed by n zeros.
+var crcTables = makeCRCTables()
 
-// makeCRCTable computes crcTable.
-func makeCRCTable() (table [256]uint16) {
-	for i := range table {
+func makeCRCTables() (tables [8][256]uint16) {
+	for i := range 256 {
 		crc := uint16(i) << 8
-		for range 8 {
-			if crc&0x8000 != 0 {
-				crc = crc<<1 ^ crcPolynomial
-			} else {
-				crc <<= 1
+		for n := range tables {
+			for range 8 {
+				if crc&0x8000 != 0 {
+					crc = crc<<1 ^ crcPolynomial
+				} else {
+					crc <<= 1
+				}
 			}
+			tables[n][i] = crc
 		}
-		table[i] = crc
 	}
-	return table
+	return tables
 }
 
 // Of returns the slot of key. If key has a '{', and a '}' after it with at least one byte in between, only the bytes
@@ -50,10 +51,16 @@ func hashTag(key []byte) []byte {
 	return key
 }
 
+// crc16 takes eight bytes at a time: their lookups do not wait for each other.
 func crc16(b []byte) uint16 {
 	var crc uint16
+	t := &crcTables
+	for ; len(b) >= 8; b = b[8:] {
+		crc = t[7][b[0]^byte(crc>>8)] ^ t[6][b[1]^byte(crc)] ^ t[5][b[2]] ^ t[4][b[3]] ^
+			t[3][b[4]] ^ t[2][b[5]] ^ t[1][b[6]] ^ t[0][b[7]]
+	}
 	for _, c := range b {
-		crc = crc<<8 ^ crcTable[byte(crc>>8)^c]
+		crc = crc<<8 ^ t[0][byte(crc>>8)^c]
 	}
 	return crc
 }

@@ -2,6 +2,7 @@ package slot_test
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/katakv/katakv"
@@ -51,6 +52,18 @@ func TestOfHashTags(t *testing.T) {
 				t.Errorf("Of(%q): got %d, want %d", c.key, got, want)
 			}
 		})
+	}
+}
+
+func TestOfKeysOfEveryLength(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	for i := range 4000 {
+		key := make([]byte, i%40)
+		_, _ = random.Read(key)
+		key = bytes.ReplaceAll(key, []byte("{"), []byte("["))
+		if got, want := slot.Of(key), katakv.Slot(bitwiseCRC16(key)%katakv.SlotCount); got != want {
+			t.Fatalf("Of(%q): got %d, want %d", key, got, want)
+		}
 	}
 }
 
