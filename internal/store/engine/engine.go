@@ -45,6 +45,9 @@ func (s Span) Contains(key []byte) bool {
 	return string(key) >= string(s.Start) && string(key) < string(s.End)
 }
 
+// Partitions is the number of partitions.
+const Partitions = 1 << 16
+
 // Partition returns the first two bytes of a key as a number: the kind of the record and the upper half of its slot.
 // Partitions are in key order.
 func Partition(key []byte) int {

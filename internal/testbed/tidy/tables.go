@@ -232,10 +232,9 @@ var Owners = []Owner{
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
 	{"testing", []string{"internal/base/require"}},
-	// Three pass pointers to system calls; the cache keeps key and value in one piece of memory.
+	// These pass pointers to system calls, or to an instruction of the processor.
 	{"unsafe", []string{
-		"internal/base/clock", "internal/base/socket", "internal/store/disk",
-		"internal/store/engine/valuecache",
+		"internal/base/clock", "internal/base/socket", "internal/store/disk", "internal/base/prefetch",
 	}},
 	{"C", nil}, // the product is one static binary
 	{"plugin", nil},

@@ -1,10 +1,16 @@
 package memtable
 
-import "github.com/katakv/katakv/internal/store/engine"
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/base/prefetch"
+	"github.com/katakv/katakv/internal/store/engine"
+)
 
 // Batch is an [engine.Batch] for [Tables.Commit].
 type Batch struct {
 	changes []change
+	keys    [][]byte // memory for Replay
 	bytes   int
 }
 
@@ -79,6 +85,8 @@ func (b *Batch) allocate(kind changeKind, keyBytes, valueBytes int) (key, value 
 
 // Cache is what a batch tells of its changes.
 type Cache interface {
+	// Prefetch gets up to [prefetch.Group] keys that are about to change.
+	Prefetch(keys [][]byte)
 	// Set gets a new value. expectReads says that the key will soon be read.
 	Set(key, value []byte, expectReads bool)
 	Delete(key []byte)
@@ -88,14 +96,22 @@ type Cache interface {
 // Replay passes all changes to a cache, in order. The cache must not change their memory, which may belong to [Tables]
 // already.
 func (b *Batch) Replay(to Cache) {
-	for i := range b.changes {
-		switch c := &b.changes[i]; c.kind {
-		case changeSet:
-			to.Set(c.key(), c.value(), c.expectReads)
-		case changeDelete:
-			to.Delete(c.key())
-		case changeDeleteRange:
-			to.DeleteRange(engine.Span{Start: c.key(), End: c.value()})
+	for group := range slices.Chunk(b.changes, prefetch.Group) {
+		b.keys = b.keys[:0]
+		for i := range group {
+			b.keys = append(b.keys, group[i].key())
+		}
+		to.Prefetch(b.keys)
+		clear(b.keys)
+		for i := range group {
+			switch c := &group[i]; c.kind {
+			case changeSet:
+				to.Set(c.key(), c.value(), c.expectReads)
+			case changeDelete:
+				to.Delete(c.key())
+			case changeDeleteRange:
+				to.DeleteRange(engine.Span{Start: c.key(), End: c.value()})
+			}
 		}
 	}
 }

@@ -9,7 +9,7 @@
 //	reads  <───────── the newest record of a key
 //
 // A table is partitioned by the first two bytes of the key: the kind of the record and the upper half of its slot. Each
-// partition has a B-tree, as small trees are searched faster than one large tree, and a hash map for reads and writes
+// partition has a B-tree, as small trees are searched faster than one large tree, and a hash table for reads and writes
 // of single keys. Most writes replace the value of a key that the table holds, in place, unless a view shows the old
 // value. New keys are inserted into the tree only when a scan or a view needs the order: inserting them sorted
 // costs less than half, and a table that nobody has scanned is written without its trees.

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"hash/maphash"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/google/btree"
 
+	"github.com/katakv/katakv/internal/base/prefetch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -23,9 +23,6 @@ const (
 
 	// headBytes makes a cell as large as a cache line of the processor.
 	headBytes = 30
-
-	// partitionCount is one for each value of the first two bytes of a key.
-	partitionCount = 1 << 16
 )
 
 // record is a key in a partition's tree.
@@ -68,11 +65,6 @@ func searchRecord(key []byte) record {
 	return record{orderOf(key), &cell{data: key, keyBytes: uint32(len(key))}}
 }
 
-var seed = maphash.MakeSeed()
-
-// hashOf returns the hash of a key. It differs between processes, so no order may depend on it.
-func hashOf(key []byte) uint32 { return uint32(maphash.Bytes(seed, key)) }
-
 // orderOf returns the eight bytes behind the first two, which choose the partition, as a number.
 func orderOf(key []byte) uint64 {
 	const from = 2
@@ -97,15 +89,13 @@ func before(a, b record) bool { return compare(a, b) < 0 }
 
 type tree = btree.BTreeG[record]
 
-// partition holds the keys with the same first two bytes, in a tree and in a map by hash.
+// partition holds the keys with the same first two bytes, in a tree and in an index by hash.
 type partition struct {
 	sync.RWMutex
 	// tree lacks the records in unsorted, which sortedTree inserts when the order is needed.
 	tree     *tree
 	unsorted []record
-	cells    map[uint32]*cell
-	// colliding has the cells of keys whose hash belongs to another key in cells. It is nil while there are none.
-	colliding map[uint32][]*cell
+	cells    cellIndex
 	// views counts the views that have taken the tree.
 	views uint32
 	// bytes is about the size of the records in a batch of the underlying engine, or a little less.
@@ -117,7 +107,7 @@ const changeBytes = 8
 
 // table holds the changes of some consecutive commits.
 type table struct {
-	partitions     [partitionCount >> 8]atomic.Pointer[[partitionCount >> 8]atomic.Pointer[partition]]
+	partitions     [engine.Partitions >> 8]atomic.Pointer[[engine.Partitions >> 8]atomic.Pointer[partition]]
 	bytes          atomic.Int64 // memory of the records
 	committed      atomic.Int64 // size of all commits, including overwritten records
 	rangeDeletions atomic.Int64 // by commits, not by Cursor.Prune
@@ -140,11 +130,11 @@ func (t *table) partition(index int) *partition {
 func (t *table) ensurePartition(index int) *partition {
 	row := &t.partitions[index>>8]
 	if row.Load() == nil {
-		row.CompareAndSwap(nil, new([partitionCount >> 8]atomic.Pointer[partition]))
+		row.CompareAndSwap(nil, new([engine.Partitions >> 8]atomic.Pointer[partition]))
 	}
 	p := &row.Load()[index&0xff]
 	if p.Load() == nil {
-		p.CompareAndSwap(nil, &partition{tree: btree.NewG(btreeDegree, before), cells: map[uint32]*cell{}})
+		p.CompareAndSwap(nil, &partition{tree: btree.NewG(btreeDegree, before), cells: newCellIndex()})
 	}
 	return p.Load()
 }
@@ -162,26 +152,12 @@ func (t *table) each(from, to int, visit func(index int, p *partition)) {
 	}
 }
 
-// find returns the cell of a key, or nil.
-func (p *partition) find(key []byte, hash uint32) *cell {
-	c := p.cells[hash]
-	if c == nil || c.hasKey(key) {
-		return c
-	}
-	for _, c := range p.colliding[hash] {
-		if c.hasKey(key) {
-			return c
-		}
-	}
-	return nil
-}
-
 // get returns the table's record of a key. It returns Deleted also for a key in a hidden range.
 func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 	if p := t.partition(engine.Partition(key)); p != nil {
 		p.RLock()
 		defer p.RUnlock()
-		if c := p.find(key, hash); c != nil {
+		if c := p.cells.find(key, hash); c != nil {
 			return c.result()
 		}
 	}
@@ -191,14 +167,33 @@ func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 	return nil, Unknown
 }
 
+// prefetch prefetches what put reads for up to [prefetch.Group] changes. It returns the hashes of their keys.
+func (t *table) prefetch(changes []change) (hashes [prefetch.Group]uint32) {
+	var partitions [prefetch.Group]*partition
+	for i := range changes {
+		key := changes[i].key()
+		hashes[i], partitions[i] = hashOf(key), t.partition(engine.Partition(key))
+		prefetch.At(partitions[i])
+	}
+	for _, step := range []func(*cellIndex, uint32){(*cellIndex).prefetchPlace, (*cellIndex).prefetchCell} {
+		for i, p := range partitions[:len(changes)] {
+			if p != nil && p.TryRLock() {
+				step(&p.cells, hashes[i])
+				p.RUnlock()
+			}
+		}
+	}
+	return hashes
+}
+
 // put applies a Set or Delete, and returns by how many bytes the table grows.
-func (t *table) put(c *change) int {
+func (t *table) put(c *change, hash uint32) int {
 	key := c.key()
-	p, hash := t.ensurePartition(engine.Partition(key)), hashOf(key)
+	p := t.ensurePartition(engine.Partition(key))
 	p.Lock()
 	defer p.Unlock()
 	deleted := c.kind == changeDelete
-	old := p.find(key, hash)
+	old := p.cells.find(key, hash)
 	if old == nil {
 		p.insert(hash, newCell(c.data, c.keyBytes, p.views, deleted, deleted))
 		p.bytes += len(c.data) + changeBytes
@@ -217,33 +212,7 @@ func (t *table) put(c *change) int {
 // insert adds a cell, or replaces the cell that has the same key.
 func (p *partition) insert(hash uint32, c *cell) {
 	p.unsorted = append(p.unsorted, record{orderOf(c.key()), c})
-	if other := p.cells[hash]; other == nil || other.hasKey(c.key()) {
-		p.cells[hash] = c
-		return
-	}
-	same := p.colliding[hash]
-	if i := slices.IndexFunc(same, func(other *cell) bool { return other.hasKey(c.key()) }); i >= 0 {
-		same[i] = c
-		return
-	}
-	if p.colliding == nil {
-		p.colliding = map[uint32][]*cell{}
-	}
-	p.colliding[hash] = append(same, c)
-}
-
-// removeHash removes a cell from the maps by hash.
-func (p *partition) removeHash(hash uint32, c *cell) {
-	same := p.colliding[hash]
-	switch {
-	case p.cells[hash] != c && len(same) > 0:
-		p.colliding[hash] = slices.DeleteFunc(same, func(other *cell) bool { return other == c })
-	case p.cells[hash] != c:
-	case len(same) > 0:
-		p.cells[hash], p.colliding[hash] = same[0], same[1:]
-	default:
-		delete(p.cells, hash)
-	}
+	p.cells.put(hash, c)
 }
 
 // sortedTree inserts the unsorted records into the tree and returns it. The caller holds the lock for writing.
@@ -268,15 +237,9 @@ func (t *table) sort(from, to int) {
 // remove removes a record of p. The caller holds p's lock and has called sortedTree.
 func (t *table) remove(p *partition, r record) {
 	p.tree.Delete(r)
-	p.removeHash(hashOf(r.key()), r.cell)
+	p.cells.remove(r.key(), hashOf(r.key()))
 	p.bytes -= len(r.data) + changeBytes
 	t.bytes.Add(-int64(len(r.data) + recordBytes))
-}
-
-// size returns about how many bytes writeTo writes. The table must be sealed.
-func (t *table) size() (bytes int) {
-	t.each(0, partitionCount-1, func(_ int, p *partition) { bytes += p.bytes })
-	return bytes
 }
 
 // deleteRange hides a range and then removes the table's records in it. In this order, a concurrent reader never sees
@@ -342,46 +305,6 @@ func descend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	tree.DescendLessOrEqual(searchRecord(span.End), func(r record) bool {
 		return bytes.Equal(r.key(), span.End) || inside(r)
 	})
-}
-
-// writeTo writes the hidden ranges and then the newest record of each key. It omits the deletion of a key that was
-// created and deleted within the table, unless exists finds the key in the underlying engine: in a queue, scans would
-// otherwise have to skip all deleted elements. The table must be sealed.
-func (t *table) writeTo(b Writer, exists func(key []byte) bool) {
-	hidden := t.hiddenSpans()
-	for _, span := range hidden {
-		b.DeleteRange(span)
-	}
-	t.each(0, partitionCount-1, func(_ int, p *partition) {
-		p.ascendSealed(func(r record) bool {
-			switch {
-			case !r.deleted:
-				b.Set(r.key(), r.value())
-			case anyContains(hidden, r.key()):
-			case r.deletedFirst || exists(r.key()):
-				b.Delete(r.key())
-			}
-			return true
-		})
-	})
-}
-
-// ascendSealed visits all records of a sealed table's partition in order. If nobody has needed the tree yet, it only
-// sorts them.
-func (p *partition) ascendSealed(visit func(record) bool) {
-	p.Lock()
-	if p.tree.Len() > 0 {
-		tree := p.sortedTree()
-		p.Unlock()
-		tree.Ascend(visit)
-		return
-	}
-	records := slices.Clone(p.unsorted) // a view may sort those meanwhile
-	p.Unlock()
-	slices.SortFunc(records, compare)
-	for _, r := range records {
-		visit(r)
-	}
 }
 
 // anyContains reports whether a key lies in one of the spans.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/katakv/katakv/internal/base/prefetch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -51,12 +52,15 @@ func (t *Tables) Commit(b *Batch) {
 	t.commits.RLock()
 	defer t.commits.RUnlock()
 	newest, growth := (*t.all.Load())[0], 0
-	for i := range b.changes {
-		switch c := &b.changes[i]; c.kind {
-		case changeSet, changeDelete:
-			growth += newest.put(c)
-		case changeDeleteRange:
-			newest.deleteRange(engine.Span{Start: c.key(), End: c.value()})
+	for group := range slices.Chunk(b.changes, prefetch.Group) {
+		hashes := newest.prefetch(group)
+		for i := range group {
+			switch c := &group[i]; c.kind {
+			case changeSet, changeDelete:
+				growth += newest.put(c, hashes[i])
+			case changeDeleteRange:
+				newest.deleteRange(engine.Span{Start: c.key(), End: c.value()})
+			}
 		}
 	}
 	newest.bytes.Add(int64(growth))

@@ -35,12 +35,12 @@ func (t *Tables) View(openUnderlying func()) View {
 	changed := t.changedLocked()
 	t.commits.RUnlock()
 	if changed {
-		t.sort(0, partitionCount-1)
+		t.sort(0, engine.Partitions-1)
 	}
 	t.commits.Lock()
 	defer t.commits.Unlock()
 	if t.changedLocked() {
-		t.lastView.layers, t.lastView.version = t.layers(0, partitionCount-1), t.version.Load()
+		t.lastView.layers, t.lastView.version = t.layers(0, engine.Partitions-1), t.version.Load()
 	}
 	openUnderlying()
 	return View{t, (*t.all.Load())[0], t.underlyingChanges, t.lastView.layers}

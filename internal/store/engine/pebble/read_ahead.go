@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/katakv/katakv/internal/base/prefetch"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
@@ -60,6 +61,13 @@ func (e *Engine) ReadAhead(keys [][]byte) {
 	}
 	call.work()
 	call.helping.Wait()
+}
+
+// Prefetch makes GetShared faster for those of the keys whose values are cached.
+func (e *Engine) Prefetch(keys [][]byte) {
+	for group := range slices.Chunk(keys, prefetch.Group) {
+		e.values.Prefetch(group)
+	}
 }
 
 // aheadCall is a call of ReadAhead. The caller and its helpers each take the next key.

@@ -8,7 +8,7 @@ import (
 
 // areas is a set of areas, each of which has the keys of one [engine.Partition]. Most keys of the shards that a node
 // only follows lie in areas that nobody reads.
-type areas [1 << 16 / 64]atomic.Uint64
+type areas [engine.Partitions / 64]atomic.Uint64
 
 // add adds the area of a key. That must happen before the engine is read, so that no change of the key is ignored.
 func (a *areas) add(key []byte) {

@@ -90,6 +90,9 @@ func (r *raced) write(rng *rand.Rand, i int) {
 
 func (r *raced) read(t *testing.T, rng *rand.Rand, i int) {
 	least := r.done[i].Load()
+	if rng.IntN(2) == 0 {
+		r.cache.Prefetch([][]byte{racedKey(i), racedKey(i + 1), nil})
+	}
 	value, place := r.cache.Get(racedKey(i))
 	var seen uint64
 	if value != nil {

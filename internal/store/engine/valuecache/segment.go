@@ -66,6 +66,9 @@ func placeOf(hash uint32, chunk, at int) place {
 // tagOf returns the bits of a hash in a place. They depend on all bits, unlike the number of the bucket.
 func tagOf(hash uint32) place { return place(hash*0x9E3779B1) >> positionBits << positionBits }
 
+// has reports whether p is the place of an entry with a tag.
+func (p place) has(tag place) bool { return p>>positionBits<<positionBits == tag && p != 0 }
+
 func (s *segment) init(budget int, d *deletions) {
 	s.deletions, s.budget = d, budget
 	s.buckets, s.chunks = make([]bucket, 1), make([]chunk, budget/chunkBytes+2)
@@ -122,7 +125,7 @@ func (s *segment) bucket(hash uint32) *bucket { return &s.buckets[int(hash)&(len
 func (s *segment) find(hash uint32, key []byte) *place {
 	b, tag := s.bucket(hash), tagOf(hash)
 	for i, p := range b {
-		if p == 0 || p>>positionBits<<positionBits != tag {
+		if !p.has(tag) {
 			continue
 		}
 		if e := s.at(p); e.hash() == hash && string(e.key()) == string(key) {
