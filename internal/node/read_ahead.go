@@ -14,6 +14,26 @@ func (n *Node) readAhead(m *backend, batch *router.Batch) {
 	}
 }
 
+// leastPrefetched is the number of keys from which prefetching saves more than it costs. mostPrefetched is how many
+// records stay in the processor's cache until they are read.
+const leastPrefetched, mostPrefetched = 3, 256
+
+// prefetch is readAhead for reads of what is in memory: their waits for the processor's cache overlap.
+func (w *waiter) prefetch(m *backend, calls []router.Call) {
+	keys := 0
+	for i := range calls {
+		keys += calls[i].Operation.NumKeys()
+	}
+	if keys < leastPrefetched || keys > mostPrefetched {
+		return
+	}
+	w.keys = w.keys[:0]
+	for i := range calls {
+		w.keys = kv.AppendRecordsRead(w.keys, &calls[i].Operation, func(katakv.Slot) bool { return true })
+	}
+	m.engine.Prefetch(w.keys)
+}
+
 // recordsRead returns the engine keys of the records that are worth reading ahead for a batch.
 func recordsRead(batch *router.Batch, t *router.Topology) (keys [][]byte) {
 	if t.Map == nil || batch.Meta || isOneRead(batch) {

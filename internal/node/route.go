@@ -18,6 +18,7 @@ type waiter struct {
 	ctx     context.Context
 	batch   router.Batch
 	reading *router.LocalRead
+	keys    [][]byte      // memory for prefetch
 	done    chan struct{} // receives one token when the batch has its replies
 }
 
@@ -91,7 +92,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	w := waiters.Get().(*waiter)
 	w.batch = batch
 	begun := clock.Wall()
-	answered := n.read(&w.batch, w.reading, begun)
+	answered := n.read(&w.batch, w, begun)
 	w.batch = router.Batch{}
 	waiters.Put(w)
 	if answered {
@@ -106,7 +107,7 @@ var errOverloaded = katakv.Errorf(katakv.CodeTryAgain, "the node is overloaded: 
 func (n *Node) execute(ctx context.Context, batch router.Batch) {
 	w := waiters.Get().(*waiter)
 	w.batch = batch
-	if !n.read(&w.batch, w.reading, clock.Wall()) {
+	if !n.read(&w.batch, w, clock.Wall()) {
 		n.awaitReplies(ctx, w)
 	}
 	w.batch = router.Batch{}

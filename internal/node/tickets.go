@@ -46,7 +46,7 @@ func (t *tickets) close() {
 
 // read answers a batch of strong reads on the caller's goroutine if the read tickets allow that. Else it returns false,
 // and the batch is unchanged; what it needs from the disk was read ahead. wall must have been read after it arrived.
-func (n *Node) read(batch *router.Batch, r *router.LocalRead, wall time.Time) bool {
+func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) bool {
 	m := n.backend.Load()
 	if m == nil {
 		return false
@@ -55,9 +55,11 @@ func (n *Node) read(batch *router.Batch, r *router.LocalRead, wall time.Time) bo
 	defer m.tickets.reading.RUnlock()
 	n.readAhead(m, batch)
 	now := replica.Time{Monotonic: clock.BootAt(wall), Wall: wall.UnixMilli()}
+	r := w.reading
 	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
 		return false
 	}
+	w.prefetch(m, batch.Calls)
 	r.Read(m.engine, now)
 	if !r.End(n.Topology().Self, m.tickets) {
 		return false
@@ -74,7 +76,7 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	}
 	w := waiters.Get().(*waiter)
 	defer waiters.Put(w)
-	if !h.read(batch, w.reading, clock.Wall()) {
+	if !h.read(batch, w, clock.Wall()) {
 		return false
 	}
 	answer, ok := router.AnswerForward(from, f, batch)

@@ -1,12 +1,15 @@
 package kv
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
-// wanted. The elements of collections and the parts of long strings are not among them.
+// wanted. The elements of collections and the parts of long strings are not among them. It reuses the memory of keys
+// between the length of the slice and its capacity.
 func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
 	if t := op.Transaction(); t != nil {
 		for _, inner := range t.Commands {
@@ -20,7 +23,9 @@ func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.
 	}
 	for i := range op.NumKeys() {
 		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
-			keys = append(keys, appendRecordKeyAt(make([]byte, 0, databaseKeyBytes+len(key)), op.DB, s, key))
+			n := len(keys)
+			keys = slices.Grow(keys, 1)[:n+1]
+			keys[n] = appendRecordKeyAt(slices.Grow(keys[n][:0], databaseKeyBytes+len(key)), op.DB, s, key)
 		}
 	}
 	return keys

@@ -29,6 +29,7 @@ func TestRecordsRead(t *testing.T) {
 		slices.SortFunc(keys, slices.Compare)
 		return fmt.Sprintf("%q", slices.CompactFunc(keys, slices.Equal))
 	}
+	var expected [][]byte // its memory is used again and again
 	for _, text := range []string{
 		"get a", "mget a b", "incr a", "del a b", "hset a f 1", "set a 1", "set a 1 ex 10", "set a 1 nx", "set a 1 get",
 		"set a 1 keepttl", "setex a 10 1", "psetex a 10 1", "mset a 1 b 2", "msetnx a 1 b 2", "kata set a 1",
@@ -51,7 +52,7 @@ func TestRecordsRead(t *testing.T) {
 			} else {
 				read(m, e, op)
 			}
-			expected := kv.AppendRecordsRead(nil, &op, func(katakv.Slot) bool { return true })
+			expected = kv.AppendRecordsRead(expected[:0], &op, func(katakv.Slot) bool { return true })
 			if names(expected) != names(e.read) {
 				t.Errorf("%s in database %d: expected to read %s, but reads %s", text, database, names(expected), names(e.read))
 			}
