@@ -61,7 +61,7 @@ func (l *Log) adoptSpares(names []string) error {
 		if err != nil {
 			return fmt.Errorf("stat %s: %w", name, err)
 		}
-		if info.Size() == l.opts.SegmentBytes && len(l.spares) < maxSpareSegments {
+		if info.Size() == l.opts.SegmentBytes && len(l.spares) < busySpares {
 			l.spares = append(l.spares, name)
 		} else if err := l.opts.FS.Remove(l.path(name)); err != nil {
 			return fmt.Errorf("remove %s: %w", name, err)

@@ -26,9 +26,13 @@ const (
 	// MinSegmentBytes leaves room for the header, the seal and a few small batches. Tests use it.
 	MinSegmentBytes = 512
 
-	// maxSpareSegments is how many removed segments are kept for reuse: enough that a log which grows and shrinks
-	// steadily never zeroes a file, and few enough not to matter on the disk.
-	maxSpareSegments = 2
+	// busySpares is how many removed segments are kept for reuse. Under load a log grows and shrinks by up to so many
+	// between two flushes of the state engine, and each one that has to be zeroed delays all writes.
+	busySpares = 8
+
+	// restingSpares are kept once Tidy was called restingTidies times without a new segment: by an idle node, for half
+	// a minute.
+	restingSpares, restingTidies = 2, 150
 
 	// maxIdleBufferBytes is the largest encode buffer that is kept between appends, so that one large value does not
 	// hold its memory for ever.
@@ -117,6 +121,8 @@ type Log struct {
 	writer   disk.SyncedWriter // of file
 	// spares are the file names of removed segments, each of SegmentBytes.
 	spares []string
+	// tidies counts the calls of Tidy since the active segment was created.
+	tidies int
 
 	replicas   map[ReplicaKey]*replicaState
 	tombstones map[ReplicaKey]uint64 // id of the segment that holds the tombstone

@@ -152,6 +152,46 @@ func TestNeverIdleLogIsBounded(t *testing.T) {
 	must(t, l.Close())
 }
 
+// TestBusyLogZeroesNoSegment lets a log grow and shrink by six segments, as between flushes of a busy node.
+func TestBusyLogZeroesNoSegment(t *testing.T) {
+	created := 0
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate {
+			created++
+		}
+		return nil
+	}))
+	l, _, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 2048})
+	must(t, err)
+	var last uint64
+	growAndShrink := func() {
+		for l.Stats().Segments < 7 {
+			last++
+			must(t, l.Append(one(raftlog.Update{Shard: 1, Replica: 1, Entries: entries(last, last, strings.Repeat("d", 100))})))
+			must(t, l.Tidy())
+		}
+		l.Release(1, 1, katakv.Index(last))
+		must(t, l.Tidy())
+	}
+	growAndShrink()
+	created = 0
+	for range 10 {
+		growAndShrink()
+	}
+	if created > 0 {
+		t.Errorf("%d new files, want all segments to be reused", created)
+	}
+	for range 200 {
+		must(t, l.Tidy())
+	}
+	files, err := fs.List(dir)
+	must(t, err)
+	if s := l.Stats(); s.SpareSegments != 2 || len(files) != s.Segments+2 {
+		t.Errorf("at rest: files %v, %+v, want 2 spares", files, s)
+	}
+	must(t, l.Close())
+}
+
 // TestTombstones: one is remembered while anything of its replica is on the disk, and forgotten after.
 func TestTombstones(t *testing.T) {
 	opts := raftlog.Options{FS: vfs.NewMem(), SegmentBytes: 1024}

@@ -170,7 +170,7 @@ func (l *Log) rollOver(need int64) error {
 	old := l.file
 	l.file = f
 	l.writer.Use(f)
-	l.segments = append(l.segments, s)
+	l.segments, l.tidies = append(l.segments, s), 0
 	if err := old.Close(); err != nil {
 		return fmt.Errorf("close segment %d: %w", s.id-1, err)
 	}
@@ -220,7 +220,7 @@ func (l *Log) removeSegment(s segment) error {
 	path, spare := l.path(segmentName(s.id)), spareName(s.id)
 	// After a crash between the rename and the directory sync, a segment may exist under both names.
 	known := slices.Contains(l.spares, spare)
-	if s.size == l.opts.SegmentBytes && len(l.spares) < maxSpareSegments && !known {
+	if s.size == l.opts.SegmentBytes && len(l.spares) < busySpares && !known {
 		if err := l.opts.FS.Rename(path, l.path(spare)); err != nil {
 			return fmt.Errorf("retire %s: %w", path, err)
 		}
@@ -232,6 +232,16 @@ func (l *Log) removeSegment(s segment) error {
 	l.counters.syncs++
 	l.opts.Logger.Debug("raft log segment removed", "file", path)
 	return l.syncDir(l.dir)
+}
+
+// removeSpare removes one spare. If a crash brings it back, it is a spare again.
+func (l *Log) removeSpare() error {
+	last := len(l.spares) - 1
+	if err := l.opts.FS.Remove(l.path(l.spares[last])); err != nil {
+		return l.fail("remove a spare segment", err)
+	}
+	l.spares = l.spares[:last]
+	return nil
 }
 
 func (l *Log) syncDir(dir string) error {

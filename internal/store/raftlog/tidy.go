@@ -23,12 +23,17 @@ const (
 )
 
 // Tidy reclaims space. The log writer calls it when there is nothing to append. It empties the oldest segment if that
-// is worthwhile, only one in each call, so that the next Append waits little. It removes segments without live records,
-// and writes an empty batch if the last batch is not known to be synced. When nothing is left to do, a call costs
-// nothing. Any error is final.
+// is worthwhile, only one in each call, so that the next Append waits little. It removes segments without live records
+// and spares that a log at rest does not need, and writes an empty batch if the last batch is not known to be synced.
+// When nothing is left to do, a call costs nothing. Any error is final.
 func (l *Log) Tidy() error {
 	if l.err != nil {
 		return l.err
+	}
+	if l.tidies++; l.tidies > restingTidies && len(l.spares) > restingSpares {
+		if err := l.removeSpare(); err != nil {
+			return err
+		}
 	}
 	return l.tidy()
 }
