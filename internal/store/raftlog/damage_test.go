@@ -22,6 +22,9 @@ func logFiles(t testing.TB, fs vfs.FS) map[string][]byte {
 	must(t, err)
 	out := map[string][]byte{}
 	for _, name := range names {
+		if !raftlog.IsSegment(name) {
+			continue
+		}
 		f, err := fs.Open(fs.PathJoin(dir, name))
 		must(t, err)
 		data, err := io.ReadAll(f)

@@ -53,19 +53,3 @@ func (l *Log) list() (ids []uint64, spares []string, err error) {
 	}
 	return ids, spares, nil
 }
-
-// adoptSpares keeps the spares that can be reused and removes the others.
-func (l *Log) adoptSpares(names []string) error {
-	for _, name := range names {
-		info, err := l.opts.FS.Stat(l.path(name))
-		if err != nil {
-			return fmt.Errorf("stat %s: %w", name, err)
-		}
-		if info.Size() == l.opts.SegmentBytes && len(l.spares) < busySpares {
-			l.spares = append(l.spares, name)
-		} else if err := l.opts.FS.Remove(l.path(name)); err != nil {
-			return fmt.Errorf("remove %s: %w", name, err)
-		}
-	}
-	return nil
-}

@@ -33,7 +33,7 @@
 // New segments are zeroed files or recycled old segments, so that the sync of an append need not write metadata. One
 // KiB and its fdatasync on ext4 (BenchmarkPreallocation): no preparation 0.20 ms, fallocate 0.20 ms (it leaves
 // unwritten extents, each converted through the journal), zeroed 0.14 ms, recycled 0.14 ms. Recycling saves the
-// zeroing, so a few removed segments are kept as spares.
+// zeroing, so removed segments are kept as spares. A log that has none zeroes one in small steps, before it needs it.
 //
 // # Concurrency
 //

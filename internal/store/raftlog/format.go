@@ -4,7 +4,7 @@ package raftlog
 //
 //	directory
 //	    0000000000000001.raftlog ...   segments, named by their id in hexadecimal, without a hole
-//	    0000000000000003.spare ...     dead segments kept to be written again
+//	    0000000000000003.spare ...     dead segments kept to be written again; number 0 is a new file
 //
 //	segment
 //	+--------+---------+---------+-- - - --+---------+------------------+

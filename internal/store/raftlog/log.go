@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,8 +16,8 @@ import (
 )
 
 const (
-	// DefaultSegmentBytes is small enough that zeroing a new segment delays an append by only some 20 ms, and large
-	// enough that a new segment, which takes three syncs, is rare.
+	// DefaultSegmentBytes is small enough that a log with few records takes little of the disk, and large enough that a
+	// new segment, which takes three syncs, is rare.
 	DefaultSegmentBytes = 16 << 20
 
 	// DefaultMaxRecordBytes bounds one batch: several entries of katakv.MaxEntryBytes, and half of what the 32-bit
@@ -25,14 +26,6 @@ const (
 
 	// MinSegmentBytes leaves room for the header, the seal and a few small batches. Tests use it.
 	MinSegmentBytes = 512
-
-	// busySpares is how many removed segments are kept for reuse. Under load a log grows and shrinks by up to so many
-	// between two flushes of the state engine, and each one that has to be zeroed delays all writes.
-	busySpares = 8
-
-	// restingSpares are kept once Tidy was called restingTidies times without a new segment: by an idle node, for half
-	// a minute.
-	restingSpares, restingTidies = 2, 150
 
 	// maxIdleBufferBytes is the largest encode buffer that is kept between appends, so that one large value does not
 	// hold its memory for ever.
@@ -119,8 +112,9 @@ type Log struct {
 	segments []segment
 	file     vfs.File
 	writer   disk.SyncedWriter // of file
-	// spares are the file names of removed segments, each of SegmentBytes.
-	spares []string
+	// spares are the names of files that can become segments, each of SegmentBytes.
+	spares   []string
+	newSpare newSpare
 	// tidies counts the calls of Tidy since the active segment was created.
 	tidies int
 
@@ -166,6 +160,9 @@ func (l *Log) Append(batches []*Batch) error {
 	}
 	if err := l.removeUnneeded(); err != nil {
 		return l.fail("remove segments", err)
+	}
+	if err := l.zeroAhead(); err != nil {
+		return l.fail("zero a spare segment", err)
 	}
 	// A log that is never idle gets no calls of Tidy, but must not grow without bound either.
 	if l.active().id != activeBefore && l.oversized() {
@@ -327,7 +324,7 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.writer.Close()
-	err := l.file.Close()
+	err := errors.Join(l.file.Close(), l.newSpare.close())
 	l.file = nil
 	if l.err == nil {
 		l.err = ErrClosed

@@ -192,6 +192,28 @@ func TestBusyLogZeroesNoSegment(t *testing.T) {
 	must(t, l.Close())
 }
 
+// TestGrowingLogZeroesInSmallSteps counts the writes of each append: one for the batch, and one for zeroes or two for a
+// new segment. Zeroing a whole segment of this size takes four.
+func TestGrowingLogZeroesInSmallSteps(t *testing.T) {
+	writes := 0
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWriteAt {
+			writes++
+		}
+		return nil
+	}))
+	l, _, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4 << 20})
+	must(t, err)
+	for i := uint64(1); l.Stats().Segments < 4; i++ {
+		writes = 0
+		must(t, l.Append(one(raftlog.Update{Shard: 1, Replica: 1, Entries: entries(i, i, strings.Repeat("d", 20_000))})))
+		if writes > 3 {
+			t.Fatalf("append %d takes %d writes, want at most 3: %+v", i, writes, l.Stats())
+		}
+	}
+	must(t, l.Close())
+}
+
 // TestTombstones: one is remembered while anything of its replica is on the disk, and forgotten after.
 func TestTombstones(t *testing.T) {
 	opts := raftlog.Options{FS: vfs.NewMem(), SegmentBytes: 1024}

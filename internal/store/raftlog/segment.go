@@ -63,8 +63,6 @@ func (l *Log) active() *segment { return &l.segments[len(l.segments)-1] }
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016x%s", id, segmentSuffix) }
 
-func spareName(id uint64) string { return fmt.Sprintf("%016x%s", id, spareSuffix) }
-
 // parseSegmentName is the inverse of segmentName.
 func parseSegmentName(name string) (uint64, bool) {
 	hex, ok := strings.CutSuffix(name, segmentSuffix)
@@ -76,6 +74,12 @@ func parseSegmentName(name string) (uint64, bool) {
 		return 0, false
 	}
 	return id, true
+}
+
+// IsSegment reports whether a file in the directory of a log has the name of a segment. A log has at least one.
+func IsSegment(name string) bool {
+	_, ok := parseSegmentName(name)
+	return ok
 }
 
 func (l *Log) path(name string) string { return l.opts.FS.PathJoin(l.dir, name) }
@@ -232,16 +236,6 @@ func (l *Log) removeSegment(s segment) error {
 	l.counters.syncs++
 	l.opts.Logger.Debug("raft log segment removed", "file", path)
 	return l.syncDir(l.dir)
-}
-
-// removeSpare removes one spare. If a crash brings it back, it is a spare again.
-func (l *Log) removeSpare() error {
-	last := len(l.spares) - 1
-	if err := l.opts.FS.Remove(l.path(l.spares[last])); err != nil {
-		return l.fail("remove a spare segment", err)
-	}
-	l.spares = l.spares[:last]
-	return nil
 }
 
 func (l *Log) syncDir(dir string) error {

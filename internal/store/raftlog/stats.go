@@ -35,7 +35,7 @@ func (l *Log) Stats() Stats {
 	s := Stats{
 		Segments: len(l.segments), SpareSegments: len(l.spares), Replicas: len(l.replicas),
 		Tombstones: len(l.tombstones),
-		DiskBytes:  int64(len(l.spares)) * l.opts.SegmentBytes,
+		DiskBytes:  int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes,
 		Batches:    l.counters.batches, Records: l.counters.records, Syncs: l.counters.syncs,
 		WrittenBytes: l.counters.writtenBytes, MovedRecords: l.counters.movedRecords,
 		MovedBytes: l.counters.movedBytes, RemovedSegments: l.counters.removedSegments,

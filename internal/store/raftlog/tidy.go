@@ -30,10 +30,8 @@ func (l *Log) Tidy() error {
 	if l.err != nil {
 		return l.err
 	}
-	if l.tidies++; l.tidies > restingTidies && len(l.spares) > restingSpares {
-		if err := l.removeSpare(); err != nil {
-			return err
-		}
+	if err := l.trimSpares(); err != nil {
+		return l.fail("remove a spare segment", err)
 	}
 	return l.tidy()
 }

@@ -1,0 +1,93 @@
+package raftlog
+
+import (
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// busySpares is how many removed segments are kept for reuse. Under load a log grows and shrinks by up to so many
+	// between two flushes of the state engine.
+	busySpares = 8
+
+	// restingSpares are kept once Tidy was called restingTidies times without a new segment: by an idle node, for half
+	// a minute.
+	restingSpares, restingTidies = 2, 150
+
+	// zeroingSteps is in how many steps a new spare is zeroed at most. All at once would delay an append by some 20 ms.
+	zeroingSteps = 64
+
+	// newSpareID names a spare that has never been a segment.
+	newSpareID = firstSegment - 1
+)
+
+// newSpare is a spare that is being zeroed. Open removes one that is incomplete.
+type newSpare struct {
+	file  vfs.File // nil: there is none
+	bytes int64
+}
+
+func spareName(id uint64) string { return fmt.Sprintf("%016x%s", id, spareSuffix) }
+
+// adoptSpares keeps the spares that can be reused and removes the others.
+func (l *Log) adoptSpares(names []string) error {
+	for _, name := range names {
+		info, err := l.opts.FS.Stat(l.path(name))
+		if err != nil {
+			return fmt.Errorf("stat %s: %w", name, err)
+		}
+		if info.Size() == l.opts.SegmentBytes && len(l.spares) < busySpares {
+			l.spares = append(l.spares, name)
+		} else if err := l.opts.FS.Remove(l.path(name)); err != nil {
+			return fmt.Errorf("remove %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// zeroAhead makes a spare if there is none. It zeroes a part of it in each call, while appends fill the active segment
+// from a quarter to three quarters.
+func (l *Log) zeroAhead() error {
+	s, a, size := &l.newSpare, l.active(), l.opts.SegmentBytes
+	due := min(2*a.end-size/2, size)
+	if s.file == nil && len(l.spares) > 0 || a.size != size || due < min(s.bytes+size/zeroingSteps, size) {
+		return nil
+	}
+	name := spareName(newSpareID)
+	if s.file == nil {
+		f, err := l.opts.FS.Create(l.path(name), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		s.file = f
+	}
+	if err := writeZeroes(s.file, s.bytes, due); err != nil {
+		return err
+	}
+	s.bytes = due
+	if _, err := s.file.SyncTo(due); err != nil || due < size { // starts the writes that createSegment will wait for
+		return err
+	}
+	l.spares = append(l.spares, name)
+	return s.close()
+}
+
+func (s *newSpare) close() error {
+	f := s.file
+	if *s = (newSpare{}); f == nil {
+		return nil
+	}
+	return f.Close()
+}
+
+// trimSpares is called by Tidy, and removes one spare if the log is at rest and has too many. If a crash brings the
+// file back, it is a spare again.
+func (l *Log) trimSpares() error {
+	if l.tidies++; l.tidies <= restingTidies || len(l.spares) <= restingSpares {
+		return nil
+	}
+	last := l.spares[len(l.spares)-1]
+	l.spares = l.spares[:len(l.spares)-1]
+	return l.opts.FS.Remove(l.path(last))
+}
