@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
 const (
@@ -166,7 +167,7 @@ func (d *Dir) missingLog() (string, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("look for the raft log: %w", err)
 		}
-		if len(files) == 0 {
+		if !slices.ContainsFunc(files, func(f fs.DirEntry) bool { return raftlog.IsSegment(f.Name()) }) {
 			return d.LogPath(i), nil
 		}
 	}

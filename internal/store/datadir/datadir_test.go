@@ -55,6 +55,27 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 	}
 }
 
+// TestLogWithoutSegmentsIsRefused: other files in the directory of a log do not hide that its segments were deleted.
+func TestLogWithoutSegmentsIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	d := open(t, path)
+	log := d.LogPath(0)
+	identity := datadir.Identity{Cluster: 1, Node: 1, Cores: 1, Stage: datadir.Active}
+	if err := errors.Join(d.SetIdentity(identity), os.MkdirAll(log, 0o700), d.RecordLogs(), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"0000000000000003.spare", ".DS_Store"} {
+		writeFile(t, filepath.Join(log, name), "")
+		if _, err := datadir.Open(path); err == nil || !strings.Contains(err.Error(), "log-0 is gone or empty") {
+			t.Fatalf("with only %s: got %v, want a refusal", name, err)
+		}
+	}
+	writeFile(t, filepath.Join(log, "0000000000000004.raftlog"), "votes")
+	if err := open(t, path).Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestOpenRefuses(t *testing.T) {
 	tests := []struct {
 		name    string
