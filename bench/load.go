@@ -91,8 +91,20 @@ func (s *system) settle(ctx context.Context) error {
 		if err == nil && after-before > quietTime {
 			err = fmt.Errorf("it still used %v of processor time in %v", after-before, quietFor)
 		}
-		return err
+		return cmp.Or(err, s.checkNoChildren())
 	})
+}
+
+// checkNoChildren returns an error while a process of the system has a child. Redis rewrites its file in one, which goes
+// on long after a load.
+func (s *system) checkNoChildren() error {
+	for _, pid := range s.pids {
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)) // a few kernels do not tell
+		if len(children) > 0 {
+			return fmt.Errorf("its process %d still has a child", pid)
+		}
+	}
+	return nil
 }
 
 // settleAfterFill is settle for a system that has just been given much data.
