@@ -14,8 +14,8 @@ func (n *Node) readAhead(m *backend, batch *router.Batch) {
 	}
 }
 
-// leastPrefetched is the number of keys from which prefetching saves more than it costs. mostPrefetched is how many
-// records stay in the processor's cache until they are read.
+// With fewer keys than leastPrefetched there is little to overlap. With more than mostPrefetched, the first records
+// could leave the processor's cache before they are read.
 const leastPrefetched, mostPrefetched = 3, 256
 
 // prefetch is readAhead for reads of what is in memory: their waits for the processor's cache overlap.
