@@ -1,7 +1,7 @@
 // Package memtable holds recent commits in memory, in front of an engine on disk: the underlying engine.
 //
 // Commits go into the newest of a few tables. A full table is sealed, a new one takes the next commits, and the sealed
-// table is written to the underlying engine as one batch: the newest record of each key, in key order. So the
+// table is written to the underlying engine in one step: the newest record of each key, in key order. So the
 // underlying engine always holds a prefix of the commits.
 //
 //	commits ──> table | sealed tables ──WriteOldest──> underlying engine

@@ -8,21 +8,27 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// size returns about how many bytes writeTo writes. The table must be sealed.
-func (t *table) size() (bytes int) {
-	t.each(0, engine.Partitions-1, func(_ int, p *partition) { bytes += p.bytes })
+// Sealed is a table that takes no more commits.
+type Sealed struct{ table *table }
+
+// Bytes returns about how many bytes CopyTo writes.
+func (s Sealed) Bytes() (bytes int) {
+	s.table.each(0, engine.Partitions-1, func(_ int, p *partition) { bytes += p.bytes })
 	return bytes
 }
 
-// writeTo writes the hidden ranges and then the newest record of each key. It omits the deletion of a key that was
-// created and deleted within the table, unless exists finds the key in the underlying engine: in a queue, scans would
-// otherwise have to skip all deleted elements. The table must be sealed.
-func (t *table) writeTo(b Writer, exists func(key []byte) bool) {
-	hidden := t.hiddenSpans()
+// DeletesRanges reports whether CopyTo writes range deletions.
+func (s Sealed) DeletesRanges() bool { return len(s.table.hiddenSpans()) > 0 }
+
+// CopyTo writes the hidden ranges, and then the newest record of each key in ascending order. It omits the deletion of
+// a key that was created and deleted within the table, unless exists finds the key in the underlying engine: in a
+// queue, scans would otherwise have to skip all deleted elements. It calls exists with ascending keys.
+func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
+	hidden := s.table.hiddenSpans()
 	for _, span := range hidden {
 		b.DeleteRange(span)
 	}
-	t.each(0, engine.Partitions-1, func(_ int, p *partition) {
+	s.table.each(0, engine.Partitions-1, func(_ int, p *partition) {
 		p.ascendSealed(func(r record) bool {
 			switch {
 			case !r.deleted:
@@ -46,25 +52,58 @@ func (p *partition) ascendSealed(visit func(record) bool) {
 		tree.Ascend(visit)
 		return
 	}
-	records := slices.Clone(p.unsorted) // a view may sort those meanwhile
+	records := bySlot(p.unsorted) // a copy, since a view may sort those meanwhile
 	p.Unlock()
 	visitSorted(records, visit)
 }
 
-// visitSorted sorts records and visits them. It orders them roughly without reading their cells, and then a few at a
-// time, which it prefetches.
+// bySlot returns a copy of a partition's records that is sorted by their slots. It counts them instead of comparing.
+func bySlot(records []record) []record {
+	var starts [1<<8 + 1]int
+	for _, r := range records {
+		starts[int(r.slot())+1]++
+	}
+	for slot := range 1 << 8 {
+		starts[slot+1] += starts[slot]
+	}
+	sorted := make([]record, len(records))
+	for _, r := range records {
+		sorted[starts[r.slot()]] = r
+		starts[r.slot()]++
+	}
+	return sorted
+}
+
+// slot returns the third byte of the key, which tells the slots of a partition apart.
+func (r record) slot() uint8 { return uint8(r.order >> 56) }
+
+// visitSorted visits records in order, given those of bySlot. It orders them roughly without reading their cells, and
+// then a few at a time, which it prefetches.
 func visitSorted(records []record, visit func(record) bool) {
-	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.order, b.order) })
+	sortRuns(records, func(a, b record) bool { return a.slot() == b.slot() },
+		func(a, b record) int { return cmp.Compare(a.order, b.order) })
 	for len(records) > 0 {
 		n := min(prefetch.Group, len(records))
 		for n < len(records) && records[n].order == records[n-1].order {
 			n++
 		}
 		prefetchRecords(records[:n])
-		slices.SortFunc(records[:n], compare)
+		sortRuns(records[:n], func(a, b record) bool { return a.order == b.order }, compare)
 		for _, r := range records[:n] {
 			visit(r)
 		}
+		records = records[n:]
+	}
+}
+
+// sortRuns sorts each run of neighbors that are alike.
+func sortRuns(records []record, alike func(a, b record) bool, compare func(a, b record) int) {
+	for len(records) > 0 {
+		n := 1
+		for n < len(records) && alike(records[0], records[n]) {
+			n++
+		}
+		slices.SortFunc(records[:n], compare)
 		records = records[n:]
 	}
 }

@@ -15,11 +15,12 @@ func TestVisitSorted(t *testing.T) {
 		var records []record
 		var got, want []string
 		for i := range keys {
-			key := fmt.Sprintf("pp%08d%d", rng.IntN(orders), i)
+			order := rng.IntN(orders)
+			key := fmt.Sprintf("pp%s%07d%d", []byte{byte(-order / 3)}, order, i) // three orders in a slot
 			records, want = append(records, searchRecord([]byte(key))), append(want, key)
 		}
 		slices.Sort(want)
-		visitSorted(records, func(r record) bool {
+		visitSorted(bySlot(records), func(r record) bool {
 			got = append(got, string(r.key()))
 			return true
 		})

@@ -147,18 +147,12 @@ func (t *Tables) Seal(minBytes int64) bool {
 
 // WriteOldest passes the oldest sealed table to write, which stores it in the underlying engine, and then drops the
 // table. It returns false if no table is sealed. One goroutine at a time may call it.
-//
-// write gets the approximate size in bytes and a function that writes all records to b. That function calls exists,
-// with ascending keys, to ask whether the underlying engine has a key.
-func (t *Tables) WriteOldest(
-	write func(bytes int, to func(b Writer, exists func(key []byte) bool)) error,
-) (bool, error) {
+func (t *Tables) WriteOldest(write func(Sealed) error) (bool, error) {
 	all := *t.all.Load()
 	if len(all) == 1 {
 		return false, nil
 	}
-	oldest := all[len(all)-1]
-	if err := write(oldest.size(), oldest.writeTo); err != nil {
+	if err := write(Sealed{all[len(all)-1]}); err != nil {
 		return false, err
 	}
 	t.commits.Lock()

@@ -31,8 +31,8 @@ func (b beneath) has(key []byte) bool {
 }
 
 // write takes a table.
-func (b beneath) write(_ int, to func(memtable.Writer, func(key []byte) bool)) error {
-	to(b, b.has)
+func (b beneath) write(table memtable.Sealed) error {
+	table.CopyTo(b, b.has)
 	return nil
 }
 
@@ -274,8 +274,8 @@ func TestWhatCameAndWentIsNotWritten(t *testing.T) {
 	tables.Commit(&b)
 	tables.Seal(0)
 	var asked []string
-	if _, err := tables.WriteOldest(func(_ int, to func(memtable.Writer, func(key []byte) bool)) error {
-		to(&got, func(key []byte) bool {
+	if _, err := tables.WriteOldest(func(table memtable.Sealed) error {
+		table.CopyTo(&got, func(key []byte) bool {
 			asked = append(asked, string(key))
 			return got.has(key)
 		})
@@ -448,10 +448,10 @@ func TestNobodySeesAnOldValue(t *testing.T) {
 	others.Wait()
 }
 
-func (r *raced) write(bytes int, to func(memtable.Writer, func(key []byte) bool)) error {
+func (r *raced) write(table memtable.Sealed) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.beneath.write(bytes, to)
+	return r.beneath.write(table)
 }
 
 // commit makes all keys of a writer n.

@@ -62,12 +62,12 @@ func TestNewKeysCountOnlyUntilTheyAreCompacted(t *testing.T) {
 }
 
 func TestNewKeysAreToldFromOverwrittenOnes(t *testing.T) {
-	uncompacted := func(o *library.Options) { o.DisableAutomaticCompactions = true }
-	e, err := Open("state", Options{FS: vfs.NewMem(), tune: uncompacted})
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := openUncompacted(t, Options{FS: vfs.NewMem()})
 	defer func() { _ = e.Close() }()
+	among := e.NewBatch() // tables stay in level 0 only if they overlap an older one
+	among.Set([]byte("00000002"), nil)
+	among.Set([]byte("00000011"), nil)
+	handOver(t, e, among)
 	const perSample, keyBytes = 128, 10
 	const keys = 4 * perSample
 	for _, step := range []struct {

@@ -1,8 +1,9 @@
 // Package pebble is the engine on disk: engine.Engine on github.com/cockroachdb/pebble/v2, without a write-ahead log.
 //
-// Commits go to memtables of our own (package memtable), which are written to Pebble in batches. Pebble flushes its
-// memtables in the order in which they were filled, and each flush is one atomic change of its manifest. So without a
-// log, a crash leaves the commits of all flushed memtables and nothing else: the prefix that engine.Engine promises.
+// Commits go to memtables of our own (package memtable). Pebble gets them in order: a small one as a batch, a large one
+// as finished tables, once all earlier batches are flushed. Pebble flushes its memtables in the order in which they
+// were filled, and each flush or addition of tables is one atomic change of its manifest. So without a log, a crash
+// leaves the commits of the oldest memtables and nothing else: the prefix that engine.Engine promises.
 // [Engine.Durable] reads exactly that, with IterOptions.OnlyReadGuaranteedDurable.
 //
 // GetShared asks the cache of values (package valuecache), our memtables, the map of tables (package tablemap) and

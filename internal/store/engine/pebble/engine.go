@@ -18,25 +18,22 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/valuecache"
 )
 
-// stagingName is the subdirectory of the engine's directory in which ingestions write their tables.
-const stagingName = "staging"
-
 // Engine is an engine.Engine on disk.
 type Engine struct {
-	db           *pebble.DB
-	fs           vfs.FS
-	options      *pebble.Options
-	memtables    *memtable.Tables // commits that Pebble does not have yet
-	writer       *tableWriter
-	reads        *tableReads
-	helpers      helpers
-	values       *valuecache.Cache
-	tables       *tablemap.Map
-	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
-	staging      string
-	removals     *deferredRemovals // nil, except with ManualCompaction
-	counters     counters
-	stagedTables tableNumbers
+	db         *pebble.DB
+	fs         vfs.FS
+	options    *pebble.Options
+	memtables  *memtable.Tables // commits that Pebble does not have yet
+	writer     *tableWriter
+	reads      *tableReads
+	helpers    helpers
+	values     *valuecache.Cache
+	tables     *tablemap.Map
+	swept      atomic.Uint64 // values.Deletions when sweepValues was last called
+	staging    string
+	lastStaged atomic.Uint64     // numbers the files in staging
+	removals   *deferredRemovals // nil, except with ManualCompaction
+	counters   counters
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -84,14 +81,6 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, errors.Join(fmt.Errorf("open state engine: clear %s: %w", e.staging, err), e.Close())
 	}
 	return e, nil
-}
-
-// clearStaging empties the staging directory. Open calls it while Pebble holds the lock on the directory.
-func (e *Engine) clearStaging() error {
-	if err := e.fs.RemoveAll(e.staging); err != nil {
-		return err
-	}
-	return e.fs.MkdirAll(e.staging, 0o755)
 }
 
 // Get implements engine.Reader.

@@ -117,8 +117,9 @@ func TestDeleteManyJustWritten(t *testing.T) {
 // are for values.
 func TestCacheIsForBlocks(t *testing.T) {
 	const cacheBytes, values, valueBytes = 24 << 20, 512, 64 << 10
-	const want = cacheBytes / 6
-	e := open(t, vfs.NewMem(), func(o *pebble.Options) { o.CacheBytes, o.MemTableBytes = cacheBytes, 4<<20 })
+	const want, memTableBytes = cacheBytes / 6, 4 << 20
+	most := pebble.BlockBytes(cacheBytes, memTableBytes) // blocks may take the room of empty memtables
+	e := open(t, vfs.NewMem(), func(o *pebble.Options) { o.CacheBytes, o.MemTableBytes = cacheBytes, memTableBytes })
 	defer closeEngine(t, e)
 	random := rand.NewChaCha8([32]byte{5})
 	value := make([]byte, valueBytes)
@@ -139,8 +140,8 @@ func TestCacheIsForBlocks(t *testing.T) {
 				return err
 			}
 		}
-		if got := e.Metrics().CacheBytes; got < want*3/4 || got > want*5/4 {
-			return fmt.Errorf("%d KiB of blocks are cached, want about %d KiB", got>>10, want>>10)
+		if got := e.Metrics().CacheBytes; got < want*3/4 || got > most {
+			return fmt.Errorf("%d KiB of blocks are cached, want about %d to %d KiB", got>>10, want>>10, most>>10)
 		}
 		return nil
 	})
@@ -165,6 +166,10 @@ func testCrashes(t *testing.T, seed uint64) {
 	state := map[string]string{}
 	states := []map[string]string{maps.Clone(state)}
 	filler := strings.Repeat("f", 3<<10)
+	large := seed%2 == 0 // memtables are written as tables: they are large and delete no ranges
+	if large {
+		filler = strings.Repeat(filler, 8)
+	}
 	for crash := range crashes {
 		promised := 0
 		for range 1 + rng.IntN(steps) {
@@ -176,7 +181,11 @@ func testCrashes(t *testing.T, seed uint64) {
 			}
 			set("last", fmt.Sprint(commits))
 			set(fmt.Sprintf("k%02d", rng.IntN(50)), fmt.Sprint(commits)+filler)
-			if rng.IntN(5) == 0 {
+			if large {
+				key := fmt.Sprintf("k%02d", rng.IntN(50))
+				b.Delete([]byte(key))
+				delete(state, key)
+			} else if rng.IntN(5) == 0 {
 				from, to := fmt.Sprintf("k%02d", rng.IntN(25)), fmt.Sprintf("k%02d", 25+rng.IntN(25))
 				b.DeleteRange(engine.Span{Start: []byte(from), End: []byte(to)})
 				maps.DeleteFunc(state, func(k, _ string) bool { return k >= from && k < to })

@@ -141,7 +141,7 @@ func TestIngestOverMemtableIsDurable(t *testing.T) {
 		if err := in.Set([]byte("k2"), []byte("new")); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(in.stage(), in.ingest()); err != nil {
+		if err := errors.Join(in.stage(), in.tables.ingest()); err != nil {
 			t.Fatal(err)
 		}
 		opts.FS = fs.CrashClone(vfs.CrashCloneCfg{})

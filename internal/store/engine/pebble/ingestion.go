@@ -2,21 +2,11 @@ package pebble
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/katakv/katakv/internal/store/engine"
 )
-
-// tableNumbers numbers the files of staged tables, as several ingestions may run at once.
-type tableNumbers struct{ last atomic.Uint64 }
 
 var errIngestionDone = errors.New("ingestion was committed or aborted")
 
@@ -37,11 +27,9 @@ type ingestion struct {
 	// emptySpans are finished spans without a record. Commit decides whether they need a table that deletes old
 	// records, as others may write there until then.
 	emptySpans []engine.Span
-	// tableStart is where the range deletion of the open table begins. Valid while w, the open table's writer, is set.
+	// tableStart is where the range deletion of the open table begins.
 	tableStart []byte
-	w          *sstable.Writer
-	bytes      int
-	tables     []string
+	tables     stagedTables
 	done       bool
 }
 
@@ -55,7 +43,7 @@ func (e *Engine) NewIngestion(spans []engine.Span) (engine.Ingestion, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ingest: %w", err)
 	}
-	return &ingestion{engine: e, cursor: cursor, spans: own}, nil
+	return &ingestion{engine: e, cursor: cursor, spans: own, tables: stagedTables{engine: e}}, nil
 }
 
 // Set implements engine.Ingestion.
@@ -70,10 +58,9 @@ func (in *ingestion) Set(key, value []byte) error {
 	if err := in.ensureTable(at, key); err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
-	if err := in.w.Set(key, value); err != nil {
-		return fmt.Errorf("ingest: write %s: %w", in.tables[len(in.tables)-1], err)
+	if err := in.tables.set(key, value); err != nil {
+		return fmt.Errorf("ingest: %w", err)
 	}
-	in.bytes += len(key) + len(value)
 	return nil
 }
 
@@ -83,10 +70,10 @@ func (in *ingestion) ensureTable(at int, key []byte) error {
 	if err := in.finishSpansBefore(at); err != nil {
 		return err
 	}
-	if in.w == nil {
+	if in.tables.open == nil {
 		return in.openTable(in.spans[at].Start)
 	}
-	if in.bytes < stagedTableBytes {
+	if in.tables.bytes < stagedTableBytes {
 		return nil
 	}
 	if err := in.closeTable(key); err != nil {
@@ -99,7 +86,7 @@ func (in *ingestion) ensureTable(at int, key []byte) error {
 func (in *ingestion) finishSpansBefore(at int) error {
 	for ; in.finishedSpans < at; in.finishedSpans++ {
 		span := in.spans[in.finishedSpans]
-		if in.w == nil {
+		if in.tables.open == nil {
 			in.emptySpans = append(in.emptySpans, span)
 			continue
 		}
@@ -143,33 +130,13 @@ func (in *ingestion) isEmpty(span engine.Span) (bool, error) {
 
 // openTable starts a table file whose range deletion will begin at start.
 func (in *ingestion) openTable(start []byte) error {
-	name := in.engine.fs.PathJoin(in.engine.staging, fmt.Sprintf("%06d.sst", in.engine.stagedTables.last.Add(1)))
-	file, err := in.engine.fs.Create(name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return fmt.Errorf("create %s: %w", name, err)
-	}
-	in.tables = append(in.tables, name)
-	const level = 0 // it selects block sizes and compression, which are the same for all tables here
-	options := in.engine.options.MakeWriterOptions(level, in.engine.db.TableFormat())
-	options.FilterPolicy = unthrottled(options.FilterPolicy)
-	in.w = sstable.NewWriter(objstorageprovider.NewFileWritable(file), options)
 	in.tableStart = append(in.tableStart[:0], start...)
-	in.bytes = 0
-	return nil
+	return in.tables.create()
 }
 
 // closeTable adds the range deletion up to end to the open table, and syncs and closes it.
 func (in *ingestion) closeTable(end []byte) error {
-	name := in.tables[len(in.tables)-1]
-	w := in.w
-	in.w = nil
-	if err := w.DeleteRange(in.tableStart, end); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), w.Close())
-	}
-	if err := w.Close(); err != nil {
-		return fmt.Errorf("close %s: %w", name, err)
-	}
-	return nil
+	return errors.Join(in.tables.deleteRange(in.tableStart, end), in.tables.finish())
 }
 
 // Commit implements engine.Ingestion.
@@ -186,7 +153,8 @@ func (in *ingestion) Commit() error {
 		if err := in.stage(); err != nil {
 			return err
 		}
-		return in.ingest()
+		defer in.dropCached() // also without tables: something may be derived from deleted records
+		return in.tables.ingest()
 	})
 }
 
@@ -201,23 +169,6 @@ func (in *ingestion) stage() error {
 	return nil
 }
 
-// ingest adds all tables to Pebble in one step, which is durable on return.
-func (in *ingestion) ingest() error {
-	if len(in.tables) == 0 {
-		in.dropCached() // what was derived from deleted records
-		return nil      // nothing to delete and nothing to add
-	}
-	err := in.engine.tables.Change(func() (pebble.SeqNum, error) {
-		return 0, in.engine.db.Ingest(context.Background(), in.tables)
-	})
-	if err != nil {
-		return fmt.Errorf("ingest %d tables: %w", len(in.tables), err)
-	}
-	in.tables = nil // Pebble has removed the staged files
-	in.dropCached()
-	return in.engine.removeObsolete()
-}
-
 // dropCached removes the spans from the cache of values.
 func (in *ingestion) dropCached() {
 	for _, span := range in.spans {
@@ -227,15 +178,8 @@ func (in *ingestion) dropCached() {
 	in.engine.sweepValues()
 }
 
-// Abort implements engine.Ingestion. The next Open removes files that cannot be removed now.
+// Abort implements engine.Ingestion.
 func (in *ingestion) Abort() {
 	in.done = true
-	if in.w != nil {
-		_ = in.w.Close() // the file is removed below
-		in.w = nil
-	}
-	for _, name := range in.tables {
-		_ = in.engine.fs.Remove(name)
-	}
-	in.tables = nil
+	in.tables.remove()
 }

@@ -126,10 +126,9 @@ type counters struct {
 
 func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Map) *pebble.Options {
 	compactions := max(runtime.GOMAXPROCS(0)/processorsPerCompaction, leastCompactions)
-	fatal := fatalFunc(o.Fatal)
-	listener := o.listener(c, fatal, tables)
+	events := listener(c, w, tables)
 	p := &pebble.Options{
-		FS:                          &fatalDirs{FS: o.FS, fatal: fatal},
+		FS:                          &fatalDirs{FS: o.FS, fatal: w.fatal},
 		ErrorIfNotExists:            o.MustExist,
 		DisableWAL:                  true,
 		DisableAutomaticCompactions: o.ManualCompaction,
@@ -142,8 +141,8 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 		LBaseMaxBytes:               lBaseMaxBytes,
 		FlushSplitBytes:             flushSplitBytes,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, compactions },
-		EventListener:               &listener,
-		Logger:                      logger{log: o.logger(), fatal: fatal},
+		EventListener:               &events,
+		Logger:                      logger{log: w.log, fatal: w.fatal},
 	}
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.TargetFileSizes[0] = l0TableBytes
@@ -216,9 +215,8 @@ func (o *Options) logger() *slog.Logger {
 }
 
 // listener returns handlers for the events that the node needs. Others stay nil, so that Pebble does not prepare them.
-func (o *Options) listener(c *counters, fatal func(error), tables *tablemap.Map) pebble.EventListener {
-	log := o.logger()
-	onFlush := o.OnFlush
+func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventListener {
+	log, fatal := w.log, w.fatal
 	return pebble.EventListener{
 		// An error of a flush or compaction is fatal, although Pebble would retry: after a failed sync the kernel may
 		// have dropped the unwritten pages.
@@ -231,9 +229,7 @@ func (o *Options) listener(c *counters, fatal func(error), tables *tablemap.Map)
 			tables.Flushed(info)
 			// info.Err is ignored: it is also set when a flush had nothing to write, and a flush that failed calls
 			// BackgroundError.
-			if onFlush != nil {
-				onFlush()
-			}
+			w.onFlush()
 			log.Debug("flushed", "inputBytes", info.InputBytes, "duration", info.TotalDuration)
 		},
 		TableDeleted: func(pebble.TableDeleteInfo) { tables.TablesChanged() },

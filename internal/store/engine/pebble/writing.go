@@ -1,15 +1,9 @@
 package pebble
 
 import (
-	"bytes"
-	"fmt"
 	"log/slog"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
-
-	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
@@ -35,9 +29,6 @@ const (
 	// writes to Pebble, flushes and compactions run without pauses.
 	leisureMemTables, leisureDebt = 4, 128 << 20
 
-	// batchRoom is added to the estimated size of a batch, which is a little too small.
-	batchRoom = 4 << 10
-
 	// manualShare makes memtables small with ManualCompaction: a 64th of Pebble's memtable, which holds everything that
 	// is written between two flushes.
 	manualShare = 64
@@ -50,6 +41,7 @@ type tableWriter struct {
 	maxCleared int
 	log        *slog.Logger
 	fatal      func(error)
+	onFlush    func()
 
 	pace pace
 	bulk bulk
@@ -66,6 +58,9 @@ func newTableWriter(o *Options) *tableWriter {
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
 	}
 	w.bulk.usage = &w.pace.usage
+	if w.onFlush = o.OnFlush; w.onFlush == nil {
+		w.onFlush = func() {}
+	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
 		w.pace.hurry()
@@ -163,20 +158,7 @@ func (e *Engine) writeSealed() error {
 	e.writer.writeMu.Lock()
 	defer e.writer.writeMu.Unlock()
 	for {
-		written, err := e.memtables.WriteOldest(func(
-			bytes int, writeTo func(memtable.Writer, func(key []byte) bool),
-		) error {
-			b := e.db.NewBatchWithSize(bytes + batchRoom) // growing the batch would copy all of it without a pause
-			lookup := keyLookup{db: e.db}
-			to := &batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: keySample{db: e.db}}
-			writeTo(to, lookup.exists)
-			lookup.close()
-			if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
-				return fmt.Errorf("write to state engine: %w", err)
-			}
-			e.writer.bulk.noteSample(&to.sample)
-			return b.Close()
-		})
+		written, err := e.memtables.WriteOldest(e.write)
 		if !written || err != nil {
 			return err
 		}
@@ -184,73 +166,5 @@ func (e *Engine) writeSealed() error {
 		if !e.writer.manual {
 			e.choosePace()
 		}
-	}
-}
-
-// apply commits a batch to Pebble, and returns the number of its last record, or 0.
-func (e *Engine) apply(b *pebble.Batch) (pebble.SeqNum, error) {
-	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
-	if err := e.db.Apply(b, pebble.NoSync); err != nil || records == 0 {
-		return 0, err
-	}
-	return batchrepr.ReadSeqNum(data) + records - 1, nil
-}
-
-// batch is a memtable.Writer that fills one of Pebble's batches. It ignores the errors of Pebble's methods, which only
-// indexed batches return.
-type batch struct {
-	b        *pebble.Batch
-	throttle throttle
-	sample   keySample
-}
-
-// Set implements memtable.Writer.
-func (b *batch) Set(key, value []byte) {
-	b.throttle.countKey()
-	b.sample.add(key, value)
-	op := b.b.SetDeferred(len(key), len(value))
-	copy(op.Key, key)
-	copy(op.Value, value)
-}
-
-// Delete implements memtable.Writer.
-func (b *batch) Delete(key []byte) {
-	b.throttle.countKey()
-	op := b.b.DeleteDeferred(len(key))
-	copy(op.Key, key)
-}
-
-// DeleteRange implements memtable.Writer.
-func (b *batch) DeleteRange(span engine.Span) {
-	op := b.b.DeleteRangeDeferred(len(span.Start), len(span.End))
-	copy(op.Key, span.Start)
-	copy(op.Value, span.End)
-}
-
-// keyLookup checks whether Pebble has a key. Keys must be asked for in ascending order.
-type keyLookup struct {
-	db *pebble.DB
-	it *pebble.Iterator // nil before the first call; then at the first key that is not below the last one asked for
-}
-
-// exists reports whether Pebble has a key. It returns true after an error: the caller then writes a deletion, which
-// does no harm if the key is absent.
-func (p *keyLookup) exists(key []byte) bool {
-	if p.it == nil {
-		it, err := p.db.NewIter(nil)
-		if err != nil {
-			return true
-		}
-		p.it = it
-		it.SeekGE(key)
-	} else if p.it.Valid() && bytes.Compare(p.it.Key(), key) < 0 {
-		p.it.SeekGE(key)
-	}
-	return p.it.Error() != nil || p.it.Valid() && bytes.Equal(p.it.Key(), key)
-}
-
-func (p *keyLookup) close() {
-	if p.it != nil {
-		_ = p.it.Close() // exists has handled its errors
 	}
 }

@@ -1,0 +1,182 @@
+package pebble
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+
+	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/engine/memtable"
+)
+
+const (
+	// batchRoom is added to the estimated size of a batch, which is a little too small.
+	batchRoom = 4 << 10
+
+	// stripePartitions divides the slots into eight stripes. Tables that are written from a memtable end where a stripe
+	// ends, so those of different memtables line up, and one compaction takes only a part of level 0.
+	stripePartitions = 8
+
+	// leastTableBytes makes a table go on into the next stripe while it is small, since each table is synced.
+	leastTableBytes = 1 << 20
+)
+
+// write gives Pebble the records of a sealed memtable. A small one becomes a batch, which Pebble flushes later with
+// others. One that Pebble would flush at once is written to tables here: that saves a copy and a merge, a third of the
+// work. Range deletions would have to be cut to fit each table, so they are left to Pebble.
+func (e *Engine) write(m memtable.Sealed) error {
+	sample := &keySample{db: e.db}
+	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= e.options.MemTableSize {
+		e.writeAsTables(m, sample)
+	} else if err := e.writeAsBatch(m, sample); err != nil {
+		return fmt.Errorf("write to state engine: %w", err)
+	}
+	e.writer.bulk.noteSample(sample)
+	return nil
+}
+
+// copyRecords passes the records of a memtable to w.
+func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
+	lookup := keyLookup{db: e.db}
+	defer lookup.close()
+	m.CopyTo(w, lookup.exists)
+}
+
+func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
+	b := e.db.NewBatchWithSize(m.Bytes() + batchRoom) // growing the batch would copy all of it without a pause
+	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: sample}, m)
+	if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
+		return err
+	}
+	return b.Close()
+}
+
+// writeAsTables does the work of a flush, and ends like one: it calls OnFlush, or Fatal after an error.
+func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
+	w := &stripes{tables: stagedTables{engine: e, paced: true}, sample: sample}
+	e.copyRecords(w, m)
+	// Earlier batches must reach the disk first, or a crash would not leave a prefix of the commits. Flush also waits
+	// while level 0 is too deep, which Ingest does not.
+	for _, step := range []func() error{w.tables.finish, e.db.Flush, w.tables.ingest} {
+		if w.err == nil {
+			w.err = step()
+		}
+	}
+	if w.err != nil {
+		w.tables.remove()
+		e.writer.fatal(fmt.Errorf("state engine: %w", w.err))
+	}
+	e.writer.onFlush()
+}
+
+// stripes is a memtable.Writer that fills staged tables.
+type stripes struct {
+	tables stagedTables
+	sample *keySample
+	stripe int   // of the last key
+	err    error // the first one; nothing is written after it
+}
+
+// Set implements memtable.Writer.
+func (w *stripes) Set(key, value []byte) {
+	w.sample.add(key, value)
+	if w.ensureTable(key) {
+		w.err = w.tables.set(key, value)
+	}
+}
+
+// Delete implements memtable.Writer.
+func (w *stripes) Delete(key []byte) {
+	if w.ensureTable(key) {
+		w.err = w.tables.delete(key)
+	}
+}
+
+// DeleteRange implements memtable.Writer.
+func (*stripes) DeleteRange(engine.Span) {
+	invariant.Check(false, "a memtable with range deletions is written as tables")
+}
+
+// ensureTable makes sure that the right table is open for the next key. It returns false after an error.
+func (w *stripes) ensureTable(key []byte) bool {
+	stripe := engine.Partition(key) / stripePartitions
+	if w.err == nil && stripe != w.stripe && w.tables.bytes >= leastTableBytes {
+		w.err = w.tables.finish()
+	}
+	if w.err == nil && w.tables.open == nil {
+		w.err = w.tables.create()
+	}
+	w.stripe = stripe
+	return w.err == nil
+}
+
+// apply commits a batch to Pebble, and returns the number of its last record, or 0.
+func (e *Engine) apply(b *pebble.Batch) (pebble.SeqNum, error) {
+	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
+	if err := e.db.Apply(b, pebble.NoSync); err != nil || records == 0 {
+		return 0, err
+	}
+	return batchrepr.ReadSeqNum(data) + records - 1, nil
+}
+
+// batch is a memtable.Writer that fills one of Pebble's batches. It ignores the errors of Pebble's methods, which only
+// indexed batches return.
+type batch struct {
+	b        *pebble.Batch
+	throttle throttle
+	sample   *keySample
+}
+
+// Set implements memtable.Writer.
+func (b *batch) Set(key, value []byte) {
+	b.throttle.countKey()
+	b.sample.add(key, value)
+	op := b.b.SetDeferred(len(key), len(value))
+	copy(op.Key, key)
+	copy(op.Value, value)
+}
+
+// Delete implements memtable.Writer.
+func (b *batch) Delete(key []byte) {
+	b.throttle.countKey()
+	op := b.b.DeleteDeferred(len(key))
+	copy(op.Key, key)
+}
+
+// DeleteRange implements memtable.Writer.
+func (b *batch) DeleteRange(span engine.Span) {
+	op := b.b.DeleteRangeDeferred(len(span.Start), len(span.End))
+	copy(op.Key, span.Start)
+	copy(op.Value, span.End)
+}
+
+// keyLookup checks whether Pebble has a key. Keys must be asked for in ascending order.
+type keyLookup struct {
+	db *pebble.DB
+	it *pebble.Iterator // nil before the first call; then at the first key that is not below the last one asked for
+}
+
+// exists reports whether Pebble has a key. It returns true after an error: the caller then writes a deletion, which
+// does no harm if the key is absent.
+func (p *keyLookup) exists(key []byte) bool {
+	if p.it == nil {
+		it, err := p.db.NewIter(nil)
+		if err != nil {
+			return true
+		}
+		p.it = it
+		it.SeekGE(key)
+	} else if p.it.Valid() && bytes.Compare(p.it.Key(), key) < 0 {
+		p.it.SeekGE(key)
+	}
+	return p.it.Error() != nil || p.it.Valid() && bytes.Equal(p.it.Key(), key)
+}
+
+func (p *keyLookup) close() {
+	if p.it != nil {
+		_ = p.it.Close() // exists has handled its errors
+	}
+}
