@@ -37,6 +37,12 @@ func (o ScaleOptions) inShortTurns() ScaleOptions {
 	return o
 }
 
+// inOneLongTurn returns the options for a load that can be measured only once, so that one slow second counts less.
+func (o ScaleOptions) inOneLongTurn() ScaleOptions {
+	o.Warmup, o.Duration = o.Warmup/turnsPerRound, o.Duration*turnsPerRound
+	return o
+}
+
 // MeasureScale loads KataKV and a Redis as durable as it gets with more and more clients, then with more and more keys.
 func MeasureScale(ctx context.Context, options ScaleOptions) (report *ScaleReport, err error) {
 	dir, remove, err := temporaryDir(options.Dir)
@@ -107,7 +113,7 @@ func (r *ScaleReport) fill(ctx context.Context, options ScaleOptions, peers []pe
 		speed := float64(keys) / time.Since(begun).Seconds()
 		r.filled[at] = append(r.filled[at], speed)
 		_, _ = fmt.Fprintf(options.Progress, "%-40s %-17s %8.0f/s\n", fmt.Sprintf("write %d keys", keys), p.name, speed)
-		if err := r.many.measureOne(ctx, options, peers, fresh, at, 0); err != nil {
+		if err := r.many.measureOne(ctx, options.inOneLongTurn(), peers, fresh, at, 0); err != nil {
 			return err
 		}
 		if err := p.settleAfterFill(ctx); err != nil {
