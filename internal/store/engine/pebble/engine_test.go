@@ -117,9 +117,8 @@ func TestDeleteManyJustWritten(t *testing.T) {
 // are for values.
 func TestCacheIsForBlocks(t *testing.T) {
 	const cacheBytes, values, valueBytes = 24 << 20, 512, 64 << 10
-	const want, memTableBytes = cacheBytes / 6, 4 << 20
-	most := pebble.BlockBytes(cacheBytes, memTableBytes) // blocks may take the room of empty memtables
-	e := open(t, vfs.NewMem(), func(o *pebble.Options) { o.CacheBytes, o.MemTableBytes = cacheBytes, memTableBytes })
+	const want = cacheBytes / 6
+	e := open(t, vfs.NewMem(), func(o *pebble.Options) { o.CacheBytes, o.MemTableBytes = cacheBytes, 4<<20 })
 	defer closeEngine(t, e)
 	random := rand.NewChaCha8([32]byte{5})
 	value := make([]byte, valueBytes)
@@ -127,6 +126,7 @@ func TestCacheIsForBlocks(t *testing.T) {
 		_, _ = random.Read(value) // it never fails
 		b := e.NewBatch()
 		b.Set(fmt.Appendf(nil, "key%d", i), value)
+		b.DeleteRange(engine.Span{Start: []byte("a"), End: []byte("b")}) // so it goes through Pebble's memtables
 		if err := e.Commit(b); err != nil {
 			t.Fatal(err)
 		}
@@ -140,8 +140,8 @@ func TestCacheIsForBlocks(t *testing.T) {
 				return err
 			}
 		}
-		if got := e.Metrics().CacheBytes; got < want*3/4 || got > most {
-			return fmt.Errorf("%d KiB of blocks are cached, want about %d to %d KiB", got>>10, want>>10, most>>10)
+		if got := e.Metrics().CacheBytes; got < want*3/4 || got > want*5/4 {
+			return fmt.Errorf("%d KiB of blocks are cached, want about %d KiB", got>>10, want>>10)
 		}
 		return nil
 	})
@@ -151,11 +151,14 @@ func TestCacheIsForBlocks(t *testing.T) {
 // that what is left is a prefix of the commits, no shorter than what Durable or Flush had promised.
 func TestCrashLeavesPrefix(t *testing.T) {
 	for _, seed := range []uint64{1, 2, 3, 4} {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { testCrashes(t, seed) })
+		for _, large := range []bool{false, true} {
+			t.Run(fmt.Sprintf("seed=%d,large=%t", seed, large), func(t *testing.T) { testCrashes(t, seed, large) })
+		}
 	}
 }
 
-func testCrashes(t *testing.T, seed uint64) {
+// testCrashes with large has memtables that are written as tables: they are large and delete no ranges.
+func testCrashes(t *testing.T, seed uint64, large bool) {
 	const crashes, steps = 12, 30
 	rng := rand.New(rand.NewPCG(seed, 7))
 	fs := vfs.NewCrashableMem()
@@ -166,7 +169,6 @@ func testCrashes(t *testing.T, seed uint64) {
 	state := map[string]string{}
 	states := []map[string]string{maps.Clone(state)}
 	filler := strings.Repeat("f", 3<<10)
-	large := seed%2 == 0 // memtables are written as tables: they are large and delete no ranges
 	if large {
 		filler = strings.Repeat(filler, 8)
 	}
