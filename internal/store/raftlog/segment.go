@@ -148,11 +148,13 @@ func (l *Log) prepareFile(path string, size, need int64) (vfs.File, error) {
 	return f, nil
 }
 
+// zeroBlock is never changed, so all logs share it.
+var zeroBlock [zeroBlockBytes]byte
+
 // writeZeroes zeroes f from start to end.
 func writeZeroes(f vfs.File, start, end int64) error {
-	block := make([]byte, min(zeroBlockBytes, max(end-start, 0)))
-	for at := start; at < end; at += int64(len(block)) {
-		if _, err := f.WriteAt(block[:min(int64(len(block)), end-at)], at); err != nil {
+	for at := start; at < end; at += zeroBlockBytes {
+		if _, err := f.WriteAt(zeroBlock[:min(zeroBlockBytes, end-at)], at); err != nil {
 			return err
 		}
 	}
