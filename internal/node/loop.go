@@ -82,11 +82,11 @@ func (l *coreLoop) PutLater(after time.Duration, e machine.Event) {
 }
 
 // Passed counts, logs and publishes what a pass has produced.
-func (l *coreLoop) Passed(fx *core.Effects) {
+func (l *coreLoop) Passed(fx core.Effects) {
 	for _, r := range fx.Reconfigured {
 		l.node.logMembers(r)
 	}
-	l.node.auditor.passed(fx)
+	l.node.auditor.passed(&fx)
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.sendReports(fx.Written)

@@ -76,7 +76,7 @@ type Core interface {
 	Wake()
 
 	// Passed sees the effects of a pass before they are carried out.
-	Passed(fx *core.Effects)
+	Passed(fx core.Effects)
 	// Write makes a log batch durable, after all earlier ones, and then puts an [Event] with its number.
 	Write(batch *raftlog.Batch, seq uint64)
 	// Do carries out work concurrently, and then calls [Machine.Finished].

@@ -53,7 +53,7 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 	if err != nil {
 		return err
 	}
-	m.carry(c, state, fx)
+	m.carry(c, state, &fx)
 	if fx.More || state.HasWork() {
 		c.Wake()
 	}
@@ -62,7 +62,7 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 
 // carry carries out the effects of a pass. The log batch goes first, since answers wait for it.
 func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
-	c.Passed(fx)
+	c.Passed(*fx)
 	if fx.Log != nil {
 		c.Write(fx.Log, fx.LogSeq)
 	}
@@ -94,8 +94,8 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	for _, shard := range fx.Held {
 		c.PutLater(replica.MaxHold, Event{Do: func(state *core.Core) error { state.ResumeWrites(shard); return nil }})
 	}
-	if len(fx.Unfinished) > 0 {
-		m.Route(func(r *router.Router) { r.Finish(m.host.Monotonic(), m.host.Boot(), fx.Unfinished) })
+	if unfinished := fx.Unfinished; len(unfinished) > 0 {
+		m.Route(func(r *router.Router) { r.Finish(m.host.Monotonic(), m.host.Boot(), unfinished) })
 	}
 	for i := range fx.Audits {
 		c.Audit(&fx.Audits[i])

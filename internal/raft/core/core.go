@@ -425,13 +425,13 @@ func (c *Core) HasWork() bool {
 
 // Pass does all recorded work and returns what the caller must do. After an error the node must stop: the engine
 // failed, or an entry cannot be decoded.
-func (c *Core) Pass() (*Effects, error) {
+func (c *Core) Pass() (Effects, error) {
 	if c.failed != nil {
-		return nil, c.failed
+		return Effects{}, c.failed
 	}
 	for round := 0; round < maxRounds && len(c.dirty) > 0; round++ {
 		if err := c.round(); err != nil {
-			return nil, err
+			return Effects{}, err
 		}
 	}
 	return c.effects(), nil
@@ -468,7 +468,7 @@ func (c *Core) round() error {
 }
 
 // Close ends all pending requests. The returned effects hold their completions.
-func (c *Core) Close() *Effects {
+func (c *Core) Close() Effects {
 	for _, m := range c.ordered {
 		m.Close(&c.out)
 	}

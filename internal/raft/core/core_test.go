@@ -117,7 +117,7 @@ func (h *harness) pass(i int) *core.Effects {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	return fx
+	return &fx
 }
 
 func (h *harness) carry(i int, fx *core.Effects) {

@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
-// Effects is what the caller must do after a pass. It belongs to the caller.
+// Effects is what the caller must do after a pass. It belongs to the caller. It is passed by value, since one write
+// takes several passes on each node, and allocating it for each would be a quarter of the bytes that a write allocates.
 type Effects struct {
 	// Log must be made durable, and then reported with LogDurable(LogSeq); nil: there is nothing to write.
 	Log    *raftlog.Batch
@@ -81,9 +82,9 @@ type SnapshotSend struct {
 }
 
 // effects turns the output of the replicas into effects, and clears it.
-func (c *Core) effects() *Effects {
+func (c *Core) effects() Effects {
 	findings := c.takeFindings()
-	fx := &Effects{
+	fx := Effects{
 		Completions:  c.out.Completions,
 		Events:       c.out.Events,
 		Expired:      c.out.Expired,

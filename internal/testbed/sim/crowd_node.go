@@ -251,7 +251,7 @@ func (n *crowdNode) WaitingSince() time.Duration { return 0 }
 func (n *crowdNode) Wake() { n.wakes = true }
 
 // Passed does nothing.
-func (n *crowdNode) Passed(*core.Effects) {}
+func (n *crowdNode) Passed(core.Effects) {}
 
 // Write makes a batch durable in the next step.
 func (n *crowdNode) Write(_ *raftlog.Batch, seq uint64) { n.durable = seq }

@@ -190,12 +190,12 @@ func (n *Node) runPass() {
 }
 
 // Passed handles the effects of a pass and shows them to the witness.
-func (h host) Passed(fx *core.Effects) {
-	h.noted = h.cluster.witness.passed(h.Node, fx)
+func (h host) Passed(fx core.Effects) {
+	h.noted = h.cluster.witness.passed(h.Node, &fx)
 	h.cluster.evicting.note(h.id, fx.Sizes)
 	h.completed(fx.Completions)
 	h.reportsMade(fx.Written)
-	h.audited(fx)
+	h.audited(&fx)
 }
 
 // Write queues a batch for the log.
