@@ -26,8 +26,11 @@ const costsHeader = `# What the three nodes of a cluster allocate together for o
 # writes what they cost now.
 `
 
-// costTolerance is how far figures may lie above the stored ones. Runs differ by 3 %, and by some more on a busy machine, since probes,
-// flushes and compactions go on however fast operations are.
+// costShards is one because a shard in use sends heartbeats, however slowly operations come. With many shards, they would make an operation
+// cost much more on a busy machine.
+const costShards = 1
+
+// costTolerance is how far figures may lie above the stored ones. Runs differ by 3 %, and by some more on a busy machine.
 const costTolerance = 0.1
 
 // objectSlack and byteSlack come on top, for reads, which allocate little: how many of them share it depends on how they arrive.
@@ -36,8 +39,7 @@ const objectSlack, byteSlack = 1, 64
 // costPortions is in how many parts each load is measured.
 const costPortions = 3
 
-// costRepeats is how often a load is measured again that seems to cost too much. On a busy machine so few reads come in a second that what goes on in the
-// background counts for more.
+// costRepeats is how often a load is measured again that seems to cost too much: flushes and compactions may have run in all portions.
 const costRepeats = 5
 
 // cost is what one operation allocates on all nodes.
@@ -53,7 +55,8 @@ func TestCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds")
 	}
-	c := harness.Start(t, localcluster.Options{})
+	t.Setenv("GODEBUG", "memprofilerate=0") // the nodes then report their totals without a profile, which is cheap
+	c := harness.Start(t, localcluster.Options{Shards: costShards})
 	var stored []cost
 	if !*manual.Rewrite {
 		stored = readCosts(t)
@@ -84,8 +87,7 @@ func TestCosts(t *testing.T) {
 		}
 		got := measureCost(t, c, config)
 		for again := 0; again < costRepeats && i < len(stored) && got.above(&stored[i]); again++ {
-			more := measureCost(t, c, config)
-			got.objects, got.bytes = min(got.objects, more.objects), min(got.bytes, more.bytes)
+			got = got.least(measureCost(t, c, config))
 		}
 		got.name = load.name
 		t.Logf("%s: %.1f objects, %.0f bytes", got.name, got.objects, got.bytes)
@@ -131,26 +133,40 @@ func (c *cost) compare(t *testing.T, stored *cost) {
 	}
 }
 
-// measureCost loads the cluster in portions and returns what one operation allocated in the cheapest: in some a memtable is flushed, and another
-// one made.
+// measureCost returns what one operation allocates. It loads the cluster in portions, and leaves it idle after each for as long as the
+// portion took. Idle nodes allocate too, for probes for example: that is subtracted, or slow operations would seem to cost more. Only the
+// cheapest portion and the cheapest pause count, since in others a memtable may be flushed.
 func measureCost(t *testing.T, c *localcluster.Cluster, config bench.Config) cost {
 	t.Helper()
-	least := cost{objects: math.Inf(1), bytes: math.Inf(1)}
 	config.Operations /= costPortions
-	first := allocations(t, c)
+	loaded := cost{objects: math.Inf(1), bytes: math.Inf(1)}
+	idle := loaded
 	before := allocations(t, c)
-	looking := cost{objects: before.objects - first.objects, bytes: before.bytes - first.bytes}
 	for range costPortions {
+		start := time.Now()
 		result, err := bench.Run(t.Context(), config)
 		if err != nil || result.Operations != config.Operations {
 			t.Fatalf("got %+v, %v", result, err)
 		}
-		after := allocations(t, c)
-		least.objects = min(least.objects, (after.objects-before.objects-looking.objects)/float64(config.Operations))
-		least.bytes = min(least.bytes, (after.bytes-before.bytes-looking.bytes)/float64(config.Operations))
-		before = after
+		took := time.Since(start)
+		afterLoad := allocations(t, c)
+		time.Sleep(took)
+		afterPause := allocations(t, c)
+		loaded, idle = loaded.least(afterLoad.minus(before)), idle.least(afterPause.minus(afterLoad))
+		before = afterPause
 	}
-	return cost{objects: max(least.objects, 0), bytes: max(least.bytes, 0)} // looking costs more or less
+	all := loaded.minus(idle)
+	return cost{objects: all.objects / float64(config.Operations), bytes: all.bytes / float64(config.Operations)}
+}
+
+// least returns the smaller of each figure.
+func (c *cost) least(other cost) cost {
+	return cost{objects: min(c.objects, other.objects), bytes: min(c.bytes, other.bytes)}
+}
+
+// minus returns the difference of each figure, but no less than zero.
+func (c *cost) minus(other cost) cost {
+	return cost{objects: max(c.objects-other.objects, 0), bytes: max(c.bytes-other.bytes, 0)}
 }
 
 // allocations returns what all nodes have allocated since they started.
@@ -194,7 +210,7 @@ func readCosts(t *testing.T) []cost {
 			continue
 		}
 		var c cost
-		if _, err := fmt.Sscan(line, &c.name, &c.objects, &c.bytes); err != nil || math.Min(c.objects, c.bytes) <= 0 {
+		if _, err := fmt.Sscan(line, &c.name, &c.objects, &c.bytes); err != nil || min(c.objects, c.bytes) < 0 {
 			t.Fatalf("%s: %q is not a name and two figures: %v", costsFile, line, err)
 		}
 		costs = append(costs, c)
