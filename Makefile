@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments bank redis-suite compat bench bench-peers bench-scale bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments bank redis-suite compat bench bench-apps bench-peers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -31,7 +31,7 @@ package: build $(BIN)/nfpm
 
 ## image: the container image katakv, by IMAGE
 image: build
-	rm -rf bin/image && mkdir -p bin/image/data && cp bin/katakv bin/image/
+	rm -rf bin/image && deploy/stage-image bin/katakv bin/image
 	$(IMAGE) build --tag katakv --file deploy/container/Dockerfile bin/image
 
 ## check: fastest first; under two minutes
@@ -96,6 +96,11 @@ redis-suite:
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
 
+## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with durable Redis; ten minutes. ARGS selects, as in
+## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'
+bench-apps:
+	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestQueueBenchmark . -bench-apps $(ARGS)
+
 ## bench-peers: KataKV beside Redis, etcd, and a VALKEY if it is given, with the same loads in turn; five minutes of a machine that is quiet
 bench-peers: build
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
@@ -105,6 +110,10 @@ bench-peers: build
 ## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; half an hour, 15 GB of disk
 bench-scale: build
 	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 600ms -duration 1400ms -svg docs/scale.svg
+
+## bench-after-load: ten million keys are loaded, and at once read, written, and under a mixed load for ten minutes, second by second; twenty minutes
+bench-after-load: build
+	$(GO) run ./bench/compare -after-load 10000000 -katakv bin/katakv -duration 10m
 
 ## bench-beyond: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
 bench-beyond: build

@@ -18,7 +18,10 @@ package katakv
 //	9      functions; CLIENT TRACKING; the history of changes; moments at which all shards can be restored together;
 //	       limits on databases
 //	10     transactions over several slots
+//	11     consistent backups; timelines of the history of changes; WATCH of absent keys; flushes in cross-slot
+//	       transactions; cross-slot writes that a full database accepts; tracking of scripts' undeclared keys; raising
+//	       max-value-bytes; resynchronizing a standby
 type FeatureLevel uint32
 
 // MaxFeatureLevel is the highest level that this program supports.
-const MaxFeatureLevel FeatureLevel = 10
+const MaxFeatureLevel FeatureLevel = 11

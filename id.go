@@ -27,6 +27,10 @@ type Slot uint16
 // ClusterID identifies a cluster. Nodes of different clusters refuse each other's connections.
 type ClusterID uint64
 
+// TimelineID identifies the part of a shard's log that one leader wrote. It is random, so it does not repeat after a
+// rollback to a disk snapshot, as terms and indexes do. Zero stands for the log before the first timeline.
+type TimelineID uint64
+
 // BootID counts the starts of one node's data directory.
 type BootID uint64
 
@@ -51,3 +55,6 @@ func (id ReplicaID) String() string { return fmt.Sprintf("r%d", uint64(id)) }
 
 // String returns 16 hexadecimal digits.
 func (id ClusterID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// String returns 16 hexadecimal digits.
+func (id TimelineID) String() string { return fmt.Sprintf("%016x", uint64(id)) }

@@ -45,6 +45,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	scale := flags.Bool("scale", false, "measure with different numbers of clients and of keys instead")
 	clients := flags.String("clients", "1,10,100,1000,3000", "numbers of clients for -scale")
 	keys := flags.String("keys", "100000,3000000,10000000", "numbers of keys for -scale, in ascending order")
+	afterLoad := flags.Int64("after-load", 0, "load so many keys instead, and measure at once, with a mixed load for -duration")
 	caches := flags.Int("caches", 0, "measure caches of so many MiB instead: how often a key is there, by policy")
 	group := flags.String("beyond", "", "directory of a control group with a memory limit: measure reads of four times as much data instead")
 	connections := flags.Int("connections", 32, "that work on a collection at a time")
@@ -60,6 +61,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		measure = func() error { return compareAtScale(ctx, options, *clients, *keys, *plot, stdout) }
 	case *group != "":
 		measure = func() error { return compareWithDisk(ctx, options, *group, stdout) }
+	case *afterLoad > 0:
+		measure = func() error { return compareAfterLoad(ctx, options, *afterLoad, stdout) }
 	case *caches > 0:
 		measure = func() error { return compareCaches(ctx, options, *caches, stdout) }
 	case *collections != "":
@@ -101,6 +104,15 @@ func compareCaches(ctx context.Context, options bench.PeersOptions, mebibytes in
 	table, err := bench.MeasureCaches(ctx, bench.CachesOptions{
 		Binary: options.Binary, Dir: options.Dir, Bytes: mebibytes << 20, Keys: 1_000_000, Requests: 1_000_000,
 	})
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(stdout, table)
+	return err
+}
+
+func compareAfterLoad(ctx context.Context, options bench.PeersOptions, keys int64, stdout io.Writer) error {
+	table, err := bench.MeasureAfterLoad(ctx, bench.AfterLoadOptions{PeersOptions: options, Keys: keys})
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // defaultBackupRate is low enough that clients of a busy cluster keep most of its disk and processor time.
@@ -25,12 +27,13 @@ func newBackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Back up the whole cluster into a directory, while clients work",
-		Long: `Copy every key of the cluster into DIR, a new or empty directory, while clients read and write. The copy
-of each shard shows one moment, and these moments are seconds apart at most. The nodes that lead the shards send them,
-no faster than --rate; this machine must reach their HTTP ports.
+		Long: `Copy every key of the cluster into DIR, a new or empty directory, while clients read and write. The
+backup is one consistent snapshot of all shards: every transaction is in it completely or not at all. Writes pause for a
+few round trips while the snapshot is taken. The nodes that lead the shards send them, no faster than --rate; this
+machine must reach their HTTP ports.
 
-Users and scripts of SCRIPT LOAD are in it, too; for users, whose passwords' hashes are then in DIR, it takes the
-permission for ACL LIST.
+Users, functions and scripts of SCRIPT LOAD are in it, too; for users, whose passwords' hashes are then in DIR, it takes
+the permission for ACL LIST.
 
 DIR is a complete backup once it has a manifest.json. If the command is interrupted, run it again: it begins anew.`,
 		Example: `  katakv backup /backups/$(date +%F) --addr 127.0.0.1:7400
@@ -56,13 +59,16 @@ DIR is a complete backup once it has a manifest.json. If the command is interrup
 				}
 				return fmt.Errorf("backup: %w", err)
 			}
+			if !m.Consistent {
+				display.say("%s", inconsistentWarning("backup", levelReason(m.FeatureLevel)))
+			}
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), m.Public())
 			}
 			writeLeftOut(cmd.OutOrStdout(), m.LeftOut)
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys, %s, in %v: %d shards as they were at %s, all within %v\n",
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys, %s, in %v: %d shards as they were at %s, %s\n",
 				m.Records, sizeText(m.Bytes), m.Done.Sub(m.From).Round(time.Millisecond), len(m.Files),
-				m.To.Format(time.RFC3339), m.To.Sub(m.From).Round(time.Millisecond))
+				m.To.Format(time.RFC3339), consistencyText(m))
 			return err
 		},
 	}
@@ -73,6 +79,27 @@ DIR is a complete backup once it has a manifest.json. If the command is interrup
 	addQuietFlag(cmd.PersistentFlags(), &quiet)
 	cmd.AddCommand(newBackupVerifyCommand(&quiet))
 	return cmd
+}
+
+// consistencyText says whether a backup is a consistent snapshot.
+func consistencyText(m *backup.Manifest) string {
+	if m.Consistent {
+		return "one consistent snapshot"
+	}
+	return fmt.Sprintf("not a consistent snapshot (shards are up to %v apart)",
+		m.To.Sub(m.From).Round(time.Millisecond))
+}
+
+// inconsistentWarning warns of a backup or file that is not a consistent snapshot.
+func inconsistentWarning(what, reason string) string {
+	return "WARNING: the " + what + " is not a consistent snapshot, and may have half of a cross-shard transaction: " +
+		reason
+}
+
+// levelReason explains that a cluster's feature level is too low for consistent snapshots.
+func levelReason(level katakv.FeatureLevel) string {
+	return fmt.Sprintf("the cluster is at feature level %d. Upgrade all nodes to reach level %d, or stop the writers "+
+		"first", level, command.SnapshotLevel)
 }
 
 // writeLeftOut names what a backup or restore has left out.
@@ -134,8 +161,8 @@ func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJ
 		verdict = fmt.Sprintf("%d of %d files are damaged: use another copy of them, or another backup",
 			len(damaged), len(m.Files))
 	}
-	if _, err := fmt.Fprintf(w, "Backup of cluster %s at %s, %d keys, %s: %s\n",
-		m.Cluster, m.To.Format(time.RFC3339), m.Records, sizeText(m.Bytes), verdict); err != nil {
+	if _, err := fmt.Fprintf(w, "Backup of cluster %s at %s, %s, %d keys, %s: %s\n",
+		m.Cluster, m.To.Format(time.RFC3339), consistencyText(m), m.Records, sizeText(m.Bytes), verdict); err != nil {
 		return fmt.Errorf("write the answer: %w", err)
 	}
 	return nil

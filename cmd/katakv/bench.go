@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/testbed/bench"
 )
 
@@ -30,7 +31,7 @@ servers spend on an operation. Each client sends its next operation once the las
 together send so many operations a second, however fast they are answered, and a latency begins when the operation was
 due. The command writes keys from "key:000000000000" on: use it on a cluster of its own.
 
-With --cluster each connection is cluster-aware (give cluster ports); without, each goes to one of the plain ports.
+With --cluster each connection is cluster-aware, on the cluster ports; without, each goes to one of the plain ports.
 Failed operations do not end the run; they are counted. Redis can be measured in the same way, with --wait for
 writes that wait for replicas.`,
 		Example: `  katakv bench --addrs 127.0.0.1:7301,127.0.0.1:7302
@@ -43,7 +44,7 @@ writes that wait for replicas.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.config.Addrs, "addrs", []string{defaultPlainAddr}, "addresses of nodes, HOST:PORT,...")
+	flags.StringSliceVar(&f.config.Addrs, "addrs", nil, "any client ports of nodes, HOST:PORT,..."+addressDefault)
 	flags.BoolVar(&f.config.Cluster, "cluster", false,
 		"be aware of the cluster: send each key to the node that leads it")
 	flags.IntVar(&f.config.Connections, "connections", 64, "clients at once")
@@ -86,6 +87,11 @@ type benchWorkload struct {
 }
 
 func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
+	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.Plain}}
+	if f.config.Cluster {
+		resolver.Accept = []discovery.Port{discovery.Cluster}
+	}
+	f.config.Addrs, _ = resolveAddresses(ctx, stderr, resolver, f.config.Addrs)
 	if err := f.config.Validate(); err != nil {
 		return &usageError{err}
 	}

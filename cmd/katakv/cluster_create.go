@@ -143,7 +143,11 @@ func (f *createFlags) user() (*placement.User, error) {
 
 // confirm asks on the terminal, and returns an error unless the answer is yes.
 func confirm(in io.Reader, out io.Writer, nodes int) error {
-	_, _ = fmt.Fprintf(out, "Make one cluster of %d nodes? [y/N] ", nodes)
+	return askYes(in, out, fmt.Sprintf("Make one cluster of %d nodes?", nodes))
+}
+
+func askYes(in io.Reader, out io.Writer, question string) error {
+	_, _ = fmt.Fprintf(out, "%s [y/N] ", question)
 	line, err := bufio.NewReader(io.LimitReader(in, 100)).ReadString('\n')
 	if err != nil {
 		_, _ = fmt.Fprintln(out)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,18 +16,22 @@ type copyFlags struct {
 	writersStopped bool
 	withoutRefused bool
 	overwrite      bool
+	yes            bool
 	rate           string
 	statePath      string
 	restart        bool
 	redis          redisFlags
 	giveUpAfter    time.Duration
 	asJSON         bool
+
+	stdin io.Reader // answers the question of --overwrite
 }
 
 // register adds the flags whose help is the same.
 func (f *copyFlags) register(cmd *cobra.Command) {
-	f.redis.register(cmd)
 	flags := cmd.Flags()
+	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: do not ask on a terminal before deleting keys")
+	f.redis.register(cmd)
 	flags.DurationVar(&f.giveUpAfter, "give-up-after", importer.DefaultGiveUpAfter,
 		"how long to try without any success")
 	positive(flags, "give-up-after")

@@ -14,14 +14,12 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/discovery"
 )
-
-// defaultPlainAddr is the default of serve's --plain-listen.
-const defaultPlainAddr = "127.0.0.1:7300"
 
 // dataFlags are the flags that get, put, del and incr share.
 type dataFlags struct {
-	addr     string
+	addr     nodeAddress
 	database int
 	timeout  time.Duration
 	asJSON   bool
@@ -30,11 +28,9 @@ type dataFlags struct {
 }
 
 func (f *dataFlags) register(cmd *cobra.Command) {
-	addr := defaultPlainAddr
-	if env := os.Getenv(config.EnvName(addrVariable)); env != "" {
-		addr = env
-	}
-	cmd.Flags().StringVar(&f.addr, "addr", addr, "plain port of any node [$KATAKV_ADDR]")
+	f.addr.add(cmd, discovery.Plain)
+	f.addr.given = os.Getenv(config.EnvName(addrVariable))
+	cmd.Flags().Lookup("addr").Usage += " [$KATAKV_ADDR]"
 	cmd.Flags().IntVar(&f.database, "database", 0, "database, 0 to 15; each has keys of its own")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "how long to wait for the answer")
 	positive(cmd.Flags(), "timeout")
@@ -58,13 +54,12 @@ func (f *dataFlags) do(ctx context.Context, args ...any) (client.Value, error) {
 
 // connect returns a connection with the consistency and the database that the flags choose. The caller closes it.
 func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
-	conn, err := client.Dial(ctx, f.addr, clientOptions(ctx, f.timeout))
+	conn, err := client.Dial(ctx, f.addr.get(), clientOptions(ctx, f.timeout))
 	if _, refused := errors.AsType[*client.ReplyError](err); refused {
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; name the plain port of a running node with --addr, "+
-			"such as 127.0.0.1:7301 of 'katakv up'", err)
+		return nil, fmt.Errorf("%w; start a cluster with 'katakv up', or name a running node with --addr", err)
 	}
 	err = f.choose(ctx, conn)
 	if err == nil && f.database != 0 {
@@ -89,7 +84,7 @@ func (f *dataFlags) send(ctx context.Context, conn *client.Conn, args ...any) (c
 	if errors.As(err, &refused) && refused.Prefix == "MOVED" {
 		err = fmt.Errorf("%s is a cluster port, which answers only for the keys that its node leads: "+
 			"name the plain port with --addr (%w)",
-			f.addr, err)
+			f.addr.get(), err)
 	}
 	return value, err
 }

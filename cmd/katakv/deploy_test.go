@@ -53,6 +53,17 @@ func TestUnitRestartsAfterPanics(t *testing.T) {
 	}
 }
 
+// TestUnitAllowsTheDocumentedArchive checks that systemd leaves the manual's archive directory writable.
+func TestUnitAllowsTheDocumentedArchive(t *testing.T) {
+	unit, err := os.ReadFile("../../deploy/katakv.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`(?m)^ReadWritePaths=(.* )?-/mnt( |$)`).Match(unit) {
+		t.Error("archive=/mnt/backups is read-only for the service, or the service needs /mnt to exist")
+	}
+}
+
 // TestContainerVariables looks for variables in the files for containers that nothing reads.
 func TestContainerVariables(t *testing.T) {
 	files, err := filepath.Glob("../../deploy/container/*")

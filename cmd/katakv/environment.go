@@ -11,7 +11,7 @@ import (
 // Variables that commands read in addition to the settings of a node. config.EnvName returns their full names.
 const (
 	configVariable = "config" // the file with settings
-	addrVariable   = "addr"   // the plain port that get, put, del and incr ask
+	addrVariable   = "addr"   // a default for --addr
 
 	// localNodesVariable is set by 'katakv up': the number of nodes that share the machine.
 	localNodesVariable = "local-nodes"
@@ -29,7 +29,8 @@ const (
 // strays returns the environment variables that look like settings of KataKV but that nothing reads.
 func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable,
-		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable)
+		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
+		sentinelPasswordVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

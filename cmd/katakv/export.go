@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/importer"
 )
 
@@ -28,16 +29,19 @@ func newExportCommand() *cobra.Command {
 		Use:   "export redis://HOST:PORT | FILE",
 		Short: "Copy all keys back to a Redis or Valkey server, or to an RDB file",
 		Long: `Compare every key of the cluster with a Redis of version 5.0 or later, and write those that differ there.
-With --overwrite the Redis may have keys already; those that the cluster lacks are deleted.
+With --overwrite the Redis may have keys already; those that the cluster lacks are deleted. On a terminal the command
+says how many these are, and asks.
 
 --follow goes on with what clients change, until Ctrl-C: so the Redis stays up to date, and clients can go back to it at
 any time. It needs 'katakv set feed=true'. An interrupted export continues when it is started again: what it must
-remember is kept in the file that --state names.
+remember is kept in the file that --state names. If the cluster is replaced or rolled back, the export stops and the
+Redis keeps its keys.
 
 --switch ends that: once the Redis is less than a second behind, the cluster refuses writes, the last changes are copied
 and compared, and clients can go to the Redis. 'katakv set read-only=false' opens the cluster again.
 
-FILE becomes an RDB file, from which a Redis of version 5.0 or later starts, or 7.4 if fields of hashes expire.
+FILE becomes an RDB file with one consistent snapshot of all keys and functions. This machine must reach the HTTP ports
+of the nodes. Redis 5.0 or later starts from the file; functions need 7.0, and hash fields that expire 7.4.
 
 The URL is that of 'katakv import'; its database must be the cluster's. The password of the Redis belongs into
 $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.`,
@@ -46,12 +50,13 @@ $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.`,
   katakv export dump.rdb --addr 127.0.0.1:7301`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.stdin = cmd.InOrStdin()
 			return f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.addrs, "addr", []string{defaultPlainAddr}, "plain ports of nodes, HOST:PORT,...")
+	addAddresses(cmd, &f.addrs, discovery.Plain)
 	flags.BoolVar(&f.follow, "follow", false, "go on with what clients change, until Ctrl-C")
 	flags.BoolVar(&f.switchOver, "switch", false,
 		"follow, close the cluster for writes once the Redis has everything, and end")
@@ -95,7 +100,10 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 	if err != nil {
 		return err
 	}
-	c.Source.Database = redis.Database
+	if redis, err = redis.Resolve(ctx); err != nil {
+		return fmt.Errorf("export: %w", explainRedis(err, redis, exportRules))
+	}
+	c.Source.Database, c.ConfirmOverwrite = redis.Database, f.confirmation(ctx, stderr, "The Redis at "+redis.Addr)
 	if f.follow || f.switchOver {
 		end, err := f.followChanges(&c, redis)
 		if err != nil {
@@ -150,7 +158,7 @@ func (f *exportFlags) save(ctx context.Context, name string, c importer.Config) 
 	if err != nil {
 		return importer.Progress{}, err
 	}
-	progress, err := importer.SaveFile(ctx, file, c)
+	progress, err := writeRDB(ctx, file, f.addrs, c)
 	err = cmp.Or(err, file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(part, name)

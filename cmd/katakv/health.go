@@ -35,6 +35,10 @@ waits for other nodes.`,
 		},
 	}
 	node.add(cmd)
+	// The check is about one node: no other may answer in its place.
+	node.addr.given, node.addr.resolver.SameNode = serveAddresses.HTTP, true
+	addr := cmd.Flags().Lookup("addr")
+	addr.DefValue, addr.Usage = serveAddresses.HTTP, "any client port of the node"
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = healthTimeout.String()
 	node.timeout = healthTimeout

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/importer"
 )
 
@@ -36,30 +37,34 @@ func newImportCommand() *cobra.Command {
 		Long: `Copy all keys of a Redis, compare them, and follow what its clients change, until Ctrl-C or --switch.
 Nothing is changed at the source before --switch. The URL is redis://[USER@]HOST[:PORT][/DATABASE], rediss:// for TLS,
 or unix:///PATH; without a database all are imported, into those with the same numbers. Of a Redis Cluster, name any
-node. The source's password belongs into $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.
+node. With Sentinel, use redis+sentinel://[USER@]HOST[:PORT],HOST[:PORT]/NAME[/DATABASE]. The source's password belongs
+into $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.
 
 --look only says what the source holds, and what would not fit.
 
 An interrupted import continues when it is started again. What it must remember is kept in the file that --state names.
+If the source restarts without its data, the import stops and the cluster keeps its keys.
 
---switch ends the move: once the cluster is less than a second behind, the source is closed for writes, the last
-changes are copied and compared, and clients can go to the cluster. The output says how to open the source again.
+--switch performs the cutover: once the cluster is less than a second behind, the source and its replicas are closed for
+writes, the last changes are copied and compared, and clients can go to the cluster. The output says how to open the
+source again.
 
 An RDB file, such as Redis's dump.rdb, is copied and compared. Its keys replace those of the same names.`,
 		Example: `  katakv import redis://old:6379 --look
   katakv import redis://old:6379 --addr 127.0.0.1:7201,127.0.0.1:7202
   katakv import redis://old:6379 --addr 127.0.0.1:7201,127.0.0.1:7202 --switch
+  katakv import redis+sentinel://s1:26379,s2:26379/mymaster --addr 127.0.0.1:7201
   katakv import rediss://old:6380/3 --database 0 --addr 127.0.0.1:7201
   katakv import dump.rdb --addr 127.0.0.1:7201`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.stdin = cmd.InOrStdin()
 			return f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.addrs, "addr", []string{defaultPlainAddr},
-		"ports of nodes, HOST:PORT,...: all plain ports, or all cluster ports, which are faster")
+	addAddresses(cmd, &f.addrs, discovery.Plain, discovery.Cluster)
 	flags.BoolVar(&f.look, "look", false, "only say what the source holds")
 	flags.BoolVar(&f.switchOver, "switch", false,
 		"close the source for writes once the cluster has everything, and end")
@@ -111,8 +116,8 @@ func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Wr
 		return err
 	}
 	defer target.Close()
-	c.Target, state.cluster = importer.ToCluster(target), target.Cluster()
-	c.Save = state.save
+	c.Target, state.cluster = importer.ToWatchedCluster(target, targetConfig(ctx, f.addrs)), target.Cluster()
+	c.Save, c.ConfirmOverwrite = state.save, f.confirmation(ctx, stderr, "The cluster")
 	if c.State, err = state.load(f.restart); err != nil {
 		return err
 	}
@@ -133,14 +138,16 @@ func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Wr
 
 // openTarget connects to the cluster.
 func openTarget(ctx context.Context, addrs []string) (*client.Client, error) {
-	access := accessOf(ctx)
-	target, err := client.Open(ctx, client.Config{
-		Addresses: addrs, TLS: access.tls, User: access.user, Password: access.password,
-	})
+	target, err := client.Open(ctx, *targetConfig(ctx, addrs))
 	if err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
 	return target, nil
+}
+
+func targetConfig(ctx context.Context, addrs []string) *client.Config {
+	access := accessOf(ctx)
+	return &client.Config{Addresses: addrs, TLS: access.tls, User: access.user, Password: access.password}
 }
 
 // source reads the URL, and checks the flags that go with one.
@@ -167,6 +174,10 @@ func (f *importFlags) source(url string) (importer.Source, error) {
 }
 
 func (f *importFlags) runLook(ctx context.Context, source importer.Source, rate int64, stdout io.Writer) error {
+	source, err := source.Resolve(ctx)
+	if err != nil {
+		return fmt.Errorf("import: %w", explainRedis(err, source, importRules))
+	}
 	survey, err := importer.Look(ctx, source, f.maxValueBytes(ctx))
 	if err != nil {
 		return fmt.Errorf("import: %w", explainRedis(err, source, importRules))
@@ -242,6 +253,10 @@ func reportImport(
 		if command == "import" {
 			err = fmt.Errorf("%w, and --database names another one, for a URL with a database", err)
 		}
+	}
+	if errors.Is(err, importer.ErrSourceChanged) {
+		err = fmt.Errorf("%w. The %s has stopped, and the %s keeps its data. Use that data, or replace it with what "+
+			"the source has now by adding --restart --overwrite", err, command, targetNames[command])
 	}
 	if asJSON {
 		answer := importAnswer{Progress: p}

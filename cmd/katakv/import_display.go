@@ -104,6 +104,9 @@ func surveyText(s *importer.Survey, rate int64) string {
 	return b.String()
 }
 
+// targetNames are what each command writes to.
+var targetNames = map[string]string{"import": "cluster", "export": "Redis"}
+
 // importText says how an import or export has ended.
 func importText(command string, s *importer.Switch, p importer.Progress) string {
 	var b strings.Builder
@@ -115,8 +118,7 @@ func importText(command string, s *importer.Switch, p importer.Progress) string 
 	if s == nil || s.Closed == 0 {
 		return b.String()
 	}
-	target := map[string]string{"import": "cluster", "export": "Redis"}[command]
-	_, _ = fmt.Fprintf(&b, "The %s has everything. Let the clients use it now.\n", target)
+	_, _ = fmt.Fprintf(&b, "The %s has everything. Let the clients use it now.\n", targetNames[command])
 	if command == "export" && len(s.Reopen) > 0 {
 		_, _ = fmt.Fprintf(&b, "The cluster has refused writes for %.1f s, and will until this:\n  %s --addr %s\n",
 			s.Closed.Seconds(), strings.Join(s.Reopen[0].Words, " "), s.Reopen[0].Addr)

@@ -22,6 +22,9 @@ import (
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
+// sentinelPasswordVariable is for sentinels that have a password of their own.
+const sentinelPasswordVariable = "sentinel-password"
+
 // redisFlags are the flags for signing in to a Redis, beside its URL.
 type redisFlags struct {
 	files        secure.Files
@@ -51,6 +54,9 @@ func (f *redisFlags) source(url string) (importer.Source, error) {
 		if source.Password, err = readPassword(redisPasswordFileVariable, f.passwordFile); err != nil {
 			return source, &usageError{err}
 		}
+	}
+	if password := os.Getenv(config.EnvName(sentinelPasswordVariable)); password != "" && source.Sentinels != nil {
+		source.Sentinels.Password = password
 	}
 	if source.User != "" && source.Password == "" {
 		return source, usagef("there is no password for user %s of the Redis: it belongs into $%s, "+
@@ -86,6 +92,10 @@ func closedWithoutCertificate(err error, source importer.Source) bool {
 // explainRedis adds to a refusal of a Redis what to do. The result is no [client.ReplyError], for which the program
 // would explain how to sign in to the cluster.
 func explainRedis(err error, source importer.Source, rules string) error {
+	if errors.Is(err, importer.ErrSentinelAccess) {
+		return fmt.Errorf("%w: put their password into $%s; a user goes into the URL, as ?sentinel_username=NAME", err,
+			config.EnvName(sentinelPasswordVariable))
+	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return fmt.Errorf("%w: name the authority's certificates with --redis-ca", err)
 	}
@@ -144,19 +154,37 @@ func (s *importState) file(state importer.State) importStateFile {
 }
 
 // lock keeps other imports from working with the same file until release is called. The lock has a file of its own,
-// which stays, since save replaces the one with the progress.
+// since save replaces the one with the progress. release removes it.
 func (s *importState) lock() (release func(), err error) {
 	name := s.path + ".lock"
-	file, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
+	for {
+		file, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
+		if err != nil {
+			return nil, fmt.Errorf("import: open its lock: %w", err)
+		}
+		// Other errors are ignored, since network file systems may not support locks.
+		if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+			_ = file.Close()
+			return nil, fmt.Errorf("import: another import runs, which has locked %s: end it with Ctrl-C first", name)
+		}
+		if !unlinked(file) {
+			return func() {
+				_ = os.Remove(name) // while it is locked, so that it is never another import's file
+				_ = file.Close()
+			}, nil
+		}
+		_ = file.Close() // its holder released it between the two calls above
+	}
+}
+
+// unlinked reports whether an open file no longer has its name.
+func unlinked(file *os.File) bool {
+	opened, err := file.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("import: open its lock: %w", err)
+		return false
 	}
-	// Other errors are ignored, since network file systems may not support locks.
-	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		_ = file.Close()
-		return nil, fmt.Errorf("import: another import runs, which has locked %s: end it with Ctrl-C first", name)
-	}
-	return func() { _ = file.Close() }, nil
+	named, err := os.Stat(file.Name())
+	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, named)
 }
 
 // load returns where an earlier import of the same source into the same cluster has ended.

@@ -89,6 +89,10 @@ func TestImportsOfTheSameProgressExcludeEachOther(t *testing.T) {
 		t.Fatalf("after the other import has ended: %v", err)
 	}
 	release()
+	run(t.Context(), args, strings.NewReader(""), &stdout, &stderr) // refused: nothing listens there
+	if left, err := os.ReadDir(filepath.Dir(state.path)); err != nil || len(left) > 0 {
+		t.Errorf("a refused import leaves %v, %v", left, err)
+	}
 }
 
 // A Redis that asks for a certificate may close the connection before its alert arrives.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/load"
 )
 
@@ -62,7 +63,7 @@ exit code is 1 when any differs.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.config.Addrs, "addr", []string{defaultPlainAddr}, "plain ports of nodes, HOST:PORT,...")
+	addAddresses(cmd, &f.config.Addrs, discovery.Plain)
 	flags.IntVar(&f.config.Database, "database", 0, "database, 0 to 15")
 	flags.StringVar(&f.config.Key, "key", "", "field that names the key (required, but for a listing)")
 	flags.StringVar(&f.config.Prefix, "prefix", "", "put before each key")

@@ -33,6 +33,11 @@ func (b *backend) Metrics() []admin.Metric {
 			Value: m.ArchiveAge.Seconds(),
 		},
 		{
+			Name:    "katakv_archive_losses_total",
+			Help:    "Times that the node found objects missing which the archive had stored.",
+			Counter: true, Value: float64(b.ArchiveLosses()),
+		},
+		{
 			Name:    "katakv_requests_refused_total",
 			Help:    "Requests and pipelines that were refused because more was asked than the cluster could do.",
 			Counter: true, Value: float64(m.Refused),

@@ -21,10 +21,10 @@ func newRootCommand() (root *cobra.Command, began *bool) {
 		Short: "A sharded, replicated, durable key-value store that speaks the Redis protocol",
 		Long: `KataKV keeps keys and values on several machines: sharded, so that they need not fit on one, and
 replicated, so that a machine can fail without losing any. Every Redis client is a KataKV client.`,
-		Example: `  katakv up                                          # a cluster of three nodes on this machine
-  katakv put user:101 Alice --addr 127.0.0.1:7301    # through the plain port of any node
-  katakv get user:101 --addr 127.0.0.1:7302
-  katakv status --addr 127.0.0.1:7401`,
+		Example: `  katakv up                                    # a cluster of three nodes on this machine
+  katakv put user:101 Alice
+  katakv status
+  katakv get user:101 --addr 127.0.0.1:7302    # through any client port of any node`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(*cobra.Command, []string) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/secure"
@@ -119,19 +120,21 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	}
 	b := &backend{Node: n, config: cfg, advertised: ports.advertised}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
-	redis := func(l net.Listener, mode router.Mode) *server.Server {
+	announcer := newAnnouncer(n, ports)
+	redis := func(l net.Listener, mode router.Mode, kind discovery.Port) *server.Server {
 		return server.New(server.Config{
 			Listener: l, Mode: mode, Backend: redisBackend{n}, Logger: logger, Version: versionString(),
 			MaxInputBytes: memory.InputBytes, Open: &open, ResidentBytes: residentBytes,
-			LogLevel: level, Protected: cfg.Protected(), TLS: ports.outgoing,
+			LogLevel: level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 		})
 	}
-	clusterServer, plainServer := redis(ports.cluster, router.Redirect), redis(ports.plain, router.Forward)
+	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster)
+	plainServer := redis(ports.plain, router.Forward, discovery.Plain)
 	b.redis = map[string]*server.Server{"cluster": clusterServer, "plain": plainServer}
 	kv := httpapi.New(httpapi.Config{Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv,
-		Logger: logger, Protected: cfg.Protected(),
+		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
 	})
 
 	n.Start()

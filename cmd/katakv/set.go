@@ -96,11 +96,38 @@ var clusterSettings = []clusterSetting{
 		},
 	},
 	{
+		"pipeline-order", "except-bulk|strict|per-shard", "except-bulk",
+		"order of a pipeline's commands on the plain port; except-bulk: as in Redis, except within a run of 8 or " +
+			"more of one write command; strict: always as in Redis; per-shard: only within each shard",
+		func(value string) (placement.Change, error) {
+			order := placement.PipelineOrder(value)
+			return placement.Change{SetPipelineOrder: &placement.SetPipelineOrder{Order: order}}, order.Validate()
+		},
+	},
+	{
+		"multi-key-commands", "atomic|per-shard", "atomic",
+		"per-shard: each shard executes MSET, DEL, UNLINK, MGET, EXISTS and TOUCH for its own keys, which is faster " +
+			"but not atomic",
+		func(value string) (placement.Change, error) {
+			commands := placement.MultiKeyCommands(value)
+			return placement.Change{SetMultiKeyCommands: &placement.SetMultiKeyCommands{Commands: commands}},
+				commands.Validate()
+		},
+	},
+	{
 		"notify-keyspace-events", "CLASSES", "none",
 		"events on keys that clients may subscribe to, in Redis's letters: KEA for nearly all, Ex for keys that expire",
 		func(value string) (placement.Change, error) {
 			events, err := keyevent.Parse(value)
 			return placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}}, err
+		},
+	},
+	{
+		"max-value-bytes", "SIZE", "8MiB",
+		"largest value that clients may store, up to 64MiB; it can be raised, but not lowered",
+		func(value string) (placement.Change, error) {
+			n, err := config.ParseBytes(value)
+			return placement.Change{SetMaxValueBytes: &placement.SetMaxValueBytes{MaxValueBytes: int(n)}}, err
 		},
 	},
 	{
@@ -155,8 +182,11 @@ var clusterSettings = []clusterSetting{
 	{
 		"follow", "URL", "none",
 		"another cluster, which this one follows and takes no writes: katakv://HOST:PORT,HOST:PORT with its plain " +
-			"ports, or katakvs:// with TLS",
+			"ports, or katakvs:// with TLS; none promotes the standby; resync accepts a replaced primary",
 		func(value string) (placement.Change, error) {
+			if value == "resync" {
+				return placement.Change{SetFollow: &placement.SetFollow{Resync: true}}, nil
+			}
 			if value == "none" {
 				value = ""
 			} else if _, err := placement.ParseFollowed(value); err != nil {
@@ -269,7 +299,9 @@ func setOperation() *operation {
 		short: "Change a setting of the running cluster",
 		long:  long.String(),
 		example: `  katakv set replicas=5 --wait
-  katakv set hold=true`,
+  katakv set hold=true
+  katakv set follow=none      # promote a standby
+  katakv set follow=resync    # let a standby that has stopped copy a replaced primary`,
 		parse: parseSetting,
 	}
 }

@@ -19,7 +19,7 @@ func TestSettings(t *testing.T) {
 		usage, _, _ := strings.Cut(v.Usage(), " [$")
 		row(&b, v.Name(), v.Type(), v.String(), usage)
 	}
-	b.WriteString("\n## Of a new cluster\n\nFlags of `katakv cluster create`, and of `katakv up` when it creates a cluster. They cannot be changed later, but for `replicas`.\n\n" +
+	b.WriteString("\n## Of a new cluster\n\nFlags of `katakv cluster create`, and of `katakv up` when it creates a cluster. Only `replicas` and `max-value-bytes` can be changed later. A `--max-value-bytes` below the limit of an existing cluster is ignored.\n\n" +
 		"| Flag | Meaning |\n| --- | --- |\n")
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SortFlags = false

@@ -12,20 +12,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// defaultHTTPAddr is the default of serve's --http-listen.
-const defaultHTTPAddr = "127.0.0.1:7400"
-
 // httpFlags are the flags of commands that ask a node over HTTP.
 type httpFlags struct {
-	addr    string
+	addr    nodeAddress
 	timeout time.Duration
 }
 
 func (f *httpFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.addr, "addr", defaultHTTPAddr, "HTTP address of a node")
+	f.addr.add(cmd, discovery.HTTP)
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 20*time.Second, "how long to wait for an answer")
 	addAccess(cmd)
 }
@@ -35,15 +33,14 @@ func (f *httpFlags) limitWaiting(cmd *cobra.Command) {
 	cmd.Flags().Lookup("timeout").Usage = "how long to wait for an answer; if it is given with --wait, for everything"
 }
 
-// address returns the address without a scheme.
-func (f *httpFlags) address() string {
-	return strings.TrimPrefix(strings.TrimPrefix(f.addr, "http://"), "https://")
-}
+// address returns the address of the node's HTTP port.
+func (f *httpFlags) address() string { return f.addr.get() }
 
 // view fetches the state of the cluster as the node knows it.
 func (f *httpFlags) view(ctx context.Context) (*adminapi.ClusterView, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
+	f.addr.resolve(ctx) // --wait may have begun before the node was running
 	view := &adminapi.ClusterView{}
 	return view, adminapi.Fetch(ctx, f.address(), "/v1/cluster", view)
 }
@@ -60,7 +57,8 @@ averaged over half a minute; a dash means unknown yet. The exit code is 1 while 
 
 With --wait the command first waits until another node may be stopped: every shard takes writes, every node that is not
 dead answers, no move is under way or planned, and all replicas have the latest writes.`,
-		Example: `  katakv status --addr 127.0.0.1:7400
+		Example: `  katakv status
+  katakv status --addr 10.0.0.1:7300
   katakv status --wait            # before the next node is stopped, as in a rolling upgrade
   katakv status --wait --timeout 5m
   katakv status --json | jq .ready`,

@@ -24,7 +24,7 @@ func describeFollowed(view *adminapi.ClusterView, now time.Time) string {
 			now.Sub(view.FollowedUntil).Round(100*time.Millisecond))
 	}
 	if view.FollowProblem != "" {
-		text += "\n  It does not go on: " + view.FollowProblem
+		text += "\n  REPLICATION IS INTERRUPTED: " + view.FollowProblem
 	}
 	return text + "\n"
 }

@@ -1,6 +1,8 @@
-# One node of KataKV: the static binary and nothing else. `make image` fills the folder that it is built from, bin/image.
+# One node of KataKV: the static binary and the public CA certificates. `make image` builds it from the folder that deploy/stage-image fills.
 FROM scratch
 COPY katakv /usr/bin/katakv
+# For HTTPS to an object store.
+COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # Empty, and with the rights that a volume takes over.
 COPY --chown=65532:65532 data /data
 USER 65532:65532

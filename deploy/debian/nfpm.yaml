@@ -11,7 +11,7 @@ description: |
   protocol and HTTP. An acknowledged write is on the disks of a majority.
 license: Apache-2.0
 depends: [adduser]
-recommends: [bash-completion]
+recommends: [bash-completion, ca-certificates]
 scripts:
   postinstall: deploy/debian/postinst
   preremove: deploy/debian/prerm

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,14 +21,8 @@ import (
 const (
 	// archiveInterval is how often a node looks whether the cluster has another archive.
 	archiveInterval = time.Second
-	// cutTimeout is how long a moment may take to be stored. Later ones are better than one that comes late.
-	cutTimeout = 10 * time.Second
-	// idleCutInterval is how often moments are stored that differ in nothing but the time.
-	idleCutInterval = time.Minute
 	// verifiedInterval is how often a node looks when the archive was last verified.
 	verifiedInterval = time.Minute
-	// cutsPruneInterval is how often old moments are deleted.
-	cutsPruneInterval = time.Hour
 )
 
 // archiving is what a node does for the archive of its cluster.
@@ -114,12 +107,13 @@ func (n *Node) archiveTo(ctx context.Context, url string) {
 	a := archive.New(store, n.Topology().Map.Cluster, n.archiving.keys)
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { n.storeCuts(ctx, a, location.Every) })
 	running.Go(func() { n.watchVerified(ctx, a) })
 	w := archiver.New(archiver.Config{
 		Archive: a, Source: archiveSource{n}, Every: location.Every, Keep: n.keepArchive,
 		BytesPerSecond: n.cfg.SnapshotBytesPerSecond, Logger: n.cfg.Logger,
 	})
+	storer := &cutStorer{node: n, archive: a, archiver: w, writer: archive.NewCutWriter(a), every: location.Every}
+	running.Go(func() { storer.run(ctx) })
 	n.archiving.writer.Store(w)
 	defer n.archiving.writer.Store(nil)
 	w.Run(ctx)
@@ -127,56 +121,6 @@ func (n *Node) archiveTo(ctx context.Context, url string) {
 
 // keepArchive returns for how long any moment must be restorable; zero: for ever.
 func (n *Node) keepArchive() time.Duration { return n.Topology().Map.Settings.ArchiveKeep }
-
-// storeCuts stores the moments that this node finds, at most one in each interval, and deletes old ones. While nothing
-// is written, one a minute is enough.
-func (n *Node) storeCuts(ctx context.Context, a *archive.Archive, every time.Duration) {
-	w, failing, moments := archive.NewCutWriter(a), false, &n.archiving.moments
-	next, prune := clock.Monotonic(), clock.Monotonic()
-	var last cuts.Cut // that was stored
-	for {
-		var cut cuts.Cut
-		select {
-		case <-ctx.Done():
-			return
-		case cut = <-n.archiving.cuts:
-		}
-		now := clock.Monotonic()
-		if cut.Time.Sub(last.Time) < idleCutInterval && slices.Equal(cut.Shards, last.Shards) {
-			moments.stored(cut.Time)
-			continue
-		}
-		if now < next {
-			continue
-		}
-		next = now + every - cuts.Interval/2
-		err := n.storeCut(ctx, w, cut)
-		if err == nil {
-			last = cut
-			moments.stored(cut.Time)
-		} else if ctx.Err() == nil {
-			moments.failed(err)
-		}
-		if keep := n.keepArchive(); err == nil && keep != 0 && now >= prune {
-			prune = now + cutsPruneInterval
-			err = a.PruneCuts(ctx, clock.Wall().Add(-keep))
-		}
-		if err != nil && !failing && ctx.Err() == nil {
-			n.cfg.Logger.Warn("moments to which the cluster can be restored are not archived: this is tried again",
-				"error", err)
-		}
-		failing = err != nil
-	}
-}
-
-func (n *Node) storeCut(ctx context.Context, w *archive.CutWriter, cut cuts.Cut) error {
-	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
-	defer cancel()
-	m := n.Topology().Map
-	return w.Add(ctx, cut, &archive.Surroundings{
-		Epoch: m.Epoch, FeatureLevel: m.FeatureLevel, Settings: m.Settings, Users: m.Users,
-	})
-}
 
 // archiveSource is the node as the archiver sees it.
 type archiveSource struct{ *Node }

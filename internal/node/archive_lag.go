@@ -94,6 +94,14 @@ func (n *Node) archiveAge() time.Duration {
 	return max(0, clock.Wall().Sub(lag.complete))
 }
 
+// ArchiveLosses returns how often this node has found that objects have disappeared from the present archive.
+func (n *Node) ArchiveLosses() int64 {
+	if w := n.archiving.writer.Load(); w != nil {
+		return w.Progress().Losses
+	}
+	return 0
+}
+
 // leadsMeta reports whether this node leads the meta shard, and so looks for moments.
 func (n *Node) leadsMeta() bool {
 	t := n.Topology()

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -137,7 +139,7 @@ func (n *Node) buildCore(
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes = n.cfg.WindowBytes / n.cfg.Cores
-	cfg.Tickets = m.tickets
+	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
@@ -236,4 +238,11 @@ func (n *Node) resolve(id katakv.NodeID) (string, bool) {
 		return address.(string), true
 	}
 	return node.Addresses.Peer, true
+}
+
+// newSeed returns a random number that owes nothing to the data directory or the clock.
+func newSeed() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return binary.LittleEndian.Uint64(b[:])
 }

@@ -17,23 +17,39 @@ import (
 )
 
 const (
-	// maxBackups limits the backups that are read at a time. Each prevents the engine from deleting old data, and may
-	// use the whole rate.
-	maxBackups = 1
+	// maxBackups limits the backups and RDB exports that are read at a time. Each prevents the engine from deleting
+	// old data, and may use the whole rate.
+	maxBackups = 4
 	// viewPatience is how long a backup waits until this node has applied what the leaders of its shards have;
 	// viewInterval is how often it checks.
 	viewPatience = 5 * time.Second
 	viewInterval = 5 * time.Millisecond
 )
 
-var errBackups = &katakv.Error{
-	Code: katakv.CodeTryAgain, Message: "this node sends another backup: try again when that is done",
-}
+var (
+	errBackups = katakv.Errorf(katakv.CodeTryAgain,
+		"this node is sending %d backups or exports already: try again when one is done", maxBackups)
+	errNodeStops = katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another")
+)
 
 // Backup writes shards of which this node has replicas to w, in the format of backup.Send. All are from the same
 // moment, with every write that was acknowledged before the call. It sends at most bytesPerSecond, and no faster than
 // the limit for copies of replicas. An error before the first write to w is a *katakv.Error.
 func (n *Node) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, w io.Writer) error {
+	return n.stream(ctx, bytesPerSecond, w, func(ctx context.Context, emit func([]byte) error) error {
+		view, err := n.viewOf(ctx, shards)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = view.Close() }() // a view of memory: nothing is lost
+		return backup.Send(view, shards, clock.Wall().UTC(), emit)
+	})
+}
+
+// stream calls send, which may read the engine, and writes the frames that it emits to w at a limited rate.
+func (n *Node) stream(
+	ctx context.Context, bytesPerSecond int, w io.Writer, send func(ctx context.Context, emit func([]byte) error) error,
+) error {
 	select {
 	case n.backups <- struct{}{}:
 		defer func() { <-n.backups }()
@@ -46,10 +62,10 @@ func (n *Node) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSeco
 	var failure error
 	started := n.group.Start(func() { // the engine stays open until the whole group has ended
 		defer close(pieces)
-		failure = n.sendBackup(ctx, shards, bytesPerSecond, pieces)
+		failure = send(ctx, n.pacedEmit(ctx, bytesPerSecond, pieces))
 	})
 	if !started {
-		return katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another")
+		return errNodeStops
 	}
 	var broken error
 	for piece := range pieces {
@@ -66,17 +82,10 @@ func (n *Node) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSeco
 	return failure
 }
 
-// sendBackup reads the shards at the limited speed, and sends the data to pieces.
-func (n *Node) sendBackup(
-	ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, pieces chan<- []byte,
-) error {
-	view, err := n.viewOf(ctx, shards)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = view.Close() }() // a view of memory: nothing is lost
+// pacedEmit returns a function that sends frames to pieces at the limited rate.
+func (n *Node) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- []byte) func([]byte) error {
 	pace := pacer{bytesPerSecond: min(bytesPerSecond, n.cfg.SnapshotBytesPerSecond)}
-	return backup.Send(view, shards, clock.Wall().UTC(), func(frame []byte) error {
+	return func(frame []byte) error {
 		select {
 		case <-clock.After(pace.delay(clock.Monotonic(), len(frame))):
 		case <-ctx.Done():
@@ -92,7 +101,7 @@ func (n *Node) sendBackup(
 		case <-n.group.Stopped():
 			return errStopping
 		}
-	})
+	}
 }
 
 // viewOf returns an engine snapshot with all writes to the shards that were acknowledged so far.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -25,6 +27,7 @@ type backedUp struct{ *cluster }
 func (c backedUp) Look(context.Context) (*backup.Cluster, error) {
 	t := c.nodes[0].Topology()
 	out := &backup.Cluster{ID: t.Map.Cluster.String(), Settings: t.Map.Settings, Leaders: make(map[string][]katakv.ShardID)}
+	out.FeatureLevel = t.Map.FeatureLevel
 	for i := range t.Map.Shards {
 		if t.Map.Shards[i].Slots != nil {
 			at := strconv.Itoa(int(t.Leaders[i]) - 1)
@@ -35,12 +38,30 @@ func (c backedUp) Look(context.Context) (*backup.Cluster, error) {
 }
 
 func (c backedUp) Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error) {
+	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.Backup(ctx, shards, math.MaxInt, w) })
+}
+
+func (c backedUp) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
+	id, pinned, err := c.nodes[0].TakeSnapshot(ctx)
+	snapshot := &backup.Snapshot{ID: id}
+	for _, p := range pinned {
+		snapshot.Shards = append(snapshot.Shards, backup.PinnedShard{Shard: p.Shard, Index: p.Index, Address: strconv.Itoa(int(p.Node) - 1)})
+	}
+	return snapshot, err
+}
+
+func (c backedUp) OpenSnapshot(ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
+	request := backup.SnapshotRequest{ID: id, Shards: shards, BytesPerSecond: math.MaxInt}
+	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.SendSnapshot(ctx, request, w) })
+}
+
+func (c backedUp) pipe(address string, send func(*node.Node, io.Writer) error) (io.ReadCloser, error) {
 	i, err := strconv.Atoi(address)
 	if err != nil || i < 0 {
 		return nil, fmt.Errorf("no leader: %w", err)
 	}
 	out, in := io.Pipe()
-	go func() { _ = in.CloseWithError(c.nodes[i].Backup(ctx, shards, math.MaxInt, in)) }()
+	go func() { _ = in.CloseWithError(send(c.nodes[i], in)) }()
 	return out, nil
 }
 
@@ -81,7 +102,7 @@ func (k *kept) Write(_ context.Context, _ string, frame backup.Frame, choice bac
 }
 
 // TestBackupUnderChanges backs up again and again while shards are split and moved and clients write. Each backup has every key once, what was
-// acknowledged before it, and of a transaction everything or nothing.
+// acknowledged before it, of a cross-shard transaction everything or nothing, and no write without those before it.
 func TestBackupUnderChanges(t *testing.T) {
 	c := newCluster(t)
 	if err := c.nodes[0].Backup(t.Context(), []katakv.ShardID{1}, math.MaxInt, io.Discard); err == nil || !strings.Contains(err.Error(), "LOADING") {
@@ -95,21 +116,32 @@ func TestBackupUnderChanges(t *testing.T) {
 	}
 	c.write(0, "before", 500)
 	ended := make(chan struct{})
-	var round atomic.Int64 // that all pairs have reached
+	var round atomic.Int64 // that the whole chain has reached
 	var group sync.WaitGroup
-	const pairs = 50
-	group.Go(func() {
-		for n := int64(1); ; n++ {
-			for i := range pairs {
-				c.setPair(i, strconv.FormatInt(n, 10))
+	const pairs, chain = 3, 20
+	repeat := func(write func(n int64)) {
+		group.Go(func() {
+			for n := int64(1); ; n++ {
+				write(n)
+				select {
+				case <-ended:
+					return
+				default:
+				}
 			}
-			round.Store(n)
-			select {
-			case <-ended:
-				return
-			default:
-			}
+		})
+	}
+	for at := range 3 { // the nodes compete for the same keys
+		repeat(func(n int64) {
+			value := fmt.Sprintf("%d at %d", n, at)
+			c.writeAll(at, set(fmt.Sprintf("left%d", n%pairs), value), set(fmt.Sprintf("right%d", n%pairs), value))
+		})
+	}
+	repeat(func(n int64) {
+		for i := range chain {
+			c.writeAll(0, set(fmt.Sprintf("chain%d", i), strconv.FormatInt(n, 10)))
 		}
+		round.Store(n)
 	})
 	group.Go(func() {
 		defer close(ended)
@@ -142,11 +174,16 @@ func TestBackupUnderChanges(t *testing.T) {
 			}
 		}
 		for i := range pairs {
-			a, b := k.keys[fmt.Sprintf("{pair%d}a", i)], k.keys[fmt.Sprintf("{pair%d}b", i)]
-			n, _ := strconv.ParseInt(a, 10, 64) // zero before the first round
-			if a != b || n < least {
-				t.Errorf("pair %d: got %q and %q, and %d was acknowledged before", i, a, b, least)
+			if a, b := k.keys[fmt.Sprintf("left%d", i)], k.keys[fmt.Sprintf("right%d", i)]; a != b {
+				t.Errorf("pair %d: got %q and %q", i, a, b)
 			}
+		}
+		links := make([]int64, chain)
+		for i := range links {
+			links[chain-1-i], _ = strconv.ParseInt(k.keys[fmt.Sprintf("chain%d", i)], 10, 64) // zero before the first round
+		}
+		if !slices.IsSorted(links) || links[chain-1] > links[0]+1 || links[0] < least {
+			t.Errorf("the chain is %d from its end, and %d was acknowledged before", links, least)
 		}
 	}
 	group.Wait()
@@ -156,15 +193,18 @@ func TestBackupUnderChanges(t *testing.T) {
 	}
 }
 
-// setPair writes the same value under two keys in one transaction, until that is acknowledged.
-func (c *cluster) setPair(i int, value string) {
-	a, b := fmt.Sprintf("{pair%d}a", i), fmt.Sprintf("{pair%d}b", i)
+// writeAll executes one write, or several as a transaction, through a node until that is acknowledged.
+func (c *cluster) writeAll(at int, writes ...command.Operation) {
 	for {
-		both := command.Transaction{Commands: []command.Operation{set(a, value), set(b, value)}}
-		op, _ := both.Operation() // the hash tag makes it one slot
-		calls := []router.Call{{Operation: op}}
-		c.nodes[0].Execute(context.Background(), router.Forward, calls)
-		if calls[0].Reply.Err == nil {
+		batch := router.Batch{Mode: router.Forward}
+		for _, op := range writes {
+			batch.Calls = append(batch.Calls, router.Call{Operation: op})
+		}
+		if len(writes) > 1 {
+			batch.Atomic = &router.Atomic{}
+		}
+		c.nodes[at].Run(context.Background(), batch)
+		if batch.Calls[0].Reply.Err == nil && (batch.Atomic == nil || batch.Atomic.Err == nil) {
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -16,36 +17,36 @@ func (n *Node) FollowAge() (age time.Duration, follows bool) {
 	if f == nil {
 		return 0, false
 	}
-	return f.age(), true
+	return followAge(f), true
 }
 
-func (f *FollowState) age() time.Duration {
+func followAge(f *link.Status) time.Duration {
 	if f.Until.IsZero() {
 		return -1
 	}
 	return max(clock.Wall().Sub(f.Until), 0)
 }
 
-// info returns the fields with which a replica of Redis describes its master.
-func (f *FollowState) info() []Field {
+// followInfo returns the fields with which a replica of Redis describes its master.
+func followInfo(f *link.Status) []Field {
 	other, err := placement.ParseFollowed(f.Follow)
 	if err != nil {
 		return nil // the map was checked
 	}
 	host, port, _ := net.SplitHostPort(other.Addrs[0])
-	link := "up"
+	state := "up"
 	if f.Problem != "" {
-		link = "down"
+		state = "down"
 	}
 	seconds := int64(-1)
-	if age := f.age(); age >= 0 {
+	if age := followAge(f); age >= 0 {
 		seconds = int64(age / time.Second)
 	}
 	return []Field{
 		{"role", "slave"},
 		{"master_host", host},
 		{"master_port", port},
-		{"master_link_status", link},
+		{"master_link_status", state},
 		{"master_last_io_seconds_ago", strconv.FormatInt(seconds, 10)},
 		{"master_sync_in_progress", strconv.Itoa(bit(f.Until.IsZero()))},
 		{"slave_read_only", "1"},

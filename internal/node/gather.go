@@ -59,6 +59,9 @@ func (n *Node) needsMoreSlots(batch *router.Batch) bool {
 // executeTogether executes an atomic batch whose commands cannot be divided by slots: see package gather.
 func (n *Node) executeTogether(ctx context.Context, batch *router.Batch) {
 	task, err := gather.New(operationsOf(batch.Calls), batch.Atomic.Watched, n.workbenchLimits())
+	if err == nil {
+		err = n.refusalIfClosed(ctx, batch.Calls)
+	}
 	if err != nil {
 		batch.Refuse(err)
 		return
@@ -88,6 +91,7 @@ func (n *Node) executeTogether(ctx context.Context, batch *router.Batch) {
 		case written:
 			return
 		case err == nil, once != nil && err.Code == katakv.CodeReused: // another attempt was faster
+		case err.Code == katakv.CodeFull && task.AssumeFull():
 		case once != nil && err.Code == katakv.CodeUnknown:
 			doubt = err
 		default:
@@ -97,6 +101,23 @@ func (n *Node) executeTogether(ctx context.Context, batch *router.Batch) {
 		task.Repeat()
 	}
 	batch.Refuse(cmp.Or(doubt, gather.ErrContended))
+}
+
+// refusalIfClosed returns the error with which a read-only cluster refuses calls that write, before any key is copied.
+// Otherwise LMOVE from an empty list, which commits nothing, would succeed there, and BLMOVE would wait.
+func (n *Node) refusalIfClosed(ctx context.Context, calls []router.Call) *katakv.Error {
+	if !n.Topology().Map.Settings.Closed() {
+		return nil
+	}
+	for i := range calls {
+		if op := &calls[i].Operation; op.DeclaresWrites() && !op.Internal && op.NumKeys() > 0 {
+			probe := []router.Call{{Operation: command.EmptyWrite(op.Key(0), false)}}
+			probe[0].Operation.DB = op.DB
+			n.execute(ctx, router.Batch{Mode: router.Forward, Calls: probe})
+			return probe[0].Reply.Err
+		}
+	}
+	return nil
 }
 
 func (n *Node) workbenchLimits() kv.WorkbenchLimits {

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -113,7 +114,7 @@ func (n *Node) Info() []Section {
 		{"replicas", strconv.Itoa(x.Replicas)},
 	}}
 	if f := n.Follows(); f != nil {
-		replication.Fields = append(f.info(), replication.Fields[1:]...)
+		replication.Fields = append(followInfo(f), replication.Fields[1:]...)
 	}
 	storage := Section{Name: "Persistence", Fields: []Field{
 		{"loading", strconv.Itoa(bit(t.Map == nil))},
@@ -128,6 +129,7 @@ func (n *Node) Info() []Section {
 	}
 	server := Section{Name: "Server"}
 	if t.Map != nil {
+		server.Fields = append(server.Fields, Field{importer.ClusterIDField, t.Map.Cluster.String()})
 		if self := t.Map.Node(t.Self); self != nil {
 			if _, port, err := net.SplitHostPort(self.Addresses.HTTP); err == nil {
 				server.Fields = append(server.Fields, Field{"http_port", port})

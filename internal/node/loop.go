@@ -87,6 +87,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 		l.node.logMembers(r)
 	}
 	l.node.auditor.passed(&fx)
+	l.node.keepPins(fx.Pins)
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.sendReports(fx.Written)

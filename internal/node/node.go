@@ -43,6 +43,7 @@ type Node struct {
 	copied    *semaphore.Weighted
 	turns     *turns
 	backups   chan struct{} // has a token for each backup that is being sent
+	pins      pins
 
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
@@ -222,6 +223,11 @@ func (n *Node) Change(ctx context.Context, c placement.Change) error {
 			return err
 		}
 	}
+	if c.SetFollow != nil {
+		if err := n.checkFollow(ctx, c.SetFollow); err != nil {
+			return err
+		}
+	}
 	if c.SetArchive != nil {
 		if err := n.checkArchive(ctx, c.SetArchive.Archive); err != nil {
 			return err
@@ -248,7 +254,8 @@ func (n *Node) Change(ctx context.Context, c placement.Change) error {
 // awaitChange returns once this node has the map with a change, and what else the change promises is done.
 func (n *Node) awaitChange(ctx context.Context, c *placement.Change, before *placement.Map) error {
 	closes := c.SetReadOnly != nil && c.SetReadOnly.ReadOnly
-	opens := c.SetReadOnly != nil && !c.SetReadOnly.ReadOnly
+	// A higher value limit admits more writes too, and clients may send them to any node as soon as this returns.
+	opens := c.SetReadOnly != nil && !c.SetReadOnly.ReadOnly || c.SetMaxValueBytes != nil
 	// It may have ended to follow another cluster before, and not have come to take writes.
 	becomesFirst := c.SetFollow != nil && c.SetFollow.Follow == "" && before.Settings.FollowSince != 0
 	for range learnTimeout / learnInterval {

@@ -153,9 +153,11 @@ func (n *Node) Subscriptions(ctx context.Context, kind channels.Kind, pattern []
 	return all
 }
 
-// publishScripts publishes what scripts have published, now that they have taken effect.
+// publishScripts publishes what scripts have published, now that they have taken effect. It moves the keys that
+// they have read from the replies to the calls.
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
+		calls[i].ScriptReads = calls[i].Reply.ScriptReads()
 		calls[i].Reply.TakePublished(func(channel, data []byte) { n.Publish(channels.Channel, channel, data) })
 	}
 }

@@ -56,20 +56,10 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		n.scripts.reading <- struct{}{}
 		defer func() { <-n.scripts.reading }()
 	}
-	switch {
-	case batch.Atomic != nil && gather.Needed(operationsOf(batch.Calls)):
-		n.executeTogether(ctx, &batch)
-	case readsSpreadStreams(&batch):
-		n.readSpreadStreams(ctx, &batch)
-	case batch.Waits() && !batch.Calls[0].Operation.OneSlot():
-		n.awaitOverSlots(ctx, &batch)
-	default:
-		n.executeWithViews(ctx, batch)
-	}
-	if scripted && n.needsMoreSlots(&batch) {
-		op := &batch.Calls[0].Operation
-		batch.Atomic, op.Once = &router.Atomic{Once: op.Once}, nil
-		n.executeTogether(ctx, &batch)
+	if n.needsFence(&batch) {
+		n.runFenced(ctx, batch, n.dispatch)
+	} else {
+		n.dispatch(ctx, batch)
 	}
 	if scripted {
 		n.publishScripts(batch.Calls)
@@ -81,9 +71,31 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	n.traffic.note(batch.Calls, clock.Monotonic()-begun)
 }
 
+// dispatch executes a batch whose scripts are prepared.
+func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
+	switch {
+	case batch.Atomic != nil && gather.Needed(operationsOf(batch.Calls)):
+		n.executeTogether(ctx, &batch)
+	case readsSpreadStreams(&batch):
+		n.readSpreadStreams(ctx, &batch)
+	case batch.Waits() && !batch.Calls[0].Operation.OneSlot():
+		n.awaitOverSlots(ctx, &batch)
+	default:
+		n.executeWithViews(ctx, batch)
+	}
+	if n.needsMoreSlots(&batch) && batch.Calls[0].Operation.MayHaveScripts() {
+		op := &batch.Calls[0].Operation
+		batch.Atomic, op.Once = &router.Atomic{Once: op.Once}, nil
+		n.executeTogether(ctx, &batch)
+	}
+}
+
 // TryRead answers a batch if it only reads and this node can answer at once, because it leads the shards. Else it
 // returns false, and the batch is unchanged.
 func (n *Node) TryRead(batch router.Batch) bool {
+	if n.needsFence(&batch) {
+		return false
+	}
 	for i := range batch.Calls {
 		if batch.Calls[i].Operation.MayHaveScripts() {
 			return false

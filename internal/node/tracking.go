@@ -55,11 +55,16 @@ func (n *Node) StartTracking(ctx context.Context) {
 func (n *Node) followTracking() {
 	ticks := clock.NewTicker(caches.Interval)
 	defer ticks.Stop()
+	level := n.FeatureLevel()
 	for {
 		select {
 		case <-ticks.C:
 		case <-n.ctx.Done():
 			return
+		}
+		before := level
+		if level = n.FeatureLevel(); before != 0 && before < command.ScriptReadsLevel && level > before {
+			n.tracking.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
 		}
 		if n.tracking.Clients() > 0 {
 			n.askForReports(false)

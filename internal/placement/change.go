@@ -49,6 +49,10 @@ type Change struct {
 	SetKeyspaceEvents *SetKeyspaceEvents `json:"setKeyspaceEvents,omitempty"`
 	SetMaxBytes       *SetMaxBytes       `json:"setMaxBytes,omitempty"`
 	SetEviction       *SetEviction       `json:"setEviction,omitempty"`
+	SetMaxValueBytes  *SetMaxValueBytes  `json:"setMaxValueBytes,omitempty"`
+
+	SetPipelineOrder    *SetPipelineOrder    `json:"setPipelineOrder,omitempty"`
+	SetMultiKeyCommands *SetMultiKeyCommands `json:"setMultiKeyCommands,omitempty"`
 
 	SetArchive      *SetArchive      `json:"setArchive,omitempty"`
 	SetArchiveKeep  *SetArchiveKeep  `json:"setArchiveKeep,omitempty"`
@@ -127,6 +131,9 @@ func (c Change) step() (step, error) {
 	steps = appendStep(steps, c.SetKeyspaceEvents)
 	steps = appendStep(steps, c.SetMaxBytes)
 	steps = appendStep(steps, c.SetEviction)
+	steps = appendStep(steps, c.SetMaxValueBytes)
+	steps = appendStep(steps, c.SetPipelineOrder)
+	steps = appendStep(steps, c.SetMultiKeyCommands)
 	steps = appendStep(steps, c.SetArchive)
 	steps = appendStep(steps, c.SetArchiveKeep)
 	steps = appendStep(steps, c.SetHistoryBytes)

@@ -6,7 +6,12 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/katakv/katakv"
 )
+
+// ResyncLevel is the feature level that introduced [SetFollow.Resync].
+const ResyncLevel katakv.FeatureLevel = 11
 
 // maxFollowBytes bounds the setting that names another cluster: every node holds it in memory.
 const maxFollowBytes = 1 << 10
@@ -45,10 +50,16 @@ func ParseFollowed(text string) (f Followed, err error) {
 // [SetReadOnly] opens it, since changes of the other one may still be on their way.
 type SetFollow struct {
 	Follow string `json:"follow"`
+	// Resync lets a standby that has stopped, because the identity of its primary changed, copy the cluster that now
+	// answers at the same URL.
+	Resync bool `json:"resync,omitempty"`
 }
 
 // String says what the step does.
 func (f *SetFollow) String() string {
+	if f.Resync {
+		return "replace this standby's data with a new copy of its primary"
+	}
 	if f.Follow == "" {
 		return "follow no other cluster"
 	}
@@ -56,6 +67,9 @@ func (f *SetFollow) String() string {
 }
 
 func (f *SetFollow) apply(m *Map) (*Map, error) {
+	if f.Resync {
+		return f.resync(m)
+	}
 	if f.Follow != "" {
 		if err := m.RequireLevel("clusters that follow others", ReadOnlyLevel); err != nil {
 			return nil, err
@@ -71,6 +85,16 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 		s.ReadOnly = s.ReadOnly || s.Follow != "" && f.Follow == ""
 		s.Follow = f.Follow
 	})
+}
+
+func (f *SetFollow) resync(m *Map) (*Map, error) {
+	if m.Settings.Follow == "" || m.Settings.Follow != f.Follow {
+		return nil, errors.New("this cluster is not a standby of that primary: use 'katakv set follow=URL'")
+	}
+	if err := m.RequireLevel("resyncs of a standby", ResyncLevel); err != nil {
+		return nil, err
+	}
+	return m.withSettings(func(s *Settings) { s.FollowResync = m.Epoch })
 }
 
 // Closed reports whether the cluster refuses writes of clients.

@@ -28,7 +28,7 @@ func TestParseFollowed(t *testing.T) {
 
 func TestClusterThatFollowsNoMoreStaysClosed(t *testing.T) {
 	m := &Map{FeatureLevel: ReadOnlyLevel, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
-	follows, err := (&SetFollow{"katakv://a:1"}).apply(m)
+	follows, err := (&SetFollow{Follow: "katakv://a:1"}).apply(m)
 	if err != nil || !follows.Settings.Closed() {
 		t.Fatalf("got %+v, %v", follows, err)
 	}
@@ -52,8 +52,8 @@ func TestAClusterFollowsAnew(t *testing.T) {
 		m.Epoch++
 		return m.Settings.FollowSince
 	}
-	since := apply(&SetFollow{"katakv://a:1"})
-	for _, s := range []step{&SetFollow{}, &SetFollow{"katakv://a:1"}, &SetFollow{}} {
+	since := apply(&SetFollow{Follow: "katakv://a:1"})
+	for _, s := range []step{&SetFollow{}, &SetFollow{Follow: "katakv://a:1"}, &SetFollow{}} {
 		if got := apply(s); got != since {
 			t.Errorf("%v: it follows since %v, want %v: it was closed all the time", s, got, since)
 		}
@@ -61,7 +61,25 @@ func TestAClusterFollowsAnew(t *testing.T) {
 	if got := apply(&SetReadOnly{}); got != 0 {
 		t.Errorf("it takes writes, and follows since %v", got)
 	}
-	if got := apply(&SetFollow{"katakv://a:1"}); got == since || got == 0 {
+	if got := apply(&SetFollow{Follow: "katakv://a:1"}); got == since || got == 0 {
 		t.Errorf("after it took writes, it goes on from where it was")
+	}
+}
+
+func TestResyncNeedsAStandbyAndItsLevel(t *testing.T) {
+	const url = "katakv://a:1"
+	resync := &SetFollow{Follow: url, Resync: true}
+	m := &Map{Epoch: 7, FeatureLevel: ResyncLevel, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	if _, err := resync.apply(m); err == nil {
+		t.Error("a cluster that is not a standby is resynced")
+	}
+	m.Settings.Follow, m.Settings.FollowSince = url, 3
+	next, err := resync.apply(m)
+	if err != nil || next.Settings.FollowResync != m.Epoch || next.Settings.FollowSince != 3 {
+		t.Fatalf("got %+v, %v", next, err)
+	}
+	m.FeatureLevel--
+	if _, err := resync.apply(m); err == nil {
+		t.Error("a standby is resynced although some nodes do not know how")
 	}
 }

@@ -109,6 +109,12 @@ type Settings struct {
 	// PlainDatabase0 chooses what the plain port shows as database 0.
 	PlainDatabase0 PlainDatabase0 `json:"plainDatabase0,omitempty"`
 
+	// PipelineOrder chooses in which order the commands of a pipeline take effect on the plain port.
+	PipelineOrder PipelineOrder `json:"pipelineOrder,omitempty"`
+
+	// MultiKeyCommands chooses whether commands such as MSET are atomic across shards.
+	MultiKeyCommands MultiKeyCommands `json:"multiKeyCommands,omitempty"`
+
 	// Moves is how many moves may be under way at a time; zero means the controller's default.
 	Moves int `json:"moves,omitempty"`
 
@@ -144,6 +150,9 @@ type Settings struct {
 	// the cluster takes writes again: whatever it follows afterwards, it must begin anew. Zero: it takes writes, or has
 	// followed none since it last did.
 	FollowSince katakv.Epoch `json:"followSince,omitempty"`
+	// FollowResync is the epoch at which an operator last told the standby to accept a source that has changed, and to
+	// copy it again; see [SetFollow]. Zero: never.
+	FollowResync katakv.Epoch `json:"followResync,omitempty"`
 
 	// MaxFeatureLevel is a limit for the feature level. With one, nodes can return to an older program; zero means no
 	// limit.

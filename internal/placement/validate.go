@@ -63,6 +63,9 @@ func (s Settings) validate() error {
 		return fmt.Errorf("settings: database 0 of the plain port is %q, want %q or %q",
 			d, DatabaseSpread, DatabaseSingle)
 	}
+	if err := errors.Join(s.PipelineOrder.Validate(), s.MultiKeyCommands.Validate()); err != nil {
+		return err
+	}
 	if s.HistoryBytes != 0 && s.HistoryBytes < MinHistoryBytes {
 		return fmt.Errorf("settings: a history of %d bytes, want %d at least", s.HistoryBytes, MinHistoryBytes)
 	}

@@ -21,6 +21,7 @@ import (
 type target struct {
 	cluster []string // cluster ports
 	plain   []string // plain ports
+	http    []string // HTTP ports, if this test has started the nodes
 	masters int
 	redis   bool  // it is Redis
 	pids    []int // of the nodes, if this test has started them
@@ -34,6 +35,7 @@ func TestClientsWork(t *testing.T) {
 	to := katakvTarget(t)
 	t.Run("script", func(t *testing.T) { testScript(t, to) })
 	t.Run("rueidis with client-side caching", func(t *testing.T) { testTracking(t, to) })
+	t.Run("rueidis with a cached MGET", func(t *testing.T) { testCachedMGet(t, to) })
 	t.Run("replicas", func(t *testing.T) { testReplicas(t, to) })
 	t.Run("work", func(t *testing.T) { testWork(t, to) })
 	t.Run("node dies", func(t *testing.T) { testNodeDies(t, to) })
@@ -121,8 +123,8 @@ func startKatakv(t *testing.T, args ...string) (to target, dir string) {
 	}
 	var ready struct {
 		Nodes []struct {
-			PID            int
-			Cluster, Plain string
+			PID                  int
+			Cluster, Plain, HTTP string
 		}
 	}
 	if err := json.Unmarshal(line, &ready); err != nil || len(ready.Nodes) == 0 {
@@ -131,6 +133,7 @@ func startKatakv(t *testing.T, args ...string) (to target, dir string) {
 	to.masters = len(ready.Nodes)
 	for _, node := range ready.Nodes {
 		to.cluster, to.plain, to.pids = append(to.cluster, node.Cluster), append(to.plain, node.Plain), append(to.pids, node.PID)
+		to.http = append(to.http, node.HTTP)
 	}
 	return to, dir
 }

@@ -14,7 +14,10 @@ import (
 type happening struct {
 	Event string
 	ID    string
-	at    time.Time
+	// Requested is when the worker asked for a job that is done, in milliseconds since 1970, if the library knows. The job's lock counts from then at the
+	// earliest: a slow reply may reach the worker when the lock is about to expire.
+	Requested int64
+	at        time.Time
 }
 
 // course is what has happened to an application.
@@ -31,10 +34,13 @@ type course struct {
 	}
 }
 
-func (c *course) tell(event, id string) {
+func (c *course) tell(event, id string) { c.add(happening{Event: event, ID: id}) }
+
+func (c *course) add(h happening) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.happenings = append(c.mu.happenings, happening{event, id, time.Now()})
+	h.at = time.Now()
+	c.mu.happenings = append(c.mu.happenings, h)
 }
 
 func (c *course) count(event string) (count int) {
@@ -80,7 +86,13 @@ func (c *course) ended() bool {
 // check goes through all jobs.
 func (c *course) check(t *testing.T) {
 	times := map[string]map[string][]time.Time{}
+	taken := map[string][]time.Time{} // for each run of a job
 	for _, h := range c.mu.happenings {
+		if h.Event == "done" && h.Requested != 0 {
+			taken[h.ID] = append(taken[h.ID], time.UnixMilli(h.Requested))
+		} else if h.Event == "done" {
+			taken[h.ID] = append(taken[h.ID], h.at)
+		}
 		if times[h.Event] == nil {
 			times[h.Event] = map[string][]time.Time{}
 		}
@@ -108,8 +120,8 @@ func (c *course) check(t *testing.T) {
 			if i <= len(times["returned"][id]) {
 				continue
 			}
-			if apart := done[i].Sub(done[i-1]); c.again == 0 || apart < c.again {
-				t.Errorf("job %s was done twice, %v apart", id, apart)
+			if apart := done[i].Sub(taken[id][i-1]); c.again == 0 || apart < c.again {
+				t.Errorf("job %s was done again %v after it was taken", id, apart)
 			}
 		}
 	}

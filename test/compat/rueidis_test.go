@@ -144,3 +144,33 @@ func testTracking(t *testing.T, to target) {
 		})
 	}
 }
+
+// testCachedMGet reads keys of several slots through rueidis's cache. It sends them in one transaction.
+func testCachedMGet(t *testing.T, to target) {
+	reader, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: to.plain[:1], ForceSingleClient: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	writer, ctx, prefix := newRueidis(t, rueidis.ClientOption{InitAddress: to.cluster}), t.Context(), newPrefix(t)
+	keys := []string{prefix + "a", prefix + "b", prefix + "c"}
+	for i := range 2 * len(keys) {
+		if err := writer.Do(ctx, writer.B().Set().Key(keys[i%len(keys)]).Value(fmt.Sprint(i)).Build()).Error(); err != nil {
+			t.Fatal(err)
+		}
+		// The cache itself would keep the values for an hour.
+		for deadline := time.Now().Add(time.Minute); ; {
+			result := reader.DoCache(ctx, reader.B().Mget().Key(keys...).Cache(), time.Hour)
+			values, err := result.AsStrSlice()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if values[i%len(keys)] == fmt.Sprint(i) && result.IsCacheHit() {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("after write %d: got %q, from the cache: %v", i, values, result.IsCacheHit())
+			}
+		}
+	}
+}

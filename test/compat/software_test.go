@@ -33,7 +33,7 @@ var allSoftware = []software{
 	{name: "redsync", run: runRedsync, again: time.Hour, lacks: nothing},
 	{name: "Watermill", run: runWatermill, again: watermillIdle / 2, spread: true, lacks: nothing},
 	{name: "Bull", run: separately("node", "bull.mjs"), again: 2 * time.Second, lacks: installNode},
-	{name: "BullMQ", run: separately("node", "bullmq.mjs"), again: 2 * time.Second, spread: true, lacks: installNode},
+	{name: "BullMQ", run: separately("node", "bullmq.mjs"), again: 4 * time.Second, spread: true, lacks: installNode},
 	{name: "Bee-Queue", run: separately("node", "beequeue.mjs"), again: time.Second, lacks: installNode},
 	{name: "rate-limiter-flexible", run: separately("node", "ratelimiter.mjs"), again: time.Hour, spread: true, lacks: installNode},
 	{name: "connect-redis", run: separately("node", "sessions.mjs"), again: time.Hour, spread: true, lacks: installNode},
@@ -194,7 +194,7 @@ func separately(command ...string) func(*testing.T, *course, place) {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			var h happening
 			if json.Unmarshal(lines.Bytes(), &h) == nil && h.Event != "" {
-				c.tell(h.Event, h.ID)
+				c.add(h)
 			}
 		}
 		if err := cmd.Wait(); err != nil {

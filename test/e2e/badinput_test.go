@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
@@ -196,9 +199,10 @@ func TestHTTPOnRedisPort(t *testing.T) {
 	n := c.Nodes[0]
 	const request = "GET /v1/cluster HTTP/1.1\r\nHost: katakv\r\n\r\n"
 	body := "this port speaks the Redis protocol; HTTP is at http://" + n.HTTP + "\n"
-	answer := "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: " +
-		strconv.Itoa(len(body)) + "\r\nConnection: close\r\n\r\n" + body
 	for _, addr := range []string{n.Cluster, n.Plain} {
+		answer := "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n" +
+			discovery.Header + ": " + announcement(t, addr) + "\r\nContent-Length: " +
+			strconv.Itoa(len(body)) + "\r\nConnection: close\r\n\r\n" + body
 		for _, text := range []string{
 			request,
 			"POST / HTTP/1.1\r\nHost: katakv\r\nContent-Length: 15\r\n\r\nSET smuggled 1\r\n",
@@ -244,6 +248,8 @@ func TestValueOverTheLimit(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Shards: 4})
 	const limit = katakv.DefaultMaxValueBytes
+	const tooLarge = "ERR value of %d bytes is over the limit of %d bytes (setting max-value-bytes): " +
+		"raise it with 'katakv set max-value-bytes=%dMiB'"
 	longest := strings.Repeat("k", katakv.MaxKeyBytes)
 	value := make([]byte, limit+1)
 	for i := range value {
@@ -251,11 +257,11 @@ func TestValueOverTheLimit(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		conn := harness.Dial(t, n.Plain)
-		refused(t, conn, fmt.Sprintf("ERR value of %d bytes is over the limit of %d bytes (setting max-value-bytes)", limit+1, limit),
+		refused(t, conn, fmt.Sprintf(tooLarge, limit+1, limit, 16),
 			"SET", "over", value)
 		refused(t, conn, fmt.Sprintf("ERR key of %d bytes is over the limit of %d bytes", len(longest)+1, len(longest)),
 			"SET", longest+"k", "v")
-		refused(t, conn, fmt.Sprintf("ERR value of %d bytes is over the limit of %d bytes (setting max-value-bytes)", 64<<20, limit),
+		refused(t, conn, fmt.Sprintf(tooLarge, 64<<20, limit, 64),
 			"SET", "over", make([]byte, 64<<20))
 		harness.Do(t, conn, "SET", fmt.Sprintf("full:%d", n.ID), value[:limit])
 		harness.Do(t, conn, "SET", longest, "v")
@@ -330,6 +336,20 @@ func checkBadInput(t *testing.T, name, addr string, bad *badInput) {
 	if n, err := io.ReadFull(socket, got); err != nil || string(got) != echo {
 		t.Errorf("%s: then ECHO: got %q, %v", name, got[:n], err)
 	}
+}
+
+// announcement returns what a client port says about the node's other ports when it receives an HTTP request.
+func announcement(t *testing.T, addr string) string {
+	t.Helper()
+	socket := dialRaw(t, addr)
+	defer socket.Close()
+	send(socket, "GET / HTTP/1.1\r\nHost: katakv\r\n\r\n")
+	response, err := http.ReadResponse(bufio.NewReader(socket), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	return response.Header.Get(discovery.Header)
 }
 
 // dialRaw connects for bytes that client would not send; nothing on the connection takes longer than patience.

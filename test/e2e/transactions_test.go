@@ -141,6 +141,45 @@ var transactionScripts = map[string]string{
 		1 MULTI
 		1 PING
 		1 EXEC`,
+	"flushing several shards": `
+		1 SET a one
+		1 SELECT 0
+		1 MSET a 1 b 1 c 1
+		1 MULTI
+		1 FLUSHDB
+		1 SET a 2
+		1 EXEC
+		1 MGET a b c
+		2 GET a
+		1 MULTI
+		1 SET b 3
+		1 FLUSHALL X
+		1 GET a
+		1 FLUSHALL ASYNC
+		1 MGET a b
+		1 SET c 4
+		1 EXEC
+		1 KEYS *
+		2 GET a
+		2 SET b one
+		1 MULTI
+		1 SELECT 1
+		1 FLUSHDB
+		1 SELECT 0
+		1 GETDEL c
+		1 EXEC
+		2 GET b`,
+	"scripts with keys in several slots": `
+		1 SELECT 0
+		1 MULTI
+		1 EVAL return(redis.call('incr',KEYS[1])) 1 a
+		1 INCR b
+		1 EXEC
+		1 MULTI
+		1 INCR a
+		1 EVAL return(redis.call('incr','b')) 1 a
+		1 EXEC
+		1 DEL a b`,
 	"databases": `
 		1 SELECT 2
 		1 SET a two

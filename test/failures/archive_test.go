@@ -61,6 +61,14 @@ func TestArchiveHoldsEveryWrite(t *testing.T) {
 	a := archive.New(store, clusterID(t, store), nil)
 	view := harness.View(t, c.Nodes[0])
 	harness.Eventually(t, func() error {
+		cut, _, err := a.CutAt(t.Context(), time.Now())
+		if err != nil {
+			return err
+		}
+		a, err := a.AlongCut(t.Context(), cut)
+		if err != nil {
+			return err
+		}
 		archived := make(map[string]bool)
 		for i := range view.Shards {
 			if view.Shards[i].Slots != nil {

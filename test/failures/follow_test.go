@@ -53,7 +53,7 @@ func TestClusterFollowsAnother(t *testing.T) {
 // checkTransactions changes several keys together, again and again, and checks that who reads them in another cluster,
 // which follows this one, never sees half of a transaction. Single changes of the same keys come between.
 func checkTransactions(t *testing.T, first, second string) {
-	const transactions, database = 300, 3
+	const transactions, database = 300, 4 // the other writers swap and flush databases 2 and 3
 	names := map[int][]string{0: {"{pair}a", "{pair}b", "{pair}c"}, database: {"a", "b", "c"}}
 	var writers sync.WaitGroup
 	defer writers.Wait()

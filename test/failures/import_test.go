@@ -154,7 +154,7 @@ func TestImportWays(t *testing.T) {
 		wantSameData(t, node.Plain, source.addr)
 	})
 	t.Run("cluster", func(t *testing.T) {
-		places := startRedisCluster(t)
+		_, places := startRedisCluster(t)
 		writers := startRedisWriters(t, places...)
 		writers.waitFor(t, 1000)
 		run := into(t, "redis://"+places[0].addr, "--switch")
@@ -250,12 +250,18 @@ func startServer(t *testing.T, program string, args ...string) *redisServer {
 	s := &redisServer{program: program, addr: freeAddr(t), dir: t.TempDir()}
 	host, port, _ := net.SplitHostPort(s.addr)
 	s.args = append([]string{"--bind", host, "--port", port, "--dir", s.dir, "--save", "", "--logfile", "log"}, args...)
+	s.run(t)
+	return s
+}
+
+// run starts the server, and ends it with the test.
+func (s *redisServer) run(t *testing.T) {
+	t.Helper()
 	s.start(t)
 	t.Cleanup(func() {
 		_ = s.process.Process.Kill()
 		_ = s.process.Wait()
 	})
-	return s
 }
 
 func freeAddr(t *testing.T) string {
@@ -280,7 +286,7 @@ func (s *redisServer) start(t *testing.T) {
 			return err
 		}
 		defer conn.Close()
-		_, err = conn.Do(t.Context(), "DBSIZE") // refused while it loads
+		_, err = conn.Do(t.Context(), "PING") // refused while it loads
 		return err
 	})
 }
@@ -311,14 +317,13 @@ type redisPlace struct {
 }
 
 // startRedisCluster starts a Redis Cluster of three masters without replicas, and returns a place on each.
-func startRedisCluster(t *testing.T) []redisPlace {
+func startRedisCluster(t *testing.T) (servers []*redisServer, places []redisPlace) {
 	t.Helper()
-	var places []redisPlace
 	create := []string{"--cluster", "create", "--cluster-yes"}
 	for range 3 {
 		_, bus, _ := net.SplitHostPort(freeAddr(t))
-		s := startRedis(t, "--cluster-enabled", "yes", "--cluster-port", bus)
-		places = append(places, redisPlace{addr: s.addr})
+		s := startSource(t, "--cluster-enabled", "yes", "--cluster-port", bus)
+		servers, places = append(servers, s), append(places, redisPlace{addr: s.addr})
 		create = append(create, s.addr)
 	}
 	if out, err := exec.Command(require.Tool(t, "redis-cli"), create...).CombinedOutput(); err != nil {
@@ -337,7 +342,7 @@ func startRedisCluster(t *testing.T) []redisPlace {
 			}
 		})
 	}
-	return places
+	return servers, places
 }
 
 // importing is a `katakv import` under way.

@@ -123,6 +123,10 @@ func TestRestoredMoments(t *testing.T) {
 
 // numbersAt returns the numbers of all keys at each cut for which the archive has a copy of every shard.
 func numbersAt(ctx context.Context, a *archive.Archive, cuts []archive.Cut) ([][]int, error) {
+	a, err := a.AlongCut(ctx, &cuts[len(cuts)-1])
+	if err != nil {
+		return nil, err
+	}
 	e := engine.NewMemory()
 	replay, at := kv.NewReplay(e), make(map[katakv.ShardID]katakv.Index)
 	for _, p := range cuts[0].Shards {

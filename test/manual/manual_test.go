@@ -16,11 +16,14 @@ import (
 	"github.com/katakv/katakv/internal/testbed/powercut"
 )
 
-// pageTimeout bounds a page: clusters start in it, and programs are built.
-const pageTimeout = 4 * time.Minute
+// pageTimeout bounds a page, or the README with its sequel: clusters start in it, and programs are built.
+const pageTimeout = 6 * time.Minute
 
 // manualTools are what the pages use.
 var manualTools = []string{"unshare", "ip", "bash", "redis-cli", "redis-server", "curl", "go", "git", "tar"}
+
+// readmeSequel is the page that readers follow after the README, on the cluster that the README has started.
+const readmeSequel = "../../docs/first-hour-redis.md"
 
 // TestManual runs the code of the manual as it stands there. Each page has ports and processes of its own, so that the ports are
 // those that are printed. Where a page does not show `katakv up`, it runs all the same.
@@ -39,13 +42,16 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, page := range append(pages, "../../README.md") {
+		if page == readmeSequel {
+			continue
+		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			blocks, err := manual.Read(page)
-			if err != nil {
-				t.Fatal(err)
-			}
 			var s manualScript
-			s.write(blocks)
+			readme := filepath.Base(page) == "README.md"
+			s.begin(readPage(t, page))
+			if s.write(page, readPage(t, page)); readme {
+				s.writeBesideRedis(readmeSequel, readPage(t, readmeSequel))
+			}
 			if len(s.steps) == 0 {
 				return
 			}
@@ -54,7 +60,7 @@ func TestManual(t *testing.T) {
 			defer cancel()
 			cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c",
 				powercut.LeaveToOthers("")+s.text.String())
-			cmd.Env, cmd.Dir = manualReader(t, filepath.Base(page) == "README.md")
+			cmd.Env, cmd.Dir = manualReader(t, readme)
 			out, err := cmd.CombinedOutput()
 			s.check(t, string(out))
 			if err != nil {
@@ -62,6 +68,15 @@ func TestManual(t *testing.T) {
 			}
 		})
 	}
+}
+
+func readPage(t *testing.T, page string) []manual.Block {
+	t.Helper()
+	blocks, err := manual.Read(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return blocks
 }
 
 // manualReader returns the environment and the folder of somebody who follows a page: katakv is installed, and a clone is in ~/katakv.
@@ -99,15 +114,18 @@ func manualReader(t *testing.T, inClone bool) (env []string, dir string) {
 type manualScript struct {
 	text    strings.Builder
 	steps   []manual.Step
-	program string // shown, and not saved yet
+	pages   []string // of each step
+	page    string   // being written
+	program string   // shown, and not saved yet
 }
 
 const manualPreparation = `
 ip link set lo up
+folder=$PWD
 echo silent >~/.curlrc # as on a terminal
 ready() { # LOG: waits until what runs there is ready
 	for _ in $(seq 1800); do
-		grep -qE 'Ctrl-C|listens:' "$1" && return
+		grep -qE 'Ctrl-C|listens:|Ready to accept connections' "$1" && return
 		sleep 0.1
 	done
 	cat "$1"
@@ -115,18 +133,30 @@ ready() { # LOG: waits until what runs there is ready
 }
 `
 
-func (s *manualScript) write(blocks []manual.Block) {
+// begin prepares for the first page.
+func (s *manualScript) begin(blocks []manual.Block) {
 	s.text.WriteString(manualPreparation)
 	serves := false
 	for _, b := range blocks {
 		serves = serves || b.Mode == "server" && strings.HasSuffix(b.Code, "katakv up\n")
-		if b.Mode == "redis" {
-			s.text.WriteString("redis-server --save '' >redis.log &\n")
-		}
 	}
 	if !serves {
 		s.text.WriteString("katakv up >up.log 2>&1 &\nready up.log\n")
 	}
+}
+
+// writeBesideRedis adds a page whose reader has a Redis on the usual port, which must keep its keys and stay writable.
+func (s *manualScript) writeBesideRedis(page string, blocks []manual.Block) {
+	s.text.WriteString("redis-server --save '' >redis.log &\nready redis.log\nredis-cli MSET mine 1 also 2 >/dev/null\n")
+	s.write(page, blocks)
+	const check = "redis-cli INCR mine; redis-cli DBSIZE"
+	s.add(manual.Step{Command: check, Output: "2\n2\n"}, check)
+}
+
+// write adds a page, which begins in the reader's folder.
+func (s *manualScript) write(page string, blocks []manual.Block) {
+	s.page = filepath.Base(page)
+	s.text.WriteString("cd \"$folder\"\n")
 	for _, b := range blocks {
 		switch {
 		case b.Mode == "not-run":
@@ -137,7 +167,7 @@ func (s *manualScript) write(blocks []manual.Block) {
 				s.add(step, step.Command)
 			}
 		case b.Language == "sh" && b.Mode == "server":
-			s.add(manual.Step{Line: b.Line, Output: "..."}, fmt.Sprintf("{\n%s} >server-%d.log 2>&1 &\nready server-%[2]d.log", b.Code, b.Line))
+			s.add(manual.Step{Line: b.Line, Output: "..."}, fmt.Sprintf("{\n%s} >server-%d.log 2>&1 &\nready server-%[2]d.log", b.Code, len(s.steps)))
 		case b.Language == "sh":
 			if s.program != "" {
 				fmt.Fprintf(&s.text, "mkdir ~/program && cd ~/program\ncat >main.go <<'END OF PROGRAM'\n%sEND OF PROGRAM\n", s.program)
@@ -151,7 +181,7 @@ func (s *manualScript) write(blocks []manual.Block) {
 
 func (s *manualScript) add(step manual.Step, code string) {
 	fmt.Fprintf(&s.text, "printf '\\n@@ line %d\\n'\n%s\n", step.Line, code)
-	s.steps = append(s.steps, step)
+	s.steps, s.pages = append(s.steps, step), append(s.pages, s.page)
 }
 
 // check compares what was printed with what the page shows.
@@ -160,10 +190,10 @@ func (s *manualScript) check(t *testing.T, out string) {
 	printed := regexp.MustCompile(`(?m)^@@ line [0-9]+\n`).Split(out, -1)[1:]
 	for i, output := range printed {
 		if step := s.steps[i]; !step.Printed(output) {
-			t.Errorf("line %d: %s\ngot:\n%s\nwant:\n%s", step.Line, step.Command, output, step.Output)
+			t.Errorf("%s:%d: %s\ngot:\n%s\nwant:\n%s", s.pages[i], step.Line, step.Command, output, step.Output)
 		}
 	}
 	if len(printed) < len(s.steps) {
-		t.Errorf("line %d was not reached", s.steps[len(printed)].Line)
+		t.Errorf("%s:%d was not reached", s.pages[len(printed)], s.steps[len(printed)].Line)
 	}
 }

@@ -58,6 +58,7 @@ var models = []struct {
 	{"liveness.pml", livenessBounds, livenessRules},
 	{"moments.pml", momentBounds, momentRules},
 	{"transactions.pml", transactionBounds, transactionRules},
+	{"executor.pml", executorBounds, executorRules},
 }
 
 var livenessBounds = []bound{
@@ -127,6 +128,18 @@ var transactionRules = []rule{
 	{name: "NO_SLOTS"}, {name: "NO_READ_WAIT"}, {name: "NO_WRITE_WAIT"}, {name: "NO_DATES"}, {name: "NO_SETTLED"},
 	{"NO_READ_PART", []string{"TRANSACTIONS=2", "FINISHERS=0"}},
 	{name: "SHOW_COMMIT"}, // not a rule: without a commit nothing would be checked
+}
+
+var executorBounds = []bound{
+	{name: "a group of two, three other writes", defines: []string{"WRITES=3"}},
+	{name: "two workers", full: true, defines: []string{"WORKERS=2", "MEMBERS=1", "WRITES=1"}},
+}
+
+var executorRules = []rule{
+	{name: "NO_VALIDATION"}, {name: "NO_VALIDATED_ERRORS"}, {name: "NO_ABSENCE"}, {name: "NO_READ_KEYS"},
+	{name: "NO_SAVEPOINT"}, {name: "NO_LATE_REPLY"}, {name: "NO_RESERVATION"}, {name: "NO_FRESH_READ"},
+	{name: "NO_DISTRUST"}, {"NO_LOCK_WAIT", []string{"WORKERS=2", "MEMBERS=1", "WRITES=0"}},
+	{name: "SHOW_RETRY"}, // not a rule: without a second attempt reservations would not be checked
 }
 
 // TestRightModelHolds verifies the models as they are.

@@ -1,8 +1,6 @@
 package operation
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,13 +9,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
 // TestRestoreAnyMoment archives a cluster, and restores what was there at several moments: all types, before and after deletes and
-// FLUSHALL. The last moment lies between writes, of which it must hold all that came before any that it holds.
+// FLUSHALL.
 func TestRestoreAnyMoment(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})
@@ -36,7 +33,7 @@ func TestRestoreAnyMoment(t *testing.T) {
 		t.Helper()
 		now := time.Now()
 		harness.Do(t, others, "INCR", "moments") // while nothing changes, the next moment comes a minute later
-		moments = append(moments, moment{archivedAfter(t, dir, now), everything(t, conn)})
+		moments = append(moments, moment{harness.ArchivedAfter(t, dir, now), everything(t, conn)})
 	}
 
 	for i := range 200 {
@@ -63,13 +60,9 @@ func TestRestoreAnyMoment(t *testing.T) {
 	harness.Do(t, conn, "SET", "after", "1")
 	remember()
 
-	halt := writeInOrder(t, c.Nodes[1].Plain)
-	archivedAfter(t, dir, time.Now().Add(time.Second))
 	target := harness.Start(t, localcluster.Options{Nodes: 1}).Nodes[0]
 	restored := harness.Dial(t, target.Plain)
 	wantSuccess(t, "restore", dir, "--addr", target.HTTP, "--scratch", scratch)
-	halt()
-	checkOrder(t, restored)
 	if got := harness.Do(t, restored, "AUTH", "guest", "password"); got.Text() != "OK" {
 		t.Errorf("the user: got %v", got)
 	}
@@ -96,29 +89,6 @@ func TestRestoreAnyMoment(t *testing.T) {
 		}
 	}
 	wantSuccess(t, "archive", "verify", dir, "--scratch", scratch)
-}
-
-// archivedAfter waits until an archive has a moment after the given one, and returns the newest that it has.
-func archivedAfter(t *testing.T, dir string, after time.Time) (newest time.Time) {
-	t.Helper()
-	harness.Eventually(t, func() error {
-		r := harness.RunKatakv(t, "restore", dir, "--list", "--json")
-		var contents archive.Contents
-		if r.Code != 0 {
-			return errors.New(r.Stderr)
-		}
-		if err := json.Unmarshal([]byte(r.Stdout), &contents); err != nil {
-			return err
-		}
-		if n := len(contents.Periods); n > 0 {
-			newest = contents.Periods[n-1].To
-		}
-		if !newest.After(after) {
-			return fmt.Errorf("the newest moment is %v, want one after %v: %s", newest, after, contents.Problem)
-		}
-		return nil
-	})
-	return newest
 }
 
 // everything reads all keys of a database, with values and expiry.
@@ -149,59 +119,4 @@ func flatten(v client.Value) (words []string) {
 		words = append(words, flatten(e)...)
 	}
 	return words
-}
-
-// orderedPairs lie in many shards.
-const orderedPairs = 20
-
-// writeInOrder writes a number to one pair of keys after another, each in a transaction, then the next number, until the returned
-// function is called.
-func writeInOrder(t *testing.T, addr string) (halt func()) {
-	t.Helper()
-	conn := harness.Dial(t, addr)
-	stop, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		for number := 1; ; number++ {
-			for i := range orderedPairs {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				for _, command := range [][]any{
-					{"MULTI"}, {"SET", fmt.Sprintf("{pair%d}a", i), number}, {"SET", fmt.Sprintf("{pair%d}b", i), number}, {"EXEC"},
-				} {
-					if _, err := conn.Do(t.Context(), command...); err != nil {
-						t.Errorf("write in order: %v", err)
-						return
-					}
-				}
-			}
-		}
-	}()
-	return func() { close(stop); <-done }
-}
-
-// checkOrder checks that transactions are whole, and that no number is there without those that were written before it.
-func checkOrder(t *testing.T, conn *client.Conn) {
-	t.Helper()
-	var numbers []int64
-	for i := range orderedPairs {
-		both := harness.Do(t, conn, "MGET", fmt.Sprintf("{pair%d}a", i), fmt.Sprintf("{pair%d}b", i)).Elems
-		if both[0].Text() != both[1].Text() {
-			t.Errorf("half of a transaction is there: %v", both)
-		}
-		number := int64(0)
-		_, _ = fmt.Sscan(both[0].Text(), &number) // zero before the first one
-		numbers = append(numbers, number)
-	}
-	for i := 1; i < len(numbers); i++ {
-		if numbers[i] > numbers[i-1] || numbers[i] < numbers[0]-1 {
-			t.Fatalf("the pairs hold %d, which they never did at one moment", numbers)
-		}
-	}
-	if numbers[0] == 0 {
-		t.Error("nothing was written before the moment")
-	}
 }

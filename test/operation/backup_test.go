@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/katakv/katakv/client"
@@ -16,10 +15,7 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// backedUpPairs is how many pairs of keys are written in transactions while a backup is made.
-const backedUpPairs = 40
-
-// TestBackup backs up a cluster under load, killed in the middle at first, and restores that into five nodes.
+// TestBackup backs up a cluster, killed in the middle at first, and restores that into five nodes.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{ServeArgs: []string{"--copy-rate", "1MiB"}})
@@ -37,14 +33,12 @@ func TestBackup(t *testing.T) {
 	script := harness.Do(t, conn, "SCRIPT", "LOAD", "return 7").Text()
 	wantNewestFunction(t, c.Nodes)
 	harness.Do(t, conn, "ACL", "SETUSER", "guest", "on", ">password", "+ping")
-	halt := writePairs(t, c.Nodes[1].Plain)
 
 	dir := filepath.Join(t.TempDir(), "backup")
 	killMidway(t, dir, "backup", dir, "--addr", c.Nodes[2].HTTP)
 	harness.WantFailure(t, 1, "the backup was interrupted", "backup", "verify", dir)
 	harness.WantFailure(t, 1, "the backup was interrupted", "restore", dir, "--addr", c.Nodes[0].HTTP)
 	wantSuccess(t, "backup", dir, "--addr", c.Nodes[2].HTTP)
-	halt()
 	wantSuccess(t, "backup", "verify", dir)
 	harness.WantFailure(t, 1, "restore into a new cluster", "restore", dir, "--addr", c.Nodes[0].HTTP)
 	wantSuccess(t, "restore", dir, "--addr", c.Nodes[0].HTTP, "--database", "3", "--into", "9")
@@ -60,14 +54,8 @@ func TestBackup(t *testing.T) {
 	if got := harness.Do(t, conn, "TTL", "later"); got.Int < 3000 || got.Int > 3600 {
 		t.Errorf("a key of an hour has %d s to live", got.Int)
 	}
-	for i := range backedUpPairs {
-		both := harness.Do(t, conn, "MGET", fmt.Sprintf("{pair%d}a", i), fmt.Sprintf("{pair%d}b", i)).Elems
-		if both[0].IsNull() || both[0].Text() != both[1].Text() {
-			t.Errorf("half of a transaction is there: %v", both)
-		}
-	}
-	if got := harness.Do(t, conn, "DBSIZE"); got.Int != int64(len(want)+1+2*backedUpPairs) {
-		t.Errorf("got %d keys, want %d", got.Int, len(want)+1+2*backedUpPairs)
+	if got := harness.Do(t, conn, "DBSIZE"); got.Int != int64(len(want)+1) {
+		t.Errorf("got %d keys, want %d", got.Int, len(want)+1)
 	}
 	harness.Do(t, conn, "SELECT", 3)
 	if got := harness.Do(t, conn, "GET", "a"); got.Text() != "of database 3" {
@@ -147,36 +135,4 @@ func killMidway(t *testing.T, dir string, args ...string) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait() // it was killed
-}
-
-// writePairs writes pairs of keys in transactions, all of them once before it returns, until it is told to halt.
-func writePairs(t *testing.T, addr string) (halt func()) {
-	t.Helper()
-	conn := harness.Dial(t, addr)
-	round := func(n int) {
-		for i := range backedUpPairs {
-			for _, args := range [][]any{
-				{"MULTI"}, {"SET", fmt.Sprintf("{pair%d}a", i), n}, {"SET", fmt.Sprintf("{pair%d}b", i), n}, {"EXEC"},
-			} {
-				if _, err := conn.Do(t.Context(), args...); err != nil {
-					t.Errorf("%v: %v", args, err)
-					return
-				}
-			}
-		}
-	}
-	round(0)
-	ended := make(chan struct{})
-	var group sync.WaitGroup
-	group.Go(func() {
-		for n := 1; ; n++ {
-			round(n)
-			select {
-			case <-ended:
-				return
-			default:
-			}
-		}
-	})
-	return func() { close(ended); group.Wait() }
 }

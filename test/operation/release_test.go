@@ -19,24 +19,28 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// releaseHost is where the nodes of a release's cluster listen now. They keep their ports, which others may use on 127.0.0.1.
-const releaseHost = "127.0.7.1"
-
-// TestDataOfTheRelease opens what the first release has written: `up --shards 6`, killed, so that entries wait in the logs.
-// One of the shards was split while there were writes.
-func TestDataOfTheRelease(t *testing.T) {
-	t.Parallel()
-	dir := unpack(t, "testdata/data-a66fdf9.tar.zst")
+// startSample starts the cluster in a release's sample. Its nodes keep their ports, which others may use on 127.0.0.1, so they
+// listen on another loopback host. peerPort is that of one node.
+func startSample(t *testing.T, sample, host, peerPort string) *localcluster.Cluster {
+	t.Helper()
+	dir := unpack(t, sample)
 	layout := filepath.Join(dir, "cluster.json")
 	addresses, err := os.ReadFile(layout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	addresses = bytes.ReplaceAll(addresses, []byte("127.0.0.1"), []byte(releaseHost))
+	addresses = bytes.ReplaceAll(addresses, []byte("127.0.0.1"), []byte(host))
 	if err := os.WriteFile(layout, addresses, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := harness.Start(t, localcluster.Options{Dir: dir, ServeArgs: []string{"--join", releaseHost + ":27777"}})
+	return harness.Start(t, localcluster.Options{Dir: dir, ServeArgs: []string{"--join", host + ":" + peerPort}})
+}
+
+// TestDataOfTheRelease opens what the first release has written: `up --shards 6`, killed, so that entries wait in the logs.
+// One of the shards was split while there were writes.
+func TestDataOfTheRelease(t *testing.T) {
+	t.Parallel()
+	c := startSample(t, "testdata/data-a66fdf9.tar.zst", "127.0.7.1", "27777")
 
 	conn := harness.Dial(t, c.Nodes[2].Plain)
 	if got := harness.Do(t, conn, "KATA", "ONCE", "req-1", "INCRBY", "once", "5"); got.Int != 5 {

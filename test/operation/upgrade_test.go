@@ -1,51 +1,47 @@
 package operation
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
-// nextLevel is what the next release supports.
-const nextLevel = katakv.MaxFeatureLevel + 1
+// The previous release, and the highest feature level that it supports.
+const (
+	previousRelease                     = "e2608343"
+	previousLevel   katakv.FeatureLevel = 10
+)
 
-// nextSource is what the next release changes in this one's source: a feature level more, and a command that needs it.
-var nextSource = []struct{ file, was, is string }{
-	{
-		"featurelevel.go", fmt.Sprint("MaxFeatureLevel FeatureLevel = ", katakv.MaxFeatureLevel),
-		fmt.Sprint("MaxFeatureLevel FeatureLevel = ", nextLevel),
-	},
-	{"internal/store/command/strings.go", "// stringReply returns", fmt.Sprintf(`var _ = register(&Spec{
-	Name: "getnew", Syntax: "key", Arity: 2, Flags: SpecReadOnly, Group: GroupString, Exec: get, FeatureLevel: %d,
-})
-
-// stringReply returns`, nextLevel)},
-}
-
-// buildNext builds the program of the next release.
-func buildNext(t *testing.T) string {
+// buildPrevious builds the program of the previous release from the history of the repository.
+func buildPrevious(t *testing.T) string {
 	t.Helper()
-	changed := map[string][]byte{}
-	for _, change := range nextSource {
-		file := filepath.Join("../..", change.file)
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.Contains(string(text), change.was) {
-			t.Fatalf("%s does not hold %q", file, change.was)
-		}
-		changed[file] = []byte(strings.Replace(string(text), change.was, change.is, 1))
+	dir := t.TempDir()
+	git := require.Tool(t, "git")
+	if exec.CommandContext(t.Context(), git, "cat-file", "-e", previousRelease+"^{commit}").Run() != nil {
+		t.Skipf("release %s is not in this clone: git fetch --unshallow", previousRelease)
 	}
-	return buildChanged(t, changed)
+	for _, args := range [][]string{
+		{git, "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), previousRelease},
+		{"tar", "-C", dir, "-xf", filepath.Join(dir, "source.tar")},
+		{"go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", "previous", "./cmd/katakv"},
+	} {
+		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	return filepath.Join(dir, "previous")
 }
 
 // buildChanged builds the program with another text in some source files.
@@ -81,8 +77,9 @@ func buildChanged(t *testing.T, changed map[string][]byte) string {
 // release is a cluster whose nodes are replaced one at a time.
 type release struct {
 	*localcluster.Cluster
-	programs map[int]string // by node; none: this one
+	programs map[int]string // by node
 	replaced int            // how often a node was
+	ledger   ledger
 }
 
 // replace stops a node as operators do and starts another program on its data, while clients of the other nodes write and
@@ -94,6 +91,7 @@ func (r *release) replace(t *testing.T, n *localcluster.Node, program string) {
 	ws.Avoid(n.Plain)
 	ws.Start()
 	defer ws.Halt()
+	finish := r.ledger.start(t, slices.DeleteFunc(slices.Clone(r.Nodes), func(other *localcluster.Node) bool { return other == n }))
 	ws.WaitProgress(t, 5)
 	if err := n.Terminate(); err != nil {
 		t.Fatal(err)
@@ -108,7 +106,9 @@ func (r *release) replace(t *testing.T, n *localcluster.Node, program string) {
 	}
 	ws.WaitProgress(t, 5)
 	ws.Halt()
+	finish()
 	ws.Check(t)
+	r.ledger.check(t, n.Plain)
 	if failed := ws.Failures(); failed > 0 {
 		t.Errorf("%d writes failed while node %d was replaced", failed, n.ID)
 	}
@@ -127,45 +127,62 @@ func (r *release) wantLevel(t *testing.T, level katakv.FeatureLevel, why string)
 	}
 }
 
-// TestUpgradeNodeByNode replaces the program of each node by that of the next release, with a way back until the last one.
+// TestUpgradeNodeByNode upgrades a cluster of the previous release to this commit, one node at a time and under load, with a
+// rollback of the last node. The cluster is backed up while its nodes differ, and archived throughout.
 func TestUpgradeNodeByNode(t *testing.T) {
-	next := buildNext(t)
-	r := &release{programs: map[int]string{}}
+	previous := buildPrevious(t)
+	r := &release{programs: map[int]string{1: previous, 2: previous, 3: previous}}
 	r.Cluster = harness.Start(t, localcluster.Options{Shards: 5, Wrap: func(n *localcluster.Node, cmd *exec.Cmd) error {
-		if program := r.programs[n.ID]; program != "" {
-			cmd.Path = program
-		}
+		cmd.Path = r.programs[n.ID]
 		return nil
 	}})
-	r.wantLevel(t, katakv.MaxFeatureLevel, "")
-	r.replace(t, r.Nodes[0], next)
-	r.replace(t, r.Nodes[1], next)
-	r.wantLevel(t, katakv.MaxFeatureLevel, "n3 supports")
-	harness.RunKatakv(t, "put", "user:101", "Alice", "--addr", r.Nodes[2].Plain)
-	if got := harness.RedisCLI(t, r.Nodes[0].Plain, "GETNEW", "user:101"); !strings.Contains(got, "needs feature level") {
-		t.Errorf("a command of the next level: got %q, want a refusal that tells why", got)
-	}
+	r.wantLevel(t, previousLevel, "")
+	archive, mixedBackup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	harness.Change(t, r.Cluster, "set", "archive="+archive)
+	r.ledger.fill(t, r.Nodes[0].Plain)
 
-	harness.Change(t, r.Cluster, "set", fmt.Sprint("max-feature-level=", katakv.MaxFeatureLevel))
-	r.replace(t, r.Nodes[2], next)
-	r.wantLevel(t, katakv.MaxFeatureLevel, "max-feature-level holds it back")
+	r.replace(t, r.Nodes[0], harness.Executable)
+	r.replace(t, r.Nodes[1], harness.Executable)
+	r.wantLevel(t, previousLevel, "n3 supports")
+	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
+	r.wantRestored(t, mixedBackup)
+
+	harness.Change(t, r.Cluster, "set", fmt.Sprint("max-feature-level=", previousLevel))
 	r.replace(t, r.Nodes[2], harness.Executable)
+	r.wantLevel(t, previousLevel, "max-feature-level holds it back")
+	r.replace(t, r.Nodes[2], previous)
 	harness.Change(t, r.Cluster, "set", "max-feature-level=0")
-	r.wantLevel(t, katakv.MaxFeatureLevel, "n3 supports")
+	r.wantLevel(t, previousLevel, "n3 supports")
 
-	r.replace(t, r.Nodes[2], next)
-	r.wantLevel(t, nextLevel, "")
-	for _, n := range r.Nodes {
-		if got := harness.RedisCLI(t, n.Plain, "GETNEW", "user:101"); got != "Alice" {
-			t.Errorf("node %d: a command of the new level: got %q, want Alice", n.ID, got)
-		}
-	}
+	r.replace(t, r.Nodes[2], harness.Executable)
+	r.wantLevel(t, katakv.MaxFeatureLevel, "")
+	r.ledger.start(t, r.Nodes)()
+	harness.SameChecksums(t, r.Cluster)
+	finished := time.Now()
+	harness.Do(t, harness.Dial(t, r.Nodes[0].Plain), "SET", "upgraded", 1) // an idle cluster has a restore point only once a minute
+	harness.ArchivedAfter(t, archive, finished)
+	r.wantRestored(t, archive, "--scratch", t.TempDir())
+
 	if err := r.Nodes[2].Terminate(); err != nil {
 		t.Fatal(err)
 	}
-	harness.WantFailure(t, 1, "start a newer katakv", r.Nodes[2].Args()...)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, previous, r.Nodes[2].Args()...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "start a newer katakv") {
+		t.Errorf("the previous release on upgraded data: got %v, want a refusal:\n%s", err, out)
+	}
 	if err := r.Nodes[2].Start(); err != nil {
 		t.Fatal(err)
 	}
 	harness.Eventually(t, func() error { return r.Nodes[2].Ready(t.Context()) })
+}
+
+// wantRestored restores a backup or an archive into a new cluster, and checks the ledger there.
+func (r *release) wantRestored(t *testing.T, args ...string) {
+	t.Helper()
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2})
+	wantSuccess(t, append([]string{"restore", "--addr", c.Nodes[0].HTTP}, args...)...)
+	r.ledger.check(t, c.Nodes[0].Plain)
+	c.Stop()
 }

@@ -14,6 +14,7 @@ var cgroupControllers = []struct {
 	file  string
 }{
 	{"", "sys/fs/cgroup", "memory.max"},
+	{"", "sys/fs/cgroup", "memory.high"}, // above it the kernel throttles the process: systemd's MemoryHigh=
 	{"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes"},
 }
 

@@ -27,6 +27,12 @@ func TestContainerMemory(t *testing.T) {
 			"proc/self/cgroup": "0::/system.slice/kata.service/node-1\n", v2 + "/system.slice/kata.service/node-1/memory.max": "max\n",
 			v2 + "/system.slice/kata.service/memory.max": "1073741824\n", v2 + "/system.slice/memory.max": "8589934592\n",
 		}, 1 << 30},
+		{"version 2, only a throttling limit", map[string]string{
+			"proc/self/cgroup": "0::/a\n", v2 + "/a/memory.max": "max\n", v2 + "/a/memory.high": "4096\n",
+		}, 4096},
+		{"version 2, throttled by the group above", map[string]string{
+			"proc/self/cgroup": "0::/a/b\n", v2 + "/a/b/memory.max": "8192\n", v2 + "/a/b/memory.high": "max\n", v2 + "/a/memory.high": "4096\n",
+		}, 4096},
 		{"version 2, the group above has more", map[string]string{
 			"proc/self/cgroup": "0::/a/b\n", v2 + "/a/b/memory.max": "4096\n", v2 + "/a/memory.max": "8192\n",
 		}, 4096},

@@ -21,6 +21,9 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -95,6 +98,25 @@ func (b *fakeBackend) Audit(katakv.ShardID) (katakv.Index, error) { return b.rep
 
 func (b *fakeBackend) AuditReport(katakv.ShardID) (command.AuditReport, error) {
 	return b.report, b.sumErr
+}
+
+func (b *fakeBackend) TakeSnapshot(context.Context) (command.SnapshotID, []cuts.Pinned, error) {
+	return 7, []cuts.Pinned{{Position: cuts.Position{Shard: 1, Index: 20}, Node: 1}}, nil
+}
+
+func (b *fakeBackend) SendChanges(_ context.Context, request *standby.Request, w io.Writer) error {
+	_, err := fmt.Fprintf(w, "changes %+v", request.Denied)
+	return err
+}
+
+func (b *fakeBackend) SendCopy(_ context.Context, request *standby.Request, w io.Writer) error {
+	_, err := fmt.Fprintf(w, "copy %d", request.Slot)
+	return err
+}
+
+func (b *fakeBackend) SendSnapshot(_ context.Context, request backup.SnapshotRequest, w io.Writer) error {
+	_, err := io.WriteString(w, "without functions: "+request.WithoutFunctions)
+	return err
 }
 
 func (b *fakeBackend) Backup(_ context.Context, _ []katakv.ShardID, _ int, w io.Writer) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/standby"
 )
 
 // peerTokenLife is how long a token is valid with which this node asks others for a user.
@@ -49,11 +50,22 @@ var commandForPath = map[string]string{
 
 	backupExtrasPath:  "save",
 	restoreExtrasPath: "restore",
+	takeSnapshotPath:  "save",
+	sendSnapshotPath:  "save",
+
+	standby.ChangesPath: "save",
+	standby.CopyPath:    "save",
 }
 
 // allKeysPaths read or write all keys. The user must be allowed to run the command on every key.
 var allKeysPaths = map[string]bool{
 	"/v1/backup": true, restorePath: true, backupExtrasPath: true, restoreExtrasPath: true,
+	takeSnapshotPath: true, sendSnapshotPath: true, standby.ChangesPath: true, standby.CopyPath: true,
+}
+
+// readerPaths reveal only keys, so they are also open to users who can read every key through the Redis ports.
+var readerPaths = map[string]bool{
+	takeSnapshotPath: true, sendSnapshotPath: true, standby.ChangesPath: true, standby.CopyPath: true,
 }
 
 // defaultCommand needs the permission to change the cluster.
@@ -108,6 +120,9 @@ func requiredCommand(path string) string {
 }
 
 func mayUsePath(user *access.User, path string) bool {
+	if readerPaths[path] && mayReadEverything(user) {
+		return true
+	}
 	if allKeysPaths[path] {
 		return user.MayRunOnAll(requiredCommand(path))
 	}

@@ -33,6 +33,7 @@ func guarded(t *testing.T) *placement.Map {
 		"watcher": "on >" + longPassword + " +info",
 		"app":     "on >secret ~app:* +@read +@write",
 		"keeper":  "on >right allkeys +save",
+		"reader":  "on >right allkeys +@read +@connection +info",
 		"part":    "on >right ~app:* +@all",
 		"off":     "off >right allkeys +@all",
 	} {
@@ -88,6 +89,15 @@ func TestWhoMayDoWhat(t *testing.T) {
 		{"POST", "/v1/cluster/apply", basic("admin", "right"), 400}, // allowed, and empty
 		{"GET", "/v1/backup?shards=1", basic("keeper", "right"), 200},
 		{"GET", "/v1/backup?shards=1", basic("part", "right"), 403}, // there are keys that he may not read
+		{"GET", "/v1/backup?shards=1", basic("reader", "right"), 403},
+		{"POST", "/v1/snapshot", basic("keeper", "right"), 200},
+		{"POST", "/v1/snapshot", basic("reader", "right"), 200},
+		{"POST", "/v1/snapshot", basic("part", "right"), 403},
+		{"POST", "/v1/snapshot", basic("watcher", longPassword), 403},
+		{"GET", "/v1/snapshot/shards?id=7&shards=1", basic("keeper", "right"), 200},
+		{"GET", "/v1/snapshot/shards?id=7&shards=1", basic("reader", "right"), 200},
+		{"GET", "/v1/snapshot/shards?shards=1", basic("reader", "right"), 400},
+		{"GET", "/v1/snapshot/shards?id=7&shards=1", basic("app", "secret"), 403},
 		{"POST", "/v1/restore", basic("part", "right"), 403},
 		{"GET", "/v1//node", basic("watcher", longPassword), 403},
 		{"GET", "/v1/kv/app:1", "", 403},

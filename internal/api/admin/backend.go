@@ -8,6 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -49,6 +52,16 @@ type Backend interface {
 	// Backup writes the state of shards at one moment to w, at the given rate at most. If it fails before it has
 	// written anything, the error may be a *katakv.Error.
 	Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, w io.Writer) error
+
+	// TakeSnapshot makes the leaders of all shards pin one consistent snapshot. SendSnapshot is Backup for the shards
+	// that this node has pinned. Their errors may be a *katakv.Error.
+	TakeSnapshot(ctx context.Context) (command.SnapshotID, []cuts.Pinned, error)
+	SendSnapshot(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error
+
+	// SendChanges and SendCopy answer a standby cluster with encoded messages. SendCopy needs a replica of the shard on
+	// this node.
+	SendChanges(ctx context.Context, request *standby.Request, w io.Writer) error
+	SendCopy(ctx context.Context, request *standby.Request, w io.Writer) error
 
 	// Run executes a batch of operations, and fills their replies.
 	Run(ctx context.Context, batch router.Batch)

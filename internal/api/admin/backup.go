@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -41,6 +43,16 @@ func newBackups(backend Backend) *backups {
 
 // send streams the shards in the format of backup.Send.
 func (b *backups) send(w http.ResponseWriter, r *http.Request) {
+	sendShards(w, r, minBackupRate, func(shards []katakv.ShardID, rate int, out io.Writer) error {
+		return b.backend.Backup(r.Context(), shards, rate, out)
+	})
+}
+
+// sendShards parses the parameters shards and rate, and answers with what send writes.
+func sendShards(
+	w http.ResponseWriter, r *http.Request, minRate int,
+	send func(shards []katakv.ShardID, rate int, out io.Writer) error,
+) {
 	var shards []katakv.ShardID
 	for text := range strings.SplitSeq(r.URL.Query().Get("shards"), ",") {
 		id, err := strconv.ParseUint(text, 10, 64)
@@ -51,8 +63,8 @@ func (b *backups) send(w http.ResponseWriter, r *http.Request) {
 		shards = append(shards, katakv.ShardID(id))
 	}
 	rate, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("rate"), strconv.Itoa(math.MaxInt)))
-	if err != nil || rate < minBackupRate {
-		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("rate is in bytes a second, and at least %d", minBackupRate))
+	if err != nil || rate < minRate {
+		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("rate is in bytes a second, and at least %d", minRate))
 		return
 	}
 	if r.Method == http.MethodHead {
@@ -60,7 +72,7 @@ func (b *backups) send(w http.ResponseWriter, r *http.Request) {
 	}
 	liftDeadlines(w)
 	out := &chunkWriter{w: w}
-	err = b.backend.Backup(r.Context(), shards, rate, out)
+	err = send(shards, rate, out)
 	switch {
 	case err == nil:
 	case out.started:
@@ -109,6 +121,8 @@ func maxBody(r *http.Request) int64 {
 		return backup.MaxFrameBytes
 	case restoreExtrasPath:
 		return maxExtrasBytes
+	case standby.ChangesPath, standby.CopyPath:
+		return standby.MaxRequestBytes
 	}
 	return maxBodyBytes
 }
@@ -154,7 +168,6 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	limits := command.DefaultLimits()
 	limits.MaxValueBytes = t.Map.Settings.MaxValueBytes
-	calls := make([]router.Call, len(operations))
 	for i := range operations {
 		if err := limits.Check(&operations[i]); err != nil {
 			writeFailure(w, err)
@@ -164,13 +177,9 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 			writeFailure(w, command.FeatureLevelError("what the backup holds", level, t.Map.FeatureLevel))
 			return
 		}
-		calls[i].Operation = operations[i]
 	}
-	if len(calls) > 0 {
-		b.backend.Run(r.Context(), router.Batch{Mode: router.Forward, Calls: calls})
-	}
-	for i := range calls {
-		if err := calls[i].Reply.Err; err != nil {
+	for _, batch := range backup.Batches(operations) {
+		if _, err := b.run(r.Context(), batch...); err != nil {
 			writeFailure(w, err)
 			return
 		}

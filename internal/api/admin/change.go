@@ -102,6 +102,8 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 		return fmt.Errorf("%v: use ACL SETUSER on a Redis port", c)
 	case c.AddNode != nil && c.AddNode.FeatureLevel == 0: // it can only be planned
 		c.AddNode.FeatureLevel = m.FeatureLevel
+	case c.SetFollow != nil && c.SetFollow.Resync && c.SetFollow.Follow == "":
+		c.SetFollow.Follow = m.Settings.Follow
 	case c.BeginMove != nil && c.BeginMove.Configured == 0:
 		c.BeginMove.Configured = configured(c.BeginMove.Shard)
 	case c.CancelMove != nil && c.CancelMove.Configured == 0:
@@ -157,6 +159,9 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	}
 	if change.SetFollow != nil && change.SetFollow.Follow == "" && t.Map.Settings.Follow != "" {
 		plan.Risks = append(plan.Risks, lostWith(survey))
+	}
+	if change.SetFollow != nil && change.SetFollow.Resync {
+		plan.Risks = append(plan.Risks, "keys that the primary lacks are deleted from this cluster")
 	}
 	// Moves do not reduce this: the new replica counts once it has caught up, and the old one leaves at the same
 	// moment.

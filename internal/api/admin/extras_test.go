@@ -64,7 +64,7 @@ func TestExtras(t *testing.T) {
 	if err != nil || len(extras.Users) != 0 || len(extras.Scripts) != 1 || len(extras.LeftOut) != 1 || !strings.Contains(extras.LeftOut[0], "acl|list") {
 		t.Errorf("who may not see users gets %+v, %v", extras, err)
 	}
-	if extras, err = from.Extras(as(t, "admin")); err != nil || len(extras.Users) != 7 || len(extras.LeftOut) != 0 {
+	if extras, err = from.Extras(as(t, "admin")); err != nil || len(extras.Users) != 8 || len(extras.LeftOut) != 0 {
 		t.Fatalf("got %+v, %v", extras, err)
 	}
 
@@ -77,17 +77,17 @@ func TestExtras(t *testing.T) {
 	into := adminapi.BackupClient{Address: serve(t, empty), Timeout: time.Minute}
 	for _, ctx := range []context.Context{t.Context(), as(t, "admin")} { // the second time as after a lost answer
 		written, err := into.WriteExtras(ctx, extras)
-		if err != nil || !reflect.DeepEqual(written, backup.ExtrasWritten{Users: 7, Scripts: 1}) {
+		if err != nil || !reflect.DeepEqual(written, backup.ExtrasWritten{Users: 8, Scripts: 1}) {
 			t.Errorf("got %+v, %v", written, err)
 		}
 	}
-	if len(empty.clusterMap.Users) != 7 || !reflect.DeepEqual(empty.scripts, old.scripts) {
+	if len(empty.clusterMap.Users) != 8 || !reflect.DeepEqual(empty.scripts, old.scripts) {
 		t.Errorf("the cluster has %d users and the scripts %q", len(empty.clusterMap.Users), empty.scripts)
 	}
 
 	extras.Users = extras.Users[:1]
 	written, err := into.WriteExtras(as(t, "admin"), extras)
-	if err != nil || written.Users != 0 || !reflect.DeepEqual(written.LeftOut, []string{"users: the cluster has users of its own, and keeps them"}) || len(empty.clusterMap.Users) != 7 {
+	if err != nil || written.Users != 0 || !reflect.DeepEqual(written.LeftOut, []string{"users: the cluster has users of its own, and keeps them"}) || len(empty.clusterMap.Users) != 8 {
 		t.Errorf("a cluster with other users: got %+v, %v", written, err)
 	}
 }

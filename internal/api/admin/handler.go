@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -21,7 +22,7 @@ func newHandler(g *authorizer, kv http.Handler, stopping <-chan struct{}) http.H
 	for path, serve := range getRoutes(g, requests, stopping) {
 		mux.HandleFunc(path, allowGet(serve))
 	}
-	for path, serve := range postRoutes(g) {
+	for path, serve := range allPostRoutes(g) {
 		mux.HandleFunc(path, allowPost(serve))
 	}
 	mux.HandleFunc(sessionPath, g.session)
@@ -52,7 +53,7 @@ func Routes() []string {
 	for path := range getRoutes(&authorizer{}, newRequestMetrics(), nil) {
 		routes = append(routes, http.MethodGet+" "+path)
 	}
-	for path := range postRoutes(&authorizer{}) {
+	for path := range allPostRoutes(&authorizer{}) {
 		routes = append(routes, http.MethodPost+" "+path)
 	}
 	return routes
@@ -78,9 +79,18 @@ func getRoutes(g *authorizer, requests *requestMetrics, stopping <-chan struct{}
 		"/v1/databases": b.databases,
 
 		backupExtrasPath: b.extras,
+		sendSnapshotPath: b.sendSnapshot,
 
 		"/metrics": newMetricsHandler(g.backend, requests).ServeHTTP,
 	}
+}
+
+// allPostRoutes returns the routes that change something, and those that take a snapshot or serve a standby.
+func allPostRoutes(g *authorizer) map[string]http.HandlerFunc {
+	routes := postRoutes(g)
+	routes[takeSnapshotPath] = newBackups(g.backend).takeSnapshot
+	routes[standby.ChangesPath], routes[standby.CopyPath] = g.sendChanges, g.sendCopy
+	return routes
 }
 
 // allowGet refuses methods other than GET and HEAD.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -52,6 +53,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Protected refuses clients on other machines while the default user may do everything without a password.
 	Protected bool
+	// Announce returns the value of discovery.Header for responses to /healthz; nil: there is no such header.
+	Announce func() string
 	// MaxConnections is the limit on connections; zero: DefaultMaxConnections, or fewer if few files may be open.
 	MaxConnections int
 }
@@ -80,9 +83,9 @@ func New(config Config) *Server {
 		listener: newBoundedListener(config.Listener,
 			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
 		http: &http.Server{
-			Handler: answering(
+			Handler: answering(announcing(config.Announce,
 				newHandler(&authorizer{config.Backend, auth.New(config.Logger), config.Protected},
-					config.KV, stopping)),
+					config.KV, stopping))),
 			ReadHeaderTimeout: readHeaderTimeout,
 			ReadTimeout:       readTimeout,
 			WriteTimeout:      writeTimeout,
@@ -100,6 +103,16 @@ func New(config Config) *Server {
 			ErrorLog: slog.NewLogLogger(config.Logger.Handler(), slog.LevelDebug),
 		},
 	}
+}
+
+// announcing returns a handler that adds the node's announcement to responses to /healthz.
+func announcing(announce func() string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if announce != nil && r.URL.Path == "/healthz" {
+			w.Header().Set(discovery.Header, announce())
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // Start serves in the background until [Server.Stop]. Call it once.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	BackupStall = 30 * time.Second
 	// MaxRestores bounds how many frames a node restores at a time, and so their memory: only one of them may be large.
 	MaxRestores = 32
+	// snapshotTimeout has room for all attempts of a node to take a snapshot, and the pauses between them.
+	snapshotTimeout = time.Minute
 )
 
 // Databases is the answer of /v1/databases: how many keys each database has. Empty ones are left out.
@@ -44,6 +47,8 @@ type BackupClient struct {
 	Timeout time.Duration
 	// Rate limits how many bytes a second each node sends for a backup; zero: the limit for copying replicas.
 	Rate int64
+	// SharedRate divides Rate among the nodes that send a snapshot.
+	SharedRate bool
 }
 
 // Look implements backup.Source and backup.Target.
@@ -73,7 +78,7 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 		}
 		address := addresses[s.Leader]
 		if address == "" {
-			return nil, fmt.Errorf("%v has no leader", s.ID)
+			return nil, fmt.Errorf("%v %w", s.ID, backup.ErrNoLeader)
 		}
 		out.Leaders[address] = append(out.Leaders[address], s.ID)
 	}
@@ -85,15 +90,42 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 
 // Open implements backup.Source.
 func (c BackupClient) Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error) {
+	return openShards(ctx, address+"/v1/backup?", shards, c.Rate)
+}
+
+// TakeSnapshot implements backup.SnapshotSource.
+func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout+c.Timeout)
+	defer cancel()
+	snapshot := &backup.Snapshot{}
+	if err := exchange(ctx, fetchClient, http.MethodPost, c.Address+"/v1/snapshot", http.NoBody, snapshot); err != nil {
+		return nil, fmt.Errorf("node at %s: %w", c.Address, markFinal(err))
+	}
+	return snapshot, nil
+}
+
+// OpenSnapshot implements backup.SnapshotSource.
+func (c BackupClient) OpenSnapshot(
+	ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, nodes int,
+) (io.ReadCloser, error) {
+	rate := c.Rate
+	if c.SharedRate && rate > 0 {
+		rate = max(rate/int64(nodes), 1)
+	}
+	return openShards(ctx, fmt.Sprintf("%s/v1/snapshot/shards?id=%d&", address, id), shards, rate)
+}
+
+// openShards completes the query of url, and returns the body of the answer.
+func openShards(ctx context.Context, url string, shards []katakv.ShardID, rate int64) (io.ReadCloser, error) {
 	names := make([]string, len(shards))
 	for i, id := range shards {
 		names[i] = strconv.FormatUint(uint64(id), 10)
 	}
-	path := "/v1/backup?shards=" + strings.Join(names, ",")
-	if c.Rate > 0 {
-		path += fmt.Sprintf("&rate=%d", c.Rate)
+	url += "shards=" + strings.Join(names, ",")
+	if rate > 0 {
+		url += fmt.Sprintf("&rate=%d", rate)
 	}
-	response, err := request(ctx, fetchClient, http.MethodGet, address+path, http.NoBody)
+	response, err := request(ctx, fetchClient, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil, markFinal(err)
 	}

@@ -72,7 +72,8 @@ func bodyFailed(err error, limit int) *Problem {
 	switch {
 	case errors.As(err, &tooLarge):
 		return problemOf(katakv.Errorf(katakv.CodeTooLarge,
-			"the value is over the limit of %d bytes (setting max-value-bytes)", limit))
+			"the value is over the limit of %d bytes (setting max-value-bytes): %s",
+			limit, command.ValueLimitAdvice(limit+1)))
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return NewProblem(http.StatusRequestTimeout, codeTimeout, "the body came too slowly; nothing was changed")
 	default:

@@ -118,12 +118,36 @@ func problemOfFeed(err error) *Problem {
 	if refused, ok := errors.AsType[*katakv.Error](err); ok {
 		return problemOf(refused)
 	}
+	if errors.Is(err, changes.ErrAbandoned) {
+		return errAbandoned
+	}
 	return errChangesGone
 }
 
+// The reasons of the error "gone".
+const (
+	// GoneTrimmed means that the changes after the position are no longer kept. What the reader has seen is still true.
+	GoneTrimmed = "trimmed"
+	// GoneAbandoned means that the cluster was rolled back: the reader has seen changes that were undone.
+	GoneAbandoned = "abandoned"
+	// GoneCluster means that the position belongs to another cluster.
+	GoneCluster = "cluster"
+)
+
+func gone(reason, message string) *Problem {
+	p := NewProblem(http.StatusGone, codeGone, message)
+	p.Reason = reason
+	return p
+}
+
 var (
-	errChangesGone = NewProblem(http.StatusGone, codeGone, "the changes behind this position are not kept any more: "+
+	errChangesGone = gone(GoneTrimmed, "the changes behind this position are not kept any more: "+
 		"begin again without a position, and then read the keys; 'katakv set history-bytes' keeps more")
+	errAbandoned = gone(GoneAbandoned, "this position is on an abandoned timeline: the cluster was rolled back, and "+
+		"changes that you have received were undone. Keep your copy if you need them; then begin again without a "+
+		"position, and read the keys")
+	errOtherCluster = gone(GoneCluster, "this position belongs to another cluster, or is from before 'katakv "+
+		"recover'. Check the address; then begin again without a position, and read the keys")
 	errNoFeed = NewProblem(http.StatusConflict, codeNoFeed,
 		"the cluster keeps no changes for applications: use 'katakv set feed=true'")
 )

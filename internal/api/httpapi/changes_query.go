@@ -43,7 +43,7 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	case !ok:
 		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid, "after is no position: take it from a line of changes"))
 	case cluster != x.topology.Map.Cluster: // also after 'katakv recover'
-		return nil, errChangesGone
+		return nil, errOtherCluster
 	}
 	f.Position = position
 	return f, nil

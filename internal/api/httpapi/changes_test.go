@@ -156,9 +156,21 @@ func TestFeedsThatAreRefused(t *testing.T) {
 	for _, wrong := range []string{"after=x", "after=" + f.position[1:], "database=16", "type=word", "values=1", "limit=3", "values=true&values=true"} {
 		d.ask("GET", "/v1/changes?"+wrong, "").want(t, wrong, 400, "invalid")
 	}
-	d.ask("GET", "/v1/changes?after="+session.Position{1: 1}.Text(7), "").want(t, "another cluster", 410, "gone")
+	gone := func(position, reason string) {
+		t.Helper()
+		answer := d.ask("GET", "/v1/changes?after="+position, "")
+		if answer.want(t, reason, 410, "gone"); !strings.Contains(answer.body, `"reason":"`+reason+`"`) {
+			t.Errorf("got %s, want the reason %s", answer.body, reason)
+		}
+	}
+	position, cluster, _ := session.ParsePosition(f.position)
+	gone(position.Text(cluster+1), "cluster")
+	for shard, place := range position {
+		position[shard] = session.Place{Next: place.Next, Timeline: 7}
+	}
+	gone(position.Text(cluster), "abandoned")
 	d.node.store.KeepHistory(t) // deletes what there was
-	d.ask("GET", "/v1/changes?after="+f.position, "").want(t, "a position that is too old", 410, "gone")
+	gone(f.position, "trimmed")
 	d.ask("POST", "/v1/changes", "").want(t, "POST", 405, "method")
 	running := d.follow("")
 	running.want()

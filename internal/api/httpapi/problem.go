@@ -19,6 +19,8 @@ type Problem struct {
 	Outcome string `json:"outcome"`
 	// Revision is that of the existing record, if the error is a condition that does not hold.
 	Revision string `json:"revision,omitempty"`
+	// Reason says why a position of the change feed is gone: [GoneTrimmed], [GoneAbandoned] or [GoneCluster].
+	Reason string `json:"reason,omitempty"`
 }
 
 // Codes of errors that only the HTTP API has.

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -14,9 +15,6 @@ import (
 // On the plain port, transactions and single commands may use any keys. So may connections to the cluster port after
 // KATA CROSSSLOT ON, and KATA TRANSACTION on both ports. The router's coordinator executes them, see
 // docs/decisions/0046. Whatever stays within one slot does without, and so do reads such as MGET.
-
-// maxJoinedBytes is the size up to which commands of a pipeline become one transaction.
-const maxJoinedBytes = 1 << 20
 
 // writesAnywhere reports whether the connection's transactions may use keys of several slots.
 func (c *conn) writesAnywhere(topology *router.Topology) bool {
@@ -56,56 +54,32 @@ func (c *conn) awaitsAnywhere(op *command.Operation, topology *router.Topology) 
 	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Once == nil && c.writesAnywhere(topology)
 }
 
-// isAtomic reports whether an operation is a transaction over several slots. Commands that wait for elements are not,
-// nor are those on several streams, which may be long.
+// isAtomic reports whether an operation is a transaction over several slots.
 func (c *conn) isAtomic(op *command.Operation, topology *router.Topology) bool {
-	if t := op.Transaction(); t != nil {
-		return !t.OneSlot()
-	}
-	if op.Spec.Join != command.JoinNone {
-		return op.Writes() && op.NeedsOneMoment() && c.writesAnywhere(topology)
-	}
-	return op.Wait == nil && op.Spec.Group != command.GroupStream && op.Spec.Group != command.GroupKata &&
-		c.writesAnywhere(topology) && !op.OneSlot()
+	return isSpreadTransaction(op) || c.writesAnywhere(topology) && pipeline.NeedsTransaction(op)
 }
 
-// atomicRun returns how many calls become one transaction, of which the first is one over several slots. A pipeline of
-// MSETs or of DELs so needs one round of consensus, not one for each. Commands of one kind are refused for the same
-// reasons, such as a full database.
-func atomicRun(calls []router.Call, callOptions []*withOptions) int {
-	spec, size := calls[0].Operation.Spec, 0
-	for n := range calls {
-		op := &calls[n].Operation
-		size += op.Bytes()
-		if op.Spec != spec || spec.Join == command.JoinNone || op.Once != nil || op.PerShard ||
-			callOptions[n] != nil || size > maxJoinedBytes {
-			return max(n, 1)
-		}
-	}
-	return len(calls)
+// isSpreadTransaction reports whether an operation is a KATA TRANSACTION with keys in several slots.
+func isSpreadTransaction(op *command.Operation) bool {
+	t := op.Transaction()
+	return t != nil && !t.OneSlot()
 }
 
-// runBatch executes a batch. If isAtomic is true of its first operation, all of it is one transaction.
+// runBatch executes a batch with the connection's order.
 func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
-	if batch.Atomic == nil && c.isAtomic(&batch.Calls[0].Operation, topology) {
-		if batch.RunApart(func(apart router.Batch) { c.runBatch(apart, topology) }) {
-			return
-		}
-		op := &batch.Calls[0].Operation
-		batch.Atomic = &router.Atomic{Once: op.Once}
-		op.Once = nil
-	}
-	if c.tracking == nil {
-		c.server.config.Backend.Run(c.server.ctx, batch)
+	if batch.Atomic == nil && batch.RunApart(func(apart router.Batch) { c.runBatch(apart, topology) }) {
 		return
 	}
-	c.runTracked(batch, topology)
+	batch.Order, batch.TornReads = c.order(topology), &c.tornReads
+	c.runTracked(c.server.ctx, batch, topology)
 }
 
 // spreadTransaction is a transaction with keys in several slots or databases.
 type spreadTransaction struct {
 	commands []command.Operation
 	watched  []command.WatchedIn
+	// tracked is set if CLIENT TRACKING covers the keys that the commands read.
+	tracked bool
 }
 
 // inOneDatabase returns the transaction for the shard of its database; false: it has several databases.
@@ -125,6 +99,24 @@ func (t *spreadTransaction) inOneDatabase() (*command.Transaction, bool) {
 	return one, !slices.ContainsFunc(t.commands, func(op command.Operation) bool { return op.DB != one.DB })
 }
 
+// flushesOtherShards reports whether the transaction has a flush that the shard of its keys cannot execute alone.
+func (t *spreadTransaction) flushesOtherShards(oneDatabase bool) bool {
+	return slices.ContainsFunc(t.commands, func(op command.Operation) bool {
+		return isFlush(op.Spec) && (op.Spec.Name == "flushall" || op.DB == 0 || !oneDatabase)
+	})
+}
+
+// flushOfSlots returns FLUSHDB or FLUSHALL in the form that the coordinator divides among the shards.
+func flushOfSlots(flush *command.Operation) command.Operation {
+	slots, all := slot.All, flush.Spec.Name == "flushall"
+	if home := slot.In(flush.DB, nil); flush.DB != 0 && !all {
+		slots = slot.Range{First: home, Last: home}
+	}
+	op := command.FlushRange(slots, all)
+	op.DB = flush.DB
+	return op
+}
+
 // runSpread executes a transaction over several slots. The reply is an array, or nil if a watched key has changed.
 func (r *request) runSpread(
 	t *spreadTransaction, once *command.Once, traced *journey.Journey,
@@ -134,8 +126,11 @@ func (r *request) runSpread(
 		Session: &r.reads.session, Client: r.conn, Journey: traced,
 	}
 	for i, op := range t.commands {
+		if isFlush(op.Spec) {
+			op = flushOfSlots(&op)
+		}
 		op.ScriptRules = r.scriptRules(&op)
-		batch.Calls[i].Operation = op
+		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked}
 	}
 	if anyWrites(batch.Calls) {
 		batch.Atomic.Once = once
@@ -147,7 +142,7 @@ func (r *request) runSpread(
 	if !r.awaitRoom(batch.Calls) {
 		return router.Call{}, errUnread
 	}
-	r.runBatch(batch, r.topology)
+	r.runInOrder(batch, r.topology)
 	call := router.Call{}
 	if len(batch.Calls) > 0 {
 		call.Parts = batch.Calls[0].Parts

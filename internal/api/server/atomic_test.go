@@ -68,18 +68,18 @@ func TestOneSlotNeedsNoCoordinator(t *testing.T) {
 	}
 }
 
-// TestPipelineOverSlots sends commands on several slots in one pipeline. Neighbouring MSETs are one transaction.
+// TestPipelineOverSlots sends commands on several slots in one pipeline. They share one transaction.
 func TestPipelineOverSlots(t *testing.T) {
 	n := startAtomic(t, router.Forward)
 	c := connect(t, n.address())
-	c.send("MSET a 0 b 0\r\nMSET a 1 b 2\r\nDEL a c\r\nMSETNX d 1 c 2\r\nMSETNX e 1 f 2\r\nGET b\r\nGET c\r\n")
+	c.send("MSET a 0 b 0\r\nMSET a 1 b 2\r\nDEL a c\r\nSETNX c 2\r\nINCR e\r\nGET b\r\nGET c\r\n")
 	for i, want := range []string{"+OK", "+OK", ":1", ":1", ":1", `"2"`, `"2"`} {
 		if got := c.next(); got != want {
 			t.Fatalf("reply %d is %s, want %s", i, got, want)
 		}
 	}
-	if got := n.backend.spread.Load(); got != 4 {
-		t.Errorf("%d transactions, want 4", got)
+	if got := n.backend.spread.Load(); got != 1 {
+		t.Errorf("%d transactions, want 1", got)
 	}
 }
 

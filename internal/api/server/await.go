@@ -29,7 +29,7 @@ func (r *request) runBlocking() {
 	}
 	r.w.Reset()
 	r.worker = true
-	calls := []router.Call{{Operation: op}}
+	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
 	if !r.awaitRoom(calls) {
 		writeAnswer(r.w, r.topology, &calls[0], options)
 		return
@@ -70,7 +70,7 @@ func (r *request) awaitElements(calls []router.Call, options *withOptions) (with
 	w := &blockingCall{cancel: cancel}
 	r.blockingCall.Store(w)
 	r.block(true)
-	r.server.config.Backend.Run(ctx, batch)
+	r.runTracked(ctx, batch, r.topology)
 	r.block(false)
 	r.blockingCall.Store(nil)
 	r.wake() // ends awaitDisconnect

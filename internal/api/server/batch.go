@@ -2,11 +2,13 @@ package server
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -80,6 +82,7 @@ func (w *workspace) full() bool {
 
 func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 	c.server.stats.Load().countRejected(args, err)
+	c.endCachingChoice()
 	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
 }
 
@@ -141,7 +144,9 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 		return false
 	}
 	w.bytes += op.Bytes()
-	w.calls, w.callOptions = append(w.calls, router.Call{Operation: op}), append(w.callOptions, options)
+	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.tracksReads()})
+	w.callOptions = append(w.callOptions, options)
+	c.endCachingChoice()
 	return true
 }
 
@@ -151,6 +156,10 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 	op.DB, op.ScriptRules, op.Untraced = c.database(), c.scriptRules(&op), c.leavesNoTraces(topology)
 	if err == nil {
 		err = c.checkOperation(&op, topology)
+	}
+	if err == nil && op.Spec.Join != command.JoinNone &&
+		topology.Map.Settings.MultiKeyCommands == placement.MultiKeyPerShard {
+		op.PerShard = op.PerShard || !op.OneSlot()
 	}
 	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
 	if err == nil && !divisible && !op.OneSlot() && !c.isAtomic(&op, topology) && !c.awaitsAnywhere(&op, topology) {
@@ -211,7 +220,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 			writeError(w.writer, topology, early[0].err)
 			early = early[1:]
 		}
-		if noRoom(&w.calls[i].Reply) && !c.retryReads(w, i, topology) {
+		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
 			return false
 		}
 		c.unwritten -= w.calls[i].Reply.Bytes()
@@ -237,26 +246,34 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 // run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if !c.awaitRoom(calls) {
+		c.noteFailures(calls, topology)
 		return
 	}
 	defer c.noteRedirects(calls, callOptions, topology)
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
-		c.runBatch(batch, topology)
+		c.runInOrder(batch, topology)
 		calls, callOptions = calls[len(batch.Calls):], callOptions[len(batch.Calls):]
+		if len(calls) > 0 && c.order(topology).AcrossShards() && anyPostponed(batch.Calls) {
+			for i := range calls {
+				calls[i].Postpone()
+			}
+			return
+		}
 	}
 }
 
-// nextBatch returns the longest run of calls from the start that share mode and options. A transaction over several
-// slots is a batch of its own.
+func anyPostponed(calls []router.Call) bool {
+	return slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })
+}
+
+// nextBatch returns the longest run of calls from the start that share mode and options. A KATA TRANSACTION over
+// several slots is a batch of its own.
 func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topology *router.Topology) router.Batch {
 	options, mode, n := callOptions[0], c.mode(&calls[0].Operation, callOptions[0], topology), 1
-	alone := c.isAtomic(&calls[0].Operation, topology)
-	if alone {
-		n = atomicRun(calls, callOptions)
-	}
+	alone := isSpreadTransaction(&calls[0].Operation)
 	for !alone && n < len(calls) && callOptions[n] == options &&
-		c.mode(&calls[n].Operation, options, topology) == mode && !c.isAtomic(&calls[n].Operation, topology) {
+		c.mode(&calls[n].Operation, options, topology) == mode && !isSpreadTransaction(&calls[n].Operation) {
 		n++
 	}
 	batch := router.Batch{
@@ -305,15 +322,15 @@ func noRoom(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
 }
 
-// retryReads repeats the reads from position i on that were refused because the replies of the batch took too much
+// runPostponed executes the calls from position i on that were postponed because the replies of the batch took too much
 // memory. It sends the replies before them first, so that a connection holds a bounded amount.
-func (c *conn) retryReads(w *workspace, i int, topology *router.Topology) bool {
+func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool {
 	if !c.flush(w) {
 		return false
 	}
 	c.releaseReplies() // so that connections that wait for more room hold none
 	calls, callOptions, n := w.calls[i:], w.callOptions[i:], 1
-	for n < len(calls) && noRoom(&calls[n].Reply) {
+	for n < len(calls) && calls[n].Postponed() {
 		n++
 	}
 	c.run(calls[:n], callOptions[:n], topology)

@@ -112,6 +112,8 @@ type Config struct {
 	TLS func() *tls.Config
 	// Protected refuses clients on other machines while the default user may do everything without a password.
 	Protected bool
+	// Announce returns the value of discovery.Header for the response to HTTP requests; nil: there is no such header.
+	Announce func() string
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 

@@ -59,6 +59,9 @@ type conn struct {
 	subscriber *subscriber
 	// tracking is set by CLIENT TRACKING ON.
 	tracking *tracker
+	// interruptedUntil is set after a write has failed: see order.go.
+	interruptedUntil time.Time
+	tornReads        router.TornReads
 	// closing makes the connection end once its replies are written.
 	closing   bool
 	replyMode replyMode
@@ -262,6 +265,7 @@ func (c *conn) answer() bool {
 		case w.control != nil:
 			c.handleControl(w, topology)
 		case errors.Is(err, resp.ErrIncomplete):
+			c.endInterruption()
 			return c.flush(w)
 		case err != nil:
 			c.rejectInput(w, topology, err)
@@ -323,6 +327,7 @@ func (c *conn) linger() {
 // it.
 func (c *conn) close() {
 	_ = c.net.Close()
+	c.endTransaction()
 	c.stopTracking()
 	if c.subscriber != nil {
 		c.subscriber.finish()

@@ -29,7 +29,7 @@ var errStopping = katakv.Errorf(katakv.CodeClusterDown,
 // exec is EXEC outside a transaction, or with too many arguments.
 func (r *request) exec() {
 	if refusal := r.spec.CheckArity(r.args); refusal != nil {
-		r.transaction = transaction{}
+		r.endTransaction()
 		r.w.Error("EXECABORT Transaction discarded because of: " + refusal.Message)
 		return
 	}
@@ -69,19 +69,19 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 	}
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
-		r.transaction = transaction{}
+		r.endTransaction()
 		r.w.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
 	for _, q := range commands {
 		if err := r.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
-			r.transaction = transaction{}
+			r.endTransaction()
 			r.w.Error("EXECABORT Transaction discarded because of: " + err.Error())
 			return
 		}
 	}
 	call, err := r.runTransaction(once, traced)
-	r.transaction = transaction{}
+	r.endTransaction()
 	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {
 		err = call.Reply.Err
@@ -107,9 +107,12 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	}
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
-	switch {
-	case oneDatabase && oneSlot:
-	case r.writesAnywhere(r.topology):
+	switch flushes := all.flushesOtherShards(oneDatabase); {
+	case flushes && r.topology.Map.FeatureLevel < command.AtomicFlushLevel:
+		return call, command.FeatureLevelError("a transaction that flushes several shards", command.AtomicFlushLevel,
+			r.topology.Map.FeatureLevel)
+	case oneDatabase && oneSlot && !flushes:
+	case oneDatabase && oneSlot, r.writesAnywhere(r.topology):
 		return r.runSpread(all, once, traced)
 	case !oneDatabase:
 		return call, errDatabases
@@ -124,26 +127,37 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 		r.closing = true
 		return call, errStopping
 	}
-	calls := []router.Call{{Operation: op}}
+	calls := []router.Call{{Operation: op, Tracked: all.tracked}}
 	if traced != nil {
 		r.runTraced(calls, traced)
 	} else {
 		r.run(calls, []*withOptions{nil}, r.topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.topology)
 	}
+	if once == nil && lacksSlots(&calls[0]) && r.writesAnywhere(r.topology) {
+		r.releaseReplies()
+		return r.runSpread(all, nil, traced)
+	}
 	r.reads.noteServed(&calls[0])
 	return calls[0], nil
+}
+
+// lacksSlots reports whether a transaction in one slot has changed nothing because a script needs keys of other slots.
+func lacksSlots(call *router.Call) bool {
+	return call.Reply.LacksSlots() || !call.Operation.Writes() &&
+		slices.ContainsFunc(call.Reply.Array, func(reply command.Reply) bool { return reply.LacksSlots() })
 }
 
 // collectTransaction returns the watched keys and the data commands, each with its database.
 func (r *request) collectTransaction() *spreadTransaction {
 	t, selected := &spreadTransaction{}, r.selected
+	tracks := r.tracksReads()
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })
 	for _, k := range keys {
-		t.watched = append(t.watched, command.WatchedIn{
-			DB: k.database, Watched: command.Watched{Key: []byte(k.key), Revision: r.transaction.watched[k]},
-		})
+		t.watched = append(t.watched, command.WatchedIn{DB: k.database, Watched: command.Watched{
+			Key: []byte(k.key), Revision: r.transaction.watched[k], AbsentSince: r.transaction.absent.since(k),
+		}})
 	}
 	for _, q := range r.transaction.commands {
 		if q.spec.Name == "select" {
@@ -151,7 +165,11 @@ func (r *request) collectTransaction() *spreadTransaction {
 				selected = chosen
 			}
 		}
-		if q.spec.AllowedInTransaction() {
+		if q.spec.FullName() == "client|caching" && r.tracking != nil && r.tracking.optIn {
+			tracks = true
+		}
+		if q.runsOnShards() {
+			t.tracked = tracks
 			t.commands = append(t.commands, command.Operation{
 				Spec: q.spec, DB: r.internalDatabase(selected), Args: q.args,
 			})
@@ -168,11 +186,14 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 		return
 	}
 	r.w.ArrayHeader(len(commands))
-	answers := reply.Array
+	answers, tracking := reply.Array, r.tracking
 	for _, q := range commands {
-		if q.spec.AllowedInTransaction() {
+		if q.runsOnShards() {
 			writeReply(r.w, topology, &answers[0])
 			answers = answers[1:]
+			if r.tracking != tracking {
+				r.invalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
+			}
 			continue
 		}
 		next := *r

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -134,6 +135,13 @@ func (b *fakeBackend) changeMap(call *router.Call) {
 }
 
 func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
+	sequence := pipeline.New(batch)
+	for stage, more := sequence.Next(b.Topology()); more; stage, more = sequence.Next(b.Topology()) {
+		b.runStage(ctx, stage)
+	}
+}
+
+func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 	if batch.Meta {
 		b.changeMap(&batch.Calls[0])
 		return

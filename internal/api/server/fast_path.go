@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -59,10 +60,12 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 		anyWrites(w.calls) || c.server.pauses.current.Load() != nil {
 		return false
 	}
-	batch := c.nextBatch(w.calls, w.callOptions, w.topology)
-	if batch.Calls[0].Operation.Transaction() != nil { // its keys may be in several slots
-		return false
+	for i := range w.calls {
+		if pipeline.MayUseOtherKeys(&w.calls[i].Operation) {
+			return false
+		}
 	}
+	batch := c.nextBatch(w.calls, w.callOptions, w.topology)
 	if len(batch.Calls) < len(w.calls) || !c.server.config.Backend.TryRead(batch) {
 		return false
 	}
@@ -80,7 +83,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 // writeSmall writes the replies while they fit into one send. It returns false if calls are left.
 func (w *workspace) writeSmall() bool {
 	for i := range w.calls {
-		if noRoom(&w.calls[i].Reply) || w.writer.Len() >= flushBytes {
+		if w.calls[i].Postponed() || w.writer.Len() >= flushBytes {
 			clear(w.calls[:i])
 			w.calls, w.callOptions = w.calls[i:], w.callOptions[i:]
 			return false

@@ -61,7 +61,7 @@ func (r *request) reset() {
 	r.setDatabase(0)
 	r.endSubscriptions()
 	r.stopTracking()
-	r.transaction = transaction{}
+	r.endTransaction()
 	r.reads = readState{}
 	r.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()

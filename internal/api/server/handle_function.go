@@ -4,9 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 )
+
+var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
+	"the cluster takes no writes until 'katakv set read-only=false'")
 
 // function runs a subcommand of FUNCTION on the internal database of functions. Changes are acknowledged once no node
 // calls the old functions any more.
@@ -25,6 +29,10 @@ func (r *request) function() {
 			r.emptyList()
 			return
 		}
+	}
+	if op.Writes() && r.topology.Map.Settings.ReadOnly {
+		writeError(r.w, r.topology, errFunctionsReadOnly)
+		return
 	}
 	op.DB = slot.Functions
 	calls, ok := r.forwardScripts(op)

@@ -16,7 +16,7 @@ func (r *request) kataJourney() {
 		writeError(r.w, r.topology, err)
 		return
 	}
-	calls := []router.Call{{Operation: op}}
+	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
 	trace := journey.New()
 	r.runTraced(calls, trace)
 	r.reads.noteServed(&calls[0])

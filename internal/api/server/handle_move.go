@@ -136,12 +136,12 @@ func (t *transfer) prepare() ([]router.Call, error) {
 		told = "move_to"
 		moved := []keyevent.Event{{Class: keyevent.Generic, Name: "move_from"}}
 		deleted := command.Rewrite(t.source.Key, nil, 0, moved)
-		deleted.DB = t.source.DB
+		deleted.DB, deleted.AllowOOM = t.source.DB, true
 		writes = append(writes, router.Call{Operation: deleted})
 	}
 	written := command.Rewrite(t.target.Key, from.Payload, from.Expires, []keyevent.Event{
 		{Class: keyevent.New, Name: "new"}, {Class: keyevent.Generic, Name: told},
 	})
-	written.DB = t.target.DB
+	written.DB, written.AllowOOM = t.target.DB, t.remove // COPY has the flag denyoom, MOVE does not
 	return append(writes, router.Call{Operation: written}), nil
 }

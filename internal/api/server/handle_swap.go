@@ -156,11 +156,14 @@ func (c *databaseCopy) watched() command.WatchedIn {
 func (c *databaseCopy) replaceBy(other *databaseCopy) (writes []router.Call) {
 	write := func(key, payload []byte, expireAt int64) {
 		op := command.Rewrite(key, payload, expireAt, nil)
-		op.DB = c.database
+		op.DB, op.AllowOOM = c.database, true
 		writes = append(writes, router.Call{Operation: op})
 	}
 	for i := range c.keys {
 		write(c.keys[i].Key, nil, 0)
+	}
+	if len(c.keys)+len(other.keys) == 0 { // deletes nothing, but makes a read-only cluster refuse the command
+		write([]byte("absent"), nil, 0)
 	}
 	for i := range other.keys {
 		write(other.keys[i].Key, other.keys[i].Payload, other.keys[i].Expires)

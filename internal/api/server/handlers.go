@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -148,12 +149,17 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	switch {
 	case c.transaction.open:
 		handler = (*request).inTransaction
+	case c.skipsControl(w.control):
+		handler = func(r *request) { r.failed(pipeline.ErrSkipped) }
 	case handler == nil && w.control.Name == "copy":
 		handler = (*request).copyElsewhere
 	case handler == nil: // a data command that waits
 		handler = (*request).runBlocking
 	}
 	handler(&r)
+	if c.tracking != nil && !keepsCachingChoice(w.control) {
+		c.endCachingChoice()
+	}
 	c.showTransaction()
 	c.countControl(w.control, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }

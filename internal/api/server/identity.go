@@ -119,7 +119,7 @@ func (c *conn) denies(w *workspace, spec *command.Spec, args [][]byte) bool {
 		return false
 	}
 	if spec == execSpec && c.transaction.open {
-		c.transaction = transaction{}
+		c.endTransaction()
 		err = katakv.Errorf(err.Code, "%s: the transaction is discarded", err.Message)
 	}
 	c.rejectCommand(w, args, err)

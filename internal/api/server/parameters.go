@@ -177,7 +177,7 @@ var fixedParameters = []parameter{
 	{
 		name:        "proto-max-bulk-len",
 		get:         func(s *Server, t *router.Topology) string { return strconv.Itoa(s.limits(t).MaxValueBytes) },
-		howToChange: "it is the cluster's max-value-bytes, which is chosen with `katakv cluster create`",
+		howToChange: "it is a setting of the whole cluster: raise it with `katakv set max-value-bytes=SIZE`",
 	},
 }
 

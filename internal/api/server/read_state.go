@@ -28,11 +28,12 @@ func (r *readState) noteServed(call *router.Call) {
 }
 
 // consistency returns the level for the connection's reads. READONLY allows replicas to answer, but as fresh as the
-// leader would: stale answers have to be asked for. While keys are watched, reads are strong.
+// leader would: stale answers have to be asked for. While keys are watched or tracked with BCAST, reads are strong.
 func (c *conn) consistency(topology *router.Topology) katakv.Consistency {
 	read := katakv.Consistency{}
 	switch {
 	case c.transaction.watched != nil: // a transaction may depend on what the client reads now
+	case c.tracking != nil && c.tracking.broadcast: // a stale value could arrive after its invalidation
 	case c.reads.explicit:
 		return c.reads.consistency
 	case topology.Map != nil:

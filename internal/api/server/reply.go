@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
@@ -129,21 +130,25 @@ func (c *conn) rejectInput(w *workspace, topology *router.Topology, err error) {
 	c.server.config.Logger.Debug("closing connection", "client", c.net.RemoteAddr().String(), "error", err)
 	var foreign *resp.ForeignError
 	if errors.As(err, &foreign) && foreign.Protocol == "HTTP" {
-		w.writer.Raw(httpAnswer(topology))
+		w.writer.Raw(c.server.httpAnswer(topology))
 		return
 	}
 	w.writer.Error("ERR " + err.Error())
 }
 
 // httpAnswer returns an HTTP response for browsers and curl that says where the HTTP port is.
-func httpAnswer(topology *router.Topology) []byte {
+func (s *Server) httpAnswer(topology *router.Topology) []byte {
 	text := "this port speaks the Redis protocol; HTTP is on another port of this node"
 	if self := topology.Node(topology.Self); self != nil && self.Addresses.HTTP != "" {
 		text = "this port speaks the Redis protocol; HTTP is at http://" + self.Addresses.HTTP
 	}
 	text += "\n"
+	announcement := ""
+	if s.config.Announce != nil {
+		announcement = discovery.Header + ": " + s.config.Announce() + "\r\n"
+	}
 	return fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"+
-		"Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
+		"%sContent-Length: %d\r\nConnection: close\r\n\r\n%s", announcement, len(text), text)
 }
 
 // hostPort splits an advertised address. The cluster map holds valid ones only; for others the port is 0.

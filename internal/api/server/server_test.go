@@ -298,7 +298,8 @@ func TestOversizeKeepsTheConnection(t *testing.T) {
 	n := startNode(t, router.Forward, nil) // The fake map's limit is 1 MiB.
 	c := connect(t, n.address())
 	over := strings.Repeat("x", 1<<20+1)
-	const want = "-ERR value of 1048577 bytes is over the limit of 1048576 bytes (setting max-value-bytes)"
+	const want = "-ERR value of 1048577 bytes is over the limit of 1048576 bytes (setting max-value-bytes): " +
+		"raise it with 'katakv set max-value-bytes=2MiB'"
 	for range 3 {
 		if got := c.do("SET", "k", over); got != want {
 			t.Errorf("got %s", got)

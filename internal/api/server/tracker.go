@@ -4,10 +4,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -107,76 +105,24 @@ func (s *subscriber) pushBroken(redirect uint64) {
 	s.pushLocked(w.Bytes())
 }
 
-// trackedKey is a key that a client reads.
-type trackedKey struct {
-	call  int
-	shard katakv.ShardID
-	name  string
+// tracksReads reports whether the keys that the connection's next command reads are tracked.
+func (c *conn) tracksReads() bool {
+	t := c.tracking
+	return t != nil && !t.broadcast && (!t.optIn && !t.optOut || t.choice == t.optIn)
 }
 
-// runTracked runs a batch of a client with CLIENT TRACKING. The keys that it reads are noted first. What it hears of
-// them meanwhile is sent after the replies.
-func (c *conn) runTracked(batch router.Batch, topology *router.Topology) {
-	t, table := c.tracking, c.server.config.Backend.Tracking()
-	fresh := !batch.Read.Anywhere() && !t.broadcast
-	var noted []trackedKey
-	var uncovered []string
-	for i := range batch.Calls {
-		wanted := fresh && (!t.optIn && !t.optOut || t.choice == t.optIn)
-		t.choice = false
-		eachKey(&batch.Calls[i].Operation, func(op *command.Operation, key int) {
-			shard, _ := topology.ShardAt(op.KeySlot(key))
-			name := string(op.Key(key))
-			switch {
-			case op.Writes() && !op.Spec.Flags.Has(command.SpecScript):
-				if t.skipOwnWrite {
-					table.Forget(t, shard.ID, name)
-				}
-			case !wanted:
-			case table.Read(t, shard.ID, name):
-				noted = append(noted, trackedKey{i, shard.ID, name})
-			default:
-				uncovered = append(uncovered, name)
-			}
-		})
-	}
-	c.server.config.Backend.Run(c.server.ctx, batch)
-	for _, k := range noted { // a key that moved to another shard meanwhile was served by no state of this one
-		table.HasRead(t, k.shard, k.name, servedAt(&batch.Calls[k.call], k.shard))
-	}
-	if len(uncovered) > 0 {
-		t.Invalidate(uncovered)
+// endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
+// rejected one, or to the whole transaction that it begins.
+func (c *conn) endCachingChoice() {
+	if c.tracking != nil && !c.transaction.open {
+		c.tracking.choice = false
 	}
 }
 
-// servedAt returns the index of the state of a shard in which a call has read, or zero. For calls that may write it is
-// not known: their index is that of a later state.
-func servedAt(call *router.Call, shard katakv.ShardID) katakv.Index {
-	if call.Operation.Writes() {
-		return 0
-	}
-	if call.Served.Shard == shard {
-		return call.Served.Index
-	}
-	for i := range call.Parts {
-		if call.Parts[i].Shard == shard {
-			return call.Parts[i].Index
-		}
-	}
-	return 0
-}
-
-// eachKey calls visit for the keys of an operation, or of the commands in a transaction.
-func eachKey(op *command.Operation, visit func(op *command.Operation, key int)) {
-	if t := op.Transaction(); t != nil {
-		for i := range t.Commands {
-			eachKey(&t.Commands[i], visit)
-		}
-		return
-	}
-	for i := range op.NumKeys() {
-		visit(op, i)
-	}
+// keepsCachingChoice reports whether CLIENT CACHING stays in effect after a command, as it does in Redis.
+func keepsCachingChoice(spec *command.Spec) bool {
+	name := spec.FullName()
+	return strings.HasPrefix(name, "client|") && name != "client|setinfo"
 }
 
 // startTracking replaces the state of CLIENT TRACKING.
@@ -195,7 +141,7 @@ func (c *conn) startTracking(t *tracker) {
 	var forgotten []string
 	c.withInfo(func(s *connInfo) { s.tracking = t })
 	if c.tracking = t; old != nil {
-		forgotten = table.Remove(old)
+		forgotten, t.choice = table.Remove(old), old.choice
 	}
 	c.server.config.Backend.StartTracking(c.server.ctx)
 	if t.started.Store(true); len(forgotten) > 0 {

@@ -15,6 +15,8 @@ type transaction struct {
 	// watched has the revisions of the watched keys; nil: none are watched.
 	watched      map[watchedKey]katakv.Revision
 	watchedBytes int
+	// absent has those of them that WATCH has found absent; nil: there are none.
+	absent *absentKeys
 }
 
 // queuedCommand is a command between MULTI and EXEC.
@@ -49,6 +51,26 @@ var (
 
 // heldBytes is the memory that the transaction holds.
 func (t *transaction) heldBytes() int { return t.bytes + t.watchedBytes }
+
+// endTransaction discards the queued commands and the watched keys.
+func (c *conn) endTransaction() {
+	if absent := c.transaction.absent; absent != nil {
+		absent.stop()
+	}
+	c.transaction = transaction{}
+}
+
+// isFlush reports whether the command is FLUSHDB or FLUSHALL.
+func isFlush(spec *command.Spec) bool { return spec.Name == "flushdb" || spec.Name == "flushall" }
+
+// runsOnShards reports whether EXEC sends the command to shards. The server executes the others afterwards, and reports
+// the syntax errors of a flush.
+func (q *queuedCommand) runsOnShards() bool {
+	if isFlush(q.spec) {
+		return command.CheckFlush(q.args) == nil
+	}
+	return q.spec.AllowedInTransaction()
+}
 
 // waitsForExec reports whether a command is queued between MULTI and EXEC.
 func waitsForExec(spec *command.Spec) bool {
@@ -104,6 +126,9 @@ func (r *request) enqueue() *katakv.Error {
 // checkQueued returns an error for a command that cannot be in a transaction. On the cluster port it also redirects
 // commands on keys that another node leads, as Redis Cluster does. Options are checked by EXEC only, as in Redis.
 func (r *request) checkQueued() *katakv.Error {
+	if isFlush(r.spec) {
+		return nil
+	}
 	if !r.spec.AllowedInTransaction() {
 		if r.spec.Flags.Has(command.SpecNoMulti) || r.spec.RunsOnShards() ||
 			r.spec.Flags.Has(command.SpecReadOnly) || r.spec.Flags.Has(command.SpecWrite) {
@@ -144,13 +169,13 @@ func (r *request) discard() {
 		r.fail("DISCARD without MULTI")
 		return
 	}
-	r.transaction = transaction{}
+	r.endTransaction()
 	r.ok()
 }
 
 // unwatch is UNWATCH. Within a transaction it comes too late to change anything, as in Redis.
 func (r *request) unwatch() {
-	r.transaction = transaction{}
+	r.endTransaction()
 	r.ok()
 }
 
@@ -160,9 +185,11 @@ func (r *request) watch() {
 		r.fail("WATCH inside MULTI is not allowed")
 		return
 	}
-	op := command.Revisions(r.args[1:])
-	op.DB = r.database()
+	op := r.watchOperation()
 	err := r.checkOperation(&op, r.topology)
+	if err == nil && len(op.Args) > katakv.MaxCommandArgs {
+		err = errManyWatched
+	}
 	calls := []router.Call{{Operation: op}}
 	if err == nil && !op.OneSlot() {
 		if calls = revisionsBySlot(&op); !r.writesAnywhere(r.topology) {
@@ -177,7 +204,11 @@ func (r *request) watch() {
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision) // set before the read, which makes it a strong one
 	}
-	r.run(calls, make([]*withOptions, len(calls)), r.topology)
+	if options := make([]*withOptions, len(calls)); len(calls) == 1 {
+		r.run(calls, options, r.topology)
+	} else { // EXEC validates the revisions, so these reads need no order
+		r.runTracked(r.server.ctx, r.nextBatch(calls, options, r.topology), r.topology)
+	}
 	for i := range calls {
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
 			if len(t.watched) == 0 {
@@ -188,11 +219,26 @@ func (r *request) watch() {
 		}
 	}
 	for i := range calls {
-		for k, revision := range calls[i].Reply.Array {
-			r.watchKey(calls[i].Operation.Key(k), katakv.Revision(revision.Int))
+		for k, state := range calls[i].Reply.Array {
+			r.watchKey(command.WatchedAs(calls[i].Operation.Key(k), state.Int))
 		}
 	}
 	r.answerWatch()
+}
+
+// watchOperation returns the read of the keys of WATCH.
+func (r *request) watchOperation() (op command.Operation) {
+	if r.topology.Map.FeatureLevel < command.AbsenceLevel {
+		op = command.Revisions(r.args[1:])
+	} else {
+		keys := make([]command.Watched, len(r.args)-1)
+		for i := range keys {
+			keys[i].Key = r.args[1+i]
+		}
+		op = command.Watch(keys)
+	}
+	op.DB = r.database()
+	return op
 }
 
 // revisionsBySlot returns the reads for WATCH on keys in several slots. They need not see the same moment, because EXEC
@@ -220,27 +266,34 @@ func (r *request) kataWatch() {
 		writeError(r.w, r.topology, err)
 		return
 	}
-	r.watchKey(r.args[2], seen)
+	r.watchKey(command.Watched{Key: r.args[2], Revision: seen})
 	r.answerWatch()
 }
 
-// watchKey watches a key as of a revision. If it is watched already, the first revision counts.
-func (c *conn) watchKey(key []byte, revision katakv.Revision) {
+// watchKey watches a key. If it is watched already, the first state counts.
+func (c *conn) watchKey(w command.Watched) {
 	t := &c.transaction
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision)
 	}
-	at := watchedKey{c.database(), string(key)}
-	if _, known := t.watched[at]; !known {
-		t.watched[at] = revision
-		t.watchedBytes += argBytes + len(key)
+	at := watchedKey{c.database(), string(w.Key)}
+	if _, known := t.watched[at]; known {
+		return
+	}
+	t.watched[at] = w.Revision
+	t.watchedBytes += argBytes + len(w.Key)
+	if w.AbsentSince != 0 {
+		if t.absent == nil {
+			t.absent = newAbsentKeys(c.server)
+		}
+		t.absent.set(at, w.AbsentSince)
 	}
 }
 
 // answerWatch answers WATCH. If the watched keys exceed maxWatchedBytes, it gives all of them up and returns an error.
 func (r *request) answerWatch() {
 	if r.transaction.watchedBytes > maxWatchedBytes {
-		r.transaction = transaction{}
+		r.endTransaction()
 		writeError(r.w, r.topology, errManyWatched)
 		return
 	}

@@ -16,13 +16,24 @@ const redisTimeout = time.Minute
 // address once the server listens. The server ends with the test. args are added to its command line.
 func Redis(t testing.TB, args ...string) (addr string) {
 	t.Helper()
-	return redis(t, func(port string) []string { return append([]string{"--port", port}, args...) })
+	server := Tool(t, "redis-server")
+	return redis(t, server, func(port string) []string { return append([]string{"--port", port}, args...) })
+}
+
+// LatestRedis is [Redis] with the newer version that CI installs, if that is there. It is for packages in test/.
+func LatestRedis(t testing.TB) (addr string) {
+	t.Helper()
+	server, err := exec.LookPath("../../.bin/servers/redis/bin/redis-server")
+	if err != nil {
+		return Redis(t)
+	}
+	return redis(t, server, func(port string) []string { return []string{"--port", port} })
 }
 
 // RedisTLS is [Redis] with TLS only. The server uses a certificate in PEM files, and asks clients for none.
 func RedisTLS(t testing.TB, cert, key, ca string, args ...string) (addr string) {
 	t.Helper()
-	return redis(t, func(port string) []string {
+	return redis(t, Tool(t, "redis-server"), func(port string) []string {
 		return append([]string{
 			"--port", "0", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca,
 			"--tls-auth-clients", "no",
@@ -30,10 +41,9 @@ func RedisTLS(t testing.TB, cert, key, ca string, args ...string) (addr string) 
 	})
 }
 
-// redis starts redis-server with the arguments that args returns for a port.
-func redis(t testing.TB, args func(port string) []string) (addr string) {
+// redis starts the program server with the arguments that args returns for a port.
+func redis(t testing.TB, server string, args func(port string) []string) (addr string) {
 	t.Helper()
-	server := Tool(t, "redis-server")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -8,27 +8,58 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Position is up to where a client has read the changes of each shard: the next log index that it needs.
-type Position map[katakv.ShardID]katakv.Index
+// Position is up to where a client has read the changes of each shard.
+type Position map[katakv.ShardID]Place
 
-// positionVersion tells the text of a position from a token, which has the same form. It holds, after the cluster:
+// Place is up to where a client has read the changes of one shard.
+type Place struct {
+	// Next is the next log index that the client needs.
+	Next katakv.Index
+	// Timeline is the one on which it has come there; zero: not known.
+	Timeline katakv.TimelineID
+}
+
+// The versions tell the text of a position from a token, which has the same form. It holds, after the cluster:
 //
 //	count (uvarint), then for each shard, ascending: shard, next index (uvarints)
-const positionVersion = 0x81
+//
+// With timelinesVersion, each shard's timeline (uvarint) follows its index. A position without any timeline has
+// positionVersion, which nodes below feature level 11 can read.
+const positionVersion, timelinesVersion = 0x81, 0x82
+
+// HasTimelines reports whether the position names a timeline of any shard.
+func (p Position) HasTimelines() bool {
+	for _, place := range p {
+		if place.Timeline != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // Text returns the portable form of the position, for one cluster.
 func (p Position) Text(cluster katakv.ClusterID) string {
-	b := binary.LittleEndian.AppendUint64([]byte{positionVersion}, uint64(cluster))
+	version := byte(positionVersion)
+	if p.HasTimelines() {
+		version = timelinesVersion
+	}
+	b := binary.LittleEndian.AppendUint64([]byte{version}, uint64(cluster))
 	b = binary.AppendUvarint(b, uint64(len(p)))
 	for _, shard := range slices.Sorted(maps.Keys(p)) {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(shard)), uint64(p[shard]))
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(shard)), uint64(p[shard].Next))
+		if version == timelinesVersion {
+			b = binary.AppendUvarint(b, uint64(p[shard].Timeline))
+		}
 	}
 	return seal(b)
 }
 
 // ParsePosition decodes the text of a position, and returns the cluster to which it belongs.
 func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) {
-	b, problem := unseal([]byte(text), positionVersion)
+	b, problem := unseal([]byte(text), timelinesVersion)
+	if problem != "" {
+		b, problem = unseal([]byte(text), positionVersion)
+	}
 	if problem != "" {
 		return nil, 0, false
 	}
@@ -40,7 +71,11 @@ func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) 
 	p = make(Position, count)
 	for range count {
 		shard := katakv.ShardID(r.number())
-		p[shard] = katakv.Index(r.number())
+		place := Place{Next: katakv.Index(r.number())}
+		if b[0] == timelinesVersion {
+			place.Timeline = katakv.TimelineID(r.number())
+		}
+		p[shard] = place
 	}
 	whole := !r.failed && len(r.data) == 0 && uint64(len(p)) == count
 	return p, katakv.ClusterID(binary.LittleEndian.Uint64(b[1:])), whole

@@ -9,9 +9,9 @@ import (
 )
 
 func TestPositionHoldsEveryShard(t *testing.T) {
-	want := session.Position{1: 12}
+	want := session.Position{1: {Next: 12}}
 	for i := range 3 * session.MaxEntries {
-		want[7+5*katakv.ShardID(i)] = 1 << (i % 60)
+		want[7+5*katakv.ShardID(i)] = session.Place{Next: 1 << (i % 60), Timeline: 1 << (i % 65)}
 	}
 	text := want.Text(cluster)
 	if got, id, ok := session.ParsePosition(text); !ok || id != cluster || !maps.Equal(got, want) {

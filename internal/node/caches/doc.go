@@ -10,6 +10,9 @@
 // and when a leader falls silent. Then it takes all keys of that shard for changed. Who reads a key of a shard without
 // reports is told at once that it has changed.
 //
+// A key is tracked after it was read. The latest reports of each shard are kept, and tell whether the key was written
+// in the meantime, or after the state of the stale replica that answered.
+//
 // What it promises: once a write is acknowledged, no cache has an older value for longer than [Silence] and the time
 // that a message takes.
 //

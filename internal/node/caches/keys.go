@@ -34,6 +34,8 @@ type Keys struct {
 	// prefixes has the clients that want to hear of all keys with some beginning.
 	prefixes map[Client][]string
 	maxKeys  int
+	// mark counts the reports received.
+	mark Mark
 }
 
 // place is where a key lies.
@@ -44,16 +46,41 @@ type place struct {
 
 // note has the readers of a key. at is its position in places.
 type note struct {
-	readers map[Client]*reading
+	readers map[Client]reading
 	at      int
 }
 
-// reading says what a client may know of a key.
+// reading says how the next reports of a key affect one of its readers.
 type reading struct {
-	// index is that of the shard's state in which the client has read the key; zero while it reads.
-	index katakv.Index
-	// changed is the index of the last report of the key that came meanwhile.
-	changed katakv.Index
+	// served is the index of the newest state in which the client may have read the key. Reports up to there invalidate
+	// the key, but it stays tracked.
+	served katakv.Index
+	// ownWrite is as in [Read].
+	ownWrite katakv.Index
+}
+
+// after returns what a report of the key at an index means for the reader.
+func (r reading) after(index katakv.Index) (invalidate, stillTracked bool) {
+	if r.ownWrite != 0 && index >= r.ownWrite {
+		return false, false
+	}
+	return true, index <= r.served || r.ownWrite != 0
+}
+
+// Tracked is the value of [Read.Served] for a key that was tracked until [Keys.Suspend]: the client has missed no
+// report before [Read.Began].
+const Tracked katakv.Index = math.MaxUint64
+
+// Read describes how a client has read a key.
+type Read struct {
+	// Began is what [Keys.Mark] returned before the read was sent.
+	Began Mark
+	// Served is the applied index of the replica when it answered. A stale replica may be behind the reports. A leader
+	// may have evaluated the read in an earlier state, so a report that arrives after Began always counts.
+	Served katakv.Index
+	// OwnWrite is the index at which the client itself has written the key afterwards, with NOLOOP; zero: it has not.
+	// The report of that write ends the tracking without an invalidation.
+	OwnWrite katakv.Index
 }
 
 // position is the last report of a shard.
@@ -62,6 +89,7 @@ type position struct {
 	term   katakv.Term
 	index  katakv.Index
 	heard  time.Duration
+	history
 }
 
 // New returns no keys yet, and has room for so many.
@@ -123,21 +151,59 @@ func (k *Keys) Covers(shards []katakv.ShardID) bool {
 	return !slices.ContainsFunc(shards, func(shard katakv.ShardID) bool { return k.shards[shard] == nil })
 }
 
-// Read notes that a client is going to read a key of a shard. It returns false if the leader does not report what it
-// writes: then the client must not keep the value. Otherwise [Keys.HasRead] follows.
-func (k *Keys) Read(c Client, shard katakv.ShardID, key string) bool {
-	if k.shards[shard] == nil {
-		return false
+// Mark returns the current position in the sequence of reports. Call it before a read is sent.
+func (k *Keys) Mark() Mark { return k.mark }
+
+// Track tracks a key that a client has read. It invalidates the key at once if it may have been written since, or if
+// the leader does not report its writes.
+func (k *Keys) Track(c Client, shard katakv.ShardID, key string, read Read) {
+	p := k.shards[shard]
+	if p == nil {
+		c.Invalidate([]string{key})
+		return
 	}
-	at := place{shard, key}
+	r, tracked := reading{served: read.Served, ownWrite: read.OwnWrite}, true
+	if read.Served == Tracked {
+		r.served = 0
+	}
+	missed, complete := p.since(read)
+	stale := !complete
+	for i := 0; i < len(missed) && tracked; i++ {
+		if missed[i].names([]byte(key)) {
+			var invalidate bool
+			invalidate, tracked = r.after(missed[i].index)
+			stale = stale || invalidate
+		}
+	}
+	if stale {
+		c.Invalidate([]string{key})
+	}
+	if tracked {
+		k.note(c, place{shard, key}, r)
+	}
+}
+
+// note adds a reader of a key.
+func (k *Keys) note(c Client, at place, r reading) {
 	n := k.noted[at]
 	if n == nil {
 		k.makeRoom(1)
-		n = &note{readers: make(map[Client]*reading, 1), at: len(k.places)}
+		n = &note{readers: make(map[Client]reading, 1), at: len(k.places)}
 		k.noted[at], k.places = n, append(k.places, at)
 	}
-	n.readers[c] = &reading{}
-	return true
+	r.served = max(r.served, n.readers[c].served)
+	n.readers[c] = r
+}
+
+// Suspend stops tracking a key for a client with NOLOOP that is about to write it, and reports whether it was tracked.
+// If so, call [Keys.Track] once the outcome of the write is known, with a mark from before this call.
+func (k *Keys) Suspend(c Client, shard katakv.ShardID, key string) (tracked bool) {
+	at := place{shard, key}
+	if n := k.noted[at]; n != nil {
+		_, tracked = n.readers[c]
+		k.forget(c, at)
+	}
+	return tracked
 }
 
 // makeRoom forgets keys until there is room for more.
@@ -145,8 +211,10 @@ func (k *Keys) makeRoom(more int) {
 	for len(k.noted) > 0 && len(k.noted)+more > k.maxKeys {
 		k.next = (k.next + 1) % len(k.places)
 		at := k.places[k.next]
-		k.changed(at, math.MaxUint64)
-		k.drop(at) // also if a client is just reading it: HasRead tells that it was forgotten
+		for c := range k.noted[at].readers {
+			c.Invalidate([]string{at.key})
+		}
+		k.drop(at)
 	}
 }
 
@@ -155,27 +223,6 @@ func (k *Keys) SetMaxKeys(n int) {
 	k.maxKeys = n
 	k.makeRoom(0)
 }
-
-// HasRead says in which state of the shard the client has read the key; zero: that is not known. Reports up to there
-// are old news to the client.
-func (k *Keys) HasRead(c Client, shard katakv.ShardID, key string, index katakv.Index) {
-	at := place{shard, key}
-	var r *reading
-	if n := k.noted[at]; n != nil {
-		r = n.readers[c]
-	}
-	if r == nil {
-		c.Invalidate([]string{key}) // there was no room for it
-		return
-	}
-	if r.index = index; index == 0 || r.changed > index {
-		k.forget(c, at)
-		c.Invalidate([]string{key})
-	}
-}
-
-// Forget says that a client is about to write a key itself, and does not want to hear of that.
-func (k *Keys) Forget(c Client, shard katakv.ShardID, key string) { k.forget(c, place{shard, key}) }
 
 func (k *Keys) forget(c Client, at place) {
 	if n := k.noted[at]; n != nil {
@@ -199,19 +246,19 @@ func (k *Keys) drop(at place) {
 	delete(k.noted, at)
 }
 
-// changed tells the clients that have read a key before the state at an index.
+// changed handles the report that a key was written up to an index.
 func (k *Keys) changed(at place, index katakv.Index) {
 	n := k.noted[at]
 	if n == nil {
 		return
 	}
 	for c, r := range n.readers {
-		switch {
-		case r.index == 0:
-			r.changed = index
-		case index > r.index:
-			k.forget(c, at)
+		invalidate, tracked := r.after(index)
+		if invalidate {
 			c.Invalidate([]string{at.key})
+		}
+		if !tracked {
+			k.forget(c, at)
 		}
 	}
 }
@@ -221,21 +268,24 @@ func (k *Keys) Report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	if len(k.clients) == 0 {
 		return
 	}
-	p := k.shards[w.Shard]
+	k.mark++
+	p, restarted := k.shards[w.Shard], history{forgotten: report{mark: k.mark, index: w.Index}}
 	switch {
 	case p != nil && w.Term < p.term:
 		return // from a leader that was replaced
 	case p == nil:
-		p = &position{}
+		p = &position{history: restarted}
 		k.shards[w.Shard] = p
 		k.lose(w.Shard)
 	case w.Term != p.term || w.After != p.index || from != p.leader || w.All:
+		p.history = restarted
 		k.lose(w.Shard)
 	default:
 		w.EachKey(func(key []byte) { k.changed(place{w.Shard, string(key)}, w.Index) })
 		k.broadcast(w)
+		p.add(k.mark, w)
 	}
-	*p = position{leader: from, term: w.Term, index: w.Index, heard: now}
+	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
 }
 
 // broadcast tells the clients of prefixes which keys have changed: once for each prefix.
@@ -263,11 +313,7 @@ func (k *Keys) lose(shard katakv.ShardID) {
 		if at.shard != shard {
 			continue
 		}
-		for c, r := range k.noted[at].readers {
-			if r.index == 0 {
-				r.changed = math.MaxUint64
-				continue
-			}
+		for c := range k.noted[at].readers {
 			concerned[c] = struct{}{}
 			k.forget(c, at)
 		}
@@ -276,6 +322,13 @@ func (k *Keys) lose(shard katakv.ShardID) {
 		concerned[c] = struct{}{}
 	}
 	for c := range concerned {
+		c.Invalidate(nil)
+	}
+}
+
+// InvalidateAll tells all clients to empty their caches. Their keys stay tracked.
+func (k *Keys) InvalidateAll() {
+	for c := range k.clients {
 		c.Invalidate(nil)
 	}
 }

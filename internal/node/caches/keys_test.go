@@ -2,7 +2,9 @@ package caches_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/katakv/katakv"
@@ -23,8 +25,8 @@ func (c *cache) Invalidate(keys []string) {
 	}
 }
 
-// TestNoCacheStaysStale lets clients read while leaders write and are replaced, and reports come late or never. In the
-// end no client has an old value.
+// TestNoCacheStaysStale lets clients read, also from a stale replica, while leaders write and are replaced, and reports
+// come late or never. In the end no client has an old value.
 func TestNoCacheStaysStale(t *testing.T) {
 	for _, seed := range require.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -34,6 +36,7 @@ func TestNoCacheStaysStale(t *testing.T) {
 		}
 		const shard = 7
 		written, index, term, kept := map[string]katakv.Index{}, katakv.Index(1), katakv.Term(1), 0
+		replica, replicated := map[string]katakv.Index{}, index
 		var underway []wire.Written
 		report := func(w wire.Written) { underway = append(underway, w) }
 		deliver := func() {
@@ -54,22 +57,26 @@ func TestNoCacheStaysStale(t *testing.T) {
 				if rng.IntN(20) > 0 { // else it is lost
 					report(w)
 				}
-			case 4, 5, 6:
+			case 4:
+				replica, replicated = maps.Clone(written), index
+			case 5, 6:
 				if len(underway) > 0 {
 					deliver()
 				}
 			default:
 				c := clients[rng.IntN(len(clients))]
-				if !table.Read(c, shard, key) {
-					continue
+				began, read, at := table.Mark(), written[key], index
+				if rng.IntN(2) == 0 {
+					read, at = replica[key], replicated
 				}
-				read, at := written[key], index
 				if rng.IntN(3) == 0 && len(underway) > 0 {
 					deliver()
 				}
-				c.keys[key] = read // before what the client hears from now on
-				table.HasRead(c, shard, key, at)
-				kept++
+				if _, cached := c.keys[key]; !cached { // otherwise the result of another command on the key stays
+					c.keys[key] = read
+				}
+				table.Track(c, shard, key, caches.Read{Began: began, Served: at})
+				kept += len(c.keys)
 			}
 		}
 		for len(underway) > 0 {
@@ -87,8 +94,53 @@ func TestNoCacheStaysStale(t *testing.T) {
 			t.Errorf("seed %d: nobody kept anything", seed)
 		}
 		table.Tick(2 * caches.Silence)
-		if table.Read(clients[0], shard, "x") || len(clients[0].keys) > 0 {
+		clients[0].keys["x"] = index
+		table.Track(clients[0], shard, "x", caches.Read{Began: table.Mark(), Served: index})
+		if len(clients[0].keys) > 0 {
 			t.Errorf("seed %d: a silent leader is trusted", seed)
+		}
+	}
+}
+
+// counter counts invalidations.
+type counter int
+
+func (c *counter) Invalidate([]string) { *c++ }
+
+// TestInvalidationsAreNeeded checks when exactly a key is invalidated. The shard begins at index 1.
+func TestInvalidationsAreNeeded(t *testing.T) {
+	for name, test := range map[string]struct {
+		// The keys are written one in each report, before the read began, during it, and after it.
+		before, during, after string
+		served, ownWrite      katakv.Index
+		atOnce, inTheEnd      counter
+	}{
+		"fresh read":                   {before: "k", after: "xkk", served: 2, inTheEnd: 1},
+		"stale replica, other key":     {before: "kx", during: "x", after: "k", served: 2, inTheEnd: 1},
+		"stale replica, same key":      {before: "kk", after: "k", served: 2, atOnce: 1, inTheEnd: 1},
+		"write during a blocked read":  {during: "k", after: "k", served: 2, atOnce: 1, inTheEnd: 2},
+		"own write":                    {during: "k", after: "k", served: 1, ownWrite: 2},
+		"own write, reported late":     {after: "kk", served: 1, ownWrite: 2},
+		"another write before the own": {during: "kk", served: 1, ownWrite: 3, atOnce: 1, inTheEnd: 1},
+		"reports forgotten":            {before: strings.Repeat("x", 2000), served: 2, atOnce: 1, inTheEnd: 1},
+	} {
+		table, c, index := caches.New(8), new(counter), katakv.Index(1)
+		table.Add(c, nil)
+		table.Report(1, &wire.Written{Shard: 7, Term: 1, After: index, Index: index}, 0)
+		write := func(keys string) {
+			for _, key := range []byte(keys) {
+				index++
+				table.Report(1, &wire.Written{Shard: 7, Term: 1, After: index - 1, Index: index, Keys: []byte{1, key}}, 0)
+			}
+		}
+		write(test.before)
+		began := table.Mark()
+		write(test.during)
+		table.Track(c, 7, "k", caches.Read{Began: began, Served: test.served, OwnWrite: test.ownWrite})
+		atOnce := *c
+		write(test.after)
+		if atOnce != test.atOnce || *c != test.inTheEnd {
+			t.Errorf("%s: got %d and %d invalidations, want %d and %d", name, atOnce, *c, test.atOnce, test.inTheEnd)
 		}
 	}
 }

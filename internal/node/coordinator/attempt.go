@@ -56,10 +56,17 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.fail(t, errContended)
 		return
 	}
-	if t.shares, t.Err = divide(t, c.homeOf); len(t.shares) == 0 {
-		if t.Err == nil {
-			t.Replies = t.join(nil)
-		}
+	if t.Barrier {
+		c.answer(t)
+		return
+	}
+	var err *katakv.Error
+	if t.shares, err = divide(t, c.homeOf); err != nil {
+		c.refused(t, err)
+		return
+	}
+	if len(t.shares) == 0 {
+		t.Replies = t.join(nil)
 		c.answer(t)
 		return
 	}
@@ -75,11 +82,12 @@ func (c *Coordinator) begin(t *Transaction) {
 	for i := range t.shares {
 		slots[i], a.parts[i].slot = t.shares[i].slot, t.shares[i].slot
 	}
+	priority, rules := c.priority(t), t.scriptRules()
 	for i := range t.shares {
 		s := &t.shares[i]
 		p := command.Part{
-			Transaction: a.id, Slot: s.slot, Repeats: t.repeats, Anchor: slots[0], Once: t.Once,
-			ScriptRules: t.scriptRules(), Watched: s.watched, Commands: s.commands,
+			Transaction: a.id, Slot: s.slot, Repeats: priority, Anchor: slots[0], Once: t.Once,
+			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {
 			p.Slots = slots
@@ -119,6 +127,9 @@ type votes struct {
 	err                *katakv.Error
 	// locked are the answers that name a key which another transaction has locked.
 	locked []command.PartAnswer
+	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
+	outranked int
+	highest   uint64
 }
 
 // count counts the answers to the parts of an attempt, and records what they say of each.
@@ -147,6 +158,9 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 			if len(answer.Key) > 0 {
 				v.locked = append(v.locked, answer)
 			}
+			if answer.HasPriority {
+				v.outranked, v.highest = v.outranked+1, max(v.highest, answer.Priority)
+			}
 		case command.PartChanged:
 			v.changed++
 		case command.PartRecalled:
@@ -171,6 +185,9 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		}
 	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
 		c.decide(a, command.StepAbort)
+	case t.onlyReads() && c.boot-a.began <= finishTime:
+		c.committed(a)
+		c.release(a)
 	default:
 		// The transaction is committed. But after a long time somebody may have aborted it, and all shards may have
 		// forgotten that. Then the client has to wait for the decision.
@@ -191,7 +208,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 			c.reply(t, a)
 			return
 		case v.executed > 0:
-			c.fail(t, errLostReply)
+			c.fail(t, ErrLostReply)
 			return
 		}
 		c.repeat(t) // some shards have not applied their parts yet
@@ -202,10 +219,17 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		t.Changed = true
 		c.answer(t)
 	case v.err != nil:
-		c.fail(t, v.err)
+		c.refused(t, v.err)
+	case v.outranked == v.absent:
+		c.lostTo(t, v.highest)
 	default:
 		c.repeat(t)
 	}
+}
+
+// onlyReads reports whether it makes no difference to a transaction's keys whether it is committed or aborted.
+func (t *Transaction) onlyReads() bool {
+	return t.Once == nil && !slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.Writes() })
 }
 
 func (t *Transaction) sharesWithCommands() int {
@@ -236,7 +260,7 @@ func (c *Coordinator) reply(t *Transaction, a *attempt) {
 	replies := make([][]command.Reply, len(a.parts))
 	for i := range a.parts {
 		if replies[i] = a.parts[i].replies; len(replies[i]) != len(t.shares[i].commands) {
-			c.fail(t, errLostReply)
+			c.fail(t, ErrLostReply)
 			return
 		}
 	}
@@ -253,7 +277,10 @@ const (
 
 // repeat begins another attempt, after a pause.
 func (c *Coordinator) repeat(t *Transaction) {
-	pause := min(time.Duration(t.repeats)*pauseStep, maxPause)
+	c.repeatAfter(t, min(time.Duration(t.repeats)*pauseStep, maxPause))
+}
+
+func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
 	c.figures.Repeated++
@@ -270,6 +297,8 @@ var (
 		"other transactions have used the same keys all the time; nothing was changed: try again")
 	errForgotten = katakv.Errorf(katakv.CodeUnknown,
 		"the shards were out of reach for long; the transaction may or may not take effect: read before you retry")
-	errLostReply = katakv.Errorf(katakv.CodeUnknown,
-		"the transaction was executed, but a leader was lost with its replies: read before you retry")
 )
+
+// ErrLostReply is the error of a transaction that was committed, but whose replies are not known.
+var ErrLostReply = katakv.Errorf(katakv.CodeUnknown,
+	"the transaction was executed, but a leader was lost with its replies: read before you retry")

@@ -10,14 +10,18 @@ import (
 
 // Transaction is what a client wants to take effect as a whole. The coordinator fills in the result.
 type Transaction struct {
-	// Commands are executed in order, each in its database. Each has a key.
+	// Commands are executed in order, each in its database. Each has a key or is a [command.FlushRange].
 	Commands []command.Operation
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []command.WatchedIn
 	// Once is the request id of the whole transaction; nil: it has none.
 	Once *command.Once
-	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest.
-	RepeatUntil, Deadline time.Duration
+	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest. The coordinator moves
+	// both while the transaction waits for others that commit, in all by Delay.
+	RepeatUntil, Deadline, Delay time.Duration
+	// Barrier makes the transaction execute nothing. It is answered once the earlier transactions of this coordinator
+	// have released its watched keys.
+	Barrier bool
 	// Alone keeps the transaction from being merged with others; see merge.go.
 	Alone bool
 	// Caller is for whoever has started the transaction.
@@ -33,6 +37,9 @@ type Transaction struct {
 	shares  []share  // of the latest attempt
 	attempt *attempt // the one under way; nil: the next one waits until repeatAt
 	repeats uint64
+	// since is when the deadlines were set, and contended is set once the transaction has waited for another.
+	since     time.Duration
+	contended bool
 	// repeatAt is when the next attempt begins.
 	repeatAt time.Duration
 	// doubtful is set once an earlier attempt may have taken effect. From then on no error may say that nothing has.
@@ -97,6 +104,10 @@ type Coordinator struct {
 
 	// lastUsers has, by the hash of a key, the newest transaction that uses it; see queue.go.
 	lastUsers map[uint32]*Transaction
+	// enqueued counts the transactions that have entered the queue.
+	enqueued uint64
+	// nextTurn is zero until a shard has reported the priority of a lock; see priority.go.
+	nextTurn uint64
 
 	conflicts conflicts
 	figures   Figures
@@ -133,7 +144,7 @@ func (c *Coordinator) SetTime(now, boot time.Duration) { c.now, c.boot = now, bo
 
 // Start accepts a transaction. self is the id of this node.
 func (c *Coordinator) Start(self katakv.NodeID, t *Transaction) {
-	c.self = self
+	c.self, t.since = self, c.now
 	t.replaceMSetNX()
 	c.admit(t)
 }
@@ -156,7 +167,7 @@ func (c *Coordinator) Tick() {
 		case t.answered:
 		case t.Deadline <= c.now:
 			c.expire(t)
-		case t.attempt == nil && t.repeatAt <= c.now:
+		case t.attempt == nil && t.repeatAt <= c.now && !c.keepsWaiting(t):
 			c.begin(t)
 		}
 	}
@@ -175,6 +186,17 @@ func (c *Coordinator) expire(t *Transaction) {
 		"not all shards have answered in time; the transaction may or may not take effect: read before you retry"))
 }
 
+// refused handles a refusal of a transaction. If the cause may be a command that was merged into it, it is repeated
+// without those.
+func (c *Coordinator) refused(t *Transaction, err *katakv.Error) {
+	if len(t.Merged) == 0 || err.Code == katakv.CodeTryAgain || err.Code == katakv.CodeClusterDown {
+		c.fail(t, err)
+		return
+	}
+	c.retrySingly(t)
+	c.begin(t)
+}
+
 // fail answers a client with an error.
 func (c *Coordinator) fail(t *Transaction, err *katakv.Error) {
 	if t.doubtful && err.Code.Outcome() == katakv.OutcomeNotApplied {
@@ -187,6 +209,9 @@ func (c *Coordinator) fail(t *Transaction, err *katakv.Error) {
 
 func (c *Coordinator) answer(t *Transaction) {
 	t.answered, t.attempt, t.place.waits = true, nil, false
+	if t.Err == nil {
+		c.advanced(t)
+	}
 	if t.setsAbsent {
 		t.restoreMSetNX()
 	}

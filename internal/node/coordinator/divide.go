@@ -54,7 +54,9 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
 		op := &t.Commands[i]
-		switch {
+		switch slots, all, flushes := op.Flushes(); {
+		case flushes:
+			s.addFlush(i, op.DB, slots, all)
 		case op.NumKeys() == 0:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"'%s' without keys cannot be in a transaction on several slots", op.Spec.FullName())
@@ -89,6 +91,17 @@ func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGro
 	}
 }
 
+// addFlush gives each shard with some of the slots its range of a flush.
+func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
+	for last := int(slots.Last); last >= int(slots.First); {
+		first := max(s.homeOf(katakv.Slot(last)), slots.First)
+		op := command.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
+		op.DB = database
+		s.of(first).add(piece{command: i}, op)
+		last = int(first) - 1
+	}
+}
+
 // join returns the replies to the commands of a transaction. replies has those to the parts, by share.
 func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	joined, merges := make([]command.Reply, len(t.Commands)), make(map[int]*command.JoinedReply)
@@ -113,6 +126,11 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	}
 	for i, m := range merges {
 		joined[i] = m.Reply()
+	}
+	for i := range t.Commands {
+		if _, _, flushes := t.Commands[i].Flushes(); flushes {
+			joined[i] = command.OKReply()
+		}
 	}
 	return joined
 }

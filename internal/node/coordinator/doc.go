@@ -5,9 +5,9 @@
 //
 // Parts and steps name a shard by its first slot, its home, which stays with it when it is split.
 //
-// Transactions of one coordinator that use the same key wait for each other. One that loses a conflict with that of
-// another coordinator is repeated. If a coordinator is lost, those of the nodes that have parts finish what it has
-// begun.
+// Transactions of one coordinator that use the same key wait for each other, and those that wait are merged. One that
+// loses a conflict with that of another coordinator is repeated with a priority that lets it wait at the shards.
+// If a coordinator is lost, those of the nodes that have parts finish what it has begun.
 //
 // [Coordinator] is a pure state machine: transactions, replies and the time in; requests for slots and finished
 // transactions out. The router carries out the requests.

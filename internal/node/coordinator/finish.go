@@ -58,6 +58,15 @@ func (c *Coordinator) discard(a *attempt) {
 		}
 	}
 	c.sendSteps(a)
+	c.unlocked(a)
+}
+
+// release ends an attempt that only reads, once all its parts are logged. The decision does not matter, so the other
+// shards need not wait for it.
+func (c *Coordinator) release(a *attempt) {
+	c.figures.Committed++
+	a.phase, a.steps = applying, []slotStep{{a.parts[0].slot, command.StepCommit}}
+	c.spread(a, command.StepApply)
 }
 
 // sendSteps asks the shards to take the steps of the current phase. If there are none, the phase is over.
@@ -72,7 +81,6 @@ func (c *Coordinator) sendSteps(a *attempt) {
 	case a.phase == counting: // all parts are there
 		c.decide(a, command.StepCommit)
 	case a.phase == applying:
-		c.unlocked(a)
 		step := command.StepForget
 		if a.takenOver { // its coordinator may still ask
 			step = command.StepForgetOld
@@ -162,6 +170,7 @@ func (c *Coordinator) spread(a *attempt, step command.Step) {
 		a.steps = append(a.steps, slotStep{p.slot, step})
 	}
 	c.sendSteps(a)
+	c.unlocked(a)
 }
 
 // resumeSteps repeats steps whose pause is over, and gives up attempts that cannot be finished for long.

@@ -7,68 +7,95 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// A key stays locked for three rounds of consensus, so only some hundred transactions a second can use it. Applications
-// send MSET and DEL with one common key far more often. So such a command is merged into a transaction that already
-// waits for the key: they take effect at the same moment, one after the other.
+// A key stays locked for two rounds of consensus, so only some hundred transactions a second can use it. Applications
+// send MSET, DEL or MULTI with one common key far more often. So a transaction that has to wait is merged into one that
+// is already waiting: they take effect at the same moment, one after the other.
 
 // maxMergedBytes is the size up to which commands are merged into a transaction.
 const maxMergedBytes = 1 << 20
 
-// mergedBytes returns the size of a transaction that may be merged with others, or zero. It must consist of commands
-// such as MSET, and have no conditions.
+// mergedBytes returns the size of a transaction that may be merged with others, or zero. It must have no conditions,
+// and only commands that use the keys which they name.
 func (t *Transaction) mergedBytes() (n int) {
 	if t.Alone || t.Once != nil || len(t.Watched) > 0 {
 		return 0
 	}
 	for i := range t.Commands {
-		if t.Commands[i].Spec.Join == command.JoinNone {
+		op := &t.Commands[i]
+		if op.NumKeys() == 0 || op.MayHaveScripts() {
 			return 0
 		}
-		n += t.Commands[i].Bytes()
+		n += op.Bytes()
 	}
 	return n
 }
 
-// merge adds the commands of t to a transaction that waits for one of its keys, and reports whether there is one.
+// merge adds the commands of t to a waiting transaction, and reports whether there is a suitable one.
 func (c *Coordinator) merge(t *Transaction) bool {
 	if t.bytes = t.mergedBytes(); t.bytes == 0 || t.bytes > maxMergedBytes {
 		return false
 	}
-	for database, key := range t.keys {
-		into := c.lastUsers[hashOf(database, key)]
-		if into == nil || !into.place.waits || into.bytes == 0 || into.bytes+t.bytes > maxMergedBytes {
-			continue
-		}
-		if len(into.Merged) == 0 {
-			into.Commands = slices.Clone(into.Commands) // they belong to the caller
-		}
-		into.Commands, into.Merged = append(into.Commands, t.Commands...), append(into.Merged, t)
-		into.bytes += t.bytes
-		c.figures.Waited++
-		c.conflicts.add(database, key)
-		return true
+	into := c.youngestRival(t)
+	if into == nil || !into.place.waits || into.bytes == 0 || into.bytes+t.bytes > maxMergedBytes {
+		return false
 	}
-	return false
+	if len(into.Merged) == 0 {
+		into.Commands = slices.Clone(into.Commands) // they belong to the caller
+	}
+	into.Commands, into.Merged = append(into.Commands, t.Commands...), append(into.Merged, t)
+	into.bytes += t.bytes
+	c.use(into, t)
+	c.figures.Waited++
+	return true
 }
 
-// answerMerged gives the transactions that were merged into t their share of its result. If t was refused, each gets an
-// attempt of its own: the reason may not hold for it, and it has more time left.
-func (c *Coordinator) answerMerged(t *Transaction) {
+// youngestRival returns the youngest transaction that uses a key of t or waits for one that does. If t joins it, that
+// transaction still waits only for older ones, so it cannot deadlock or starve.
+func (c *Coordinator) youngestRival(t *Transaction) (youngest *Transaction) {
+	for database, key := range t.keys {
+		rival := c.lastUsers[hashOf(database, key)]
+		if rival == nil {
+			continue
+		}
+		if behind := rival.place.behind; len(behind) > 0 && behind[len(behind)-1].place.waits {
+			rival = behind[len(behind)-1]
+		}
+		if youngest == nil || rival.place.number > youngest.place.number {
+			youngest = rival
+		}
+	}
+	return youngest
+}
+
+// separate takes the merged transactions out of t, and returns them.
+func (t *Transaction) separate() []*Transaction {
 	merged, own := t.Merged, len(t.Commands)
 	for _, m := range merged {
 		own -= len(m.Commands)
 	}
 	t.Commands, t.Merged = t.Commands[:own], nil
+	return merged
+}
+
+// retrySingly gives each transaction that was merged into t an attempt of its own.
+func (c *Coordinator) retrySingly(t *Transaction) {
+	for _, m := range t.separate() {
+		m.Alone = true
+		c.admit(m)
+	}
+}
+
+// answerMerged gives the transactions that were merged into t their share of its result. If t was refused, they are
+// retried: they may need other shards, and have more time left.
+func (c *Coordinator) answerMerged(t *Transaction) {
 	if t.Err != nil && t.Err.Code.Outcome() == katakv.OutcomeNotApplied {
-		for _, m := range merged {
-			m.Alone = true
-			c.admit(m)
-		}
+		c.retrySingly(t)
 		return
 	}
+	merged := t.separate()
 	var rest []command.Reply
 	if t.Err == nil {
-		t.Replies, rest = t.Replies[:own], t.Replies[own:]
+		t.Replies, rest = t.Replies[:len(t.Commands)], t.Replies[len(t.Commands):]
 	}
 	for _, m := range merged {
 		if m.Err = t.Err; t.Err == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -15,7 +16,8 @@ func setBoth(a, b string, until time.Duration) *coordinator.Transaction {
 	return &coordinator.Transaction{Commands: []command.Operation{op}, RepeatUntil: until, Deadline: time.Hour}
 }
 
-// TestSameKeysWait starts many transactions on one key at the same node. None has to be repeated.
+// TestSameKeysWait starts many transactions on one key at the same node. Only the first whose part
+// overtakes the steps before it is repeated: from then on they take turns.
 func TestSameKeysWait(t *testing.T) {
 	w := newWorld(1, 1)
 	n := w.nodes[0]
@@ -37,10 +39,10 @@ func TestSameKeysWait(t *testing.T) {
 			t.Fatalf("they were answered in the order %v", order)
 		}
 	}
-	if f := n.c.Figures(); f.Repeated != 0 || f.Waited != 99 {
+	if f := n.c.Figures(); f.Repeated > 1 || f.Waited != 99 {
 		t.Errorf("got %+v", f)
 	}
-	if got := n.c.Conflicts(); len(got) != 1 || got[0] != (coordinator.Conflict{Key: "hot", Count: 99}) {
+	if got := n.c.Conflicts(); len(got) != 1 || got[0].Key != "hot" || got[0].Count < 99 {
 		t.Errorf("conflicts: %v", got)
 	}
 }
@@ -85,21 +87,74 @@ func TestMerged(t *testing.T) {
 	}
 }
 
-// TestMergedIntoRefused gives a command an attempt of its own if the transaction that it was merged into is refused.
+// TestMergedIntoRefused gives each command an attempt of its own if a shard refuses the merged transaction. If the
+// shard is unavailable, that is the answer for the transaction whose time is up first.
 func TestMergedIntoRefused(t *testing.T) {
-	c := coordinator.New(1, ownHome)
-	first, second, third := setBoth("a", "b", time.Hour), setBoth("a", "b", time.Hour), setBoth("a", "c", time.Hour)
-	for _, tx := range []*coordinator.Transaction{first, second, third} {
-		c.Start(1, tx)
-	}
-	for i, tx := range []*coordinator.Transaction{first, second, third} {
-		fx := c.Effects()
-		if len(fx.Requests) != 1 || fx.Requests[0].Transaction != tx || len(fx.Done) != min(i, 1) {
-			t.Fatalf("attempt %d: %+v", i, fx)
+	errFull := katakv.Errorf(katakv.CodeFull, "full")
+	for err, attempts := range map[*katakv.Error][]int{errRefused: {0, 1, 2}, errFull: {0, 1, 1, 2}} {
+		c := coordinator.New(1, ownHome)
+		all := []*coordinator.Transaction{
+			setBoth("a", "b", time.Hour), setBoth("a", "b", time.Hour), setBoth("a", "c", time.Hour),
 		}
-		c.Answered(fx.Requests[0], slices.Repeat([]command.Reply{command.ErrorReply(errRefused)}, 3))
+		for _, tx := range all {
+			c.Start(1, tx)
+		}
+		for i, n := range attempts {
+			fx := c.Effects()
+			if len(fx.Requests) != 1 || fx.Requests[0].Transaction != all[n] {
+				t.Fatalf("%v, attempt %d: %+v", err, i, fx)
+			}
+			c.Answered(fx.Requests[0], slices.Repeat([]command.Reply{command.ErrorReply(err)}, 3))
+		}
+		if fx := c.Effects(); len(fx.Done) != 1 || all[2].Err != err || len(all[1].Commands) != 1 {
+			t.Errorf("%v: got %+v", err, fx)
+		}
 	}
-	if fx := c.Effects(); len(fx.Done) != 1 || third.Err != errRefused || len(second.Commands) != 1 {
-		t.Errorf("got %+v", fx)
+}
+
+// TestContention lets the clients of three nodes write the same keys, with transactions that cannot be merged. They
+// wait for much longer than one attempt may take, but none fails.
+func TestContention(t *testing.T) {
+	const clients, rounds, patience = 90, 5, 200 * time.Millisecond
+	w := newWorld(1, 3)
+	var send func(n *node, left int)
+	send = func(n *node, left int) {
+		tx := setBoth("hot", "other", w.now+patience)
+		tx.Alone = true
+		w.start(n, tx, func() {
+			if tx.Err != nil {
+				t.Fatalf("after %v: %v", w.now, tx.Err)
+			}
+			if left > 1 {
+				w.after(0, func() { send(n, left-1) })
+			}
+		})
+	}
+	for i := range clients {
+		send(w.nodes[i%len(w.nodes)], rounds)
+	}
+	w.runUntil(20*time.Second, w.settled)
+	committed := uint64(0)
+	for _, n := range w.nodes {
+		committed += n.c.Figures().Committed
+		t.Logf("%+v %v", n.c.Figures(), w.now)
+	}
+	if committed != clients*rounds {
+		t.Errorf("%d transactions were committed, want %d", committed, clients*rounds)
+	}
+}
+
+// TestBarrier is answered when the steps that release its keys are sent, and sends nothing itself.
+func TestBarrier(t *testing.T) {
+	w := newWorld(1, 1)
+	n, order := w.nodes[0], ""
+	w.start(n, setBoth("a", "b", time.Hour), func() { order += "write " })
+	barrier := &coordinator.Transaction{
+		Watched: []command.WatchedIn{{Watched: command.Watched{Key: []byte("b")}}}, Barrier: true,
+		RepeatUntil: time.Hour, Deadline: time.Hour,
+	}
+	w.start(n, barrier, func() { order += "barrier" })
+	if !w.runUntil(time.Minute, w.settled) || order != "write barrier" || n.c.Figures().Committed != 1 {
+		t.Errorf("got %q, %+v", order, n.c.Figures())
 	}
 }

@@ -71,7 +71,9 @@ func (s *modelSlot) part(p *command.Part) (answer command.PartAnswer, answered b
 		}
 		lower := p.Transaction.Node < id.Node || p.Transaction.Node == id.Node && p.Transaction.Number < id.Number
 		if p.Repeats < held.Repeats || p.Repeats == held.Repeats && !lower {
-			return command.PartAnswer{Outcome: command.PartConflict}, true
+			return command.PartAnswer{
+				Outcome: command.PartConflict, Key: []byte("hot"), Priority: held.Repeats, HasPriority: true,
+			}, true
 		}
 		waits = true
 	}

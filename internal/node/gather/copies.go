@@ -81,11 +81,24 @@ func (t *Task) collectWrites(bench *kv.Workbench) *katakv.Error {
 		if err != nil {
 			return asReply(err)
 		}
-		if changed && (exists || k.exists) {
+		if !exists && !k.exists && bench.Wrote(onBench(k.db), k.name) {
+			// The key was created and deleted again. WATCH and CLIENT TRACKING must see that.
+			created := command.Rewrite(k.name, standIn, 0, nil)
+			created.DB = k.db
+			t.writes = append(t.writes, created)
+		} else if !exists && !k.exists {
+			continue
+		}
+		if changed {
 			op := command.Rewrite(k.name, now.Payload, now.ExpireAt, bench.Events(onBench(k.db), k.name))
 			op.DB = k.db
 			t.writes = append(t.writes, op)
 		}
+	}
+	if len(t.keys) > 0 {
+		demands := bench.Demands()
+		demands.DenyOOM = demands.DenyOOM && !t.limits.Full // otherwise the workbench has refused those commands
+		t.writes = inherit(t.writes, demands, &t.keys[0])
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Queues move an element from one list or set to another. For that, the element is read instead of both collections,
@@ -11,7 +12,8 @@ import (
 
 // move is a command that moves an element.
 type move struct {
-	db uint8
+	db      uint8
+	denyOOM bool // LMOVE has that flag, SMOVE does not
 	// source reads the element, or whether it is there. destination fails if the other key holds something else.
 	source, destination command.Operation
 	// none is the reply if there is no such element.
@@ -56,7 +58,8 @@ func moveInLists(db uint8, from, to []byte, fromLeft, toLeft bool) *move {
 		push = "lpush"
 	}
 	return &move{
-		db: db, source: command.New("lindex", from, []byte(index)), destination: command.New("llen", to),
+		db: db, denyOOM: true,
+		source: command.New("lindex", from, []byte(index)), destination: command.New("llen", to),
 		write: func(element []byte) ([]command.Operation, command.Reply) {
 			return []command.Operation{command.New(pop, from), command.New(push, to, element)},
 				command.BulkReply(element)
@@ -66,6 +69,12 @@ func moveInLists(db uint8, from, to []byte, fromLeft, toLeft bool) *move {
 
 // execute returns the reply, and what to write.
 func (m *move) execute(from, to *key) (replies []command.Reply, writes []command.Operation) {
+	replies, writes = m.changes(from, to)
+	return replies, inherit(writes, kv.Demands{Writes: true, DenyOOM: m.denyOOM}, from)
+}
+
+// changes returns the reply, and the commands that move the element if there is one.
+func (m *move) changes(from, to *key) (replies []command.Reply, writes []command.Operation) {
 	for _, k := range []*key{from, to} {
 		switch {
 		case !from.exists:

@@ -21,6 +21,8 @@ var (
 		"other clients have changed the same keys all the time; nothing was changed: try again")
 	errTooLarge = katakv.Errorf(katakv.CodeTooLarge, "the keys are in several slots and hold over %d MiB together: "+
 		"give them one hash tag, or use a database from 1 to 15", MaxBytes>>20)
+	errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
+		"with commands like RENAME whose keys are in several slots; nothing was changed: send the flush separately")
 	errManyRounds = katakv.Errorf(katakv.CodeCrossSlot,
 		"a script finds the names of its keys in too many steps: name them in KEYS, or give them one hash tag")
 )
@@ -56,12 +58,19 @@ type key struct {
 	exists bool
 	record command.Record // as command.Describe tells it
 	reply  command.Reply  // to probe
+	// absentSince is that of [command.Watched] if the client watches the key. recreated is set if it has existed since.
+	absentSince katakv.Index
+	recreated   bool
 }
 
-// Needed reports whether a transaction cannot be divided by slots. The coordinator divides an MSETNX that is alone.
+// Needed reports whether a transaction cannot be divided by slots. The coordinator divides an MSETNX that is alone. A
+// script may use keys of any slot.
 func Needed(commands []command.Operation) bool {
 	for i := range commands {
 		op := &commands[i]
+		if op.Spec.Flags.Has(command.SpecScript) {
+			return true
+		}
 		if op.Spec.Join == command.JoinNone && !op.OneSlot() && (len(commands) > 1 || op.Spec.Name != "msetnx") {
 			return true
 		}
@@ -73,6 +82,9 @@ func Needed(commands []command.Operation) bool {
 func New(commands []command.Operation, watched []command.WatchedIn, limits kv.WorkbenchLimits) (*Task, *katakv.Error) {
 	t := &Task{commands: commands, watched: watched, limits: limits, at: make(map[kv.UsedKey]int)}
 	for i := range commands {
+		if _, _, flushes := commands[i].Flushes(); flushes {
+			return nil, errFlush
+		}
 		if op := &commands[i]; op.Spec.Group == command.GroupKata || op.NumKeys() == 0 && !op.MayHaveScripts() {
 			return nil, katakv.Errorf(katakv.CodeCrossSlot, "'%s' cannot be in a transaction with commands like "+
 				"RENAME whose keys are in several slots: give all keys one hash tag", op.Spec.FullName())
@@ -89,6 +101,7 @@ func New(commands []command.Operation, watched []command.WatchedIn, limits kv.Wo
 	}
 	for _, w := range watched {
 		t.add(w.DB, w.Key, command.Operation{})
+		t.keyOf(&w).absentSince = w.AbsentSince
 	}
 	return t, nil
 }
@@ -126,6 +139,11 @@ func (t *Task) add(db uint8, name []byte, probe command.Operation) {
 	}
 }
 
+// keyOf returns a key that the client watches.
+func (t *Task) keyOf(w *command.WatchedIn) *key {
+	return &t.keys[t.at[kv.UsedKey{DB: w.DB, Key: string(w.Key)}]]
+}
+
 // FirstKey returns the first key that the commands name; nil: they name none.
 func (t *Task) FirstKey() []byte {
 	if len(t.keys) == 0 {
@@ -151,6 +169,9 @@ func (t *Task) Reads() []command.Operation {
 		together := command.Transaction{DB: k.db, Commands: []command.Operation{command.Describe(k.name)}}
 		if k.probe.Spec != nil {
 			together.Commands = append(together.Commands, k.probe)
+		}
+		if k.absentSince != 0 {
+			together.Watched = []command.Watched{{Key: k.name, AbsentSince: k.absentSince}}
 		}
 		op, _ := together.Operation()
 		reads = append(reads, op)
@@ -200,7 +221,7 @@ func (t *Task) Execute(now int64, seed uint64) (done bool, err *katakv.Error) {
 		return true, nil
 	}
 	for _, w := range t.watched {
-		if k := &t.keys[t.at[kv.UsedKey{DB: w.DB, Key: string(w.Key)}]]; k.record.Revision != w.Revision {
+		if k := t.keyOf(&w); k.recreated || k.record.Revision != w.Revision {
 			t.Changed = true
 			return true, nil
 		}
@@ -216,6 +237,10 @@ func (t *Task) Execute(now int64, seed uint64) (done bool, err *katakv.Error) {
 func (k *key) take(reply *command.Reply) *katakv.Error {
 	if reply.Kind == command.ReplyError {
 		return reply.Err
+	}
+	if k.recreated = k.absentSince != 0 && reply.Kind == command.ReplyNil; k.recreated {
+		k.read = true
+		return nil
 	}
 	var err error
 	if len(reply.Array) == 0 {
@@ -249,6 +274,7 @@ func (t *Task) Commit() (watched []command.WatchedIn, writes []command.Operation
 		watched = append(watched, command.WatchedIn{
 			DB: k.db, Watched: command.Watched{Key: k.name, Revision: k.record.Revision},
 		})
+		watched[i].AbsentSince = k.absentSince
 	}
 	writes = t.writes
 	if t.request != nil {

@@ -44,10 +44,11 @@ type ownGossip struct {
 	measuredSince        uint64 // the first version with the present measurements
 }
 
-// writes says whether clients may write, and if not, why.
+// writes says whether clients may write, and if not, why. It also has the limit on the values that they write.
 type writes struct {
-	readOnly bool
-	follow   string
+	readOnly      bool
+	follow        string
+	maxValueBytes int
 }
 
 // takeDue reports whether gossip must be sent now.
@@ -84,7 +85,7 @@ func (m *Machine) Gossip() {
 	}
 	g.latest = next
 	var only []katakv.NodeID
-	may := writes{t.Map.Settings.ReadOnly, t.Map.Settings.Follow}
+	may := writes{t.Map.Settings.ReadOnly, t.Map.Settings.Follow, t.Map.Settings.MaxValueBytes}
 	if pause := spreadPause * time.Duration(len(t.Map.Nodes)); urgent(t.Map, t.Self, &g.spread, &next) ||
 		g.writes != may || now-g.lastSpread >= pause {
 		g.spread, g.writes, g.lastSpread, g.spreadAt = next, may, now, 0

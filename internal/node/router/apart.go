@@ -25,7 +25,7 @@ func (b *Batch) RunApart(run func(Batch)) bool {
 	apart.Calls = make([]Call, len(t.Commands))
 	for i, op := range t.Commands {
 		op.DB, op.ScriptRules = t.DB, whole.Operation.ScriptRules
-		apart.Calls[i].Operation = op
+		apart.Calls[i] = Call{Operation: op, Tracked: whole.Tracked}
 	}
 	run(apart)
 	whole.Reply = apart.AtomicReply()

@@ -28,6 +28,11 @@ type Call struct {
 	// effect at a lower index than Served says.
 	Repeated bool
 	// Torn is set if a read that [Topology.NeedsView] may have found its shards at different moments. Its reply must
-	// not be used: send it again.
+	// not be used: send it again. In a [Batch.Dated] batch it is set for every read whose keys may have changed since
+	// the batch was sent.
 	Torn bool
+	// Tracked is set by the server if CLIENT TRACKING covers the keys that the operation reads.
+	Tracked bool
+	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
+	ScriptReads *command.ScriptReads
 }

@@ -67,9 +67,9 @@ func (r *Router) addRequestIDs(g *group) {
 func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
 	length := len(g.request.Operations)
 	switch {
-	case length > 1 && level < lostReplyLevel, !op.Writes(), op.NumKeys() == 0, !op.OneSlot():
+	case length > 1 && level < lostReplyLevel, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), level >= lostReplyLevel && g.batch.Worker:
+	case op.MayHaveScripts(), op.AnySlot, level >= lostReplyLevel && g.batch.Worker:
 		return true
 	case length == 1:
 		return makesQueues(op)

@@ -31,6 +31,9 @@ func hasSlotsOf(s *placement.Shard, op *command.Operation) bool {
 	if op.NamesShard() {
 		return true
 	}
+	if op.AnySlot {
+		return s.Slots.Contains(op.Slot())
+	}
 	for i := range op.NumKeys() {
 		if !s.Slots.Contains(op.KeySlot(i)) {
 			return false
@@ -41,6 +44,9 @@ func hasSlotsOf(s *placement.Shard, op *command.Operation) bool {
 
 // regroup divides a group among the shards that have its slots now, and routes the parts.
 func (r *Router) regroup(g *group) {
+	if g.batch.Serial {
+		r.keepSerial(g)
+	}
 	s := splitter{router: r, batch: g.batch}
 	for i, p := range g.parts {
 		s.addAgain(p, &g.request.Operations[i])

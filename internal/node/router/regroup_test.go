@@ -73,3 +73,32 @@ func TestGroupsFollowASplit(t *testing.T) {
 	h.tick(timeout + time.Second)
 	wantError(t, b, 3, katakv.CodeTryAgain)
 }
+
+// The calls of a serial batch do not run in parallel when their shard is split, whether the router learns of that
+// before or after it has sent them.
+func TestSerialCallsArePostponedByASplit(t *testing.T) {
+	for _, sent := range []bool{false, true} {
+		h := newHarness(t)
+		s := h.m.Shard(1)
+		at := s.Slots.First + katakv.Slot(s.Slots.Len()/2)
+		low := set([]byte(slot.Range{First: s.Slots.First, Last: at - 1}.Key("low")))
+		high := set([]byte(slot.Range{First: at, Last: s.Slots.Last}.Key("high")))
+		next, err := h.m.Apply(placement.Change{SplitShard: &placement.SplitShard{Shard: 1, At: at}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := &router.Batch{Serial: true, Calls: []router.Call{{Operation: low}, {Operation: high}, {Operation: low}}}
+		if sent {
+			h.router.Start(h.now, b)
+			refusal := katakv.Errorf(katakv.CodeNotLeader, "split")
+			h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Err: refusal}})
+		}
+		if h.router.SetMap(1, next); !sent {
+			h.router.Start(h.now, b)
+		}
+		if shards := h.answer(); len(shards) != 1 || len(h.router.Effects().Done) != 1 ||
+			b.Calls[0].Reply.Kind != command.ReplyOK || !b.Calls[1].Postponed() || !b.Calls[2].Postponed() {
+			t.Errorf("sent before the split %v: shards %v answered %+v", sent, shards, b.Calls)
+		}
+	}
+}

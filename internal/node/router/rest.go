@@ -20,6 +20,9 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if done <= 0 || !g.writes {
 		return nil
 	}
+	if replies[done-1].LacksSlots() && g.batch.Order != Unordered && g.batch.Mode == Forward {
+		return nil // the caller first repeats that command across shards
+	}
 	rest := *g
 	for i := range replies[:done] {
 		rest.replyBytes += replies[i].Bytes()

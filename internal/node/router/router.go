@@ -41,6 +41,15 @@ type Batch struct {
 	Received time.Duration
 	// Atomic makes the calls one transaction; nil: each takes effect for itself.
 	Atomic *Atomic
+	// Order is for package pipeline, which sets Serial or Dated on the stages that it makes of the batch.
+	Order Order
+	// TornReads is the client's recent experience with reads of several shards; nil: it is not kept.
+	TornReads *TornReads
+	// Serial is set if the calls are for one shard and must stay in order when it is split. Those that then belong to
+	// another shard are [Call.Postponed].
+	Serial bool
+	// Dated is set if the calls are reads that report by [Call.Torn] whether their keys have changed recently.
+	Dated bool
 	// Client is the connection that waits for the replies; nil: a caller that never goes away.
 	Client Client
 	// Worker is set if the client has waited for elements on this connection, and so probably takes jobs from a queue.
@@ -130,8 +139,8 @@ type Router struct {
 	// parked are the groups in state waiting, in order of arrival.
 	parked []*group
 
-	// settled has the newest version that each shard has reported to a dated read; see views.go.
-	settled map[katakv.ShardID]command.Version
+	// versions has what each shard has reported to dated reads; see views.go.
+	versions map[katakv.ShardID]shardVersion
 
 	loads        loads
 	excess       excess
@@ -160,7 +169,7 @@ func New(timeout time.Duration, boot katakv.BootID) *Router {
 		clockLeads:  make(map[katakv.NodeID]clockLead),
 		waiting:     make(map[origin]*group),
 		loads:       loads{byNode: make(map[katakv.NodeID]*load)},
-		settled:     make(map[katakv.ShardID]command.Version),
+		versions:    make(map[katakv.ShardID]shardVersion),
 	}
 	r.transactions.coordinator = coordinator.New(boot, r.homeOf)
 	return r

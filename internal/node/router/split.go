@@ -13,7 +13,11 @@ import (
 // batch.
 func (r *Router) split(b *Batch) []*group {
 	s := splitter{router: r, batch: b, groups: b.groups[:0]}
-	for i := range b.Calls {
+	calls := b.Calls
+	if b.Serial {
+		calls = r.topology.serialCalls(calls)
+	}
+	for i := range calls {
 		op := &b.Calls[i].Operation
 		r.completeOnce(op)
 		b.Calls[i].Torn = false
@@ -24,7 +28,7 @@ func (r *Router) split(b *Batch) []*group {
 			s.add(op.Shard(), part{call: i}, *op)
 		case b.Meta:
 			s.add(katakv.MetaShard, part{call: i}, *op)
-		case r.topology.NeedsView(op, b.Read):
+		case b.Dated || r.topology.NeedsView(op, b.Read):
 			s.addView(i, *op)
 		default:
 			if shard := r.topology.shardOfKeys(op); shard != nil {
@@ -110,7 +114,7 @@ func (s *splitter) addParts(call int, op *command.Operation) {
 func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
 	p := part{call: call, keys: keys}
 	if op.Dated {
-		p.settled = s.router.settled[shard]
+		p.settled = s.router.versions[shard].settled
 	}
 	s.add(shard, p, op.Part(keys))
 }
@@ -145,7 +149,8 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	}
 	for i, p := range parts {
 		m := b.merges[p.call]
-		if g.request.Operations[i].Dated && !r.takeDates(g.request.Shard, p, &replies[i]) && m != nil {
+		dated := g.request.Operations[i].Dated
+		if (dated || b.Dated) && !r.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
 			b.Calls[p.call].Torn = true
 		}
 		if m == nil {

@@ -85,6 +85,9 @@ func (t *Topology) ShardAt(slot katakv.Slot) (*placement.Shard, katakv.NodeID) {
 // shardOfKeys returns the shard that owns all keys of an operation; nil: they belong to several.
 func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
 	shard, _ := t.ShardAt(op.Slot())
+	if op.AnySlot { // the shard refuses it as a whole if it lacks one of the other keys
+		return shard
+	}
 	keys := op.NumKeys()
 	for i := 1; i < keys; i++ {
 		if other, _ := t.ShardAt(op.KeySlot(i)); other != shard {
@@ -93,6 +96,9 @@ func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
 	}
 	return shard
 }
+
+// InOneShard reports whether all keys of an operation belong to one shard.
+func (t *Topology) InOneShard(op *command.Operation) bool { return t.shardOfKeys(op) != nil }
 
 // Node returns the node with the id, or nil.
 func (t *Topology) Node(id katakv.NodeID) *placement.Node {

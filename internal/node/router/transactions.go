@@ -20,6 +20,11 @@ type Atomic struct {
 	Watched []command.WatchedIn
 	// Once is the request id of the transaction; nil: it has none. The operations have none of their own.
 	Once *command.Once
+	// Barrier makes the batch execute nothing. It is done once the earlier transactions of this node have released the
+	// watched keys.
+	Barrier bool
+	// Pipeline is set if the calls come from a pipeline. They need their order, but may fail separately.
+	Pipeline bool
 	// Changed and Err are set by the router. Changed means that a watched key had another revision: nothing was
 	// executed, and the calls have no replies. Err is the error of the whole transaction; then it is also the reply to
 	// each call.
@@ -60,11 +65,13 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.traceReceived(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil,
+		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil, Barrier: b.Atomic.Barrier,
 		RepeatUntil: r.now + r.timeout, Deadline: r.now + r.timeout,
 	}
 	for i := range b.Calls {
-		t.Commands = append(t.Commands, b.Calls[i].Operation)
+		op := b.Calls[i].Operation
+		op.AllowOOM = op.AllowOOM && r.topology.Map.FeatureLevel >= command.AllowOOMLevel
+		t.Commands = append(t.Commands, op)
 	}
 	if t.Once == nil { // the client may send it again
 		t.RepeatUntil = r.now + ProposeTimeout(r.timeout)
@@ -118,14 +125,16 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 	if t := request.Awaited(); t != nil {
 		b.Journey = t.Caller.(*Batch).Journey
 	}
+	careful := r.now < r.carefulUntil
 	if t := request.Transaction; t != nil {
+		careful = careful || t.Delay > 0 // its client may have given up meanwhile
 		b.Client = transactionClient{t}
 		if outer := t.Caller.(*Batch); t.Once == nil && outer.Received != 0 {
-			b.Received = outer.Received
+			b.Received = outer.Received + t.Delay
 		}
 	}
 	r.excess.clients++
-	r.begin(b, r.now < r.carefulUntil) // it is never held: it ends what holds up others
+	r.begin(b, careful) // it is never held: it ends what holds up others
 }
 
 // transactionClient is the client of a transaction, which may get its answer before a request has ended.

@@ -118,6 +118,21 @@ func TestTransactionOverShards(t *testing.T) {
 	}
 }
 
+// TestAllowOOMNeedsItsLevel: older nodes cannot parse a part that carries the flag.
+func TestAllowOOMNeedsItsLevel(t *testing.T) {
+	for level, want := range map[katakv.FeatureLevel]bool{command.AllowOOMLevel - 1: false, command.AllowOOMLevel: true} {
+		h := newHarness(t)
+		h.setLevel(level)
+		op := set(h.key(2, 0))
+		op.AllowOOM = true
+		h.startAtomic(&client{}, op)
+		p, err := command.ParsePart(h.forwarded().Operations[0].Args)
+		if err != nil || p.Commands[0].AllowOOM != want {
+			t.Errorf("level %d: got %+v, %v, want AllowOOM %v", level, p, err, want)
+		}
+	}
+}
+
 // TestLostPartOfTransaction loses the node that has a part. The part must not be sent again: the router has the
 // transaction aborted, and begins another one.
 func TestLostPartOfTransaction(t *testing.T) {

@@ -21,21 +21,79 @@ func (t *Topology) hasViewsFor(op *command.Operation, read katakv.Consistency) b
 		t.Map.FeatureLevel >= command.PartsLevel && !t.Map.Settings.Closed()
 }
 
-// addView adds a read that needs a view.
-func (s *splitter) addView(call int, op command.Operation) {
-	op.Dated = true
-	if shard := s.router.topology.shardOfKeys(&op); shard != nil {
-		s.add(shard.ID, part{call: call}, op) // it is dated in case the shard is split meanwhile
-		return
-	}
-	s.addParts(call, &op)
+// maxSkippedViews limits how many reads in a row lock their keys without trying to do without.
+const maxSkippedViews = 32
+
+// TornReads remembers whether a client's reads of several shards had to lock their keys. A client that polls keys which
+// change all the time then saves the attempts that are bound to fail.
+type TornReads struct {
+	// skip is how many of the next reads lock at once. It doubles while the reads in between fail.
+	skip, backoff uint8
 }
 
-// takeDates removes the versions from a shard's reply to a dated read. It reports whether the keys were already as they
-// are when the call was sent.
-func (r *Router) takeDates(shard katakv.ShardID, p part, reply *command.Reply) (unchanged bool) {
+// ShouldLock reports whether the next read should lock its keys at once.
+func (t *TornReads) ShouldLock() bool {
+	if t == nil || t.skip == 0 {
+		return false
+	}
+	t.skip--
+	return true
+}
+
+// Note records whether a read that began without locks had to take them.
+func (t *TornReads) Note(locked bool) {
+	switch {
+	case t == nil:
+	case locked:
+		t.skip, t.backoff = t.backoff, min(2*t.backoff+1, maxSkippedViews)
+	default:
+		t.backoff /= 2
+	}
+}
+
+// quietReads is after how many dated reads without a new version a shard counts as quiet. A read that wrongly assumes
+// so costs a round trip, which this many reads make up for.
+const quietReads = 256
+
+// shardVersion is what the router knows of a shard's progress.
+type shardVersion struct {
+	// settled is the newest version that the shard has reported, and unchanged counts the reads that have confirmed it.
+	settled   command.Version
+	unchanged int
+}
+
+// addView adds a read that is validated. In a pipeline, reads of a quiet shard need no dates: it is
+// enough that the shard answers at the index that the router knows.
+func (s *splitter) addView(call int, op command.Operation) {
+	op.Dated = true
+	shard := s.router.topology.shardOfKeys(&op)
+	if shard == nil {
+		s.addParts(call, &op)
+		return
+	}
+	known := s.router.versions[shard.ID]
+	op.Dated = known.unchanged < quietReads || op.NumKeys() > 1 // a split may divide it
+	s.add(shard.ID, part{call: call, settled: known.settled}, op)
+}
+
+// validate removes the versions from a shard's reply to a read. It reports whether the keys were already as they are
+// when the call was sent.
+func (r *Router) validate(g *group, p part, dated bool, reply *command.Reply) (unchanged bool) {
+	if !dated && g.served.Index <= p.settled.Index {
+		return true
+	}
+	known := r.versions[g.request.Shard]
 	var since, settled command.Version
-	*reply, since, settled = reply.Dated()
-	r.settled[shard] = r.settled[shard].Max(settled)
+	if dated {
+		*reply, since, settled = reply.Dated()
+	}
+	if known.unchanged++; g.served.Index != known.settled.Index {
+		known.unchanged = 0
+	}
+	known.settled = known.settled.Max(settled)
+	r.versions[g.request.Shard] = known
+	if !dated {
+		return false
+	}
 	return p.settled.Includes(since)
 }

@@ -1,9 +1,9 @@
 // Package tracking holds the keys that the clients of a node may have in their own caches, for CLIENT TRACKING:
 //
-//	table.Read(client, shard, key)    // before a client reads the key
-//	table.HasRead(client, shard, key, index)
-//	table.Report(node, reports, now)  // a leader has written keys
-//	table.Tick(now)                   // some times a second
+//	mark := table.Mark()                   // before a client reads a key
+//	table.Track(client, shard, key, read)  // afterwards
+//	table.Report(node, reports, now)       // a leader has written keys
+//	table.Tick(now)                        // several times a second
 //
 // Package caches decides which clients must forget which keys.
 //

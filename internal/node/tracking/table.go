@@ -59,25 +59,25 @@ func (t *Table) Covers(shards []katakv.ShardID) bool {
 	return t.keys.Covers(shards)
 }
 
-// Read notes that a client is going to read a key.
-func (t *Table) Read(c Client, shard katakv.ShardID, key string) bool {
+// Mark returns the current position in the sequence of reports.
+func (t *Table) Mark() caches.Mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Read(c, shard, key)
+	return t.keys.Mark()
 }
 
-// HasRead says in which state of the shard the client has read the key.
-func (t *Table) HasRead(c Client, shard katakv.ShardID, key string, index katakv.Index) {
+// Track tracks a key that a client has read.
+func (t *Table) Track(c Client, shard katakv.ShardID, key string, read caches.Read) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.HasRead(c, shard, key, index)
+	t.keys.Track(c, shard, key, read)
 }
 
-// Forget says that a client is about to write a key itself.
-func (t *Table) Forget(c Client, shard katakv.ShardID, key string) {
+// Suspend stops tracking a key for a client that is about to write it.
+func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.Forget(c, shard, key)
+	return t.keys.Suspend(c, shard, key)
 }
 
 // SetMaxKeys changes how many keys the table notes.
@@ -94,6 +94,13 @@ func (t *Table) Report(from katakv.NodeID, reports []wire.Written, now time.Dura
 	for i := range reports {
 		t.keys.Report(from, &reports[i], now)
 	}
+}
+
+// InvalidateAll tells all clients to empty their caches.
+func (t *Table) InvalidateAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.keys.InvalidateAll()
 }
 
 // Tick takes the keys of silent leaders for changed.

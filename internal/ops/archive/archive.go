@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Archive reads and writes the objects of one cluster.
@@ -15,6 +16,8 @@ type Archive struct {
 	store   Store
 	cluster katakv.ClusterID
 	keys    *Keys
+	// timelines select the objects of each shard: see [Archive.Along].
+	timelines map[katakv.ShardID]kv.Timelines
 }
 
 // New returns the archive of a cluster. keys may be nil.

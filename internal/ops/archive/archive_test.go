@@ -162,6 +162,13 @@ func TestCuts(t *testing.T) {
 	a := archive.New(store, cluster, nil)
 	noon := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	w := archive.NewCutWriter(a)
+	writes := map[string]int{}
+	store.Refuse = func(call, name string) error {
+		if call == "put" {
+			writes[name]++
+		}
+		return nil
+	}
 	around := archive.Surroundings{Epoch: 3, Users: []placement.User{{Name: "ann"}}}
 	for second := range 150 {
 		if second == 70 {
@@ -176,8 +183,15 @@ func TestCuts(t *testing.T) {
 		}
 		must(t, w.Add(ctx, cut, &around))
 	}
-	if got := len(store.Names()); got != 4 {
-		t.Errorf("%d objects, want 4, each with at most a minute of the same users and writer: %v", got, store.Names())
+	// Two merged objects, and the cuts that are not merged yet: 10 of the first writer and 50 of the second. Of the first
+	// writer's 59 merged cuts it has deleted 20.
+	if got, want := len(store.Names()), 2+10+50+39; got != want {
+		t.Errorf("%d objects, want %d: %v", got, want, store.Names())
+	}
+	for name, n := range writes {
+		if n > 2 {
+			t.Errorf("%s was written %d times", name, n)
+		}
 	}
 	for _, second := range []int{0, 1, 59, 60, 69, 70, 99, 100, 149} {
 		cut, around, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second+999*time.Millisecond))

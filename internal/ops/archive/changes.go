@@ -13,31 +13,55 @@ import (
 type Piece struct {
 	Shard       katakv.ShardID
 	First, Last katakv.Index
+	Timeline    katakv.TimelineID
 	// Size is that of the object.
 	Size int64
+	// beyond is how many indexes the object has after Last, which are not on the timelines of the view that listed it.
+	beyond katakv.Index
 }
+
+// Shared reports whether the object also has changes that another view needs, such as those of an abandoned timeline.
+func (p *Piece) Shared() bool { return p.beyond > 0 }
 
 func changesFolder(shard katakv.ShardID) string {
 	return fmt.Sprintf("shard-%d/changes/", uint64(shard))
 }
 
 func (p *Piece) name() string {
-	return changesFolder(p.Shard) + formatIndex(p.First) + "-" + formatIndex(p.Last)
+	return changesFolder(p.Shard) + withTimeline(formatIndex(p.First)+"-"+formatIndex(p.Last+p.beyond), p.Timeline)
 }
 
 // parsePiece reads the name of a piece without its folder.
 func parsePiece(shard katakv.ShardID, name string, size int64) (p Piece, ok bool) {
+	name, timeline, ok := cutTimeline(name)
 	first, last, _ := strings.Cut(name, "-")
-	p = Piece{Shard: shard, Size: size}
+	p = Piece{Shard: shard, Timeline: timeline, Size: size}
 	var ok1, ok2 bool
 	p.First, ok1 = parseIndex(first)
 	p.Last, ok2 = parseIndex(last)
-	return p, ok1 && ok2 && p.First <= p.Last
+	return p, ok && ok1 && ok2 && p.First <= p.Last
 }
 
 // Pieces calls visit for each piece whose First is at least from, by ascending First and then Last, until visit returns
-// false. Objects with other names are skipped.
+// false. It skips pieces on other timelines, and shortens those that continue where the view's timelines branch off.
 func (a *Archive) Pieces(
+	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
+) error {
+	timelines := a.timelinesOf(shard)
+	return a.allPieces(ctx, shard, from, func(p Piece) bool {
+		id, last, ok := timelines.At(p.First)
+		if !ok || id != p.Timeline {
+			return true
+		}
+		if p.Last > last {
+			p.Last, p.beyond = last, p.Last-last
+		}
+		return visit(p)
+	})
+}
+
+// allPieces is [Archive.Pieces] for all timelines. Objects with other names are skipped.
+func (a *Archive) allPieces(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
 ) error {
 	after := ""
@@ -103,13 +127,16 @@ func decodeChanges(body []byte, p Piece, visit func(index katakv.Index, payload 
 	last := katakv.Index(0)
 	for len(body) > 0 {
 		step, n := binary.Uvarint(body)
-		if n <= 0 || step == 0 || step > uint64(p.Last-last) {
+		if n <= 0 || step == 0 || step > uint64(p.Last+p.beyond-last) {
 			return malformed()
 		}
 		last += katakv.Index(step)
 		size, m := binary.Uvarint(body[n:])
 		if m <= 0 || size > uint64(len(body)-n-m) || last < p.First {
 			return malformed()
+		}
+		if last > p.Last {
+			return nil
 		}
 		end := n + m + int(size)
 		if err := visit(last, body[n+m:end:end]); err != nil {

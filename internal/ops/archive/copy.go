@@ -24,6 +24,8 @@ type Copy struct {
 	Shard katakv.ShardID `json:"shard"`
 	Index katakv.Index   `json:"index"`
 	Slots slot.Range     `json:"slots"`
+	// Timeline is that of Index.
+	Timeline katakv.TimelineID `json:"timeline,omitempty,string"`
 	// Time is when the copy began, by the clock of the node that made it.
 	Time time.Time `json:"time"`
 	// Parts is the number of objects that hold the stream, Bytes the length of the stream.
@@ -37,17 +39,24 @@ type Copy struct {
 
 func copiesFolder(shard katakv.ShardID) string { return fmt.Sprintf("shard-%d/copy/", uint64(shard)) }
 
-func partName(shard katakv.ShardID, index katakv.Index, part int) string {
-	return fmt.Sprintf("%s%s/%06d", copiesFolder(shard), formatIndex(index), part)
+func (c *Copy) folder() string {
+	return copiesFolder(c.Shard) + withTimeline(formatIndex(c.Index), c.Timeline) + "/"
 }
 
-func doneNameOf(shard katakv.ShardID, index katakv.Index) string {
-	return copiesFolder(shard) + formatIndex(index) + "/" + doneName
+func (c *Copy) partName(part int) string { return fmt.Sprintf("%s%06d", c.folder(), part) }
+
+// parseDone reads the name of a complete copy's last object, without the folder of the shard's copies. The result has
+// only what the name says.
+func parseDone(shard katakv.ShardID, name string) (c Copy, ok bool) {
+	folder, file, _ := strings.Cut(name, "/")
+	folder, timeline, ok := cutTimeline(folder)
+	index, valid := parseIndex(folder)
+	return Copy{Shard: shard, Index: index, Timeline: timeline}, ok && valid && file == doneName
 }
 
 // WriteCopyPart stores the next part of a copy's stream, and counts it in c. Parts have at most [CopyPartBytes].
 func (a *Archive) WriteCopyPart(ctx context.Context, c *Copy, data []byte) error {
-	size, err := a.put(ctx, partName(c.Shard, c.Index, c.Parts), data)
+	size, err := a.put(ctx, c.partName(c.Parts), data)
 	if err == nil {
 		c.Parts, c.Bytes, c.Size = c.Parts+1, c.Bytes+int64(len(data)), c.Size+int64(size)
 	}
@@ -60,7 +69,7 @@ func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	if err != nil {
 		return fmt.Errorf("encode a copy: %w", err)
 	}
-	_, err = a.put(ctx, doneNameOf(c.Shard, c.Index), body)
+	_, err = a.put(ctx, c.folder()+doneName, body)
 	return err
 }
 
@@ -68,9 +77,8 @@ func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.Index, error) {
 	var found []katakv.Index
 	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
-		folder, file, _ := strings.Cut(name, "/")
-		if index, ok := parseIndex(folder); ok && file == doneName {
-			found = append(found, index)
+		if c, ok := parseDone(shard, name); ok && a.shows(shard, c.Index, c.Timeline) {
+			found = append(found, c.Index)
 		}
 		return true
 	})
@@ -79,7 +87,12 @@ func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.In
 
 // Copy returns what a complete copy holds.
 func (a *Archive) Copy(ctx context.Context, shard katakv.ShardID, index katakv.Index) (*Copy, error) {
-	name := doneNameOf(shard, index)
+	return a.describe(ctx, &Copy{Shard: shard, Index: index, Timeline: a.timelineAt(shard, index)})
+}
+
+// describe returns the whole description of a copy whose shard, index and timeline are known.
+func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
+	name := named.folder() + doneName
 	body, err := a.get(ctx, name)
 	if err != nil {
 		return nil, err
@@ -88,8 +101,8 @@ func (a *Archive) Copy(ctx context.Context, shard katakv.ShardID, index katakv.I
 	if err := json.Unmarshal(body, c); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if c.Shard != shard || c.Index != index || !c.Slots.Valid() || c.Parts < 1 {
-		return nil, fmt.Errorf("%s: it describes no copy of %v", name, shard)
+	if c.folder() != named.folder() || !c.Slots.Valid() || c.Parts < 1 {
+		return nil, fmt.Errorf("%s: it describes no copy of %v", name, named.Shard)
 	}
 	return c, nil
 }
@@ -98,7 +111,7 @@ func (a *Archive) Copy(ctx context.Context, shard katakv.ShardID, index katakv.I
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
 	for part := range c.Parts {
-		data, err := a.get(ctx, partName(c.Shard, c.Index, part))
+		data, err := a.get(ctx, c.partName(part))
 		if err != nil {
 			return err
 		}

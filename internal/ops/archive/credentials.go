@@ -45,8 +45,7 @@ func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (
 			return value, errNoCredentials
 		}
 	}
-	file := credentials.FileAWSCredentials{Filename: path}
-	value, err := file.RetrieveWithCredContext(cc)
+	value, err := readCredentialsFile(path, cc)
 	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
 		err = errors.New("it has no aws_access_key_id and aws_secret_access_key")
 	}
@@ -54,6 +53,15 @@ func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (
 		return value, fmt.Errorf("read the keys of the archive from %s: %w", path, err)
 	}
 	return value, nil
+}
+
+// readCredentialsFile returns the credentials of the profile $AWS_PROFILE in a shared credentials file.
+func readCredentialsFile(path string, cc *credentials.CredContext) (credentials.Value, error) {
+	if command := credentialProcess(path); command != "" {
+		return runCredentialProcess(command)
+	}
+	file := credentials.FileAWSCredentials{Filename: path}
+	return file.RetrieveWithCredContext(cc)
 }
 
 var errNoCredentials = errors.New("no keys for the archive: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " +

@@ -9,16 +9,23 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 )
 
-type (
-	// Cut is a moment at which all shards can be restored together.
-	Cut = cuts.Cut
-	// Position is the last change of a shard that belongs to a cut.
-	Position = cuts.Position
-)
+// Cut is a restore point: a moment at which all shards can be restored together. Package cuts finds them.
+type Cut struct {
+	Time   time.Time  `json:"time"`
+	Shards []Position `json:"shards"`
+}
+
+// Position is the last entry of a shard that belongs to a cut.
+type Position struct {
+	Shard    katakv.ShardID    `json:"shard"`
+	Index    katakv.Index      `json:"index"`
+	Timeline katakv.TimelineID `json:"timeline,omitempty,string"`
+	Slots    slot.Range        `json:"slots"`
+}
 
 // Surroundings are what a cluster has besides keys.
 type Surroundings struct {
@@ -43,39 +50,7 @@ const (
 
 	// cutsPeriod is how much time one object covers: with a cut a second there are 1440 objects a day.
 	cutsPeriod = time.Minute
-	// maxCutsBytes ends an object sooner: each cut writes it again, and with many shards it is large.
-	maxCutsBytes = 256 << 10
 )
-
-// CutWriter stores cuts. Each call writes the cuts of the last minute again, so that they take few objects.
-type CutWriter struct {
-	archive *Archive
-	open    Cuts
-	size    int // of the JSON that was stored last
-}
-
-// NewCutWriter returns a writer that begins a new object.
-func NewCutWriter(a *Archive) *CutWriter { return &CutWriter{archive: a} }
-
-// Add stores a cut. If it is not later than the one before, since the clock was set right, it begins a new object.
-func (w *CutWriter) Add(ctx context.Context, cut Cut, s *Surroundings) error {
-	cut.Time = cut.Time.UTC().Truncate(time.Millisecond)
-	next := w.open
-	if n := len(next.Cuts); n == 0 || !cut.Time.After(next.Cuts[n-1].Time) ||
-		cut.Time.Sub(next.Cuts[0].Time) >= cutsPeriod || w.size >= maxCutsBytes || next.Epoch != s.Epoch {
-		next = Cuts{Surroundings: *s}
-	}
-	next.Cuts = append(next.Cuts, cut)
-	body, err := json.Marshal(&next)
-	if err != nil {
-		return fmt.Errorf("encode a cut: %w", err)
-	}
-	if _, err := w.archive.put(ctx, cutsName(next.Cuts[0].Time), body); err != nil {
-		return err
-	}
-	w.open, w.size = next, len(body)
-	return nil
-}
 
 func cutsName(t time.Time) string { return cutsFolder + t.UTC().Format(cutsFormat) }
 
@@ -104,7 +79,7 @@ func (a *Archive) CutsBefore(
 		}
 		found, err := a.readCuts(ctx, first)
 		switch {
-		case errors.Is(err, ErrNoObject): // it was deleted meanwhile, since it is too old
+		case errors.Is(err, ErrNoObject): // it was merged into an earlier one meanwhile, or is too old
 		case err == nil:
 			read.add(found, moment)
 		case read.visitFrom(time.Time{}, visit):

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -77,6 +78,10 @@ func (d *Directory) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	_, err := do(ctx, d, func() (struct{}, error) { return struct{}{}, d.write(d.path(name), data) })
+	if errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%w: mount it writable; under systemd, add ReadWritePaths=%s with 'systemctl edit katakv'",
+			err, d.root)
+	}
 	return err
 }
 

@@ -13,10 +13,15 @@
 //	shard-5/changes/FIRST-LAST     a piece: all changes of the shard from FIRST to LAST
 //	shard-5/copy/INDEX/000000 ...  the whole shard after the change at INDEX, as a stream in parts
 //	shard-5/copy/INDEX/done        written last: what the copy holds; see [Copy]
+//	shard-5/timelines/ID           the timelines that lead to the one with this id; see [kv.Timelines]
 //	cuts/TIME                      moments at which all shards can be restored together; see [Cut]
 //	verified                       when a moment was last restored as a test; see [Verified]
 //
-// Pieces may overlap, and hold the same changes then. Between two that neither overlap nor touch, changes are missing.
+// From feature level 11 on, FIRST-LAST and INDEX are followed by a dot and the id of their timeline. So a cluster that
+// was rolled back to a disk snapshot overwrites nothing, and [Archive.Along] selects what belongs together.
+//
+// Pieces of a timeline may overlap, and hold the same changes then. Between two that neither overlap nor touch, changes
+// are missing.
 //
 // # How a moment is restored
 //

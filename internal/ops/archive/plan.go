@@ -21,6 +21,8 @@ type Plan struct {
 	CopyBytes, ChangeBytes int64
 
 	bases []base
+	// archive is the view along the cut's timelines.
+	archive *Archive
 }
 
 // base is a copy with the shards of the cut that are rebuilt from it: its own shard, and those split from it since.
@@ -54,7 +56,8 @@ func (e *MissingError) Error() string {
 func (e *MissingError) OnlyNewest(earlier *Cut) bool {
 	return e.Moment.Sub(earlier.Time) <= maxTail && !slices.ContainsFunc(e.Problems, func(problem error) bool {
 		gap, ok := errors.AsType[*GapError](problem)
-		return !ok || gap.Until != 0
+		_, unrecorded := errors.AsType[*NoTimelineError](problem)
+		return !unrecorded && (!ok || gap.Until != 0)
 	})
 }
 
@@ -173,11 +176,15 @@ func (a *Archive) Plan(ctx context.Context, cut *Cut, s *Surroundings) (*Plan, e
 func (a *Archive) plan(
 	ctx context.Context, cut *Cut, s *Surroundings, use func(at place, newest bool) bool,
 ) (*Plan, error) {
-	copies, err := a.copiesFor(ctx, cut, use)
+	view, err := a.AlongCut(ctx, cut)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Cut: *cut, Surroundings: *s}
+	copies, err := view.copiesFor(ctx, cut, use)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Cut: *cut, Surroundings: *s, archive: view}
 	missing := &MissingError{Moment: cut.Time}
 	var lacking []Position
 	p.bases, lacking = chooseBases(cut, copies)
@@ -187,7 +194,7 @@ func (a *Archive) plan(
 	for i := range p.bases {
 		b := &p.bases[i]
 		p.CopyBytes += b.copy.Bytes
-		problems, err := a.measure(ctx, p, b)
+		problems, err := view.measure(ctx, p, b)
 		if err != nil {
 			return nil, err
 		}
@@ -258,10 +265,10 @@ func (a *Archive) PlanNewest(ctx context.Context, now time.Time) (p, earlier *Pl
 func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Plan, err error) {
 	var missing *MissingError
 	// Cuts that need the same missing changes are skipped, since there is one every second.
-	gaps := make(map[katakv.ShardID]katakv.Index)
+	gaps := make(map[branch]katakv.Index)
 	possible := func(cut *Cut) bool {
 		return !slices.ContainsFunc(cut.Shards, func(p Position) bool {
-			from, known := gaps[p.Shard]
+			from, known := gaps[branch{p.Shard, p.Timeline}]
 			return known && p.Index >= from
 		})
 	}
@@ -295,21 +302,36 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		case missing == nil:
 			missing = problem
 		}
-		problem.note(gaps)
+		problem.note(cut, gaps)
 		at = cut.Time.Add(-time.Nanosecond)
 	}
 }
 
-// note records from which index on the shards cannot be rebuilt.
-func (e *MissingError) note(gaps map[katakv.ShardID]katakv.Index) {
+// branch is a timeline of a shard. What one lacks, another may have at the same indexes.
+type branch struct {
+	shard    katakv.ShardID
+	timeline katakv.TimelineID
+}
+
+// note records from which index on the shards cannot be rebuilt on the timelines of the cut that has failed.
+func (e *MissingError) note(cut *Cut, gaps map[branch]katakv.Index) {
+	from := make(map[katakv.ShardID]katakv.Index)
 	for _, problem := range e.Problems {
 		var gap *GapError
 		var none *NoCopyError
+		var unrecorded *NoTimelineError
 		switch {
 		case errors.As(problem, &gap):
-			gaps[gap.Shard] = gap.From
+			from[gap.Shard] = gap.From
 		case errors.As(problem, &none):
-			gaps[none.Shard] = 0
+			from[none.Shard] = 0
+		case errors.As(problem, &unrecorded):
+			from[unrecorded.Shard] = 0
+		}
+	}
+	for _, p := range cut.Shards {
+		if index, failed := from[p.Shard]; failed {
+			gaps[branch{p.Shard, p.Timeline}] = index
 		}
 	}
 }

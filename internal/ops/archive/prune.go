@@ -14,7 +14,7 @@ import (
 const pruneMargin = 24 * time.Hour
 
 // Prune deletes what no moment from since on needs of a shard: all copies before the newest one that is older than
-// that, and the changes before that copy.
+// that, and the changes before that copy, on any timeline. The view must have the shard's present timelines.
 func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Time) error {
 	copies, err := a.Copies(ctx, shard)
 	if err != nil {
@@ -34,11 +34,14 @@ func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Ti
 	if base == 0 {
 		return nil
 	}
+	if used, err := a.usedByOthers(ctx, shard, base, since.Add(-pruneMargin)); used || err != nil {
+		return err
+	}
 	if err := a.removeCopiesBefore(ctx, shard, base); err != nil {
 		return err
 	}
 	var old []Piece
-	err = a.Pieces(ctx, shard, 0, func(p Piece) bool {
+	err = a.allPieces(ctx, shard, 0, func(p Piece) bool {
 		if p.Last <= base {
 			old = append(old, p)
 		}
@@ -47,7 +50,49 @@ func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Ti
 	if err != nil {
 		return err
 	}
-	return a.RemovePieces(ctx, old)
+	if err := a.RemovePieces(ctx, old); err != nil {
+		return err
+	}
+	return a.removeTimelinesBefore(ctx, shard, base)
+}
+
+// usedByOthers reports whether another timeline has a copy below an index that was made after a time. That happens when
+// a cluster has run from an old snapshot for a while, and then returned to its newer state.
+func (a *Archive) usedByOthers(
+	ctx context.Context, shard katakv.ShardID, below katakv.Index, after time.Time,
+) (bool, error) {
+	var others []Copy
+	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
+		if c, ok := parseDone(shard, name); ok && c.Index < below && !a.shows(shard, c.Index, c.Timeline) {
+			others = append(others, c)
+		}
+		return true
+	})
+	if err != nil {
+		return false, err
+	}
+	for i := range others {
+		if c, err := a.describe(ctx, &others[i]); err != nil || c.Time.After(after) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// removeTimelinesBefore deletes the records of the view's timelines that have ended before an index.
+func (a *Archive) removeTimelinesBefore(ctx context.Context, shard katakv.ShardID, index katakv.Index) error {
+	var old []string
+	err := a.list(ctx, timelinesFolder(shard), "", func(name string, _ int64) bool {
+		id, valid := parseTimeline(name)
+		if _, last, known := a.timelinesOf(shard).Extent(id); valid && known && last < index {
+			old = append(old, name)
+		}
+		return true
+	})
+	for i := 0; i < len(old) && err == nil; i++ {
+		err = a.remove(ctx, timelinesFolder(shard)+old[i])
+	}
+	return err
 }
 
 // removeCopiesBefore deletes all copies before the one at an index, and what is left of unfinished ones.

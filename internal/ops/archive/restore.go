@@ -98,7 +98,7 @@ func (a *Archive) rebuild(
 		return err
 	}
 	defer func() { err = errors.Join(err, e.Close()) }()
-	r := &rebuilding{archive: a, plan: p, options: o, replay: kv.NewReplay(e), engine: e, check: check}
+	r := &rebuilding{archive: p.archive, plan: p, options: o, replay: kv.NewReplay(e), engine: e, check: check}
 	for i := range p.bases {
 		if err := r.rebuildFrom(ctx, &p.bases[i]); err != nil {
 			return err

@@ -1,12 +1,16 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
 	"strings"
 	"time"
+
+	"github.com/katakv/katakv"
 )
 
 // Contents says what an archive holds of a cluster.
@@ -38,33 +42,54 @@ const maxPause = 3 * cutsPeriod
 // changes.
 func (a *Archive) Contents(ctx context.Context) (*Contents, error) {
 	c := &Contents{Cluster: a.cluster.String(), Periods: []Period{}, Copies: []Copy{}}
-	var copies []place
+	var copies []Copy
 	err := a.list(ctx, "", "", func(name string, size int64) bool {
 		c.Objects++
 		c.Bytes += size
-		var at place
-		if _, err := fmt.Sscanf(name, "shard-%d/copy/%d/", &at.shard, &at.index); err == nil &&
-			strings.HasSuffix(name, "/"+doneName) {
-			copies = append(copies, at)
+		var shard katakv.ShardID
+		if _, err := fmt.Sscanf(name, "shard-%d/copy/", &shard); err == nil {
+			if named, ok := parseDone(shard, strings.TrimPrefix(name, copiesFolder(shard))); ok {
+				copies = append(copies, named)
+			}
 		}
 		return true
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, at := range copies {
-		one, err := a.Copy(ctx, at.shard, at.index)
+	for i := range copies {
+		one, err := a.describe(ctx, &copies[i])
 		if err != nil {
 			return nil, err
 		}
 		c.Copies = append(c.Copies, *one)
 	}
 	slices.SortFunc(c.Copies, func(a, b Copy) int { return a.Time.Compare(b.Time) })
-	if err := a.periods(ctx, c); err != nil {
+	err = a.periods(ctx, c)
+	for i := 0; i < maxReplans && errors.Is(err, ErrNoObject); i++ { // cuts were merged since they were listed
+		c.Periods, c.Problem = []Period{}, ""
+		err = a.periods(ctx, c)
+	}
+	if err != nil {
 		return nil, err
 	}
 	c.Verified, err = a.LastVerified(ctx)
 	return c, err
+}
+
+// hasCopiesFor reports whether each shard of a cut can be rebuilt from one of the copies.
+func (a *Archive) hasCopiesFor(ctx context.Context, cut *Cut, copies []Copy) (bool, error) {
+	view, err := a.AlongCut(ctx, cut)
+	if _, missing := errors.AsType[*MissingError](err); missing {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	foreign := func(c Copy) bool { return !view.shows(c.Shard, c.Index, c.Timeline) }
+	copies = slices.DeleteFunc(slices.Clone(copies), foreign)
+	_, lacking := chooseBases(cut, copies)
+	return len(lacking) == 0, nil
 }
 
 // periods sets c.Periods and c.Problem.
@@ -83,8 +108,9 @@ func (a *Archive) periods(ctx context.Context, c *Contents) error {
 		return cuts.Cuts
 	}
 	possible := func(cut *Cut) bool {
-		_, lacking := chooseBases(cut, c.Copies)
-		return len(lacking) == 0
+		ok, err := a.hasCopiesFor(ctx, cut, c.Copies)
+		failure = cmp.Or(failure, err)
+		return ok
 	}
 	// Once there are copies for a moment, there are for all later ones.
 	first := sort.Search(len(times), func(i int) bool {

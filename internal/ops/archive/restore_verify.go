@@ -78,7 +78,7 @@ func (c *checker) compare(ctx context.Context, r *rebuilding, shard katakv.Shard
 func (a *Archive) Verify(ctx context.Context, p *Plan, dir string, o RestoreOptions) (*Verified, error) {
 	check := &checker{copies: make(map[katakv.ShardID][]katakv.Index)}
 	for _, position := range p.Shards {
-		indexes, err := a.Copies(ctx, position.Shard)
+		indexes, err := p.archive.Copies(ctx, position.Shard)
 		if err != nil {
 			return nil, err
 		}

@@ -7,19 +7,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 const (
-	// s3Attempts is how often the client sends a request that fails for reasons that pass, such as a busy server.
-	s3Attempts = 3
-	// s3AnswerTimeout is how long a server may take for an answer once it has the whole request. The caller's context
-	// bounds the rest.
-	s3AnswerTimeout = 30 * time.Second
+	// s3Attempts is how often the client sends a request that fails transiently: the server is busy, or the transfer is
+	// truncated or stalls. The pauses add up to less than 4 s, so that `katakv set archive` still reports the cause.
+	s3Attempts = 5
+	// s3StallTimeout is how long a request may go without sending or receiving a byte. Slow transfers have no limit
+	// but the caller's context.
+	s3StallTimeout = 30 * time.Second
 
 	// customRegion is the region for servers other than Amazon's, which mostly have this one or accept any.
 	customRegion = "us-east-1"
@@ -35,21 +40,20 @@ type s3 struct {
 }
 
 func newS3(l Location) (*s3, error) {
-	s := &s3{credentials: credentials.New(&nodeCredentials{}), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
 	transport, err := minio.DefaultTransport(!l.Insecure)
 	if err != nil {
 		return nil, fmt.Errorf("prepare for %s: %w", l.Endpoint, err)
 	}
-	transport.ResponseHeaderTimeout = s3AnswerTimeout
-	region := cmp.Or(l.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
-	if region == "" && l.Endpoint != defaultEndpoint {
-		region = customRegion
-	}
+	return newS3Over(l, &completeTransport{next: transport, stallTimeout: s3StallTimeout})
+}
+
+func newS3Over(l Location, transport *completeTransport) (*s3, error) {
+	s := &s3{credentials: credentials.New(&nodeCredentials{}), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
 	styles := map[string]minio.BucketLookupType{
 		"path": minio.BucketLookupPath, "host": minio.BucketLookupDNS, "": minio.BucketLookupAuto,
 	}
 	client, err := minio.New(l.Endpoint, &minio.Options{
-		Creds: s.credentials, Secure: !l.Insecure, Transport: transport, Region: region,
+		Creds: s.credentials, Secure: !l.Insecure, Transport: transport, Region: signingRegion(l),
 		BucketLookup: styles[l.Style], MaxRetries: s3Attempts,
 	})
 	if err != nil {
@@ -58,6 +62,20 @@ func newS3(l Location) (*s3, error) {
 	client.SetAppInfo("katakv", "archive")
 	s.client = minio.Core{Client: client}
 	return s, nil
+}
+
+// awsRegion matches the names of AWS regions, and not other parts of host names, such as "accelerate".
+var awsRegion = regexp.MustCompile(`^[a-z]+(-[a-z]+)+-[0-9]+$`)
+
+// signingRegion returns the region of a location, or "" if AWS is to be asked for the bucket's region.
+func signingRegion(l Location) string {
+	endpoint := url.URL{Host: l.Endpoint}
+	named := awsRegion.FindString(s3utils.GetRegionFromURL(endpoint))
+	region := cmp.Or(l.Region, named, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	if region == "" && endpoint.Hostname() != defaultEndpoint {
+		return customRegion
+	}
+	return region
 }
 
 // Put stores an object by one request. The server checks its MD5 sum.
@@ -90,10 +108,8 @@ func (s *s3) Get(ctx context.Context, name string) (data []byte, err error) {
 			return err
 		}
 		defer func() { _ = body.Close() }() // nothing was written
-		if info.Size > maxObjectBytes {
-			return fmt.Errorf("%s has %d bytes: it is no object of an archive", name, info.Size)
-		}
-		data, err = io.ReadAll(io.LimitReader(body, maxObjectBytes))
+		data = make([]byte, info.Size)      // completeTransport has bounded and set the size
+		_, err = io.ReadFull(body, data)
 		return err
 	})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
@@ -145,14 +161,21 @@ func (s *s3) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	return s.do(func() error {
+	err := s.do(func() error {
 		return s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
 	})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // from Google Cloud Storage; AWS reports success
+		return nil
+	}
+	return err
 }
 
 // do calls f, and once more with credentials that are read again if the server refuses these: they may have expired.
 func (s *s3) do(f func() error) error {
 	err := f()
+	for attempt := 1; attempt < s3Attempts && isRegionLookup(err); attempt++ {
+		err = f()
+	}
 	switch minio.ToErrorResponse(err).Code {
 	case "ExpiredToken", "ExpiredTokenException", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId",
 		"SignatureDoesNotMatch", minio.AccessDenied:
@@ -160,4 +183,11 @@ func (s *s3) do(f func() error) error {
 		err = f()
 	}
 	return s.explain(err)
+}
+
+// isRegionLookup reports whether the request for the bucket's region has failed in transit. The client retries all
+// requests but that one.
+func isRegionLookup(err error) bool {
+	request, ok := errors.AsType[*url.Error](err)
+	return ok && strings.HasSuffix(request.URL, "?location=")
 }

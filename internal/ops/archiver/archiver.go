@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // maxWriters is how many pieces are written at a time: enough to write those of a hundred shards every second if the
@@ -63,6 +64,9 @@ type Archiver struct {
 	mu struct {
 		sync.Mutex
 		shards map[katakv.ShardID]*shard // nil at first
+		// looked is when the shards were last looked at. Pieces are scheduled by it, so that delays do not add up.
+		looked time.Duration
+		loss   loss
 	}
 }
 
@@ -70,12 +74,14 @@ type Archiver struct {
 type shard struct {
 	id      katakv.ShardID
 	applied katakv.Index
-	writing bool
+	writing bool // set while a piece is written or the store is checked
 	// complete is when the archive last had everything of the shard.
 	complete time.Time
-	// writeProblem and copyProblem say why the last piece or copy was not stored; nil: it was.
-	writeProblem, copyProblem error
-	prune                     time.Duration // when to delete old objects of the shard
+	// checked is when the store was last known to have what it had confirmed.
+	checked time.Time
+	// writeProblem, copyProblem and checkProblem say why the last piece, copy or check has failed; nil: it has not.
+	writeProblem, copyProblem, checkProblem error
+	prune                                   time.Duration // when to delete old objects of the shard
 	state
 }
 
@@ -85,6 +91,22 @@ func New(cfg Config) *Archiver {
 		cfg: cfg, began: clock.Monotonic(),
 		wake: make(chan struct{}, 1), writers: make(chan struct{}, maxWriters), copier: make(chan struct{}, 1),
 	}
+}
+
+// timelines returns the timelines of a shard up to what this node has applied.
+func timelines(r engine.Reader, shard katakv.ShardID) (kv.Meta, kv.Timelines, error) {
+	meta, err := kv.ReadMeta(r, shard)
+	if err != nil {
+		return meta, kv.Timelines{}, err
+	}
+	t, err := kv.ReadTimelines(r, shard, meta.Applied)
+	return meta, t, err
+}
+
+// view returns the part of the archive that leads to the present state of a shard.
+func (a *Archiver) view(shard katakv.ShardID) (*archive.Archive, error) {
+	_, t, err := timelines(a.cfg.Source.Reader(), shard)
+	return a.cfg.Archive.Along(shard, t), err
 }
 
 // now returns the time since the archiver was made.
@@ -116,6 +138,7 @@ func (a *Archiver) look(led []Shard) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before := a.mu.shards
+	a.mu.looked = a.now()
 	a.mu.shards = make(map[katakv.ShardID]*shard, len(led))
 	for _, l := range led {
 		s := before[l.ID]
@@ -136,8 +159,12 @@ func (a *Archiver) dispatch(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.mu.shards { // in any order, so that all get their turn
-		if !s.writing && s.wantsPiece(s.applied, now) && a.begin(a.writers, func() { a.write(ctx, s) }) {
-			s.writing = true
+		switch looked := a.mu.looked; {
+		case s.writing:
+		case s.wantsCheck(now):
+			s.writing = a.begin(a.writers, func() { a.check(ctx, s) })
+		case s.wantsPiece(s.applied, looked):
+			s.writing = a.begin(a.writers, func() { a.write(ctx, s, looked) })
 		}
 		switch {
 		case s.wantsCopy(wall):

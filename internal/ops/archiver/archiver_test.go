@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +42,8 @@ type leader struct {
 	// evaluator is that of the shard.
 	evaluator *kv.Evaluator
 	keep      time.Duration // how long the archive is kept
+	term      katakv.Term
+	slow      func() // called before each look at the shards; may be nil
 }
 
 const shard katakv.ShardID = 3
@@ -49,7 +52,7 @@ var slots = slot.Range{First: 0, Last: katakv.SlotCount - 1}
 
 func newLeader(t testing.TB) *leader {
 	t.Helper()
-	l := &leader{t: t, engine: engine.NewMemory()}
+	l := &leader{t: t, engine: engine.NewMemory(), term: 1}
 	l.writer = kv.NewWriter(l.engine)
 	b := l.engine.NewBatch()
 	kv.WriteMeta(b, shard, &kv.Meta{
@@ -66,7 +69,7 @@ func newLeader(t testing.TB) *leader {
 // apply applies an entry. The caller holds the lock.
 func (l *leader) apply(entry []byte) {
 	l.t.Helper()
-	_, err := l.writer.Apply(l.shard, l.shard.Meta().Applied+1, 1, entry)
+	_, err := l.writer.Apply(l.shard, l.shard.Meta().Applied+1, l.term, entry)
 	must(l.t, errors.Join(err, l.writer.Commit()))
 }
 
@@ -90,6 +93,35 @@ func (l *leader) write(key, value string) {
 	l.apply(entry)
 }
 
+// elect applies what a new leader proposes first.
+func (l *leader) elect(id katakv.TimelineID) {
+	l.t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.term++
+	l.apply(nil)
+	l.apply(kv.TimelineEntry(&slots, id, 1))
+}
+
+// snapshot returns a leader that starts from a copy of this one's disk.
+func (l *leader) snapshot() *leader {
+	l.t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	other := &leader{t: l.t, engine: engine.NewMemory(), term: l.term}
+	b := other.engine.NewBatch()
+	must(l.t, l.engine.Scan(engine.Span{Start: []byte{0}, End: []byte{0xff}}, func(key, value []byte) bool {
+		b.Set(key, value)
+		return true
+	}))
+	must(l.t, other.engine.Commit(b))
+	var err error
+	other.shard, err = kv.Open(other.engine, shard)
+	must(l.t, err)
+	other.writer, other.evaluator = kv.NewWriter(other.engine), kv.NewEvaluator(other.engine, other.shard)
+	return other
+}
+
 // trim deletes the history before an index, or begins it.
 func (l *leader) trim(from katakv.Index) {
 	l.t.Helper()
@@ -99,6 +131,9 @@ func (l *leader) trim(from katakv.Index) {
 }
 
 func (l *leader) Led() []archiver.Shard {
+	if l.slow != nil {
+		l.slow()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return []archiver.Shard{{ID: shard, Applied: l.shard.Meta().Applied}}
@@ -135,9 +170,15 @@ func (l *leader) run(w *archiver.Archiver) (stop func()) {
 // check restores the shard as it is now from the newest copy and the changes behind it, and compares.
 func (l *leader) check(a *archive.Archive) {
 	l.t.Helper()
-	ctx := context.Background()
+	ctx, last := context.Background(), l.shard.Meta().Applied
+	timelines, err := kv.ReadTimelines(l.engine, shard, last)
+	must(l.t, err)
+	timeline, _, _ := timelines.At(last)
+	a, err = a.AlongCut(ctx, &archive.Cut{Shards: []archive.Position{{Shard: shard, Index: last, Timeline: timeline}}})
+	must(l.t, err)
 	copies, err := a.Copies(ctx, shard)
 	must(l.t, err)
+	copies = slices.DeleteFunc(copies, func(index katakv.Index) bool { return index > last })
 	if len(copies) == 0 {
 		l.t.Fatal("there is no copy")
 	}
@@ -149,7 +190,6 @@ func (l *leader) check(a *archive.Archive) {
 	if d, err := kv.ContentDigest(scratch, shard); err != nil || d.Sum != c.Digest {
 		l.t.Errorf("the copy has digest %x, %v; it says %x", d.Sum, err, c.Digest)
 	}
-	last := l.shard.Meta().Applied
 	must(l.t, a.Changes(ctx, shard, c.Index+1, last, func(index katakv.Index, payload []byte) error {
 		_, err := r.Apply(shard, index, payload)
 		return err
@@ -239,6 +279,10 @@ func TestArchiverUnderFaults(t *testing.T) {
 					from := l.shard.Meta().Applied - katakv.Index(rng.IntN(20))
 					l.mu.Unlock()
 					l.trim(from)
+				case 8:
+					if seed%4 != 0 { // else the cluster is below the feature level of timelines
+						l.elect(katakv.TimelineID(rng.Uint64()))
+					}
 				}
 				for range rng.IntN(20) {
 					l.write(fmt.Sprint("key", rng.IntN(50)), strings.Repeat("v", rng.IntN(100)))

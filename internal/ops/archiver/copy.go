@@ -13,15 +13,22 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
+var errNoTimeline = errors.New("the shard's leader has not started its timeline yet")
+
 // copy copies a shard, and waits after a failure so that the next one does not follow at once.
 func (a *Archiver) copy(ctx context.Context, s *shard) {
 	a.mu.Lock()
 	written := s.written
 	a.mu.Unlock()
 	c, err := a.copyShard(ctx, s)
+	if errors.Is(err, errNoTimeline) {
+		_ = pause(ctx, lookInterval)
+		return
+	}
 	a.mu.Lock()
 	if s.copyProblem = err; err == nil {
-		s.copied = copied{index: c.Index, at: c.Time, size: c.Size, written: written}
+		s.copied = copied{index: c.Index, timeline: c.Timeline, at: c.Time, size: c.Size, written: written}
+		s.audit = 0 // parts may have disappeared while the others were written
 	}
 	a.mu.Unlock()
 	if err == nil {
@@ -37,7 +44,10 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 
 // removeOld deletes what is older than the archive is to be kept.
 func (a *Archiver) removeOld(ctx context.Context, shard katakv.ShardID) {
-	err := a.cfg.Archive.Prune(ctx, shard, clock.Wall().Add(-a.cfg.Keep()))
+	view, err := a.view(shard)
+	if err == nil {
+		err = view.Prune(ctx, shard, clock.Wall().Add(-a.cfg.Keep()))
+	}
 	if err != nil && ctx.Err() == nil {
 		a.cfg.Logger.Warn("old objects were not deleted from the archive: this is tried again",
 			"shard", uint64(shard), "error", err)
@@ -51,6 +61,18 @@ func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, er
 		return nil, errStopping
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
+	meta, t, err := timelines(view, s.id)
+	if err != nil {
+		return nil, err
+	}
+	timeline, _, started := t.At(meta.Applied)
+	if !started {
+		return nil, errNoTimeline
+	}
+	err = a.withTimeout(ctx, func(ctx context.Context) error { return a.recordTimeline(ctx, s, t, timeline) })
+	if err != nil {
+		return nil, err
+	}
 	paced := &pacedView{Snapshot: view, ctx: ctx, bytesPerSecond: a.cfg.BytesPerSecond}
 	digest, err := kv.ContentDigest(paced, s.id)
 	if err != nil {
@@ -60,8 +82,9 @@ func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, er
 	if err != nil {
 		return nil, err
 	}
-	meta := stream.Meta()
-	c = &archive.Copy{Shard: s.id, Index: meta.Applied, Slots: *meta.Slots, Time: began, Digest: digest.Sum}
+	c = &archive.Copy{
+		Shard: s.id, Index: meta.Applied, Timeline: timeline, Slots: *meta.Slots, Time: began, Digest: digest.Sum,
+	}
 	for final := false; !final; {
 		var part []byte
 		if part, final, err = stream.Next(archive.CopyPartBytes); err != nil {

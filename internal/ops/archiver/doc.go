@@ -11,6 +11,10 @@
 // second reading keeps an archive at some thousand objects a day for each shard. A shard is copied if it has no copy
 // from which its pieces continue, if its changes since then take more room than the copy, and once a day.
 //
+// The archiver sees only the objects on the timelines that lead to a shard's present state, so after a rollback it
+// continues where the timelines part. Every [ProbeInterval] it checks that the store still has the shard. If not, it
+// reports the loss and stores what is missing.
+//
 // What a shard needs next is decided by [state], which does nothing itself.
 //
 // # What it promises
@@ -29,6 +33,7 @@
 // goroutine.
 //
 //	goroutine   owner   receives                        ends
-//	writer      Run     one shard, whose state it owns  after one piece, or the first failure
+//	writer      Run     one shard, whose state it owns  after its pieces, or the first failure
+//	checker     Run     one shard, in a writer's place  after one probe or audit
 //	copier      Run     one shard to copy               after the copy, or the first failure
 package archiver

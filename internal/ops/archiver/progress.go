@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -17,6 +18,8 @@ type Progress struct {
 	Problem string
 	// Passes is set if the problem is over in a moment, unless the store does not answer.
 	Passes bool
+	// Losses counts how often objects were found to have disappeared from the store.
+	Losses int64
 }
 
 // Progress returns how far the archive has come with the shard that is the farthest behind.
@@ -34,7 +37,7 @@ func (a *Archiver) Progress() Progress {
 		case !s.connected():
 			uncopied++
 		}
-		err := s.writeProblem
+		err := cmp.Or(s.writeProblem, s.checkProblem)
 		if err == nil && !s.connected() { // else there is an older copy
 			err = s.copyProblem
 		}
@@ -42,8 +45,15 @@ func (a *Archiver) Progress() Progress {
 			failed, p.Problem = s.complete, archive.Cause(err)
 		}
 	}
+	loss := a.mu.loss
+	lost := a.now() < loss.until
+	if p.Losses = loss.count; lost && loss.whole.Before(p.Complete) {
+		p.Complete = loss.whole
+	}
 	switch {
 	case p.Problem != "":
+	case lost:
+		p.Problem = problemLost
 	case unknown > 0 || a.mu.shards == nil:
 		p.Problem, p.Passes = "it asks the store what it has", true
 	case uncopied > 0:

@@ -36,7 +36,9 @@ func TestProgress(t *testing.T) {
 		whole()
 		refuse(errors.New("the store is full"))
 		time.Sleep(time.Minute)
-		whole() // nothing was written
+		if p := w.Progress(); p.Problem != "the store is full" || time.Since(p.Complete) > 3*time.Second {
+			t.Errorf("got %+v at %v, want the store's problem and no missing change", p, time.Now())
+		}
 		began := time.Now()
 		l.write("second", "x")
 		lacks := func() {

@@ -40,15 +40,20 @@ type state struct {
 	written int64
 	// copied is the newest copy of the shard. The zero value stands for none.
 	copied copied
+	// timeline is the one whose record was stored last.
+	timeline katakv.TimelineID
+	// probe and audit are when to check next that the store still has all this, briefly and in full.
+	probe, audit time.Duration
 
 	failures int
 	resume   time.Duration // until when nothing is written
 }
 
 type copied struct {
-	index katakv.Index
-	at    time.Time
-	size  int64
+	index    katakv.Index
+	timeline katakv.TimelineID
+	at       time.Time
+	size     int64
 	// written is what state.written was at that time.
 	written int64
 }
@@ -58,6 +63,9 @@ type copied struct {
 func (s *state) wantsPiece(applied katakv.Index, now time.Duration) bool {
 	return now >= s.resume && (!s.asked || applied >= s.next)
 }
+
+// wantsCheck reports whether it is time to check that the store still has the copy and the pieces.
+func (s *state) wantsCheck(now time.Duration) bool { return s.asked && s.connected() && now >= s.probe }
 
 // from returns the first index of the next piece. It is before next if that piece is to replace the small ones.
 func (s *state) from() katakv.Index {
@@ -74,7 +82,7 @@ func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv
 	for _, p := range pieces {
 		s.written += p.Size
 		if p.First >= s.final {
-			s.small = append(s.small, p)
+			s.addSmall(p)
 		}
 	}
 	s.settle()
@@ -93,9 +101,22 @@ func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
 	}
 	s.written += p.Size
 	s.next = p.Last + 1
-	s.small = append(s.small, p)
+	s.addSmall(p)
 	s.settle()
 	return nil
+}
+
+// addSmall adds a piece to the small ones. Only pieces of one timeline are replaced together, and none that another
+// timeline needs.
+func (s *state) addSmall(p archive.Piece) {
+	switch {
+	case p.Shared():
+		s.small, s.final = nil, p.Last+1
+	case len(s.small) > 0 && s.small[0].Timeline != p.Timeline:
+		s.small, s.final = []archive.Piece{p}, p.First
+	default:
+		s.small = append(s.small, p)
+	}
 }
 
 // settle leaves the small pieces as they are if they are large enough together.
@@ -127,6 +148,8 @@ func (s *state) wantsCopy(now time.Time) bool {
 	case !s.asked:
 		return false
 	case !s.connected():
+		return true
+	case c.timeline == 0 && s.timeline != 0: // objects without a timeline may be from before a rollback
 		return true
 	case s.next <= c.index+1: // nothing has changed
 		return false

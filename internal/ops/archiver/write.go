@@ -23,16 +23,17 @@ const (
 
 var errStopping = errors.New("the node is stopping")
 
-// write writes pieces of a shard until it has all changes, but at most maxInRow.
-func (a *Archiver) write(ctx context.Context, s *shard) {
-	began := a.now()
+// write writes pieces of a shard until it has all changes, but at most maxInRow. looked is when the archiver last
+// looked at the shards.
+func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	more, err := true, error(nil)
 	for n := 0; more && err == nil && n < maxInRow; n++ {
 		more, err = a.writePiece(ctx, s)
 	}
 	a.mu.Lock()
 	failures := s.failures
-	s.ended(began+a.cfg.Every, a.now(), err)
+	// Looks come a little early or late: the one that is nearest to the end of the interval must not be missed.
+	s.ended(looked+a.cfg.Every-lookInterval/2, a.now(), err)
 	s.writing, s.writeProblem = false, err
 	a.mu.Unlock()
 	switch {
@@ -58,7 +59,15 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	}
 	changes := archive.ChangesWriter{}
 	taken := clock.Wall()
-	next, applied, err := a.read(s.id, first, &changes)
+	r := a.cfg.Source.Reader()
+	meta, t, err := timelines(r, s.id)
+	if err != nil {
+		return false, err
+	}
+	timeline, next, err := kv.ReadTimeline(r, s.id, t, first, pieceBytes, func(index katakv.Index, data []byte) bool {
+		changes.Add(index, data)
+		return true
+	})
 	if errors.Is(err, kv.ErrHistoryGone) && next != 0 {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -71,7 +80,10 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if err != nil || next <= first {
 		return false, err
 	}
-	p := archive.Piece{Shard: s.id, First: first, Last: next - 1}
+	p := archive.Piece{Shard: s.id, First: first, Last: next - 1, Timeline: timeline}
+	if err := a.recordTimeline(ctx, s, t, timeline); err != nil {
+		return false, err
+	}
 	if err := a.cfg.Archive.WriteChanges(ctx, &p, &changes); err != nil {
 		return false, err
 	}
@@ -79,7 +91,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	final := s.final
 	replaced := s.wrote(p)
 	trimmed := s.final
-	if more = s.next <= applied; !more && s.connected() {
+	if more = s.next <= meta.Applied; !more && s.connected() {
 		s.complete = taken
 	}
 	a.mu.Unlock()
@@ -93,51 +105,70 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	return more, nil
 }
 
-// read reads changes from first on. It returns where to continue, and the last index that the node has applied.
-func (a *Archiver) read(
-	id katakv.ShardID, first katakv.Index, changes *archive.ChangesWriter,
-) (next, applied katakv.Index, err error) {
-	r := a.cfg.Source.Reader()
-	meta, err := kv.ReadMeta(r, id)
-	if err != nil {
-		return 0, 0, err
+// recordTimeline stores the record of one of a shard's timelines, unless that was done last.
+func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t kv.Timelines, id katakv.TimelineID) error {
+	a.mu.Lock()
+	recorded := s.timeline == id
+	a.mu.Unlock()
+	if recorded {
+		return nil
 	}
-	next, err = kv.ReadHistory(r, id, first, pieceBytes, func(index katakv.Index, payload []byte) bool {
-		changes.Add(index, payload)
-		return true
-	})
-	return next, meta.Applied, err
+	if err := a.cfg.Archive.Along(s.id, t).WriteTimeline(ctx, s.id, id); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s.timeline = id
+	return nil
 }
 
-// ask finds out what the store has of a shard.
+// ask finds out what the store has of a shard, on the timelines that lead to its present state.
 func (a *Archiver) ask(ctx context.Context, s *shard) error {
-	meta, err := kv.ReadMeta(a.cfg.Source.Reader(), s.id)
+	began := clock.Wall()
+	meta, t, err := timelines(a.cfg.Source.Reader(), s.id)
 	if err != nil {
 		return err
 	}
-	kept := meta.History.From
-	if kept == 0 {
+	if !meta.History.On() {
 		return fmt.Errorf("%v keeps no history of changes yet", s.id)
 	}
-	copies, err := a.cfg.Archive.Copies(ctx, s.id)
+	view, kept := a.cfg.Archive.Along(s.id, t), max(meta.History.From, t.List[0].Start)
+	newest, err := newestCopy(ctx, view, s.id)
 	if err != nil {
 		return err
 	}
-	newest, since := copied{}, kept
-	if len(copies) > 0 {
-		c, err := a.cfg.Archive.Copy(ctx, s.id, copies[len(copies)-1])
-		if err != nil {
-			return err
-		}
-		newest = copied{index: c.Index, at: c.Time, size: c.Size}
-		since = c.Index + 1
+	since := kept
+	if newest.index != 0 {
+		since = newest.index + 1
 	}
-	pieces, next, err := a.cfg.Archive.Follow(ctx, s.id, since)
+	pieces, next, err := view.Follow(ctx, s.id, since)
 	if err != nil {
+		return err
+	}
+	timeline, _, _ := t.At(t.End)
+	if err := view.WriteTimeline(ctx, s.id, timeline); err != nil {
 		return err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.found(newest, pieces, since, next, kept)
+	s.timeline, s.checked = timeline, began
+	s.probe, s.audit = a.now()+ProbeInterval, a.now()+auditInterval
 	return nil
+}
+
+// newestCopy returns the newest copy of a shard, or the zero value if there is none or that one lacks a part.
+func newestCopy(ctx context.Context, view *archive.Archive, shard katakv.ShardID) (copied, error) {
+	copies, err := view.Copies(ctx, shard)
+	if err != nil || len(copies) == 0 {
+		return copied{}, err
+	}
+	c, err := view.WholeCopy(ctx, shard, copies[len(copies)-1])
+	if errors.Is(err, archive.ErrLost) {
+		return copied{}, nil
+	}
+	if err != nil {
+		return copied{}, err
+	}
+	return copied{index: c.Index, timeline: c.Timeline, at: c.Time, size: c.Size}, nil
 }

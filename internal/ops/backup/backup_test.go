@@ -371,7 +371,7 @@ func TestUnfitTargets(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	d.settings.MaxValueBytes = 5
-	if _, err := restore(t, dir, d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "--max-value-bytes 11") {
+	if _, err := restore(t, dir, d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "katakv set max-value-bytes=1MiB") {
 		t.Errorf("got %v", err)
 	}
 	s.execute(t, command.New("xadd", []byte("s"), []byte("1-1"), []byte("f"), []byte("v")))

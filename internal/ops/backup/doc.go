@@ -1,21 +1,23 @@
 // Package backup writes all keys of a cluster into a directory, checks such a directory, and writes its keys into
-// another cluster. It implements `katakv backup` and `katakv restore`.
+// another cluster. It implements `katakv backup`, `katakv restore` and, with [ExportRDB], `katakv export FILE`.
 //
 //	manifest, err := backup.Save(ctx, dir, source, backup.SaveOptions{})
 //	manifest, damaged, err := backup.Verify(ctx, dir, nil)
 //	written, err := backup.Restore(ctx, dir, target, backup.RestoreOptions{Progress: file})
 //
-// Each node sends the shards that it leads with [Send], all from one view (a consistent snapshot) of its engine. The
-// directory has one file for each shard, which consists of frames (frame.go), and a manifest that is written last
-// (manifest.go).
+// The leaders pin one consistent snapshot of all shards, and each node sends its share with [SendSnapshot]. Below
+// feature level 11, each node sends its own view with [Send]. The directory has one file for each shard, which consists
+// of frames (frame.go), and a manifest that is written last (manifest.go).
 //
 // # What it promises
 //
 //   - Each shard is as it was at one index of its log, and together the files cover every slot exactly once. [Save]
 //     compares the slots of all views, and starts again if a shard was split in between.
+//   - If [Manifest.Consistent] is set, these indexes were current at the same instant, and no transaction was open.
 //   - A directory with a manifest is a complete backup, durably on the disk. One without is an interrupted backup.
 //   - A change of any byte of a file is detected before the data is used.
 //   - An interrupted [Restore] continues where it was. It may write some keys twice, which changes nothing.
+//   - A collection becomes visible with its last piece, and only if all earlier pieces were written.
 //   - Memory is bounded by the largest values, whatever the size of the cluster.
 //
 // The caller provides the connections to nodes, and shows the progress.
@@ -27,6 +29,7 @@
 //
 //	goroutine   owner     receives                         ends
 //	receiver    Save      the stream of one node           with the stream, or at the first failure
+//	receiver    ExportRDB the same                         the same
 //	reader      Restore   the frames of all files          at their end, or at the first failure
 //	sender      Restore   frames, from the reader          when there are no more
 package backup

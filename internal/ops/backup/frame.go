@@ -26,6 +26,7 @@ import (
 //	2      records, one after the other
 //	3      end, JSON: what the frames before it contain
 //	4      view, JSON: the heads of all shards that follow. Only nodes send it, as their first frame
+//	5      functions, JSON: the function libraries. Only nodes send it, after the view of a consistent snapshot
 //
 //	record
 //	+------+----------+--------------------------+----------------------+-------------------+
@@ -36,10 +37,11 @@ import (
 // Form 0 is a string. Form 1 is a piece of a collection ([command.Piece]); its pieces follow one another. A new form
 // needs a higher Format.
 const (
-	kindHead    = 1
-	kindRecords = 2
-	kindEnd     = 3
-	kindView    = 4
+	kindHead      = 1
+	kindRecords   = 2
+	kindEnd       = 3
+	kindView      = 4
+	kindFunctions = 5
 
 	formString     = 0
 	formCollection = 1
@@ -112,8 +114,11 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	}
 	size := int64(binary.LittleEndian.Uint32(header[:]))
 	limit := int64(MaxFrameBytes)
-	if header[frameHeaderBytes] == kindView {
+	switch header[frameHeaderBytes] {
+	case kindView:
 		limit = maxViewBytes
+	case kindFunctions:
+		limit = 2 * MaxFrameBytes // a value in base64
 	}
 	if size < 1 || size > limit {
 		return nil, fmt.Errorf("a frame that says it has %d bytes", size)
@@ -204,16 +209,31 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 	return data[n:end:end], data[end:], true
 }
 
+// continues reports whether a record is a later piece of a collection.
+func continues(r *Record) bool { return r.Collects && command.PieceContinues(r.Value) }
+
 // continuesCollection reports whether the first record is a later piece of a collection. Then the frame before must be
 // written first.
 func (f Frame) continuesCollection() bool {
-	first, known := true, false
+	later, known := false, false
 	_ = f.Records(func(r Record) { // the node that writes the frame reports errors
-		if !known && r.Collects {
-			p, err := command.DecodePiece(r.Value)
-			first = err != nil || p.First
-		}
-		known = true
+		later, known = later || !known && continues(&r), true
 	})
-	return !first
+	return later
+}
+
+// withoutOrphans returns the frame without the later pieces with which it begins, or nil if it has nothing else. They
+// must not be written if the frame before is lost.
+func (f Frame) withoutOrphans() (Frame, error) {
+	kept := beginFrame(nil, kindRecords)
+	empty := len(kept)
+	err := f.Records(func(r Record) {
+		if len(kept) > empty || !continues(&r) {
+			kept = appendRecord(kept, &r)
+		}
+	})
+	if err != nil || len(kept) == empty {
+		return nil, err
+	}
+	return endFrame(kept), nil
 }

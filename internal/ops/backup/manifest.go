@@ -40,6 +40,9 @@ type Manifest struct {
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel"`
 	Settings     placement.Settings  `json:"settings"`
 	Extras
+	// Consistent is set if all shards are from one snapshot. Older releases and clusters below
+	// feature level 11 copy each node's shards separately.
+	Consistent bool `json:"consistent"`
 	// Each shard is as it was at some moment between From and To, by the clock of the machine that made the backup.
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`

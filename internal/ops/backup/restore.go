@@ -174,9 +174,8 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 		return errors.New(refusal.Message)
 	}
 	if limit := cluster.Settings.MaxValueBytes; m.LargestValue > limit {
-		return fmt.Errorf("the backup has a value of %d bytes, and the cluster takes %d: create it with "+
-			"--max-value-bytes %d or more",
-			m.LargestValue, limit, m.LargestValue)
+		return fmt.Errorf("the backup has a value of %d bytes, and the cluster's limit is %d: %s",
+			m.LargestValue, limit, command.ValueLimitAdvice(m.LargestValue))
 	}
 	single := choice.One && choice.Into == slot.Single || !choice.One && m.Databases[slot.Single] > 0
 	if single && cluster.Settings.PlainDatabase0.OrDefault() != placement.DatabaseSingle {

@@ -215,7 +215,7 @@ func (f *restoreRun) openSource(s *source) (err error) {
 
 // nextPart returns the next frame that has records, or nil at the end of the file.
 func (f *restoreRun) nextPart(s *source) (*part, error) {
-	for {
+	for gap := false; ; {
 		frame, err := ReadFrame(s.reader, nil)
 		switch {
 		case errors.Is(err, io.EOF):
@@ -226,7 +226,10 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 			return nil, nil // the length may be wrong, so the next frame cannot be found
 		}
 		s.readTo += int64(len(frame))
-		if err != nil || frame.kind() != kindRecords {
+		if err == nil && gap { // a collection may have lost pieces in the gap
+			frame, err = frame.withoutOrphans()
+		}
+		if gap = gap || err != nil; err != nil || frame == nil || frame.kind() != kindRecords {
 			continue
 		}
 		p := &part{

@@ -53,6 +53,9 @@ type Source interface {
 	Extras(ctx context.Context) (*Extras, error)
 }
 
+// ErrNoLeader is wrapped by the error of [Source.Look] while a shard elects a leader.
+var ErrNoLeader = errors.New("has no leader")
+
 // FinalError is an error that another attempt would not avoid.
 type FinalError struct{ Err error }
 
@@ -88,30 +91,22 @@ func Save(ctx context.Context, dir string, source Source, options SaveOptions) (
 		return nil, err
 	}
 	defer unlock()
-	if _, err := source.Look(ctx); err != nil { // another attempt does not help against a wrong address or password
+	// Another attempt does not help against a wrong address or password.
+	if _, err := source.Look(ctx); err != nil && !errors.Is(err, ErrNoLeader) {
 		return nil, err
 	}
-	for attempt := 1; ; attempt++ {
+	var m *Manifest
+	err = retry(ctx, options.OnRetry, func() (err error) {
 		if err := clearUnfinished(dir); err != nil {
-			return nil, err
+			return final(err)
 		}
-		m, err := save(ctx, dir, source, &options)
-		var permanent *FinalError
-		switch {
-		case err == nil:
-			return m, nil
-		case errors.As(err, &permanent), ctx.Err() != nil, attempt == maxAttempts:
-			return nil, err
-		}
-		if options.OnRetry != nil {
-			options.OnRetry(err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-clock.After(time.Duration(attempt) * attemptPause):
-		}
+		m, err = save(ctx, dir, source, &options)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+	return m, nil
 }
 
 // clearUnfinished removes the files of an interrupted backup. It returns an error if the directory holds anything else.
@@ -142,106 +137,35 @@ type attempt struct {
 	manifest *Manifest
 }
 
-// stream is the stream of one node.
-type stream struct {
-	address string
-	in      io.ReadCloser
-	heads   []Head // of the shards in it
-}
-
-// save makes one attempt: it opens the streams of all nodes, checks that their shards cover all slots, and writes the
-// files and the manifest.
+// save makes one attempt: it opens the streams of all nodes, and writes the files and the manifest.
 func save(ctx context.Context, dir string, source Source, options *SaveOptions) (*Manifest, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	began := clock.Wall()
 	cluster, err := source.Look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := &attempt{dir: dir, options: options, manifest: &Manifest{
-		Format: formatBeforeStreams, Release: options.Release, Cluster: cluster.ID, Epoch: cluster.Epoch,
-		FeatureLevel: cluster.FeatureLevel, Settings: cluster.Settings, From: began,
-	}}
-	streams := make([]*stream, 0, len(cluster.Leaders))
-	for address := range cluster.Leaders {
-		streams = append(streams, &stream{address: address})
-	}
-	err = forAll(streams, cancel,
-		func(one *stream) error { return one.open(ctx, source, cluster.Leaders[one.address]) })
-	defer func() {
-		for _, one := range streams {
-			if one.in != nil {
-				_ = one.in.Close() // either everything was read, or the attempt has failed anyway
-			}
-		}
-	}()
+	nodes, err := openStreams(ctx, source, cluster)
 	if err != nil {
 		return nil, err
 	}
+	defer nodes.close()
+	s := &attempt{dir: dir, options: options, manifest: &Manifest{
+		Format: formatBeforeStreams, Release: options.Release, Cluster: cluster.ID, Epoch: cluster.Epoch,
+		FeatureLevel: cluster.FeatureLevel, Settings: cluster.Settings, From: began, To: clock.Wall(),
+		Consistent: nodes.consistent,
+	}}
 	extras, err := source.Extras(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read users and scripts: %w", err)
 	}
-	s.manifest.Extras, s.manifest.To = *extras, clock.Wall()
-	var heads []Head
-	for _, one := range streams {
-		heads = append(heads, one.heads...)
+	if s.manifest.Extras = *extras; nodes.consistent {
+		s.manifest.Functions = nodes.functions.Functions
+		s.manifest.LeftOut = slices.Concat(extras.LeftOut, nodes.functions.LeftOut)
 	}
-	if err := checkCoverage(heads); err != nil {
-		return nil, fmt.Errorf("shards were split meanwhile: %w", err)
-	}
-	if err := forAll(streams, cancel, s.receive); err != nil {
+	if err := nodes.each(s.receive); err != nil {
 		return nil, err
 	}
 	return s.manifest, s.finish()
-}
-
-// forAll calls do for all streams at the same time. The first failure cancels the others and is returned.
-func forAll(streams []*stream, cancel func(), do func(*stream) error) error {
-	var group sync.WaitGroup
-	var once sync.Once
-	var failure error
-	for _, one := range streams {
-		group.Go(func() {
-			if err := do(one); err != nil {
-				once.Do(func() { failure = fmt.Errorf("node at %s: %w", one.address, err) })
-				cancel()
-			}
-		})
-	}
-	group.Wait()
-	return failure
-}
-
-// open lets the node take a view of its engine, and reads which shards are in it.
-func (one *stream) open(ctx context.Context, source Source, shards []katakv.ShardID) error {
-	var err error
-	if one.in, err = source.Open(ctx, one.address, shards); err != nil {
-		return err
-	}
-	frame, err := ReadFrame(one.in, nil)
-	if err == nil {
-		err = frame.decode(kindView, &one.heads)
-	}
-	if err != nil {
-		return fmt.Errorf("read the list of shards: %w", unexpectedEnd(err))
-	}
-	for _, h := range one.heads {
-		if h.Format > Format {
-			return final(fmt.Errorf("it sends format %d, and this release knows %d: use the release of the nodes",
-				h.Format, Format))
-		}
-	}
-	return nil
-}
-
-// unexpectedEnd replaces io.EOF, where it comes too early, by errCut.
-func unexpectedEnd(err error) error {
-	if errors.Is(err, io.EOF) {
-		return errCut
-	}
-	return err
 }
 
 // receive writes a file for each shard of the stream.

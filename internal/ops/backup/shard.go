@@ -104,29 +104,59 @@ func SendSome(
 	view engine.Reader, shards []katakv.ShardID, now time.Time, keep func(database uint8, key []byte) bool,
 	emit func(frame []byte) error,
 ) error {
-	metas, heads := make([]kv.Meta, len(shards)), make([]Head, len(shards))
+	views := make([]ShardView, len(shards))
 	for i, shard := range shards {
-		var err error
-		if metas[i], err = kv.ReadMeta(view, shard); err != nil {
+		views[i] = ShardView{Shard: shard, View: view}
+	}
+	s, err := newSending(views, now, emit)
+	if err == nil {
+		err = s.sendJSON(kindView, s.heads)
+	}
+	if err != nil {
+		return err
+	}
+	return s.sendShards(keep)
+}
+
+// sending is the stream of a node that is being written. metas and heads have one element for each view.
+type sending struct {
+	views []ShardView
+	metas []kv.Meta
+	heads []Head
+	emit  func(frame []byte) error
+}
+
+func newSending(views []ShardView, now time.Time, emit func(frame []byte) error) (*sending, error) {
+	s := &sending{views: views, metas: make([]kv.Meta, len(views)), heads: make([]Head, len(views)), emit: emit}
+	for i, v := range views {
+		meta, err := kv.ReadMeta(v.View, v.Shard)
+		if err != nil {
+			return nil, err
+		}
+		head := Head{Format: formatBeforeStreams, Shard: v.Shard, Slots: *meta.Slots, Index: meta.Applied, Time: now}
+		if meta.Level >= command.StreamsLevel { // it has held a stream, and may still
+			head.Format = Format
+		}
+		s.metas[i], s.heads[i] = meta, head
+	}
+	return s, nil
+}
+
+func (s *sending) sendJSON(kind byte, body any) error {
+	frame, err := jsonFrame(kind, body)
+	if err != nil {
+		return err
+	}
+	return s.emit(frame)
+}
+
+func (s *sending) sendShards(keep func(database uint8, key []byte) bool) error {
+	for i, v := range s.views {
+		if err := sendShard(v.View, &s.metas[i], &s.heads[i], keep, s.emit); err != nil {
 			return err
 		}
-		heads[i] = Head{
-			Format: formatBeforeStreams, Shard: shard, Slots: *metas[i].Slots, Index: metas[i].Applied, Time: now,
-		}
-		if metas[i].Level >= command.StreamsLevel { // it has held a stream, and may still
-			heads[i].Format = Format
-		}
 	}
-	frame, err := jsonFrame(kindView, heads)
-	if err == nil {
-		err = emit(frame)
-	}
-	for i := range shards {
-		if err == nil {
-			err = sendShard(view, &metas[i], &heads[i], keep, emit)
-		}
-	}
-	return err
+	return nil
 }
 
 // sendShard emits the frames of one shard: its head, its records, and its counts.

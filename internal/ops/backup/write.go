@@ -10,8 +10,9 @@ import (
 )
 
 // Writes returns the commands that write the chosen records of a frame, and the counts for when they have been
-// executed. It leaves out keys that have expired at now, in milliseconds since 1970. The commands share the memory of
-// the frame.
+// executed. It leaves out keys that have expired at now, in milliseconds since 1970. Later pieces of a collection are
+// always written, because another node may have judged its first piece: without that one they change nothing. The
+// commands share the memory of the frame.
 func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, error) {
 	var operations []command.Operation
 	written := Written{Databases: make(map[uint8]int64), Expiring: make(map[uint8]int64)}
@@ -20,7 +21,7 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 		switch {
 		case failure != nil, choice.One && r.Database != choice.From:
 			return
-		case r.ExpireAt != 0 && r.ExpireAt <= now:
+		case r.ExpireAt != 0 && r.ExpireAt <= now && !continues(&r):
 			if r.Ends {
 				written.Expired++
 			}
@@ -52,6 +53,20 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 		err = failure
 	}
 	return operations, written, err
+}
+
+// Batches divides the result of [Frame.Writes]. Execute a batch only if all of the one before has succeeded: a shard
+// continues after a command that it has refused, and a last piece would make a collection with a gap visible.
+func Batches(operations []command.Operation) [][]command.Operation {
+	var first, completing []command.Operation
+	for i := range operations {
+		if operations[i].CompletesCollection() {
+			completing = append(completing, operations[i])
+		} else {
+			first = append(first, operations[i])
+		}
+	}
+	return [][]command.Operation{first, completing}
 }
 
 var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")

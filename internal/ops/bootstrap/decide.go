@@ -208,12 +208,22 @@ func CheckSettings(m *placement.Map, options Options) error {
 	return cmp.Or(
 		checkSetting(m, "shards", options.Shards, shards),
 		checkSetting(m, "replicas", options.Replicas, current.Replicas),
-		checkSetting(m, "max-value-bytes", options.MaxValueBytes, current.MaxValueBytes),
+		checkValueLimit(m, options.MaxValueBytes),
 		checkSetting(m, "consistency", options.Consistency, current.Consistency),
 		checkSetting(m, "strong-reads", options.StrongReads, current.StrongReads.OrDefault()),
 		checkSetting(m, "request-retention", options.RequestRetention,
 			cmp.Or(current.RequestRetention, katakv.DefaultRequestRetention)),
 	)
+}
+
+// checkValueLimit returns an error if a higher value limit than the current one is wanted. A lower one is accepted: the
+// limit may have been raised since the cluster was created with these options.
+func checkValueLimit(m *placement.Map, wanted int) error {
+	if current := m.Settings.MaxValueBytes; wanted > current {
+		return fmt.Errorf("cluster %v already exists, with %d as its max-value-bytes, not %d: leave the flag out, "+
+			"then run 'katakv set max-value-bytes=%[3]d'", m.Cluster, current, wanted)
+	}
+	return nil
 }
 
 // checkSetting returns an error if a value other than the current one is wanted. Zero means that none is.

@@ -30,6 +30,7 @@ type Position struct {
 // Answer is what a shard's leader has answered to an operation. Index is the applied index that comes with the reply.
 type Answer struct {
 	Index katakv.Index
+	Node  katakv.NodeID // that has answered; only snapshots need it
 	Reply command.Reply
 }
 

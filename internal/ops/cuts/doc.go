@@ -7,6 +7,9 @@
 //	ops = a.Resume(answers, wall)        // after all answers; send these, too
 //	cut, ok := a.Cut(answers)            // after all answers to those
 //
+// [TakeSnapshot] makes the leaders pin their states at a cut in which no cross-shard transaction is open, for a backup
+// (docs/decisions/0034).
+//
 // # What it promises
 //
 //   - Whatever leaders, messages and clocks do, there is a right cut or none.

@@ -38,7 +38,7 @@ func (b *batch) add(fields ...string) {
 func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLevel) (rest []Page, err error) {
 	if b.begun != (begun{}) { // the transaction goes on before anything else is told
 		at := slices.IndexFunc(pages, func(p Page) bool { return p.Shard == b.begun.shard })
-		if at < 0 || pages[at].Next == b.position[b.begun.shard] {
+		if at < 0 || pages[at].Next == b.position[b.begun.shard].Next {
 			return nil, nil // the shard did not answer
 		}
 		pages[0], pages[at] = pages[at], pages[0]
@@ -53,19 +53,19 @@ func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLev
 			if err != nil {
 				return nil, err
 			}
-			told := 0
-			if b.begun.shard == page.Shard && b.position[page.Shard] == changes[0].Index {
+			index, told := changes[0].Index, 0
+			if b.begun.shard == page.Shard && b.position[page.Shard].Next == index {
 				told = b.begun.told
 			}
-			b.position[page.Shard] = changes[0].Index
+			b.position[page.Shard] = page.place(index)
 			b.begun = begun{}
 			if whole, err := s.addTransaction(b, page.Shard, changes, told, c, level); err != nil || !whole {
 				return pages, err
 			}
-			b.position[page.Shard]++
+			b.position[page.Shard] = page.place(index + 1)
 			page.Changes = after
 		}
-		b.position[page.Shard], b.begun = page.Next, begun{}
+		b.position[page.Shard], b.begun = page.place(page.Next), begun{}
 		pages = pages[1:]
 	}
 	return nil, nil

@@ -23,6 +23,14 @@ const (
 // ErrGone means that the changes behind the position are not kept any more.
 var ErrGone = errors.New("the changes behind this position are not kept any more")
 
+// ErrAbandoned means that the position is on a timeline that the cluster has abandoned: the reader has seen changes
+// that a rollback has undone.
+var ErrAbandoned = errors.New("this position is on an abandoned timeline")
+
+var errLevelTooLow = katakv.Errorf(katakv.CodeTryAgain,
+	"this position needs feature level %d, which this node has not reached: ask another, or finish the upgrade",
+	command.TimelineLevel)
+
 var errShardUnknown = katakv.Errorf(katakv.CodeTryAgain, "this node does not know all shards yet: ask another")
 
 // Cluster executes operations.
@@ -41,6 +49,11 @@ type Answer struct {
 type Page struct {
 	Shard katakv.ShardID
 	command.ChangesPage
+}
+
+// place returns the place before an index of the page, or at its end.
+func (p *Page) place(next katakv.Index) session.Place {
+	return session.Place{Next: next, Timeline: p.Timeline}
 }
 
 // Reader reads the changes of all shards from a position on, from any replica: mostly from those of its node.
@@ -64,9 +77,12 @@ type databaseKey struct {
 	key      string
 }
 
-// Read reads the next changes of all shards. more is set if there are further ones already. Errors are ErrGone or a
-// *katakv.Error; then the position is as before.
+// Read reads the next changes of all shards. more is set if there are further ones already. Errors are ErrAbandoned,
+// ErrGone or a *katakv.Error; then the position is as before. ErrGone means that no shard has reported ErrAbandoned.
 func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
+	if r.Query.Timelines = m.FeatureLevel >= command.TimelineLevel; !r.Query.Timelines && r.Position.HasTimelines() {
+		return false, errLevelTooLow
+	}
 	level := katakv.Consistency{Level: katakv.LevelEventual}
 	check := now-r.Checked >= CheckInterval
 	if r.Once {
@@ -80,23 +96,34 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 			asked = append(asked, shard)
 		}
 	}
-	failure := errShardUnknown
-	whole := len(asked) == len(r.Position)
 	r.Query.MaxBytes = max(pageBytes/max(len(asked), 1), minShardBytes)
 	r.Pages = r.Pages[:0]
-	for i, answer := range r.ask(c, asked, level) {
+	var failure *katakv.Error
+	gone := false
+	for i, answer := range r.askConfirmed(c, asked, level) {
+		place := r.Position[asked[i]]
 		page, err := changesIn(&answer.Reply)
 		switch {
 		case err != nil:
-			whole, failure = false, err
-			page.Next = r.Position[asked[i]]
+			failure, page.Next, page.Timeline = err, place.Next, place.Timeline
+		case isForeign(place, &answer):
+			return false, ErrAbandoned
 		case !page.Kept:
-			return false, ErrGone
+			gone = true
 		default:
-			more = more || page.Next <= answer.Index
+			more = more || place.Next < page.Next && page.Next <= answer.Index
 		}
 		r.Pages = append(r.Pages, Page{asked[i], page})
 	}
+	switch {
+	case gone && failure != nil: // the shard that has failed may be the one that was rolled back
+		return false, failure
+	case gone:
+		return false, ErrGone
+	case failure == nil && len(asked) < len(r.Position):
+		failure = errShardUnknown
+	}
+	whole := failure == nil
 	switch {
 	case whole && (check || r.Once):
 		r.Checked = now
@@ -110,12 +137,13 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 }
 
 // Passed moves the position behind a page.
-func (r *Reader) Passed(p *Page) { r.Position[p.Shard] = p.Next }
+func (r *Reader) Passed(p *Page) { r.Position[p.Shard] = p.place(p.Next) }
 
-// Split adds the new shard of a change with the effect ShardSplit to a position.
+// Split adds the new shard of a change with the effect ShardSplit to a position. The new shard needs no timeline
+// yet: that of its parent covers the split.
 func Split(position session.Position, c *command.KeyChange) {
 	if _, known := position[c.Child]; !known {
-		position[c.Child] = c.Index + 1
+		position[c.Child] = session.Place{Next: c.Index + 1}
 	}
 }
 
@@ -123,10 +151,39 @@ func Split(position session.Position, c *command.KeyChange) {
 func (r *Reader) ask(c Cluster, shards []katakv.ShardID, level katakv.Consistency) []Answer {
 	operations := make([]command.Operation, len(shards))
 	for i, shard := range shards {
-		r.Query.Shard, r.Query.From = shard, r.Position[shard]
+		r.Query.Shard, r.Query.From, r.Query.Timeline = shard, r.Position[shard].Next, r.Position[shard].Timeline
 		operations[i] = r.Query.Operation()
 	}
 	return c.Ask(operations, level)
+}
+
+// askConfirmed is ask, but repeats the query as a strong read where a replica does not know the reader's position. That
+// replica may only be lagging.
+func (r *Reader) askConfirmed(c Cluster, shards []katakv.ShardID, level katakv.Consistency) []Answer {
+	answers, strong := r.ask(c, shards, level), katakv.Consistency{}
+	if level == strong {
+		return answers
+	}
+	var doubtful []katakv.ShardID
+	var places []int
+	for i, shard := range shards {
+		if isForeign(r.Position[shard], &answers[i]) {
+			doubtful, places = append(doubtful, shard), append(places, i)
+		}
+	}
+	if len(doubtful) > 0 {
+		for i, answer := range r.ask(c, doubtful, strong) {
+			answers[places[i]] = answer
+		}
+	}
+	return answers
+}
+
+// isForeign reports whether the log of the replica that has answered does not lead to a place. Without timelines that
+// shows only while the log is shorter.
+func isForeign(place session.Place, answer *Answer) bool {
+	page, err := changesIn(&answer.Reply)
+	return err == nil && (page.Foreign || place.Next > answer.Index+1)
 }
 
 func changesIn(reply *command.Reply) (command.ChangesPage, *katakv.Error) {
@@ -167,7 +224,7 @@ func (r *Reader) HasLatest(c *command.KeyChange) bool {
 // succeed a moment later: the shards may just have heard that they are to keep changes.
 func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 	shards := m.DataShards()
-	r.Position = session.Position{}
+	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= command.TimelineLevel
 	position := session.Position{}
 	var pages []command.ChangesPage
 	for i, answer := range r.ask(c, shards, katakv.Consistency{}) {
@@ -178,7 +235,7 @@ func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 		if !page.Kept {
 			return katakv.Errorf(katakv.CodeTryAgain, "the shards are about to keep their changes")
 		}
-		position[shards[i]] = page.Next
+		position[shards[i]] = session.Place{Next: page.Next, Timeline: page.Timeline}
 		pages = append(pages, page)
 	}
 	// During a split, answers may be from before and behind it. Then a slot belongs to two shards, or to none.

@@ -20,9 +20,10 @@ const storeInterval = 10 * time.Second
 
 // Reasons for an entry that says that changes may be missing before it.
 const (
-	gapNew     = "the stream is new"
-	gapHistory = "the changes before were not kept for long enough: see the setting history-bytes"
-	gapCluster = "the cluster was recovered, or the stream comes from another one"
+	gapNew       = "the stream is new"
+	gapHistory   = "the changes before were not kept for long enough: see the setting history-bytes"
+	gapCluster   = "the cluster was recovered, or the stream comes from another one"
+	gapAbandoned = "the cluster was rolled back: changes before this entry may have been undone"
 )
 
 // Stream adds the changes of all shards to a Redis stream.
@@ -71,6 +72,9 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 		s.more, err = s.reader.Read(c, m, now)
 		if errors.Is(err, ErrGone) {
 			return true, s.begin(c, m, now, gapHistory)
+		}
+		if errors.Is(err, ErrAbandoned) {
+			return true, s.begin(c, m, now, gapAbandoned)
 		}
 		if err != nil { // some shard has not answered for long: go on with the others
 			s.known = false
@@ -129,8 +133,8 @@ func (s *Stream) begin(c Cluster, m *placement.Map, now time.Duration, reason st
 // since: else idle streams would write for ever.
 func (s *Stream) ahead(position session.Position) bool {
 	entries := 0
-	for shard, next := range position {
-		entries += int(next - min(s.kept[shard], next))
+	for shard, place := range position {
+		entries += int(place.Next - min(s.kept[shard].Next, place.Next))
 	}
 	return entries > len(s.own)
 }

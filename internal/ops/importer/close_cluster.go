@@ -33,9 +33,12 @@ func (f *feed) openCluster(ctx context.Context) error {
 
 // setReadOnly needs the right to use the node.
 func (f *feed) setReadOnly(ctx context.Context, readOnly bool) error {
+	if err := f.findNode(ctx); err != nil {
+		return err
+	}
 	change := placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: readOnly}}
 	body := bytes.NewReader(placement.EncodeChange(change))
-	answer, err := f.send(ctx, http.MethodPost, "/v1/cluster/apply", nil, body)
+	answer, err := f.send(ctx, f.node, http.MethodPost, "/v1/cluster/apply", nil, body)
 	if err != nil {
 		f.node = ""
 		return err

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// maxKeptBytes is how much of an argument is kept: enough for each key that fits here, and to see that a longer one
-	// does not. Values are not needed.
-	maxKeptBytes = katakv.MaxKeyBytes + 1
+	// maxKeptBytes is how much of an argument is kept: enough for an element that fits at default settings, and to see
+	// that an argument is longer. A command with a longer one is not executed: its key is read again.
+	maxKeptBytes = katakv.DefaultMaxValueBytes + 1
 	// maxArgs bounds the arguments of a replicated command, so that a damaged number is not believed.
 	maxArgs = 1 << 30
 	// maxArgBytes bounds an argument for the same reason: Redis itself allows 512 MiB by default.
@@ -125,7 +125,8 @@ type effect struct {
 	script bool
 	// unknown says that this program does not know where the command's keys are.
 	unknown bool
-	// executable says that the command changes one key, in a way that depends on nothing but the key.
+	// executable says that the command changes one key, in a way that depends on nothing but the key, or that
+	// [change.of] divides it.
 	executable bool
 }
 
@@ -162,13 +163,42 @@ func effectOf(selected int, args [][]byte) effect {
 		e.keys = []Key{{copyTarget(selected, args[3:]), string(args[2])}}
 	default:
 		names, known := keysOf(args)
-		e.executable = len(names) == 1 && isExecutable(args)
+		e.executable = (len(names) == 1 || moves[name] && known && !bytes.Equal(args[1], args[2])) && isExecutable(args)
 		for _, key := range names {
 			e.keys = append(e.keys, Key{selected, string(key)})
 		}
 		e.unknown = !known
 	}
 	return e
+}
+
+// moves are the commands that move an element from one key to another.
+var moves = map[string]bool{"smove": true, "lmove": true, "rpoplpush": true}
+
+// of returns what a change does to one of its keys, or nil if the key must be read again.
+func (c *change) of(key Key) *change {
+	if c == nil || len(c.commands) != 1 {
+		return c
+	}
+	args := c.commands[0]
+	name := string(bytes.ToLower(args[0]))
+	if !moves[name] {
+		return c
+	}
+	var part [][]byte
+	switch from := string(args[1]) == key.Name; {
+	case name == "smove" && from:
+		part = [][]byte{[]byte("SREM"), args[1], args[3]}
+	case name == "smove":
+		part = [][]byte{[]byte("SADD"), args[2], args[3]}
+	case !from: // the command does not say which element it has pushed
+		return nil
+	case name == "lmove" && bytes.EqualFold(args[3], []byte("left")):
+		part = [][]byte{[]byte("LPOP"), args[1]}
+	default:
+		part = [][]byte{[]byte("RPOP"), args[1]}
+	}
+	return &change{commands: [][][]byte{part}, history: c.history, offset: c.offset}
 }
 
 // executableGroups are the groups of commands that change a value step by step.

@@ -56,7 +56,7 @@ func TestScriptsEndTheImport(t *testing.T) {
 }
 
 func TestCommandReaderCountsEveryByte(t *testing.T) {
-	large := strings.Repeat("x", 3*katakv.MaxKeyBytes)
+	large := strings.Repeat("x", maxKeptBytes+3*katakv.MaxKeyBytes)
 	stream := "\n" + string(resp.AppendCommandStrings(nil, "SET", "a", large)) +
 		string(resp.AppendCommandStrings(nil, "DEL", "a", "b"))
 	r := commandReader{in: bufio.NewReader(strings.NewReader(stream)), offset: 100}

@@ -15,6 +15,8 @@ type Config struct {
 	Rate int64
 	// Overwrite allows a first import into databases that have keys. Keys that the source lacks are deleted.
 	Overwrite bool
+	// ConfirmOverwrite, if set, is called before such an import changes anything. Its error ends the import.
+	ConfirmOverwrite func(Overwriting) error
 	// GiveUpAfter ends the import after that time without any success.
 	GiveUpAfter time.Duration
 

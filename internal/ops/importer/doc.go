@@ -18,8 +18,11 @@
 // A large collection would be read too often. So it is read together with the offset of the source's changes, and from
 // there on the commands on it are executed, in their order and once. After any doubt it is read again.
 //
+// A collection whose DUMP would block the source is read in pages, to which the changes in the meantime are applied.
+// One that is too large for one command is written under a staging key, which is then renamed.
+//
 // A KataKV cluster sends small values with its changes, and says which changes took effect together. These values are
-// written in the order of the changes, and those of a transaction together.
+// written in the order of the changes, and together where they share a slot or a database.
 //
 // So an interrupted import loses nothing if it follows the source from a position before the interruption on. If the
 // source no longer has what came after that position, all passes begin again. A Redis Cluster is followed at each of
@@ -29,8 +32,11 @@
 // # What it promises
 //
 //   - Once [Progress].Phase is PhaseFollowing, the cluster has the state that the source had Lag ago.
-//   - Until the switch, clients of the target may see half of a transaction. Those of a KataKV cluster arrive whole, as
-//     far as its feed has the values and the keys share a slot or a database.
+//   - The target has a key's old value or its new one, never a part of it, also after a crash.
+//   - Transactions are not atomic at the target: until the switch, its clients may see a part of one.
+//   - Nothing is read from a server, and so nothing is deleted for it, before it is known to have the data that the
+//     target was copied from. Otherwise the run ends with [ErrSourceChanged]. A failover is followed.
+//   - A switch succeeds only if the servers that it closed were still the masters afterwards.
 //   - A difference is counted only if no change on its way explains it.
 //   - Memory is bounded by the batches of the workers, the largest value, and the keys that wait or are noted.
 //

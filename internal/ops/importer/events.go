@@ -109,20 +109,25 @@ func sendsAll(setting string) bool {
 
 // subscribe receives events until the connection breaks.
 func (e *events) subscribe(ctx context.Context) error {
-	conn, err := e.master.dialPlain(ctx)
+	defer e.use(nil)
+	return e.master.listen(ctx, "PSUBSCRIBE", eventsPattern, func(conn net.Conn, reply resp.Value) error {
+		return e.receive(ctx, conn, reply)
+	})
+}
+
+// listen subscribes, and calls receive with each reply and message until that or the connection fails.
+func (s *Source) listen(ctx context.Context, command, channel string, receive func(net.Conn, resp.Value) error) error {
+	conn, err := s.dialPlain(ctx)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	defer func() {
-		_ = conn.Close()
-		e.use(nil)
-	}()
+	defer func() { _ = conn.Close() }()
 	var words []byte
-	if s := &e.master.Source; s.Password != "" {
+	if s.Password != "" {
 		words = resp.AppendCommandStrings(nil, s.signIn()...)
 	}
-	words = resp.AppendCommandStrings(words, "PSUBSCRIBE", eventsPattern)
+	words = resp.AppendCommandStrings(words, command, channel)
 	if _, err := conn.Write(words); err != nil {
 		return err
 	}
@@ -143,7 +148,10 @@ func (e *events) subscribe(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := e.receive(ctx, conn, reply); err != nil {
+		if reply.Kind == resp.KindError {
+			return replyError(string(reply.Bytes))
+		}
+		if err := receive(conn, reply); err != nil {
 			return err
 		}
 	}
@@ -151,9 +159,6 @@ func (e *events) subscribe(ctx context.Context) error {
 
 // receive handles a message, or the reply to a command.
 func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value) error {
-	if reply.Kind == resp.KindError {
-		return replyError(string(reply.Bytes))
-	}
 	if len(reply.Elems) == 0 {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
 )
 
 // feedPause is the time between two looks for new changes.
@@ -99,6 +100,9 @@ func (f *feed) catchUp(ctx context.Context) error {
 		return err
 	}
 	defer f.release()
+	if err := f.findNode(ctx); err != nil {
+		return err
+	}
 	from := f.position().History
 	err := f.read(ctx, from)
 	if errors.Is(err, errGone) {
@@ -125,11 +129,7 @@ func (f *feed) release() { <-f.reading }
 // begin follows the cluster from now on. If there was a position before, changes were missed, and all keys are copied
 // again. It moves last: a state that is saved meanwhile must not have the new position without the new jobs.
 func (f *feed) begin(ctx context.Context, before string) error {
-	var now string
-	err := f.ask(ctx, "", func(l *feedLine) error {
-		now = l.Position
-		return nil
-	})
+	now, err := f.presentPosition(ctx, f.node, before)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ type feedLine struct {
 	Error       *feedProblem
 }
 
-type feedProblem struct{ Code, Message string }
+type feedProblem struct{ Code, Reason, Message string }
 
 // errGone says that the cluster cannot continue from a position.
 var errGone = errors.New("the changes behind the position are gone")
@@ -172,7 +172,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 	}
 	var flushed []int
 	var together transaction
-	return f.ask(ctx, from, func(l *feedLine) error {
+	return f.ask(ctx, f.node, from, func(l *feedLine) error {
 		if l.Position != "" || l.Transaction != together.name {
 			if err := together.queue(ctx, f.run.queue); err != nil {
 				return err
@@ -209,7 +209,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 }
 
 // ask calls take for each line that there is behind a position; "": only for the present position.
-func (f *feed) ask(ctx context.Context, from string, take func(*feedLine) error) error {
+func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) error) error {
 	query := url.Values{"follow": {"false"}, "elements": {"true"}, "dumps": {"true"}}
 	if from != "" {
 		query.Set("after", from)
@@ -217,7 +217,7 @@ func (f *feed) ask(ctx context.Context, from string, take func(*feedLine) error)
 	if d := f.master.Database; d != AllDatabases {
 		query.Set("database", fmt.Sprint(d))
 	}
-	answer, err := f.send(ctx, http.MethodGet, "/v1/changes", query, http.NoBody)
+	answer, err := f.send(ctx, node, http.MethodGet, "/v1/changes", query, http.NoBody)
 	if err != nil {
 		return err
 	}
@@ -242,14 +242,9 @@ func (f *feed) ask(ctx context.Context, from string, take func(*feedLine) error)
 
 // send sends a request to a node, and returns its answer, unless that is an error.
 func (f *feed) send(
-	ctx context.Context, method, path string, query url.Values, body io.Reader,
+	ctx context.Context, node, method, path string, query url.Values, body io.Reader,
 ) (*http.Response, error) {
-	if f.node == "" {
-		if err := f.findNode(ctx); err != nil {
-			return nil, err
-		}
-	}
-	where := url.URL{Scheme: "http", Host: f.node, Path: path, RawQuery: query.Encode()}
+	where := url.URL{Scheme: "http", Host: node, Path: path, RawQuery: query.Encode()}
 	if f.master.TLS != nil {
 		where.Scheme = "https"
 	}
@@ -277,15 +272,18 @@ func (f *feed) send(
 func (p *feedProblem) asError(answer *http.Response) error {
 	switch {
 	case p.Code == "gone":
-		return errGone
+		return goneError(p.Reason)
 	case p.Code == "no-feed", answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
 		return lasting("the cluster refuses %s: %s", answer.Request.URL.Path, p.Message)
 	}
 	return fmt.Errorf("ask the cluster: %s: %s", answer.Status, p.Message)
 }
 
-// findNode finds the HTTP port of a node: that beside a plain port that answers.
+// findNode finds the HTTP port of a node: that beside a plain port that answers. It keeps the one in use.
 func (f *feed) findNode(ctx context.Context) error {
+	if f.node != "" {
+		return nil
+	}
 	conn, err := f.master.dial(ctx)
 	if err != nil {
 		return err
@@ -295,10 +293,21 @@ func (f *feed) findNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	f.node, err = httpAddress(conn, info)
+	return err
+}
+
+// httpAddress returns the HTTP port of the node behind a connection.
+func httpAddress(conn *client.Conn, info serverInfo) (string, error) {
+	if info["http_port"] == "" && info.isKataKV() && info["loading"] == "1" {
+		return "", fmt.Errorf("node %s is not part of a cluster yet", conn.Addr())
+	}
 	if info["http_port"] == "" {
-		return lasting("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
+		return "", lasting("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
 	}
 	host, _, err := net.SplitHostPort(conn.Addr())
-	f.node = net.JoinHostPort(host, info["http_port"])
-	return err
+	if err != nil {
+		return "", err
+	}
+	return net.JoinHostPort(host, info["http_port"]), nil
 }

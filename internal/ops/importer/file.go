@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -129,10 +130,10 @@ func (r *run) readRecords(ctx context.Context, records *rdb.Reader, t task, batc
 			last = fmt.Sprintf("key %.60q of database %d", key.Name, key.Database)
 		}
 		if record.Skipped != "" {
-			r.skipped(key, record, t)
+			r.skipped(ctx, key, record, t)
 			continue
 		}
-		if !r.config.Source.takes(key.Database) {
+		if !r.config.Source.takes(key.Database) || command.IsStaging(key.Name) {
 			continue
 		}
 		payload := payloadOf(&record.Value)
@@ -149,9 +150,14 @@ func (r *run) readRecords(ctx context.Context, records *rdb.Reader, t task, batc
 	}
 }
 
-// skipped lists a key of the file that cannot be imported, for the report at the end.
-func (r *run) skipped(key Key, record *rdb.Record, t task) {
+// skipped handles a record without a value. It loads a function library, and lists a key that cannot be imported for
+// the report at the end.
+func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) {
 	if t != taskCopy { // the first pass has noted it
+		return
+	}
+	if record.Library != "" {
+		r.restoreFunctions(ctx, rdb.SealFunctions([]string{record.Library}))
 		return
 	}
 	if record.Key == nil {

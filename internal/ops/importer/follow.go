@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -36,10 +35,15 @@ const (
 // mustFollow reports whether a value that is to be written must be read again together with its offset, so that its
 // later changes can be executed.
 func (r *run) mustFollow(t task, v value) bool {
-	if len(v.payload) < followBytes || r.config.Method != MethodReplica && r.config.Method != MethodFeed {
+	if len(v.payload) < followBytes || !r.executesChanges() {
 		return false
 	}
 	return t == taskChanged || t == taskCopy && len(v.payload) >= slowBytes && v.payload[0] != rdb.StringForm
+}
+
+// executesChanges reports whether changes come with commands that can be executed at the target.
+func (r *run) executesChanges() bool {
+	return r.config.Method == MethodReplica || r.config.Method == MethodFeed
 }
 
 // changedFollowed lets the keys of databases that are followed be read again before their next changes are executed.
@@ -176,9 +180,10 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	if !compares {
 		covered = w.run.queue.last()
 		w.lane.beginReading(key)
+		state.history = ""
 	}
 	m := w.run.masters.of(key.Name)
-	v, now, err := w.readExactly(ctx, m, key)
+	v, now, err := w.readExactly(ctx, key, !compares)
 	if err != nil {
 		return err
 	}
@@ -193,13 +198,22 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	if err := w.run.write(ctx, key.Database, []read{{entry: entry, value: v}}); err != nil {
 		return err
 	}
-	if len(v.payload) < followBytes || now.history == "" {
+	if len(v.payload) < followBytes || now.history == "" || w.run.hasRefused(key) {
 		w.lane.follow(key, false)
 		return nil
 	}
 	*state = now
 	state.read, state.bytes = covered, len(v.payload)
 	return nil
+}
+
+// hasRefused reports whether the target lacks a key because it refused the latest value. Executing the key's changes
+// would create a part of it.
+func (r *run) hasRefused(key Key) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, refused := r.mu.refused[key]
+	return refused
 }
 
 // compareAt compares a key with its value at an offset, after the changes up to there. It returns true as well if these
@@ -230,49 +244,6 @@ func (w *worker) compareAt(
 	return text == "", nil
 }
 
-// readExactly reads a key and the offset of the master's changes at that moment.
-func (w *worker) readExactly(ctx context.Context, m *master, key Key) (value, followed, error) {
-	conn, err := w.connect(ctx, m, key.Database)
-	if err != nil {
-		return value{}, followed{}, err
-	}
-	where := []any{"INFO", "replication"}
-	if m.Nodes != nil {
-		where = []any{"KATA", "TYPE", key.Name}
-	}
-	commands := [][]any{{"MULTI"}, {"DUMP", key.Name}, {w.run.expiryCommand(), key.Name}, where, {"EXEC"}}
-	for _, args := range commands {
-		if err := conn.Send(args...); err != nil {
-			return value{}, followed{}, err
-		}
-	}
-	if err := conn.Flush(ctx); err != nil {
-		return value{}, followed{}, err
-	}
-	var reply client.Value
-	var failures error
-	for range commands {
-		if reply, err = conn.Receive(ctx); err != nil {
-			failures = errors.Join(failures, err)
-		}
-	}
-	if failures != nil {
-		return value{}, followed{}, fmt.Errorf("read key %.60q of the source: %w", key.Name, failures)
-	}
-	if len(reply.Elems) != 3 {
-		return value{}, followed{}, fmt.Errorf("read key %.60q of the source: EXEC answers %v", key.Name, reply)
-	}
-	v := w.run.valueOf(reply.Elems[0], reply.Elems[1])
-	if m.Nodes != nil {
-		return v, followedAt(reply.Elems[2], v.expires), nil
-	}
-	info := parseInfo(reply.Elems[2].Text()) // before Redis 4.0 the history has no name there
-	now := followed{
-		history: info["master_replid"], offset: info.number("master_repl_offset"), expires: v.expires,
-	}
-	return v, now, nil
-}
-
 // lengthCommands are the commands that tell the size of a value, by the name of its type.
 var lengthCommands = map[string]string{
 	"string": "STRLEN", "list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN",
@@ -286,11 +257,11 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		return err
 	}
 	kind, err := conn.Do(ctx, "TYPE", e.key.Name)
-	if err != nil {
+	if err != nil && redirected(err) != "ASK" {
 		return err
 	}
 	length := lengthCommands[kind.Text()]
-	if length == "" { // it is gone, or its type is unknown
+	if length == "" { // it is gone, has migrated, or its type is unknown
 		return w.readFollowed(ctx, e.key, taskChanged)
 	}
 	commands := [][]any{{"TYPE", e.key.Name}, {length, e.key.Name}, {w.run.expiryCommand(), e.key.Name}}
@@ -327,7 +298,7 @@ func (w *worker) wholeDifference(ctx context.Context, key Key) (string, error) {
 		return "", err
 	}
 	defer leave()
-	v, _, err := w.readExactly(ctx, w.run.masters.of(key.Name), key)
+	v, _, err := w.readExactly(ctx, key, false)
 	if err != nil {
 		return "", err
 	}

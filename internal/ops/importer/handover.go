@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -37,12 +35,8 @@ type Copy struct {
 	Replace bool
 }
 
-const (
-	// slowestBytes is how many bytes a second must arrive at least. Less counts as no progress.
-	slowestBytes = 1 << 20
-	// unfinishedLife is after how long an unfinished copy in pieces expires if nobody removes it.
-	unfinishedLife = time.Hour
-)
+// slowestBytes is how many bytes a second must arrive at least. Less counts as no progress.
+const slowestBytes = 1 << 20
 
 // Errors of a connection. They hide the reason: whoever may send MIGRATE would learn from it what is in this network.
 var (
@@ -151,56 +145,31 @@ func (h *Handover) Write(ctx context.Context, copies []Copy) []error {
 	return results
 }
 
-// writePieces writes a collection in pieces under another name, and renames it in the end. So nobody sees a part of it,
-// and a key that exists is replaced as a whole.
+// writePieces writes a collection by a [replacement].
 func (h *Handover) writePieces(ctx context.Context, c *Copy, v *rdb.Value) error {
-	name := unfinishedName(c.Key)
-	err := h.writeUnfinished(ctx, name, c, v)
-	if err != nil && h.conn.Err() == nil {
-		_, _ = h.do(ctx, "DEL", name) // else it expires
+	err := (&replacement{
+		key: string(c.Key), value: v, expires: c.Expires, keepExisting: !c.Replace, execute: h.execute, parallel: 1,
+	}).write(ctx)
+	if errors.Is(err, errStagingLost) {
+		return &client.ReplyError{Prefix: "ERR", Text: "ERR " + err.Error()}
 	}
 	return err
 }
 
-func (h *Handover) writeUnfinished(ctx context.Context, name string, c *Copy, v *rdb.Value) error {
-	refusal := func(_ int, _ client.Value, refusal error) error { return refusal }
-	for piece := range pieces(name, v, 0) {
-		bytes := 0
-		for _, command := range piece {
-			for _, word := range command {
-				if text, ok := word.([]byte); ok {
-					bytes += len(text)
-				}
+// execute sends the commands of a [replacement] as one pipeline.
+func (h *Handover) execute(ctx context.Context, commands [][]any, _ bool) error {
+	bytes := 0
+	for _, command := range commands {
+		for _, word := range command {
+			if text, ok := word.([]byte); ok {
+				bytes += len(text)
 			}
 		}
-		piece = append(piece, []any{"PEXPIRE", name, unfinishedLife.Milliseconds()})
-		if err := h.exchange(ctx, bytes, piece, refusal); err != nil {
-			return err
+	}
+	return h.exchange(ctx, bytes, commands, func(i int, reply client.Value, refusal error) error {
+		if refusal == nil && commands[i][0] == "RENAMENX" && reply.Int == 0 {
+			return &client.ReplyError{Prefix: "BUSYKEY", Text: "BUSYKEY Target key name already exists."}
 		}
-	}
-	last := []any{"PERSIST", name}
-	if c.Expires != 0 {
-		last = []any{"PEXPIREAT", name, c.Expires}
-	}
-	if _, err := h.do(ctx, last...); err != nil {
-		return err
-	}
-	if c.Replace {
-		_, err := h.do(ctx, "RENAME", name, c.Key)
-		return err
-	}
-	renamed, err := h.do(ctx, "RENAMENX", name, c.Key)
-	if err == nil && renamed.Int == 0 {
-		return &client.ReplyError{Prefix: "BUSYKEY", Text: "BUSYKEY Target key name already exists."}
-	}
-	return err
-}
-
-// unfinishedName returns a name in the same slot as a key.
-func unfinishedName(key []byte) string {
-	for i := 0; ; i++ { // some ten thousand times, which takes a millisecond
-		if tag := "{" + strconv.Itoa(i) + "}"; slot.Of([]byte(tag)) == slot.Of(key) {
-			return "unfinished:" + strconv.FormatInt(clock.Wall().UnixNano(), 36) + ":" + tag
-		}
-	}
+		return refusal
+	})
 }

@@ -3,12 +3,16 @@ package importer
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/katakv/katakv/client"
 )
+
+// ClusterIDField is the field of INFO in which a KataKV node reports the id of its cluster.
+const ClusterIDField = "katakv_cluster_id"
 
 // serverInfo is what the source says about itself in INFO.
 type serverInfo map[string]string
@@ -29,8 +33,8 @@ func parseInfo(text string) serverInfo {
 			info[name] = value
 		}
 	}
-	if info["katakv_version"] != "" { // cursors of SCAN hold at any node
-		info["run_id"] = "katakv"
+	if info.isKataKV() { // cursors of SCAN hold at any node
+		info["node_run_id"], info["run_id"] = info["run_id"], "katakv"
 	}
 	return info
 }
@@ -47,6 +51,67 @@ func (i serverInfo) checkMaster() error {
 		return errMoved
 	}
 	return nil
+}
+
+func (i serverInfo) isKataKV() bool { return i["katakv_version"] != "" }
+
+// incarnation changes whenever a server may have got other data: by a restart, or by a time as a replica.
+func (i serverInfo) incarnation() string {
+	return i["run_id"] + i["node_run_id"] + "/" + i.previousHistory()
+}
+
+// previousHistory returns the replication id that a server had before it was promoted or loaded a snapshot, or "".
+func (i serverInfo) previousHistory() string {
+	if id := i["master_replid2"]; strings.Trim(id, "0") != "" {
+		return id
+	}
+	return ""
+}
+
+// continues reports whether a server that was promoted or restarted has all changes up to a position.
+func (i serverInfo) continues(p Position) bool {
+	return p.History != "" && p.History == i.previousHistory() && p.Offset < i.number("second_repl_offset")
+}
+
+// startedEmpty reports whether a master says that it has loaded no data. Redis reports that since version 7.0, and not
+// for an append-only file.
+func (i serverInfo) startedEmpty() bool {
+	return i["rdb_last_load_keys_loaded"] == "0" && i["aof_enabled"] == "0" && i.previousHistory() == ""
+}
+
+// shares reports whether a replication id is a server's current or previous one.
+func (i serverInfo) shares(history string) bool {
+	return history != "" && (history == i["master_replid"] || history == i.previousHistory())
+}
+
+// related reports whether two servers have a common replication history.
+func (i serverInfo) related(other serverInfo) bool {
+	return other.shares(i["master_replid"]) || other.shares(i.previousHistory())
+}
+
+// promotedFrom reports whether a server is a master that has branched off another one's history.
+func (i serverInfo) promotedFrom(master serverInfo) bool {
+	return i["role"] == "master" && i["run_id"] != master["run_id"] && master.shares(i.previousHistory())
+}
+
+func (i serverInfo) wroteSincePromotion() bool {
+	return i.number("master_repl_offset") >= i.number("second_repl_offset")
+}
+
+// replicas returns the addresses of the attached replicas, from lines such as slave0:ip=10.0.0.2,port=6379.
+// Imports and other tools that report no port are left out.
+func (i serverInfo) replicas() (addrs []string) {
+	for n := range i.number("connected_slaves") {
+		fields := serverInfo{}
+		for field := range strings.SplitSeq(i[fmt.Sprint("slave", n)], ",") {
+			name, value, _ := strings.Cut(field, "=")
+			fields[name] = value
+		}
+		if fields.number("port") != 0 {
+			addrs = append(addrs, net.JoinHostPort(fields["ip"], fields["port"]))
+		}
+	}
+	return addrs
 }
 
 // name returns the kind of server and its version.

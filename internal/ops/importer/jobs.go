@@ -122,9 +122,23 @@ func (r *run) changedWhole(ctx context.Context, databases []int) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.jobs = append(jobs, r.mu.jobs...)
+	r.mu.jobs = withFirst(jobs, r.mu.jobs)
 	signal(r.moreJobs)
 	return nil
+}
+
+// withFirst puts new jobs before the old ones, and drops old ones that they repeat, so that frequent flushes do not
+// pile up passes. One equal job stays: it may be running, and its end removes the first equal job from the list.
+func withFirst(first, old []job) []job {
+	jobs := slices.Clone(first)
+	for _, j := range old {
+		whole := j
+		whole.Cursor = ""
+		if !slices.Contains(first, whole) || j == whole && !slices.Contains(jobs[len(first):], j) {
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs
 }
 
 // runJobs does one job after the other, each a pass over the keys of the source or the target. A job that fails goes on

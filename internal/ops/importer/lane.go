@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // change is what has changed one key of the source, as commands to execute together: the one that a master has
@@ -18,6 +19,9 @@ type change struct {
 type lane struct {
 	added chan struct{} // has an element when keys may wait
 	taken chan struct{} // has an element when there may be room
+	// widened has an element when there may be room for changes only; see recordingRoom.
+	widened   chan struct{}
+	recording atomic.Pointer[recording] // of the key that the worker reads in pages
 
 	mu struct {
 		sync.Mutex
@@ -45,9 +49,9 @@ func (l *lane) add(q *queue, e entry) bool {
 	if e.task == taskWrite {
 		return l.addWritten(q, e)
 	}
-	limit := maxWaitingScanned
+	limit, room := maxWaitingScanned, 1
 	if e.task >= taskChanged {
-		limit = maxWaitingChanged
+		limit, room = maxWaitingChanged, q.room()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +59,7 @@ func (l *lane) add(q *queue, e entry) bool {
 		e.task, e.change = taskChanged, nil
 	}
 	number, waits := l.mu.places[e.key]
-	if (!waits || e.change != nil) && (len(l.mu.waiting) >= limit || l.mu.bytes >= maxChangeBytes) {
+	if (!waits || e.change != nil) && (len(l.mu.waiting) >= room*limit || l.mu.bytes >= room*maxChangeBytes) {
 		return false
 	}
 	e.number = q.number(e.key, e.task)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -48,46 +49,20 @@ func (s *Survey) Keys() int64 {
 	return keys
 }
 
-// Look reads what the source holds, and changes nothing. maxValueBytes is the cluster's limit for a value.
+// Look reads what the source holds, at all masters if it is a Redis Cluster, and changes nothing. maxValueBytes is the
+// cluster's limit for a value.
 func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, error) {
-	conn, err := source.dialIn(ctx)
+	servers, err := surveyed(ctx, &source)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = conn.Close() }()
-	info, err := readInfo(ctx, conn.Conn)
-	if err != nil {
-		return nil, err
-	}
-	s := &Survey{Server: info.name(), Bytes: info.number("used_memory_dataset")}
-	s.Bytes = cmp.Or(s.Bytes, info.number("used_memory"))
-	if s.Follows, err = knowsPSYNC(ctx, conn.Conn); err != nil {
-		return nil, err
-	}
-	if info["role"] == "slave" {
-		s.Obstacles = append(s.Obstacles, fmt.Sprintf("this is a replica: import from its master, %s:%s",
-			info["master_host"], info["master_port"]))
-	}
-	types := map[string]TypeShare{}
-	for _, d := range info.databases() {
-		if !source.takes(d.Number) {
-			continue
-		}
-		s.Databases = append(s.Databases, d)
-		if d.Number > lastDatabase {
-			s.Obstacles = append(s.Obstacles, fmt.Sprintf("database %d: a cluster has 0 to %d; import it by itself, "+
-				"as redis://HOST:PORT/%d with --database", d.Number, lastDatabase, d.Number))
-		}
-		if err := conn.choose(ctx, d.Number); err != nil {
+	s, types := &Survey{Follows: true}, map[string]TypeShare{}
+	for _, m := range servers {
+		if err := s.addServer(ctx, m, types, maxValueBytes); err != nil {
 			return nil, err
 		}
-		sampled, err := sampleDatabase(ctx, conn.Conn)
-		if err != nil {
-			return nil, err
-		}
-		s.Sampled += int64(len(sampled))
-		s.add(types, d, sampled, maxValueBytes)
 	}
+	slices.SortFunc(s.Databases, func(a, b Database) int { return a.Number - b.Number })
 	for _, t := range types {
 		s.Types = append(s.Types, t)
 	}
@@ -95,6 +70,70 @@ func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, err
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Type, b.Type))
 	})
 	return s, nil
+}
+
+// surveyed returns the servers to look at: the masters of the source, or the source itself if it is a replica outside a
+// cluster, which can be surveyed but not imported.
+func surveyed(ctx context.Context, source *Source) ([]*master, error) {
+	found, err := findMasters(ctx, source)
+	if err == nil {
+		return found.all, nil
+	}
+	if _, lasts := errors.AsType[*lastingError](err); lasts {
+		m := &master{Source: *source}
+		if m.readInfo(ctx) == nil && m.info["role"] == "slave" && m.info["cluster_enabled"] != "1" {
+			return []*master{m}, nil
+		}
+	}
+	return nil, err
+}
+
+// addServer adds what one server holds.
+func (s *Survey) addServer(ctx context.Context, m *master, types map[string]TypeShare, maxValueBytes int64) error {
+	conn, err := m.dialIn(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	follows, err := knowsPSYNC(ctx, conn.Conn)
+	if err != nil {
+		return err
+	}
+	s.Server, s.Follows = cmp.Or(s.Server, m.info.name()), s.Follows && follows
+	s.Bytes += cmp.Or(m.info.number("used_memory_dataset"), m.info.number("used_memory"))
+	if m.info["role"] == "slave" {
+		s.Obstacles = append(s.Obstacles, fmt.Sprintf("this is a replica: import from its master, %s:%s",
+			m.info["master_host"], m.info["master_port"]))
+	}
+	for _, d := range m.info.databases() {
+		if !m.takes(d.Number) {
+			continue
+		}
+		s.addDatabase(d)
+		if err := conn.choose(ctx, d.Number); err != nil {
+			return err
+		}
+		sampled, err := sampleDatabase(ctx, conn.Conn)
+		if err != nil {
+			return err
+		}
+		s.Sampled += int64(len(sampled))
+		s.add(types, d, sampled, maxValueBytes)
+	}
+	return nil
+}
+
+// addDatabase counts the keys that one server has in a database.
+func (s *Survey) addDatabase(d Database) {
+	if i := slices.IndexFunc(s.Databases, func(known Database) bool { return known.Number == d.Number }); i >= 0 {
+		s.Databases[i].Keys += d.Keys
+		return
+	}
+	s.Databases = append(s.Databases, d)
+	if d.Number > lastDatabase {
+		s.Obstacles = append(s.Obstacles, fmt.Sprintf("database %d: a cluster has 0 to %d; import it by itself, "+
+			"as redis://HOST:PORT/%d with --database", d.Number, lastDatabase, d.Number))
+	}
 }
 
 // knowsPSYNC reports whether the source has PSYNC, which clouds often leave out. Without arguments it does nothing.
@@ -138,6 +177,9 @@ func sampleDatabase(ctx context.Context, conn *client.Conn) ([]sample, error) {
 		for _, key := range keys {
 			kind, err := conn.Receive(ctx)
 			size, sizeErr := conn.Receive(ctx) // refused before Redis 4.0
+			if redirected(err) != "" {
+				continue // it has migrated to another master
+			}
 			if err == nil {
 				err = conn.Err()
 			}
@@ -184,7 +226,8 @@ func (s *Survey) add(types map[string]TypeShare, d Database, samples []sample, m
 				"which clusters do not have", key.key, d.Number, key.kind))
 		case key.kind == "string" && key.bytes > maxValueBytes:
 			s.Obstacles = append(s.Obstacles, fmt.Sprintf("%.60q in database %d has about %d MiB, and the cluster's "+
-				"limit is %d MiB: see max-value-bytes", key.key, d.Number, key.bytes>>20, maxValueBytes>>20))
+				"limit is %d MiB: %s", key.key, d.Number, key.bytes>>20, maxValueBytes>>20,
+				command.ValueLimitAdvice(int(key.bytes))))
 		}
 	}
 	for kind, t := range counted {

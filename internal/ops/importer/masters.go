@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,8 +31,17 @@ type masters struct {
 // errMoved says that other servers than before are masters of the source.
 var errMoved = lasting("the masters of the source have changed")
 
+// replicaError says that a server that was named as a master is a replica.
+type replicaError struct{ addr, master string }
+
+func (e *replicaError) Error() string { return e.addr + " is a replica: name its master, " + e.master }
+
 // findMasters connects to a source and, if it is a cluster, to all of its masters.
-func findMasters(ctx context.Context, s *Source) (*masters, error) {
+func findMasters(ctx context.Context, source *Source) (*masters, error) {
+	s, err := source.Resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
 	conn, err := s.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -43,10 +53,9 @@ func findMasters(ctx context.Context, s *Source) (*masters, error) {
 	}
 	if info["cluster_enabled"] != "1" {
 		if info["role"] == "slave" && s.Nodes == nil {
-			return nil, lasting("%s is a replica: name its master, %s:%s", s.Addr, info["master_host"],
-				info["master_port"])
+			return nil, &replicaError{s.Addr, net.JoinHostPort(info["master_host"], info["master_port"])}
 		}
-		return &masters{all: []*master{{Source: *s, info: info}}}, nil
+		return &masters{all: []*master{{Source: s, info: info}}}, nil
 	}
 	ranges, err := conn.ClusterSlots(ctx)
 	if err != nil {
@@ -57,7 +66,7 @@ func findMasters(ctx context.Context, s *Source) (*masters, error) {
 		if found.at(r.Leader) != nil {
 			continue
 		}
-		m := &master{Source: *s}
+		m := &master{Source: s}
 		m.Addr = r.Leader
 		if err := m.readInfo(ctx); err != nil {
 			return nil, err
@@ -71,14 +80,31 @@ func findMasters(ctx context.Context, s *Source) (*masters, error) {
 	return found, found.assign(ranges)
 }
 
-func (m *master) readInfo(ctx context.Context) error {
+func (m *master) readInfo(ctx context.Context) (err error) {
+	m.info, err = m.currentInfo(ctx)
+	return err
+}
+
+func (m *master) currentInfo(ctx context.Context) (serverInfo, error) {
 	conn, err := m.dial(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	m.info, err = readInfo(ctx, conn)
-	return err
+	return readInfo(ctx, conn)
+}
+
+// standalone reports whether the source is a single Redis master.
+func (m *masters) standalone() bool { return m.slots.Load() == nil && m.all[0].Nodes == nil }
+
+// onlyGrew reports whether a cluster still has all the masters of a state.
+func (m *masters) onlyGrew(state *State) bool {
+	for addr := range state.Processes {
+		if m.at(addr) == nil {
+			return false
+		}
+	}
+	return len(m.all) > len(state.Processes)
 }
 
 // at returns the master with an address, or nil.
@@ -131,16 +157,37 @@ func (m *masters) refresh(ctx context.Context) error {
 	}
 	var failures error
 	for _, one := range m.all {
-		conn, err := one.dial(ctx)
-		if err == nil {
-			var ranges []client.SlotRange
-			ranges, err = conn.ClusterSlots(ctx)
-			_ = conn.Close()
-			if err == nil {
-				return m.assign(ranges)
-			}
+		err := m.refreshFrom(ctx, one)
+		if err == nil || errors.Is(err, errMoved) {
+			return err
 		}
 		failures = errors.Join(failures, err)
 	}
 	return failures
+}
+
+// confirm asks every master of a cluster who has which slots: one that was replaced is the last to know.
+func (m *masters) confirm(ctx context.Context) error {
+	for _, one := range m.all {
+		if err := m.refreshFrom(ctx, one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *masters) refreshFrom(ctx context.Context, one *master) error {
+	conn, err := one.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	ranges, err := conn.ClusterSlots(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.assign(ranges); err != nil {
+		return &movedError{seenBy: one.Addr}
+	}
+	return nil
 }

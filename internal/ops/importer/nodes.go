@@ -24,6 +24,14 @@ func FromCluster(addrs []string) Source {
 	return Source{Addr: "the cluster", Nodes: &Nodes{addrs: addrs}, Database: AllDatabases}
 }
 
+// ClusterIDs returns the cluster id that each node of a source from [FromCluster] reports; "" for a node that does not.
+func (s *Source) ClusterIDs(ctx context.Context) (ids []string) {
+	for _, node := range s.inspect(ctx, s.Nodes.addrs) {
+		ids = append(ids, node.info[ClusterIDField])
+	}
+	return ids
+}
+
 // dial connects to the nodes in turn.
 func (n *Nodes) dial(ctx context.Context, options client.Options) (conn *client.Conn, err error) {
 	for range n.addrs {

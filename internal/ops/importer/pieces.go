@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -24,44 +23,29 @@ const (
 	piecesAtOnce = 8
 )
 
-// writePieces writes a large value: a string by SET, all others in pieces.
+// writePieces replaces a key by a large value, atomically: a string by SET, a collection by a [replacement].
 func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	parsed, refused := parseValue(v.value.payload)
 	if refused != nil {
 		return refused
 	}
+	if parsed.Type == rdb.String {
+		set := []any{"SET", v.entry.key.Name, parsed.Text}
+		if v.value.expires != 0 {
+			set = append(set, "PXAT", v.value.expires)
+		}
+		return r.config.Target.do(ctx, database, set)
+	}
 	if parsed.Lost != "" {
 		r.loses(v.entry.key, parsed.Lost)
 	}
-	var group sync.WaitGroup
-	var mu sync.Mutex
-	var failures error
-	fail := func(err error) (failed bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		failures = errors.Join(failures, err)
-		return failures != nil
-	}
-	room := make(chan struct{}, piecesAtOnce)
-	for piece := range pieces(v.entry.key.Name, &parsed, v.value.expires) {
-		ordered := !unordered[piece[0][0]]
-		if ordered {
-			group.Wait()
-		}
-		if fail(nil) {
-			break
-		}
-		room <- struct{}{}
-		group.Go(func() {
-			fail(r.writePiece(ctx, database, piece))
-			<-room
-		})
-		if ordered {
-			group.Wait()
-		}
-	}
-	group.Wait() // no piece may be on its way when the value is written again
-	if parsed.Type == rdb.StreamType && isRefusal(failures) && parsed.Lost == "" {
+	err := (&replacement{
+		key: v.entry.key.Name, value: &parsed, expires: v.value.expires, parallel: piecesAtOnce,
+		execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
+			return r.writePiece(ctx, database, commands, repeatable)
+		},
+	}).write(ctx)
+	if parsed.Type == rdb.StreamType && isRefusal(err) && parsed.Lost == "" {
 		older, err := rdb.OlderStream(v.value.payload) // Redis before 7.2 may not take the first piece
 		if err != nil {
 			return err
@@ -69,28 +53,27 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 		v.value.payload = older
 		return r.config.Target.do(ctx, database, v.restore())
 	}
-	return failures
+	return err
 }
 
-// unordered are the commands that may add elements to a collection in any order.
-var unordered = map[any]bool{"HSET": true, "SADD": true, "ZADD": true}
-
-// writePiece writes a piece. One that may be written twice is repeated until its outcome is known: after an error all
-// pieces are written again, and a busy cluster would never get to the end of a large value.
-func (r *run) writePiece(ctx context.Context, database int, commands [][]any) error {
-	write := func() error {
-		if len(commands) == 1 {
-			return r.config.Target.do(ctx, database, commands[0])
-		}
+// writePiece writes a piece as a transaction. A repeatable piece is retried until its outcome is known: after an error
+// all pieces are written again, and a busy cluster would never get to the end of a large value. Retries end before the
+// staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
+func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
+	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
+		return r.config.Target.do(ctx, database, commands[0])
+	}
+	if !repeatable {
 		return r.config.Target.transact(ctx, database, commands)
 	}
-	if !unordered[commands[0][0]] {
-		return write()
-	}
 	var final error
+	began := clock.Wall()
 	err := r.insist(ctx, func() error {
-		final = write()
-		if errors.Is(final, client.ErrUnknown) {
+		if clock.Wall().Sub(began) > stagingLife/2 {
+			return nil
+		}
+		final = r.config.Target.transact(ctx, database, commands)
+		if errors.Is(final, client.ErrUnknown) && !errors.Is(final, errPartly) {
 			return final
 		}
 		return nil
@@ -101,30 +84,13 @@ func (r *run) writePiece(ctx context.Context, database int, commands [][]any) er
 // writers are the commands that add elements to a collection, by the order in which they take a name and its value.
 var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
 
-// pieces yields the commands that make a value, with its expiry. Those of a piece are to be executed together, and the
-// pieces in their order.
-func pieces(key string, v *rdb.Value, expires int64) iter.Seq[[][]any] {
-	content := collectionPieces(key, v)
-	switch v.Type {
-	case rdb.String: // it cannot be divided
-		set := []any{"SET", key, v.Text}
-		if expires != 0 {
-			set = append(set, "PXAT", strconv.FormatInt(expires, 10))
-		}
-		return slices.Values([][][]any{{set}})
-	case rdb.StreamType:
-		content = streamPieces(key, v.Stream)
+// pieces yields the commands that build a collection under a key that does not exist yet. Those of a piece are to be
+// executed together, and the pieces in their order.
+func pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+	if v.Type == rdb.StreamType {
+		return streamPieces(key, v.Stream)
 	}
-	return func(yield func([][]any) bool) {
-		for piece := range content {
-			if !yield(piece) {
-				return
-			}
-		}
-		if expires != 0 {
-			yield([][]any{{"PEXPIREAT", key, strconv.FormatInt(expires, 10)}})
-		}
-	}
+	return collectionPieces(key, v)
 }
 
 // collectionPieces is [pieces] for a hash, list, set or sorted set.
@@ -134,8 +100,7 @@ func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 		together = 1
 	}
 	return func(yield func([][]any) bool) {
-		more := yield([][]any{{"DEL", key}})
-		for from, to := 0, 0; more && from < len(v.Elements); from = to {
+		for from, to, more := 0, 0, true; more && from < len(v.Elements); from = to {
 			command, bytes := []any{writers[v.Type], key}, 0
 			for ; to < len(v.Elements) && bytes < maxPieceBytes && len(command) < maxPieceWords; to += together {
 				words := v.Elements[to : to+together]

@@ -130,13 +130,15 @@ type busy struct {
 	calls map[any]int
 }
 
-func (b *busy) do(_ context.Context, _ int, args []any) error {
+func (b *busy) transact(_ context.Context, _ int, commands [][]any) (err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.calls[args[0]]++; args[0] == "SADD" && b.calls["SADD"] == 2 {
-		return client.ErrUnknown
+	for _, args := range commands {
+		if b.calls[args[0]]++; args[0] == "SADD" && b.calls["SADD"] == 2 {
+			err = client.ErrUnknown
+		}
 	}
-	return nil
+	return err
 }
 
 func TestOnlyThePieceWithoutAnswerIsWrittenAgain(t *testing.T) {
@@ -152,8 +154,8 @@ func TestOnlyThePieceWithoutAnswerIsWrittenAgain(t *testing.T) {
 		if err := r.writePieces(t.Context(), 0, v); err != nil {
 			t.Fatal(err)
 		}
-		if target.calls["DEL"] != 1 || target.calls["SADD"] != 5 {
-			t.Errorf("got %v, want 5 SADD after one DEL", target.calls)
+		if target.calls["PERSIST"] != 1 || target.calls["SADD"] != 5 {
+			t.Errorf("got %v, want 5 SADD and one publication", target.calls)
 		}
 	})
 }

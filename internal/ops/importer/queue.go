@@ -4,6 +4,9 @@ import (
 	"context"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
+
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -52,6 +55,8 @@ type queue struct {
 	lanes []*lane
 	// together is set if all keys that a transaction may change belong to one lane.
 	together bool
+	// recordings counts the keys that are being read in pages.
+	recordings atomic.Int32
 
 	mu struct {
 		sync.Mutex
@@ -70,7 +75,7 @@ func newQueue(lanes int) *queue {
 	q := &queue{seed: maphash.MakeSeed()}
 	q.mu.whole = map[int]uint64{}
 	for range lanes {
-		l := &lane{added: make(chan struct{}, 1), taken: make(chan struct{}, 1)}
+		l := &lane{added: make(chan struct{}, 1), taken: make(chan struct{}, 1), widened: make(chan struct{}, 1)}
 		l.mu.places, l.mu.followed = map[Key]uint64{}, map[Key]*followed{}
 		q.lanes = append(q.lanes, l)
 	}
@@ -100,21 +105,37 @@ func (q *queue) add(ctx context.Context, key Key, t task) error {
 
 // addChange adds a key that a command has changed. nil is one that cannot be executed.
 func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
-	if c != nil {
+	if c = c.of(key); c != nil {
 		return q.addEntry(ctx, entry{key: key, task: taskExecute, change: c})
 	}
 	return q.add(ctx, key, taskChanged)
 }
 
-// addEntry adds an entry to the lane of its key, and waits while that is full.
+// addEntry adds an entry to the lane of its key, and waits while that is full. It ignores staging keys, at either
+// side: they are neither copied nor compared, and a pass must not delete one that a worker is filling.
 func (q *queue) addEntry(ctx context.Context, e entry) error {
+	if e.task != taskWrite && command.IsStaging(e.key.Name) {
+		return nil
+	}
 	l := q.lane(e.key)
-	for !l.add(q, e) {
+	if r := l.recording.Load(); r != nil {
+		r.add(&e)
+	}
+	var widened chan struct{}
+	if e.task >= taskChanged {
+		widened = l.widened
+	}
+	waited := false
+	for ; !l.add(q, e); waited = true {
 		select {
 		case <-l.taken:
+		case <-widened:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+	}
+	if waited { // the follower of another master may wait as well
+		signal(widened)
 	}
 	signal(l.added)
 	return nil

@@ -44,10 +44,13 @@ type replica struct {
 	resets  int
 	lookups *client.Conn // asks for the keys of unknown commands
 
+	abortFailed sync.Once
+
 	mu struct {
 		sync.Mutex
 		position Position
 		acked    int64
+		stopping bool          // the master is shutting down
 		moved    chan struct{} // closed when the position changes; nil if nobody waits for that
 	}
 }
@@ -169,6 +172,7 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 		}
 	}
 	f.move(Position{History: history, Offset: at})
+	f.finished(from)
 	return nil
 }
 
@@ -227,10 +231,17 @@ func replyError(line string) error {
 
 // acknowledge tells the source regularly how far the cluster is. So WAIT of the source's clients, which counts
 // replicas, counts the cluster only for what it has.
+//
+// It reports one byte less, because FAILOVER elects any replica whose offset equals the master's. WAIT still succeeds:
+// its request for acknowledgements advances the offset. Only a master that is shutting down, and waits for equal
+// offsets, is told the exact one.
 func (f *replica) acknowledge(ctx context.Context, conn io.Writer) {
 	for {
 		f.mu.Lock()
 		acked := f.mu.acked
+		if !f.mu.stopping {
+			acked = max(acked-1, 0)
+		}
 		f.mu.Unlock()
 		if _, err := conn.Write(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", fmt.Sprint(acked))); err != nil {
 			return // the reader fails as well
@@ -325,11 +336,33 @@ func (f *replica) catchUp(ctx context.Context) error {
 		if err := info.checkMaster(); err != nil {
 			return err
 		}
+		f.release(ctx, conn, info)
 		reached, err := f.reach(ctx, info.number("master_repl_offset"))
 		if reached || err != nil {
 			return err
 		}
 	}
+}
+
+// release keeps the master from waiting for this replica while it pauses its writers.
+func (f *replica) release(ctx context.Context, conn *client.Conn, info serverInfo) {
+	f.mu.Lock()
+	f.mu.stopping = info["shutdown_in_milliseconds"] != ""
+	f.mu.Unlock()
+	if info["master_repl_offset"] == "0" { // no smaller offset can be acknowledged, so let WAIT advance it
+		_, _ = conn.Do(ctx, "WAIT", absentReplicas, 1)
+	}
+	if info["master_failover_state"] != "waiting-for-sync" || len(info.replicas()) > 0 {
+		return
+	}
+	// Without the import, Redis would have rejected this FAILOVER. Now it would wait for ever.
+	if _, err := conn.Do(ctx, "FAILOVER", "ABORT"); err != nil {
+		f.abortFailed.Do(func() {
+			f.run.config.OnNote("the source pauses writes for a FAILOVER, and has no replica: send it FAILOVER ABORT")
+		})
+		return
+	}
+	f.run.config.OnNote("a FAILOVER of the source was aborted, since it has no replica besides this import")
 }
 
 // reach waits until the position has an offset. It returns false if the history has changed, which has other offsets.
@@ -358,4 +391,7 @@ func (f *replica) finished(at Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.acked = at.Offset
+	if at.History != f.mu.position.History { // its offsets mean nothing in the present one
+		f.mu.acked = 0
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +14,7 @@ import (
 const (
 	// DefaultGiveUpAfter is longer than the restart of either side, with all of its data to load.
 	DefaultGiveUpAfter = 10 * time.Minute
-	// lagInterval is the pause between two looks at how far the cluster is behind. Each costs the source one INFO.
+	// lagInterval is the pause between two looks at how far the cluster is behind. Each costs the source two INFO.
 	lagInterval = 200 * time.Millisecond
 	// mastersInterval is the time between two looks at which servers are the masters of a cluster.
 	mastersInterval = 2 * time.Second
@@ -30,12 +29,15 @@ type run struct {
 	config      Config
 	queue       *queue
 	masters     *masters
+	replicas    replicaSet
+	discovered  *Sentinels  // those of a master that was named by its address; belongs to switchOver
 	exactExpiry bool        // both sides have PEXPIRETIME
 	closed      atomic.Bool // nobody writes to the source any more
 	huge        hugePlaces
-	moreJobs    chan struct{} // has an element when a job may have come
-	settling    sync.Mutex    // is held by settle, and taken before mu
-	savedAt     time.Time     // when the state was last saved; belongs to who holds settling
+	moreJobs    chan struct{}     // has an element when a job may have come
+	settling    sync.Mutex        // is held by settle, and taken before mu
+	savedAt     time.Time         // when the state was last saved; belongs to who holds settling
+	targets     map[string]string // see State.Targets; belongs to who holds settling
 
 	mu struct {
 		sync.Mutex
@@ -68,8 +70,12 @@ type follower interface {
 }
 
 // Run copies all keys of the source, compares them, and then follows the source's changes until ctx ends, or until the
-// switch that config asks for. It returns nil only after a switch, or if no changes are followed.
+// switch that config asks for. It returns nil only after a switch, or if no changes are followed. After
+// [ErrSourceChanged] it saves a state from which no later run continues.
 func Run(ctx context.Context, config Config) (Progress, error) {
+	if config.State.Stopped != "" {
+		return Progress{}, &changedError{config.State.Stopped}
+	}
 	config.GiveUpAfter = cmp.Or(config.GiveUpAfter, DefaultGiveUpAfter)
 	config.Method = cmp.Or(config.Method, MethodReplica)
 	save := config.Save
@@ -83,27 +89,39 @@ func Run(ctx context.Context, config Config) (Progress, error) {
 	}
 	for err == nil {
 		var progress Progress
-		if progress, err = r.run(ctx); !errors.Is(err, errMoved) {
+		progress, err = r.run(ctx)
+		if changed, ok := errors.AsType[*changedError](err); ok {
+			config.State.Stopped = changed.reason
+			return progress, errors.Join(err, save(config.State))
+		}
+		if !errors.Is(err, errMoved) {
 			return progress, err
 		}
 		config.OnNote(err.Error() + ": the import begins again with the new ones")
-		r, err = r.again(ctx, config)
+		r, err = r.again(ctx, config, err)
 	}
 	return Progress{}, err
 }
 
 // again returns a run with the present masters of the source. Any of those before can name them.
-func (r *run) again(ctx context.Context, config Config) (next *run, err error) {
-	addrs := []string{config.Source.Addr}
-	for _, m := range r.masters.all {
-		addrs = append(addrs, m.Addr)
+func (r *run) again(ctx context.Context, config Config, why error) (next *run, err error) {
+	var hints []string
+	if moved, ok := errors.AsType[*movedError](why); ok {
+		hints = append(hints, moved.seenBy)
 	}
-	tried := 0
+	for _, m := range r.masters.all {
+		hints = append(hints, m.Addr)
+	}
+	if r.masters.standalone() {
+		r.replicas.add(r.masters.all[0].Addr) // it becomes a replica, and the switch must close it as well
+	}
+	_, config.State.Replicas = r.replicas.snapshot()
+	if config.Switch != nil {
+		config.Switch.Closed = 0
+	}
 	err = r.insist(ctx, func() error {
 		config.OnProgress(r.progress())
-		config.Source.Addr = addrs[tried%len(addrs)]
-		tried++
-		next, err = newRun(ctx, config)
+		next, err = newRun(ctx, config, hints...)
 		return err
 	})
 	return next, err
@@ -140,6 +158,7 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 		}
 		start(r.reportLag)
 		start(r.runJobs)
+		r.copyFunctions(ctx)
 		switch {
 		case r.config.Switch != nil:
 			return r.switchOver(ctx)
@@ -174,8 +193,8 @@ func (r *run) endAfterJobs(ctx context.Context) error {
 
 // newRun connects to the source and decides which passes over all keys are left: those of the saved state, if the
 // source has missed none of its changes since, and otherwise all.
-func newRun(ctx context.Context, config Config) (*run, error) {
-	found, err := findMasters(ctx, &config.Source)
+func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
+	found, err := locateMasters(ctx, &config.Source, &config.State, hints)
 	if err != nil {
 		return nil, err
 	}
@@ -209,6 +228,11 @@ func newRun(ctx context.Context, config Config) (*run, error) {
 			m.changes = newReplica(r, m, from)
 		}
 	}
+	r.guardConnections()
+	if found.standalone() {
+		r.replicas.add(config.State.Replicas...)
+		r.replicas.observe(found.all[0].info)
+	}
 	if err := r.checkOpen(ctx); err != nil {
 		return nil, err
 	}
@@ -223,17 +247,26 @@ func newRun(ctx context.Context, config Config) (*run, error) {
 		r.mu.jobs = r.wholeJobs()
 	default:
 		r.mu.jobs = config.State.Jobs
+		r.targets = config.State.Targets
 	}
-	return r, nil
+	return r, r.checkTarget(ctx)
 }
 
-// watchMasters ends the run when a cluster has other masters than before, or when another import has switched.
+// watchMasters ends the run when the source has other masters than before, or when another import has switched.
 func (r *run) watchMasters(ctx context.Context) error {
 	for {
 		if err := sleep(ctx, mastersInterval); err != nil {
 			return err
 		}
-		if err := r.checkOpen(ctx); err != nil {
+		if r.masters.standalone() {
+			if err := r.watchFailover(ctx, r.masters.all[0]); err != nil {
+				return err
+			}
+		}
+		limited, cancel := context.WithTimeout(ctx, nodeTimeout) // a master that hangs must not hide its failover
+		err := r.checkOpen(limited)
+		cancel()
+		if err != nil {
 			return err
 		}
 		if err := r.masters.refresh(ctx); errors.Is(err, errMoved) {
@@ -270,16 +303,11 @@ func (r *run) checkDatabases(ctx context.Context) (empty bool, err error) {
 		return false, nil
 	}
 	for _, n := range sourceDatabases(&r.config.Source) {
-		keys, err := r.config.Target.count(ctx, r.databaseFor(n))
-		if err != nil {
-			return false, fmt.Errorf("count the keys of %s: %w", r.config.Target.name(), err)
-		}
-		switch {
-		case keys > 0 && r.config.Overwrite:
-			return false, nil
-		case keys > 0:
-			return false, lasting("%w: %s has %d keys in database %d", ErrInUse, r.config.Target.name(), keys,
-				r.databaseFor(n))
+		switch err := checkUnused(ctx, r.config.Target, r.databaseFor(n)); {
+		case errors.Is(err, ErrInUse) && r.config.Overwrite:
+			return false, r.confirmOverwrite(ctx)
+		case err != nil:
+			return false, err
 		}
 	}
 	return true, nil

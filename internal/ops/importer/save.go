@@ -11,8 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// SaveFile writes all keys of a cluster to out, as an RDB file. Each key is as it was when it was read. It uses Source,
-// Rate and OnProgress of config. The source must return no key twice, as clusters do.
+// SaveFile writes all keys and functions of a cluster to out, as an RDB file. It is for clusters that cannot send a
+// consistent snapshot: each key is as it was when it was read. It uses Source, Rate, OnProgress and OnNote of config.
+// The source must return no key twice, as clusters do.
 func SaveFile(ctx context.Context, out io.Writer, config Config) (Progress, error) {
 	r := &run{config: config}
 	r.mu.jobs = []job{{Task: taskCopy}}
@@ -39,6 +40,13 @@ func (r *run) saveFile(ctx context.Context, out io.Writer) error {
 	r.beginPass(info)
 	buffer := bufio.NewWriterSize(out, batchBytes)
 	file, err := rdb.NewWriter(buffer)
+	if err != nil {
+		return err
+	}
+	functions, err := dumpFunctions(ctx, conn.Conn, r.config.OnNote)
+	if err == nil && functions != nil {
+		err = file.AddFunctions(functions)
+	}
 	if err != nil {
 		return err
 	}

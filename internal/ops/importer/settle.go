@@ -25,17 +25,36 @@ type State struct {
 	Processes map[string]string `json:"processes"`
 	// Until is a time. The target has all that the source had written before. Zero: keys are still to be copied.
 	Until time.Time `json:"until,omitzero"`
+	// Replicas are the addresses of servers that may take over from a master that is not part of a cluster.
+	Replicas []string `json:"replicas,omitempty"`
+	// Targets are the run_id of the target's processes, by address. A target that restarts may have lost keys.
+	Targets map[string]string `json:"targets,omitempty"`
+	// Stopped is the reason for [ErrSourceChanged]. An import does not continue from such a state.
+	Stopped string `json:"stopped,omitempty"`
 }
+
+// Recopy returns the state for a target that may have lost keys: everything is copied again, from the same source.
+func (s *State) Recopy() State {
+	next := State{Positions: s.Positions, Processes: map[string]string{}, Stopped: s.Stopped}
+	for addr := range s.Processes {
+		next.Processes[addr] = "" // no process has this run_id, so no job is continued
+	}
+	return next
+}
+
+// Resync returns the state for copying everything again from whichever source answers now.
+func (s *State) Resync() State { return State{Processes: s.Processes} }
 
 // begun reports whether the state is that of an import that has begun.
 func (s *State) begun() bool { return len(s.Processes) > 0 }
 
 // state returns the state that is reached once all that is in the queue now is done.
 func (r *run) state() State {
-	s := State{Positions: map[string]Position{}}
+	s := State{Positions: map[string]Position{}, Targets: r.targets}
 	for _, m := range r.masters.all {
 		s.Positions[m.Addr] = m.changes.position()
 	}
+	_, s.Replicas = r.replicas.snapshot()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.Jobs, s.Processes = slices.Clone(r.mu.jobs), maps.Clone(r.mu.processes)
@@ -66,6 +85,9 @@ func (r *run) trySettle(ctx context.Context) error {
 	}
 	state := r.state()
 	if err := r.finishQueued(ctx); err != nil {
+		return err
+	}
+	if err := r.checkTarget(ctx); err != nil {
 		return err
 	}
 	if differ := r.settled(began, suspects); len(differ) > 0 {

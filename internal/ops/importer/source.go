@@ -26,18 +26,32 @@ type Source struct {
 	// Addr is "host:port", or the path of a Unix socket.
 	Addr string
 	// Nodes has the plain ports of a KataKV cluster. Then Addr only names the cluster.
-	Nodes          *Nodes
+	Nodes *Nodes
+	// Sentinels know the address of the master. Then Addr only names it; see [Source.Resolve].
+	Sentinels      *Sentinels
 	User, Password string
 	TLS            *tls.Config // nil without TLS
 	// Database is the only database to import; [AllDatabases] takes all.
 	Database int
+
+	// admit, if set, checks each new connection before it is used.
+	admit func(ctx context.Context, addr string, conn *client.Conn) error
 }
 
 // AllDatabases stands for every database of the source.
 const AllDatabases = -1
 
-// ParseSource parses redis://[user:password@]host[:port][/database], rediss:// for TLS, and unix:///path.
+// ParseSource parses redis://[user:password@]host[:port][/database], rediss:// for TLS, unix:///path, and
+// redis+sentinel://[user:password@]host[:port],host[:port]/name[/database], with rediss+sentinel:// for TLS.
 func ParseSource(text string) (Source, error) {
+	switch scheme, rest, _ := strings.Cut(text, "://"); scheme {
+	case "redis+sentinel", "redis-sentinel":
+		return parseSentinels(rest)
+	case "rediss+sentinel", "rediss-sentinel":
+		s, err := parseSentinels(rest)
+		s.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+		return s, err
+	}
 	s := Source{Database: AllDatabases}
 	u, err := url.Parse(text)
 	if err != nil {
@@ -65,7 +79,8 @@ func ParseSource(text string) (Source, error) {
 		}
 		s.Addr, database = u.Path, u.Query().Get("db")
 	default:
-		return s, fmt.Errorf("%s begins with neither redis://, rediss:// nor unix://", u.Redacted())
+		return s, fmt.Errorf("%s begins with neither redis://, rediss://, redis+sentinel:// nor unix://",
+			u.Redacted())
 	}
 	if database != "" {
 		if s.Database, err = strconv.Atoi(database); err != nil || s.Database < 0 {
@@ -75,8 +90,25 @@ func ParseSource(text string) (Source, error) {
 	return s, nil
 }
 
-// dial connects to the source.
+// at returns another server with the same credentials. Connections to it are not checked.
+func (s *Source) at(addr string) Source {
+	return Source{Addr: addr, User: s.User, Password: s.Password, TLS: s.TLS, Database: s.Database}
+}
+
+// dial connects to the source. During a run it fails unless the server's identity is confirmed; see [gate].
 func (s *Source) dial(ctx context.Context) (*client.Conn, error) {
+	conn, err := s.open(ctx)
+	if err != nil || s.admit == nil {
+		return conn, err
+	}
+	if err := s.admit(ctx, s.Addr, conn); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (s *Source) open(ctx context.Context) (*client.Conn, error) {
 	options := client.Options{Timeout: sourceTimeout, TLS: s.TLS, User: s.User, Password: s.Password}
 	if s.Nodes != nil {
 		return s.Nodes.dial(ctx, options)
@@ -126,6 +158,20 @@ func (c *sourceConn) choose(ctx context.Context, database int) error {
 
 // dialPlain connects to the source for another protocol than that of commands and replies.
 func (s *Source) dialPlain(ctx context.Context) (net.Conn, error) {
+	conn, err := s.openPlain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	checked, err := s.dial(ctx) // second: if the server is replaced in between, conn is broken
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	_ = checked.Close()
+	return conn, nil
+}
+
+func (s *Source) openPlain(ctx context.Context) (net.Conn, error) {
 	network := "tcp"
 	if strings.HasPrefix(s.Addr, "/") {
 		network = "unix"

@@ -74,29 +74,45 @@ func (r *run) switchOver(ctx context.Context) error {
 	if err := r.checkRefused(); err != nil {
 		return err
 	}
-	s := r.config.Switch
-	began := clock.Wall()
-	limited := ctx
-	if !s.WritersStopped {
-		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeoutCause(ctx, maxClosed, errLate)
-		defer cancel()
-	}
-	err := r.finish(limited)
-	if trouble := r.progress().Trouble; errors.Is(err, errLate) && trouble != "" {
-		err = fmt.Errorf("%w: %s", err, trouble)
-	}
+	err := r.cutOver(ctx)
 	if err == nil {
-		s.Closed = clock.Wall().Sub(began)
 		return errDone
 	}
-	if len(s.Reopen) == 0 { // nothing was closed
+	if len(r.config.Switch.Reopen) == 0 { // nothing was closed
 		return err
 	}
 	if failure := r.reopenSource(context.WithoutCancel(ctx)); failure != nil {
 		return fmt.Errorf("the switch has failed: %w", errors.Join(err, failure))
 	}
 	return fmt.Errorf("the switch has failed, and the source takes writes again: %w", err)
+}
+
+// cutOver closes the source and copies its last changes. A failover at any time before its end makes it fail.
+func (r *run) cutOver(ctx context.Context) error {
+	r.copyFunctions(ctx)
+	if err := r.checkRoles(ctx); err != nil {
+		return err
+	}
+	if err := r.closeReplicas(ctx); err != nil {
+		return err
+	}
+	s, began := r.config.Switch, clock.Wall()
+	if !s.WritersStopped {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, maxClosed, errLate)
+		defer cancel()
+	}
+	err := r.finish(ctx)
+	if err == nil {
+		err = r.checkRoles(ctx)
+	}
+	if trouble := r.progress().Trouble; errors.Is(err, errLate) && trouble != "" {
+		return fmt.Errorf("%w: %s", err, trouble)
+	}
+	if err == nil {
+		s.Closed = clock.Wall().Sub(began)
+	}
+	return err
 }
 
 var errLate = fmt.Errorf("the last changes have not come within %v", maxClosed)
@@ -205,7 +221,7 @@ func (r *run) checkOpen(ctx context.Context) error {
 		if closed, err := m.isClosed(ctx); err == nil && closed { // some masters do not tell
 			return lasting("%s was closed for writes by a switch, so clients may use the cluster now, and this "+
 				"import would bring old values back. If clients still use the source, let it take writes again by "+
-				"CONFIG SET min-slaves-to-write 0, and start the import again", m.Addr)
+				"CONFIG SET min-slaves-to-write 0, also on its replicas, and start the import again", m.Addr)
 		}
 	}
 	return nil
@@ -246,16 +262,16 @@ func (r *run) closeSource(ctx context.Context) error {
 		return r.insist(ctx, func() error { return f.closeCluster(ctx, r.config.Switch) })
 	}
 	for _, m := range r.masters.all {
-		if err := r.insist(ctx, func() error { return r.closeMaster(ctx, m) }); err != nil {
+		if err := r.insist(ctx, func() error { return r.closeServer(ctx, m.Source) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// closeMaster makes a master refuse writes, also those that it holds back at the moment, by asking for more replicas
+// closeServer makes a server refuse writes, also those that it holds back at the moment, by asking for more replicas
 // than it has.
-func (r *run) closeMaster(ctx context.Context, m *master) error {
+func (r *run) closeServer(ctx context.Context, m Source) error {
 	conn, err := m.dial(ctx)
 	if err != nil {
 		return err
@@ -337,8 +353,7 @@ func (r *run) reopenSource(ctx context.Context) error {
 
 // reopen tries a command until it succeeds or ctx ends. The server need not be a master any more.
 func (r *run) reopen(ctx context.Context, command Reopening) error {
-	server := r.config.Source
-	server.Addr = command.Addr
+	server := r.config.Source.at(command.Addr)
 	open := func() error {
 		if f, ok := r.masters.all[0].changes.(*feed); ok {
 			return f.openCluster(ctx)

@@ -14,7 +14,7 @@ type result struct {
 	err   error
 }
 
-// Target is where keys are written. [ToCluster] and [ToRedis] return one.
+// Target is where keys are written. [ToCluster], [ToWatchedCluster] and [ToRedis] return one.
 type Target interface {
 	// run executes commands, each on a key of a database, in any order. They may be sent again, and must allow that. If
 	// the error of a result matches [client.ErrUnknown], the command may take effect for some time.

@@ -72,7 +72,7 @@ func (t *transaction) queue(ctx context.Context, q *queue) error {
 func (l *lane) addWritten(q *queue, e entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.mu.waiting) >= maxWaitingChanged || l.mu.bytes >= maxChangeBytes {
+	if room := q.room(); len(l.mu.waiting) >= room*maxWaitingChanged || l.mu.bytes >= room*maxChangeBytes {
 		return false
 	}
 	for i := range e.written {

@@ -16,6 +16,8 @@ import (
 type value struct {
 	payload []byte // what DUMP returned; nil: the key does not exist
 	expires int64  // in milliseconds since 1970; 0: never
+	// refusal says why a value was not read: no target takes it. There is no payload then.
+	refusal *katakv.Error
 }
 
 // isPast reports whether an expiry in Unix milliseconds has come. 0 is never.

@@ -116,7 +116,7 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 		if refused != nil {
 			t.Fatal(refused)
 		}
-		for piece := range pieces("k", &v, 5) {
+		for piece := range pieces("k", &v) {
 			commands = append(commands, piece...)
 		}
 		return commands
@@ -125,11 +125,10 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 		payload []byte
 		want    string
 	}{
-		{list("a", "b"), "[[DEL k] [RPUSH k a b] [PEXPIREAT k 5]]"},
-		{hash("f", "1"), "[[DEL k] [HSET k f 1] [PEXPIREAT k 5]]"},
-		{expiring.Payload(), "[[DEL k] [HSET k f 1 g 2 h 3] [HPEXPIREAT k 7 FIELDS 2 f g] [PEXPIREAT k 5]]"},
-		{sortedSet("m", 1.5), "[[DEL k] [ZADD k 1.5 m] [PEXPIREAT k 5]]"},
-		{rdb.NewString([]byte("v")).Payload(), "[[SET k v PXAT 5]]"},
+		{list("a", "b"), "[[RPUSH k a b]]"},
+		{hash("f", "1"), "[[HSET k f 1]]"},
+		{expiring.Payload(), "[[HSET k f 1 g 2 h 3] [HPEXPIREAT k 7 FIELDS 2 f g]]"},
+		{sortedSet("m", 1.5), "[[ZADD k 1.5 m]]"},
 	}
 	for _, test := range tests {
 		commands := divide(test.payload)
@@ -145,8 +144,8 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 		}
 	}
 	long := strings.Repeat("x", maxPieceBytes/2)
-	if n := len(divide(list(long, long, long))); n != 4 {
-		t.Errorf("three long elements: got %d commands, want DEL, two pieces and PEXPIREAT", n)
+	if n := len(divide(list(long, long, long))); n != 2 {
+		t.Errorf("three long elements: got %d commands, want two pieces", n)
 	}
 }
 

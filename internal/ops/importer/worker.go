@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -38,6 +37,9 @@ type worker struct {
 	sources map[*master]*sourceConn
 	// largest is about the size of the largest one of the latest values.
 	largest int
+	// lacksMemoryUsage is set once the source has refused MEMORY USAGE.
+	lacksMemoryUsage bool
+	noted            map[Key]bool // see noteOnce
 }
 
 // work processes the entries of a lane in batches, in order. A batch is repeated until it succeeds, so keys may be
@@ -185,7 +187,7 @@ func (w *worker) connect(ctx context.Context, m *master, database int) (*sourceC
 	conn := w.sources[m]
 	if conn == nil {
 		var err error
-		if conn, err = m.dialIn(ctx); err != nil {
+		if conn, err = dialReader(ctx, &m.Source, database); err != nil {
 			return nil, err
 		}
 		w.sources[m] = conn
@@ -240,6 +242,10 @@ func (w *worker) processPlace(ctx context.Context, conn *sourceConn, database in
 func (w *worker) read(
 	ctx context.Context, conn *sourceConn, entries []entry, take func(read) error,
 ) (large []Key, err error) {
+	entries, apart, err := w.withoutLarge(ctx, conn, entries)
+	if err != nil {
+		return nil, err
+	}
 	for len(entries) > 0 {
 		asked := entries[:min(len(entries), w.fitting(askedKeys))]
 		entries = entries[len(asked):]
@@ -248,21 +254,82 @@ func (w *worker) read(
 		}
 		for _, e := range asked {
 			v, err := w.receive(ctx, conn, e.key.Name)
-			if err != nil {
-				return nil, fmt.Errorf("read key %.60q of the source: %w", e.key.Name, err)
-			}
 			w.largest = max(w.largest, len(v.payload))
-			if w.run.mustFollow(e.task, v) {
+			switch {
+			case redirected(err) == "ASK":
+				apart, err = append(apart, sized{e, 0}), nil
+			case isRefusal(err) && w.run.config.Source.Nodes != nil: // too large for DUMP
+				apart, err = append(apart, sized{e, hugeBytes}), nil
+			case err != nil:
+			case w.run.mustFollow(e.task, v):
 				w.lane.follow(e.key, true).bytes = len(v.payload)
 				large = append(large, e.key)
-				continue
+			default:
+				err = take(read{entry: e, value: v})
 			}
-			if err := take(read{entry: e, value: v}); err != nil {
+			if err != nil {
 				return nil, err
 			}
 		}
 	}
+	for _, e := range apart {
+		if w.run.executesChanges() && e.task >= taskCopy {
+			w.lane.follow(e.key, true).bytes = e.bytes
+			large = append(large, e.key)
+		} else if err := w.readApart(ctx, e, take); err != nil {
+			return nil, err
+		}
+	}
 	return large, nil
+}
+
+// sized is an entry with the estimated size of its key.
+type sized struct {
+	entry
+	bytes int
+}
+
+// withoutLarge separates the keys whose DUMP would block the source for too long, and those that have migrated to
+// another master, whose size is not known yet.
+func (w *worker) withoutLarge(
+	ctx context.Context, conn *sourceConn, entries []entry,
+) (small []entry, apart []sized, err error) {
+	if w.run.config.Source.Nodes != nil || len(entries) == 0 {
+		return entries, nil, nil
+	}
+	keys := make([]string, len(entries))
+	for i, e := range entries {
+		keys[i] = e.key.Name
+	}
+	sizes, err := w.sizes(ctx, conn, false, keys...)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, size := range sizes {
+		switch {
+		case size.value.Int >= pagedBytes, redirected(size.err) == "ASK":
+			apart = append(apart, sized{entries[i], int(size.value.Int)})
+		case size.err != nil:
+			return nil, nil, fmt.Errorf("read the size of key %.60q of the source: %w", keys[i], size.err)
+		default:
+			small = append(small, entries[i])
+		}
+	}
+	return small, apart, nil
+}
+
+// readApart reads a key by itself, and calls take with its value.
+func (w *worker) readApart(ctx context.Context, e sized, take func(read) error) error {
+	leave, err := w.run.huge.enter(ctx, e.bytes)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	v, _, err := w.readExactly(ctx, e.key, false)
+	if err != nil {
+		return err
+	}
+	return take(read{entry: e.entry, value: v})
 }
 
 // readLarge copies keys whose changes are followed from now on.
@@ -324,44 +391,11 @@ func (w *worker) withoutPresent(ctx context.Context, conn *sourceConn, entries [
 // receive returns the value of the next key.
 func (w *worker) receive(ctx context.Context, conn *sourceConn, key string) (value, error) {
 	dumped, err := conn.Receive(ctx)
-	if conn.Err() != nil {
-		return value{}, err
-	}
 	expires, expiryErr := conn.Receive(ctx)
-	if conn.Err() != nil {
-		return value{}, expiryErr
+	if err := cmp.Or(err, expiryErr); err != nil {
+		return value{}, fmt.Errorf("read key %.60q of the source: %w", key, err)
 	}
-	if redirected(err) == "ASK" || redirected(expiryErr) == "ASK" {
-		return w.followRedirect(ctx, errors.Join(err, expiryErr), key)
-	}
-	return w.run.valueOf(dumped, expires), cmp.Or(err, expiryErr)
-}
-
-// followRedirect reads a key whose slot is moving to another master. That master refuses it unless ASKING comes before.
-func (w *worker) followRedirect(ctx context.Context, redirect error, key string) (value, error) {
-	var reply *client.ReplyError
-	errors.As(redirect, &reply)
-	words := strings.Fields(reply.Text) // ASK slot address
-	if len(words) != 3 {
-		return value{}, redirect
-	}
-	other := w.run.config.Source
-	other.Addr = words[2]
-	conn, err := other.dial(ctx)
-	if err != nil {
-		return value{}, err
-	}
-	defer func() { _ = conn.Close() }()
-	var replies [2]client.Value
-	for i, command := range []string{"DUMP", w.run.expiryCommand()} {
-		if _, err := conn.Do(ctx, "ASKING"); err != nil {
-			return value{}, err
-		}
-		if replies[i], err = conn.Do(ctx, command, key); err != nil {
-			return value{}, err
-		}
-	}
-	return w.run.valueOf(replies[0], replies[1]), nil
+	return w.run.valueOf(dumped, expires), nil
 }
 
 // expiryCommand returns the command that tells when a key expires. Both sides are asked in the same way.

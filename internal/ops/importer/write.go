@@ -17,6 +17,9 @@ type read struct {
 	value value
 }
 
+// isCompared reports whether the value is written only if the target has another one.
+func (v *read) isCompared() bool { return v.entry.task.compares() && v.value.refusal == nil }
+
 // restore returns the command that writes the whole value.
 func (v *read) restore() []any {
 	return []any{
@@ -63,6 +66,9 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 		if !written[i] || isRefusal(failures[i]) && v.value.payload != nil {
 			failures[i] = r.writePieces(ctx, into, v)
 		}
+		if failures[i] == nil && v.value.refusal != nil {
+			failures[i] = v.value.refusal
+		}
 		if failures[i] == nil {
 			r.taken(v.entry.key)
 			continue
@@ -80,7 +86,7 @@ func (r *run) changesSilently(v value) bool {
 	return r.config.Method == MethodEvents && rdb.HoldsStream(v.payload)
 }
 
-// remove deletes what refused keys have left: an earlier value, or a part of the latest one.
+// remove deletes the earlier values of refused keys.
 func (r *run) remove(ctx context.Context, database int, commands [][]any) error {
 	if len(commands) == 0 {
 		return nil
@@ -108,7 +114,7 @@ func isRefusal(err error) bool {
 func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]read, error) {
 	var commands [][]any
 	for _, v := range values {
-		if v.entry.task.compares() && len(v.value.payload) <= maxPayloadBytes {
+		if v.isCompared() && len(v.value.payload) <= maxPayloadBytes {
 			commands = append(commands, []any{"DUMP", v.entry.key.Name}, []any{r.expiryCommand(), v.entry.key.Name})
 		}
 	}
@@ -121,7 +127,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		var text string
 		var err error
 		switch {
-		case !v.entry.task.compares():
+		case !v.isCompared():
 			left = append(left, v)
 			continue
 		case len(v.value.payload) > maxPayloadBytes:

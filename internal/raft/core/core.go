@@ -51,6 +51,8 @@ type Config struct {
 	MaxSnapshots int
 	// Boot counts the node's starts.
 	Boot katakv.BootID
+	// Seed is drawn at random at each start of the node: see [replica.Replica.SeedTimelines].
+	Seed uint64
 	// QuietUntil is the monotonic time until which promises from earlier runs of the node may last. Before it, the
 	// node's replicas neither vote nor campaign.
 	QuietUntil time.Duration
@@ -243,6 +245,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	if err != nil {
 		return err
 	}
+	r.SeedTimelines(c.cfg.Seed)
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})

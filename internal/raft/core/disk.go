@@ -48,9 +48,19 @@ func (c *Core) shouldLeaveFullDisk(m *member) bool {
 	})
 }
 
-// refusal returns why a request is refused that writes, or nil. Reads and changes of the cluster map are always taken,
-// and so are the steps that end transactions: until then nobody can read their keys.
+// refusal returns the error for a request that is refused as a whole, or nil. If the shard accepts no writes and the
+// request may also read, it sets the request's WriteRefusal instead: the leader then refuses only the writes.
 func (c *Core) refusal(m *member, req *replica.Request) *katakv.Error {
+	req.WriteRefusal = c.writeRefusal(m, req)
+	if req.WriteRefusal != nil && req.MayRead() {
+		return nil
+	}
+	return req.WriteRefusal
+}
+
+// writeRefusal returns why the writes of a request are refused, or nil. Changes of the cluster map are always accepted,
+// and so are the steps that end transactions: until then nobody can read their keys.
+func (c *Core) writeRefusal(m *member, req *replica.Request) *katakv.Error {
 	closed := c.clusterMap != nil && c.clusterMap.Settings.Closed()
 	switch {
 	case !closed && !c.full[c.cfg.Self], req.Shard == katakv.MetaShard, !req.Writes(), req.EndsTransactions():

@@ -113,6 +113,12 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 	if d := h.take(1)[0]; d.Err != nil {
 		t.Errorf("a read was refused: %v", d.Err)
 	}
+	h.cores[h.leaderNow(1)].Submit(h.request(1, "incr", "get"))
+	h.settle()
+	if d := h.take(1)[0]; d.Err != nil || d.Replies[0].Err == nil || d.Replies[0].Err.Code != katakv.CodeReadOnly ||
+		d.Replies[1].Err != nil {
+		t.Errorf("a write and a read: got %v, %+v, want only the write refused", d.Err, d.Replies)
+	}
 	change := command.ChangeMap(placement.EncodeChange(placement.Change{SetHold: &placement.SetHold{Hold: true}}))
 	h.cores[h.leaderNow(katakv.MetaShard)].Submit(&replica.Request{Shard: katakv.MetaShard, Operations: []command.Operation{change}})
 	h.settle()

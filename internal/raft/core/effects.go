@@ -37,6 +37,8 @@ type Effects struct {
 	Sizes []replica.DatabaseSizes
 	// Held are the shards whose leaders hold back writes. Call ResumeWrites for each, replica.MaxHold later.
 	Held []katakv.ShardID
+	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
+	Pins []replica.Pin
 	// Unfinished are transactions over several slots that the node has to finish.
 	Unfinished []replica.Unfinished
 	// Sends are snapshots to stream; report each with SnapshotSent.
@@ -93,6 +95,7 @@ func (c *Core) effects() Effects {
 		Measures:     c.out.Measures,
 		Sizes:        c.out.Sizes,
 		Held:         c.out.Held,
+		Pins:         c.out.Pins,
 		Unfinished:   c.out.Unfinished,
 		Installs:     c.out.Installs,
 		Leaderships:  c.out.Leaderships,

@@ -126,10 +126,12 @@ func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int,
 	e.Begin(index, r.clocks.stamp(r.now()))
 	size := 0
 	for _, req := range r.proposals.queue {
-		if taken > 0 && (e.Full() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
+		if taken > 0 && (e.Full() || r.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
 			break
 		}
+		e.WriteRefusal = req.WriteRefusal
 		replies, err := e.Execute(req.Operations)
+		e.WriteRefusal = nil
 		if err != nil {
 			return nil, 0, nil, err
 		}

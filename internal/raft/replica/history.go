@@ -1,12 +1,16 @@
 package replica
 
 import (
+	"math/bits"
+
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // A shard's leader decides about the shard's history of changes, by entries in the log: it begins and ends the history
-// as the cluster map says, deletes what was read, and what is too much.
+// as the cluster map says, deletes what was read, and what is too much. While there is a history, each leader starts a
+// timeline: see [kv.Timelines].
 
 // history is what a leader knows about the history of changes.
 type history struct {
@@ -19,6 +23,29 @@ type history struct {
 	// proposed is the index of the last entry about the history that this leader proposed, in that term.
 	proposed katakv.Index
 	term     katakv.Term
+	// started is the last term in which this replica has proposed a timeline, and seed what the ids are made from.
+	started katakv.Term
+	seed    uint64
+}
+
+// SeedTimelines sets the random number from which the ids of this replica's timelines are derived. It must differ at
+// each start of the node, also when the node starts from the same disk snapshot again.
+func (r *Replica) SeedTimelines(seed uint64) { r.history.seed = seed }
+
+// wantsTimeline reports whether the shard is to have a history, and this leader has yet to start a timeline for it.
+func (r *Replica) wantsTimeline() bool {
+	target := &r.members.target
+	return r.leads && target.HistoryBytes > 0 && target.FeatureLevel >= command.TimelineLevel &&
+		(r.history.started != r.term || !r.state.Meta().History.On())
+}
+
+// newTimeline returns the id of the timeline that the next entry starts.
+func (r *Replica) newTimeline() katakv.TimelineID {
+	id := r.history.seed
+	for _, n := range [...]uint64{uint64(r.shard), uint64(r.term), uint64(r.nextIndex())} {
+		id = (bits.RotateLeft64(id, 29) ^ n) * 0x9e3779b97f4a7c15 // reversible, so different seeds give different ids
+	}
+	return katakv.TimelineID(max(id, 1))
 }
 
 // keptAfterTrim is the part of the allowed size that is left when a history has become too large. If it was all, each
@@ -49,7 +76,8 @@ func (r *Replica) wantsHistory() bool {
 	case limit == 0:
 		return h.Since <= r.members.target.MapEpoch
 	default:
-		return !h.On() || r.history.trim > h.From || r.history.from != h.From || h.Total-r.history.before > limit
+		return !h.On() || r.wantsTimeline() ||
+			r.history.trim > h.From || r.history.from != h.From || h.Total-r.history.before > limit
 	}
 }
 
@@ -66,6 +94,12 @@ func (r *Replica) proposeHistory() error {
 		return nil
 	}
 	meta, limit := r.state.Meta(), r.members.target.HistoryBytes
+	if r.wantsTimeline() {
+		if r.proposeHistoryEntry(kv.TimelineEntry(meta.Slots, r.newTimeline(), r.members.target.MapEpoch)) {
+			r.history.started = r.term
+		}
+		return nil
+	}
 	h := meta.History
 	from := katakv.Index(1) // begins the history
 	switch {
@@ -89,13 +123,19 @@ func (r *Replica) proposeHistory() error {
 			return nil
 		}
 	}
+	r.proposeHistoryEntry(kv.HistoryEntry(meta.Slots, from, r.members.target.MapEpoch))
+	return nil
+}
+
+// proposeHistoryEntry proposes an entry about the history, and reports whether Raft has accepted it.
+func (r *Replica) proposeHistoryEntry(data []byte) bool {
 	index := r.nextIndex()
-	if r.raft.Propose(kv.HistoryEntry(meta.Slots, from, r.members.target.MapEpoch)) != nil {
+	if r.raft.Propose(data) != nil {
 		r.proposals.stalled = true
-		return nil
+		return false
 	}
 	r.proposals.unlogged++
 	r.history.proposed, r.history.term = index, r.term
 	r.proposals.proposed(nil, nil, r.term, index)
-	return nil
+	return true
 }

@@ -123,6 +123,10 @@ func (r *Replica) answerRead(q read, out *Output) {
 		r.evaluateRead(q, out)
 		return
 	}
+	if step, ok := snapshotStepOf(q.Request); ok {
+		r.answerSnapshotStep(q, step, done, out)
+		return
+	}
 	if r.awaitParts(q, out) {
 		return
 	}

@@ -19,13 +19,23 @@ type blocked struct {
 	tried []*Request
 	// releases is the number of [kv.Evaluator.Releases] at which all requests were blocked.
 	releases int
+	// allKeys is set while one of the requests waits for all parts.
+	allKeys bool
 }
 
 // block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
 // further part is accepted until it was executed.
 func (r *Replica) block(req *Request) {
 	r.blocked.tried = append(r.blocked.tried, req)
-	r.evaluator.RefuseParts = r.evaluator.RefuseParts || slices.ContainsFunc(req.Operations, needsAllKeys)
+	r.blocked.allKeys = r.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
+	r.refuseParts()
+}
+
+// refuseParts tells the evaluator whether to reject new parts: while a request or a snapshot waits for all open ones.
+func (r *Replica) refuseParts() {
+	if r.evaluator != nil {
+		r.evaluator.RefuseParts = r.blocked.allKeys || r.frozen()
+	}
 }
 
 func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeyspace() }
@@ -41,16 +51,27 @@ func (r *Replica) settleBlocked() {
 	}
 }
 
+// mustYield reports whether keys were released while requests wait for some. The entry must then take no further
+// request, or a stream of transactions on one key would lock it again each time before those requests get their turn.
+func (r *Replica) mustYield() bool {
+	return len(r.blocked.requests)+len(r.blocked.tried) > 0 && r.evaluator.Releases() != r.blocked.releases
+}
+
+// retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired.
+func (r *Replica) retryReserved() {
+	if r.evaluator != nil && r.evaluator.HasReservations() && !r.blocked.allKeys {
+		r.unblock()
+	}
+}
+
 // unblock lets all blocked requests be evaluated again.
 func (r *Replica) unblock() {
 	b := &r.blocked
 	if len(b.requests) > 0 {
 		r.proposals.queue = slices.Concat(b.requests, r.proposals.queue)
 	}
-	b.requests, b.tried = nil, nil
-	if r.evaluator != nil {
-		r.evaluator.RefuseParts = false
-	}
+	b.requests, b.tried, b.allKeys = nil, nil, false
+	r.refuseParts()
 }
 
 // awaitParts makes a read that needs all keys of some slots wait for the decisions on the parts that were logged before

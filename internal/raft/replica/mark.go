@@ -48,5 +48,7 @@ func (r *Replica) endHoldFor(write *Request) {
 // ResumeWrites ends the hold if there is one. The core calls it after [MaxHold].
 func (r *Replica) ResumeWrites() { r.hold.until = 0 }
 
-// holdsWrites reports whether this leader holds back writes now.
-func (r *Replica) holdsWrites() bool { return r.now().Monotonic < r.hold.until }
+// holdsWrites reports whether this leader holds back writes now, for a cut or for a snapshot.
+func (r *Replica) holdsWrites() bool {
+	return r.now().Monotonic < r.hold.until || r.freeze.allWrites && r.frozen()
+}

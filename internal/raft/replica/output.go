@@ -37,6 +37,8 @@ type Output struct {
 	Sizes []DatabaseSizes
 	// Held are the shards whose leaders have begun to hold back writes. Call [Replica.ResumeWrites] after [MaxHold].
 	Held []katakv.ShardID
+	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
+	Pins []Pin
 	// Unfinished are transactions over several slots that somebody has to finish.
 	Unfinished []Unfinished
 	// Sends are snapshots to stream to followers.

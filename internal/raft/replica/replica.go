@@ -106,6 +106,7 @@ type Replica struct {
 	reads     reads
 	clocks    clocks
 	hold      hold
+	freeze    freeze
 	limits    limits
 	traced    []traced
 	written   written
@@ -217,7 +218,9 @@ func (r *Replica) Submit(req *Request, out *Output) {
 	case writes:
 		r.proposals.queue = append(r.proposals.queue, req)
 		r.endHoldFor(req)
+		r.thawFor(req)
 	default:
+		r.freezeFor(req)
 		r.reads.queue = append(r.reads.queue, read{Request: req, prepared: r.holdWrites(req, out)})
 	}
 }
@@ -234,6 +237,7 @@ func (r *Replica) Tick() {
 	r.revoke()
 	r.refuseOverdue()
 	r.refuseUnheard()
+	r.retryReserved()
 	r.endWaits()
 	for _, q := range r.reads.tick(r.now().Monotonic) {
 		r.answered = append(r.answered, r.referToLeader(q))
@@ -281,6 +285,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		}
 	}
 	r.proposeMembers()
+	r.refuseParts()
 	if err := r.propose(); err != nil {
 		return err
 	}

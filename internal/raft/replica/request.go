@@ -12,7 +12,7 @@ import (
 
 // Request is a sequence of operations from one caller for one shard. They are executed in order, and accepted or
 // refused together. Exactly one [Completion] answers a request. Until then nobody may change it, except for its
-// Leg.
+// Leg and WriteRefusal.
 type Request struct {
 	Shard      katakv.ShardID
 	Operations []command.Operation
@@ -28,6 +28,9 @@ type Request struct {
 	// Cancels is an earlier request whose client has gone. A request with this field has no other purpose, and gets no
 	// answer.
 	Cancels *Request
+	// WriteRefusal is set by the core if the shard accepts no writes. It is the reply to each operation that writes,
+	// while the others are executed: see [kv.Evaluator.WriteRefusal].
+	WriteRefusal *katakv.Error
 	// needsLeader is set once a read has met a key that may have expired since the last entry, or that is locked: see
 	// [Count.NeedsLeader].
 	needsLeader bool
@@ -48,6 +51,13 @@ func (r *Request) Writes() bool {
 		}
 	}
 	return false
+}
+
+// MayRead reports whether some operation only reads, or may turn out to, like a script or a transaction.
+func (r *Request) MayRead() bool {
+	return slices.ContainsFunc(r.Operations, func(op command.Operation) bool {
+		return !op.Writes() || op.MayHaveScripts()
+	})
 }
 
 // Internal reports whether the cluster itself makes all writes of the request. Loaded scripts and functions are

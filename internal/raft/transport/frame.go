@@ -14,6 +14,7 @@ type frameReader struct {
 	r       *bufio.Reader
 	limit   int
 	scratch []byte // reused for payloads of which the decoded message is a copy
+	scripts wire.ScriptTable
 }
 
 func newFrameReader(r io.Reader, limit, buffer int) *frameReader {
@@ -53,6 +54,9 @@ func (f *frameReader) next() (m wire.Message, size int, err error) {
 		return nil, 0, err
 	}
 	m, err = wire.Decode(payload)
+	if forward, ok := m.(*wire.Forward); ok {
+		err = f.scripts.Expand(forward)
+	}
 	return m, wire.FrameHeaderBytes + header.Length, err
 }
 

@@ -32,6 +32,8 @@ type queue struct {
 		writingBytes    int
 		writingMessages int
 		spare           []byte
+
+		scripts wire.ScriptTable // as the receiver has it after the pending messages
 	}
 
 	counters struct{ sent, dropped, bytes, writes, connects atomic.Uint64 }
@@ -85,13 +87,17 @@ func (q *queue) add(m wire.Message) error {
 	if messages >= q.maxMessages || held >= q.maxBytes || held > 0 && held+wire.AtLeast(m) > q.maxBytes {
 		return errFull
 	}
-	var err error
-	if q.mu.pending, err = wire.AppendFrames(q.mu.pending, m); err != nil {
-		return err
+	if forward, ok := m.(*wire.Forward); ok && forward.UseScriptTable {
+		m = q.mu.scripts.Compress(forward)
 	}
-	if added := len(q.mu.pending) - before; held > 0 && held+added > q.maxBytes {
-		q.mu.pending = q.mu.pending[:before]
-		return errFull
+	var err error
+	q.mu.pending, err = wire.AppendFrames(q.mu.pending, m)
+	if added := len(q.mu.pending) - before; err == nil && held > 0 && held+added > q.maxBytes {
+		q.mu.pending, err = q.mu.pending[:before], errFull
+	}
+	if err != nil {
+		q.mu.scripts = wire.ScriptTable{} // the receiver does not learn the scripts of this message
+		return err
 	}
 	q.mu.pendingMessages++
 	return nil
@@ -135,7 +141,7 @@ func (q *queue) down() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	was := q.mu.state
-	q.mu.state, q.mu.conn = stateDown, nil
+	q.mu.state, q.mu.conn, q.mu.scripts = stateDown, nil, wire.ScriptTable{}
 	q.counters.dropped.Add(uint64(q.mu.pendingMessages + q.mu.writingMessages))
 	q.mu.pending, q.mu.spare, q.mu.pendingMessages = nil, nil, 0
 	q.mu.writingBytes, q.mu.writingMessages = 0, 0

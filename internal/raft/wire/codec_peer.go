@@ -11,8 +11,9 @@ import (
 // A Forward is
 //
 //	kind id shard epoch (uvarints) read index count (uvarints) operation* journey(1 B)
+//	[table(1 B) count (operation entry)* (uvarints)]
 //
-// with a read as in codec_read.go.
+// with a read as in codec_read.go. The last part lists the scripts that use the [ScriptTable].
 func appendForward(dst []byte, m *Forward) []byte {
 	dst = append(dst, byte(kindForward))
 	dst = binary.AppendUvarint(dst, m.ID)
@@ -24,7 +25,12 @@ func appendForward(dst []byte, m *Forward) []byte {
 	for i := range m.Operations {
 		dst = command.AppendOperation(dst, &m.Operations[i])
 	}
-	return appendBool(dst, m.Journey)
+	dst = appendBool(appendBool(dst, m.Journey), m.UseScriptTable)
+	dst = binary.AppendUvarint(dst, uint64(len(m.Scripts)))
+	for _, s := range m.Scripts {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Operation)), uint64(s.Entry))
+	}
+	return dst
 }
 
 func decodeForward(d *decoder) Message {
@@ -44,6 +50,18 @@ func decodeForward(d *decoder) Message {
 		d.data = rest
 	}
 	m.Journey = d.bool()
+	if !d.more() {
+		return m
+	}
+	m.UseScriptTable = d.bool()
+	for range d.count(len(m.Operations)) {
+		operation, entry := d.uvarint(), d.uvarint()
+		if operation >= uint64(len(m.Operations)) || entry >= scriptTableEntries {
+			d.fail("script entry %d of operation %d", entry, operation)
+			break
+		}
+		m.Scripts = append(m.Scripts, ScriptEntry{Operation: int(operation), Entry: int(entry)})
+	}
 	return m
 }
 

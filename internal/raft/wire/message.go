@@ -92,6 +92,10 @@ type Forward struct {
 	Operations []command.Operation
 	// Journey asks for a report of how the operations were executed.
 	Journey bool
+	// UseScriptTable lets the transport send scripts through the connection's [ScriptTable], which needs
+	// [ScriptTableLevel]. Scripts is only set between the two tables.
+	UseScriptTable bool
+	Scripts        []ScriptEntry
 }
 
 // Class returns ClassBulk.

@@ -61,7 +61,7 @@ func OpenList(store Store) *List {
 		return l
 	}
 	size := store.Size()
-	l.packed = make([][]byte, 0, min(size, len(head)))
+	l.packed = make([][]byte, 0, min(size, len(head))+1) // with room for a push
 	ok := head[0] == listPacked
 	for at := 1; ok && at < len(head); {
 		var element []byte
@@ -89,7 +89,7 @@ func (l *List) Save() {
 		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append([]byte{listParts}))))
 		return
 	}
-	head := []byte{listPacked}
+	head := append(make([]byte, 0, 1+l.packedBytes()+8), listPacked) // a few lengths may take two bytes
 	for _, element := range l.packed {
 		head = append(binary.AppendUvarint(head, uint64(len(element))), element...)
 	}
@@ -98,11 +98,15 @@ func (l *List) Save() {
 
 // small reports whether the list may stay packed.
 func (l *List) small() bool {
-	size := 0
+	return len(l.packed) <= maxPackedElements && l.packedBytes() <= maxPackedListBytes
+}
+
+// packedBytes returns the size of the packed elements, with one byte for the length of each.
+func (l *List) packedBytes() (size int) {
 	for _, element := range l.packed {
 		size += 1 + len(element)
 	}
-	return len(l.packed) <= maxPackedElements && size <= maxPackedListBytes
+	return size
 }
 
 // Len returns the number of elements.
@@ -123,9 +127,8 @@ func (l *List) Push(at End, elements ...[]byte) {
 	case at == Right:
 		l.packed = append(l.packed, elements...)
 	default:
-		pushed := slices.Clone(elements)
-		slices.Reverse(pushed)
-		l.packed = append(pushed, l.packed...)
+		l.packed = slices.Insert(l.packed, 0, elements...)
+		slices.Reverse(l.packed[:len(elements)])
 	}
 }
 

@@ -18,7 +18,8 @@ import (
 //	+----------+---------------------------+-----------------+-----------------+
 //
 // From feature level 10 on, an operation that leaves no traces on its keys begins with the byte untraced, and a dated
-// read with the byte dated, in this order.
+// read with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and
+// one that may use any slot of its shard the byte anySlot. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
@@ -28,7 +29,7 @@ const (
 	internalMark = 0x20
 	allMarks     = onceMark | rulesMark | internalMark
 
-	untraced, dated = 0x1f, 0x1e // no database has these numbers
+	untraced, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -41,6 +42,12 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	if op.Dated {
 		dst = append(dst, dated)
+	}
+	if op.ReportsReads {
+		dst = append(dst, reportsReads)
+	}
+	if op.AnySlot {
+		dst = append(dst, anySlot)
 	}
 	at := len(dst)
 	dst = append(dst, op.DB)
@@ -67,6 +74,8 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	leavesNoTraces, data := takeMark(data, untraced)
 	isDated, data := takeMark(data, dated)
+	reports, data := takeMark(data, reportsReads)
+	usesAnySlot, data := takeMark(data, anySlot)
 	if len(data) < 2 || data[0]&^allMarks > slot.Followed {
 		return op, nil, malformed("operation of %d bytes", len(data))
 	}
@@ -100,7 +109,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 		return op, nil, malformed("command %s: %v", printable(args[0]), refusal)
 	}
 	op.DB, op.Once, op.ScriptRules, op.Internal = database, once, rules, marks&internalMark != 0
-	op.Untraced, op.Dated = leavesNoTraces, isDated
+	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
 	return op, data, op.Check()
 }
 

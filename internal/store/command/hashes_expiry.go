@@ -92,7 +92,7 @@ var _ = register(
 func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *Spec {
 	return &Spec{
 		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT] FIELDS numfields field [field ...]", Arity: -6,
-		Flags: SpecWrite | SpecDenyOOM | SpecFast, Group: GroupHash, Since: "7.4.0", Complexity: "O(N) for N fields",
+		Flags: SpecWrite | SpecFast, Group: GroupHash, Since: "7.4.0", Complexity: "O(N) for N fields",
 		Exec: func(tx Tx, args [][]byte) Reply { return hashExpire(tx, args, unit, absolute) },
 		Summary: "Lets fields of a hash expire " + when + ": for each 1, 2 if that is over and deletes it, 0 if the " +
 			"condition does not hold, -2 if it is absent",

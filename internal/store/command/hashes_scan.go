@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -12,7 +13,13 @@ import (
 
 // elementsOf returns the names of all elements of a map, their values, or both in turn.
 func elementsOf(m *collection.Map, names, values bool) []Reply {
+	const presized = 1024 // elements; a large map may be refused before it is read
 	var array []Reply
+	if n := min(m.Len(), presized); names && values {
+		array = slices.Grow(array, 2*n)
+	} else {
+		array = slices.Grow(array, n)
+	}
 	m.All(func(name, value []byte) bool {
 		if names {
 			array = append(array, BulkReply(bytes.Clone(name)))

@@ -85,10 +85,11 @@ func hasStar(pattern []byte) bool { return bytes.IndexByte(pattern, '*') >= 0 }
 // unsorted reports whether the elements keep their stored order: BY has a pattern without *.
 func (o *sortOptions) unsorted() bool { return o.by != nil && !hasStar(o.by) }
 
-// checkPatterns returns an error if keys of a pattern may be in another slot than the sorted key.
+// checkPatterns returns an error if keys of a pattern may be in another slot than the sorted key, and the operation
+// may use only that slot.
 func (o *sortOptions) checkPatterns(tx Tx, key []byte) *katakv.Error {
-	if tx.Database() != 0 {
-		return nil // it lies in one slot
+	if tx.Database() != 0 || tx.Reach() != OneSlot {
+		return nil
 	}
 	for _, pattern := range append([][]byte{o.by}, o.get...) {
 		prefix, _, derives := bytes.Cut(pattern, []byte("*"))

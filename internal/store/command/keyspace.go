@@ -19,10 +19,8 @@ func home(tx Tx) (katakv.Slot, *katakv.Error) {
 // homeOf returns the slot that contains all keys of the command's database that match the pattern, or an error if there
 // is no such slot. A nil pattern matches every key.
 func homeOf(tx Tx, pattern []byte) (katakv.Slot, *katakv.Error) {
-	if tx.Database() != 0 {
-		return home(tx)
-	}
-	if at, known := SlotOfPattern(pattern); known && pattern != nil && at == tx.OperationSlot() {
+	at, ok := onlySlot(tx.Database(), pattern)
+	if ok && (tx.Database() != 0 || at == tx.OperationSlot() || tx.Reach() != OneSlot) {
 		return at, nil
 	}
 	return 0, errSpreadPattern
@@ -61,6 +59,10 @@ var _ = register(&Spec{
 })
 
 func databaseSize(tx Tx, _ [][]byte) Reply {
+	if l, ok := newListing(tx, nil); ok {
+		n, err := l.size()
+		return replyUnless(err, IntReply(n))
+	}
 	at, err := home(tx)
 	if err != nil {
 		return ErrorReply(err)
@@ -86,6 +88,10 @@ var _ = register(&Spec{
 })
 
 func keys(tx Tx, args [][]byte) Reply {
+	if l, ok := newListing(tx, args[1]); ok {
+		found, err := l.keys(args[1])
+		return replyUnless(err, TextsReply(found))
+	}
 	at, err := homeOf(tx, args[1])
 	if err != nil {
 		return ErrorReply(err)
@@ -146,6 +152,9 @@ var _ = register(&Spec{
 })
 
 func flushDatabase(tx Tx, _ [][]byte) Reply {
+	if l, ok := newListing(tx, nil); ok {
+		return replyUnless(l.flush(), OKReply())
+	}
 	at, err := home(tx)
 	if err != nil {
 		return ErrorReply(err)

@@ -47,6 +47,11 @@ type ScanOptions struct {
 	Pattern, Type []byte
 }
 
+// selects reports whether a key has the pattern and type of the options. Pattern must not be nil.
+func (o *ScanOptions) selects(key []byte, v KeyInfo) bool {
+	return (len(o.Type) == 0 || equalFold(o.Type, v.Type.String())) && Matches(o.Pattern, key)
+}
+
 // ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
 func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 	o.Count = defaultCount
@@ -126,24 +131,30 @@ var _ = register(&Spec{
 	Summary: "Returns some keys, and the cursor for the next ones; 0: there are no more",
 })
 
-// scan executes SCAN on keys that are all in one slot: those of a database other than 0, or those of a pattern with a
-// hash tag in database 0. In a database other than 0, clients get only the CRC-32C as the cursor.
+// scan executes SCAN in a script or transaction. In a database other than 0, clients get only the CRC-32C as the
+// cursor.
 func scan(tx Tx, args [][]byte) Reply {
 	o, _ := ParseScan(args)
-	at, err := homeOf(tx, o.Pattern)
-	if err != nil {
-		return ErrorReply(err)
-	}
 	if o.Pattern == nil {
 		o.Pattern = []byte("*")
 	}
-	switch first := ScanCursor(int(at), 0); {
+	l, sharded := newListing(tx, o.Pattern)
+	switch first := ScanCursor(int(l.slots.First), 0); {
 	case tx.Database() == 0:
 		o.Cursor = max(o.Cursor, first)
 	case o.Cursor>>hashBits == 0:
 		o.Cursor |= first
 	default:
 		o.Cursor = ScanEnd
+	}
+	if sharded {
+		found, next, err := l.scan(o)
+		cursor := BulkReply(ClientCursor(tx.Database(), next))
+		return replyUnless(err, Reply{Kind: ReplyArray, Array: []Reply{cursor, TextsReply(found)}})
+	}
+	at, err := homeOf(tx, o.Pattern)
+	if err != nil {
+		return ErrorReply(err)
 	}
 	page := KeyPage{Next: ScanEnd}
 	if ScanSlot(o.Cursor) == at {
@@ -180,6 +191,13 @@ var _ = register(&Spec{
 })
 
 func randomKey(tx Tx, _ [][]byte) Reply {
+	if l, ok := newListing(tx, nil); ok {
+		key, err := l.randomKey()
+		if key == nil {
+			return replyUnless(err, Reply{})
+		}
+		return BulkReply(key)
+	}
 	at, err := home(tx)
 	if err != nil {
 		return ErrorReply(err)
@@ -250,8 +268,7 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v KeyInfo, brief bool) bool 
 		s.begun, s.group, s.seen, s.found, s.bytes, s.hashLimit = true, group, 0, s.found[:0], 0, 1<<hashBits
 	}
 	s.seen++
-	wanted := ScanCursor(int(at), hash) >= s.Cursor && uint64(hash) < s.hashLimit &&
-		(len(s.Type) == 0 || equalFold(s.Type, v.Type.String())) && Matches(s.Pattern, key)
+	wanted := ScanCursor(int(at), hash) >= s.Cursor && uint64(hash) < s.hashLimit && s.selects(key, v)
 	if !wanted {
 		return true
 	}

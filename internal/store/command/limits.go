@@ -1,6 +1,10 @@
 package command
 
-import "github.com/katakv/katakv"
+import (
+	"fmt"
+
+	"github.com/katakv/katakv"
+)
 
 // Limits are the largest sizes, in bytes, of the keys and of the other arguments of an operation.
 type Limits struct {
@@ -43,6 +47,19 @@ func (l Limits) CheckKey(key []byte) *katakv.Error {
 // ValueTooLarge returns the error for a value that exceeds the limit. Both are in bytes.
 func ValueTooLarge(size, limit int) *katakv.Error {
 	return katakv.Errorf(katakv.CodeTooLarge,
-		"value of %d bytes is over the limit of %d bytes (setting max-value-bytes)",
-		size, limit)
+		"value of %d bytes is over the limit of %d bytes (setting max-value-bytes): %s",
+		size, limit, ValueLimitAdvice(size))
+}
+
+// ValueLimitAdvice tells a user how to store a value of size bytes that exceeds the cluster's limit. It suggests a
+// power of two, which leaves room for similar values.
+func ValueLimitAdvice(size int) string {
+	if size > katakv.MaxValueBytes {
+		return fmt.Sprintf("the limit is at most %dMiB, so split the value over several keys", katakv.MaxValueBytes>>20)
+	}
+	mebibytes := 1
+	for mebibytes<<20 < size {
+		mebibytes *= 2
+	}
+	return fmt.Sprintf("raise it with 'katakv set max-value-bytes=%dMiB'", mebibytes)
 }

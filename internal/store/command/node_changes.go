@@ -2,6 +2,7 @@ package command
 
 import (
 	"encoding/binary"
+	"strconv"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -9,6 +10,9 @@ import (
 
 // ChangesLevel is the feature level that introduced [ChangesQuery].
 const ChangesLevel katakv.FeatureLevel = 9
+
+// TimelineLevel is the feature level that introduced the timelines of a shard's log.
+const TimelineLevel katakv.FeatureLevel = 11
 
 // KeyEffect says what a [KeyChange] did.
 type KeyEffect uint8
@@ -68,6 +72,12 @@ type ChangesQuery struct {
 	Shard katakv.ShardID
 	// From is the first log index that is wanted. Zero asks for no changes, but where the next one will be.
 	From katakv.Index
+	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs [TimelineLevel].
+	Timelines bool
+	// Timeline is the one on which the reader has come to From; zero: not known.
+	Timeline katakv.TimelineID
+	// Locate, with Timelines, asks for no changes, but for the timeline of the entry at From.
+	Locate bool
 	// MaxBytes is the size from which a page is full. A page never divides the changes of a log entry.
 	MaxBytes int
 	// Prefix is that of the wanted keys.
@@ -82,6 +92,9 @@ type ChangesQuery struct {
 	Elements bool
 	// Dumps asks for the values of short strings and small collections as DUMP returns them.
 	Dumps bool
+	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
+	// [StandbyLevel]. The page's Changes then hold what kv.EachEntry reads.
+	Entries bool
 }
 
 // AllDatabases is the Database of a query for the changes of all databases.
@@ -102,74 +115,115 @@ const (
 	queryValues = 1 << iota
 	queryElements
 	queryDumps
+	queryLocate
+	queryEntries
 )
 
 // Operation returns the query as an operation.
 func (q *ChangesQuery) Operation() Operation {
 	values := uint64(0)
 	for flag, wanted := range map[uint64]bool{
-		queryValues: q.Values, queryElements: q.Elements, queryDumps: q.Dumps,
+		queryValues: q.Values, queryElements: q.Elements, queryDumps: q.Dumps, queryLocate: q.Locate,
+		queryEntries: q.Entries,
 	} {
 		if wanted {
 			values |= flag
 		}
 	}
-	return New("readchanges", number(q.Shard), number(q.From), number(uint64(q.MaxBytes)), number(uint64(q.Database)),
-		number(uint64(q.Type)), number(values), q.Prefix)
+	args := [][]byte{
+		number(q.Shard), number(q.From), number(uint64(q.MaxBytes)), number(uint64(q.Database)),
+		number(uint64(q.Type)), number(values), q.Prefix,
+	}
+	if q.Timelines {
+		return New("readtimeline", append(args, strconv.AppendInt(nil, int64(q.Timeline), 10))...)
+	}
+	return New("readchanges", args...)
 }
+
+// argTimeline is the place of the argument that only readtimeline has: the id of a timeline, as a signed number.
+const argTimeline = 8
 
 var _ = registerForNodes(&Spec{
 	Name: "readchanges", Arity: 8, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: ChangesLevel,
-	Options: func(args [][]byte) *katakv.Error {
-		for _, arg := range args[1:7] {
-			if n, ok := ParseInt(arg); !ok || n < 0 {
-				return errNotInteger
-			}
-		}
-		return nil
-	},
-	Exec: func(tx Tx, args [][]byte) Reply {
-		var n [7]int64
-		for i := 1; i < len(n); i++ {
-			n[i], _ = ParseInt(args[i])
-		}
-		return tx.Changes(ChangesQuery{
-			Shard: katakv.ShardID(n[1]), From: katakv.Index(n[2]), MaxBytes: int(n[3]), Database: uint8(n[4]),
-			Type: Type(n[5]), Values: n[6]&queryValues != 0, Elements: n[6]&queryElements != 0,
-			Dumps: n[6]&queryDumps != 0, Prefix: args[7],
-		})
-	},
+	Options: checkChangesQuery, Exec: readChanges,
+}, &Spec{
+	Name: "readtimeline", Arity: 9, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: TimelineLevel,
+	Options: checkChangesQuery, Exec: readChanges,
 })
+
+func checkChangesQuery(args [][]byte) *katakv.Error {
+	for _, arg := range args[1:7] {
+		if n, ok := ParseInt(arg); !ok || n < 0 {
+			return errNotInteger
+		}
+	}
+	for _, arg := range args[argTimeline:] {
+		if _, ok := ParseInt(arg); !ok {
+			return errNotInteger
+		}
+	}
+	return nil
+}
+
+func readChanges(tx Tx, args [][]byte) Reply {
+	var n [argTimeline + 1]int64
+	for i := 1; i < len(args); i++ {
+		n[i], _ = ParseInt(args[i])
+	}
+	return tx.Changes(ChangesQuery{
+		Shard: katakv.ShardID(n[1]), From: katakv.Index(n[2]), MaxBytes: int(n[3]), Database: uint8(n[4]),
+		Type: Type(n[5]), Values: n[6]&queryValues != 0, Elements: n[6]&queryElements != 0,
+		Dumps: n[6]&queryDumps != 0, Locate: n[6]&queryLocate != 0, Prefix: args[7],
+		Entries:   n[6]&queryEntries != 0,
+		Timelines: len(args) > argTimeline, Timeline: katakv.TimelineID(n[argTimeline]),
+	})
+}
 
 // ChangesPage is the answer to a [ChangesQuery].
 type ChangesPage struct {
-	// Kept is false if the shard does not have all changes from the wanted index on any more.
+	// Kept is false if the shard does not have all changes from the wanted index on any more. For a query that asks for
+	// no changes, it is false if the shard cannot say yet what was asked.
 	Kept bool
+	// Foreign is set if the replica's log does not lead to the query's index and timeline. Either the replica lags, or
+	// the timeline was abandoned: a strong read decides.
+	Foreign bool
 	// Next is the index from which the next page is to be read.
 	Next katakv.Index
+	// Timeline is that of all entries of the page. Without any, it is that of the entry before Next.
+	Timeline katakv.TimelineID
 	// Slots are those of the shard behind its last change.
 	Slots   slot.Range
 	Changes KeyChanges
 }
 
-// Reply returns the page as a reply: an array of Kept, Next, the first and the last slot, and the changes.
-func (p *ChangesPage) Reply() Reply {
-	return Reply{Kind: ReplyArray, Array: []Reply{
+// Reply returns the page as the reply to a query: an array of Kept, Next, the first and the last slot, and the changes.
+// Timeline and Foreign follow if the query has Timelines.
+func (p *ChangesPage) Reply(q *ChangesQuery) Reply {
+	r := Reply{Kind: ReplyArray, Array: []Reply{
 		yesNo(p.Kept), IntReply(int64(p.Next)), IntReply(int64(p.Slots.First)), IntReply(int64(p.Slots.Last)),
 		BulkReply(p.Changes),
 	}}
+	if q.Timelines {
+		r.Array = append(r.Array, IntReply(int64(p.Timeline)), yesNo(p.Foreign))
+	}
+	return r
 }
 
 // ChangesPage decodes the reply to a [ChangesQuery]. Any other reply is an error that wraps [ErrMalformed].
 func (r *Reply) ChangesPage() (ChangesPage, error) {
 	a := r.Array
-	if r.Kind != ReplyArray || len(a) != 5 || a[0].Kind != ReplyInt || a[1].Kind != ReplyInt || a[1].Int < 0 ||
-		a[4].Kind != ReplyBulk {
+	timelines := len(a) == 7 && a[5].Kind == ReplyInt && a[6].Kind == ReplyInt
+	if r.Kind != ReplyArray || len(a) != 5 && !timelines || a[0].Kind != ReplyInt || a[1].Kind != ReplyInt ||
+		a[1].Int < 0 || a[4].Kind != ReplyBulk {
 		return ChangesPage{}, malformed("reply of kind %d has no changes", r.Kind)
 	}
 	slots := Reply{Kind: ReplyArray, Array: a[2:4]}
 	held, err := slots.SlotRange()
-	return ChangesPage{Kept: a[0].Int == 1, Next: katakv.Index(a[1].Int), Slots: held, Changes: a[4].Bulk}, err
+	page := ChangesPage{Kept: a[0].Int == 1, Next: katakv.Index(a[1].Int), Slots: held, Changes: a[4].Bulk}
+	if timelines {
+		page.Timeline, page.Foreign = katakv.TimelineID(a[5].Int), a[6].Int == 1
+	}
+	return page, err
 }
 
 // KeyChanges holds encoded changes, in order:

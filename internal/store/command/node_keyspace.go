@@ -80,6 +80,18 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) Operation {
 	return New("listkeys", number(r.First), number(r.Last), pattern, number(uint64(bytes)), number(uint64(most)))
 }
 
+// AtomicFlushLevel is the feature level from which a [FlushRange] may be a command of a cross-slot transaction.
+const AtomicFlushLevel katakv.FeatureLevel = 11
+
+// Flushes returns the arguments of [FlushRange] if that has made the operation.
+func (op *Operation) Flushes() (r slot.Range, all, ok bool) {
+	if op.Spec.Name != "flushkeys" {
+		return r, false, false
+	}
+	w := walkOf(op.Args)
+	return slot.Range{First: w.First, Last: w.Last}, string(op.Args[3]) == "1", true
+}
+
 // FlushRange returns the operation that deletes all keys in a range of slots, of one database or of all.
 func FlushRange(r slot.Range, all bool) Operation {
 	what := []byte("0")

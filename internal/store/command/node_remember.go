@@ -32,7 +32,7 @@ func Recall(key []byte, r *Remembered) Operation {
 	return New("recallreply", key, r.ID, strconv.AppendUint(nil, r.Fingerprint, 10))
 }
 
-var _ = registerForNodes(&Spec{
+var rememberSpec = &Spec{
 	Name: "rememberreply", Arity: 6, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PartsLevel,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		r, _ := parseRemembered(args)
@@ -45,7 +45,9 @@ var _ = registerForNodes(&Spec{
 		}
 		return nil
 	},
-})
+}
+
+var _ = registerForNodes(rememberSpec)
 
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := ParseInt(args[3])

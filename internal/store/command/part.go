@@ -37,7 +37,8 @@ type Part struct {
 	Transaction TransactionID
 	// Slot is where the part is logged: the first slot of the shard.
 	Slot katakv.Slot
-	// Repeats is how often the transaction has been repeated after conflicts. The one with more repetitions goes first.
+	// Repeats is the priority: of two transactions, the one with the higher number goes first. Its lowest byte is how
+	// often the transaction has been repeated after conflicts.
 	Repeats uint64
 	// Anchor is the Slot of the part with the transaction's first key; it logs the decision. Slots lists the Slot of
 	// each part, including the anchor, in the anchor's part. In others it is empty.
@@ -50,8 +51,8 @@ type Part struct {
 	ScriptRules []byte
 	// Watched are keys whose revisions must be the given ones.
 	Watched []WatchedIn
-	// Commands are executed in order. Each has a key. The shard answers PartConflict if it lacks the slot of one.
-	// Only the fields Spec, DB and Args count.
+	// Commands are executed in order. Each has a key or is a [FlushRange]. The shard answers PartConflict if it lacks
+	// a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
 	Commands []Operation
 }
 
@@ -73,9 +74,12 @@ func AddToDigest(digest katakv.Revision, key []byte, revision katakv.Revision) k
 // allKeysMark is added to the number of a database of which all keys are watched.
 const allKeysMark = 100
 
+// allowOOMMark is added to the number of the database of a command with [Operation.AllowOOM].
+const allowOOMMark = 200
+
 // The operation of a part has these arguments:
 //
-//	name  slot  head  number of watched keys  { database  key  revision }
+//	name  slot  head  number of watched keys  { database  key  state }
 //	{ database  number of arguments  argument... }
 //
 // The head is binary, all numbers are uvarints:
@@ -95,11 +99,15 @@ func (p *Part) Operation() Operation {
 		if w.AllKeys {
 			database += allKeysMark
 		}
-		args = append(args, number(database), w.Key, number(uint64(w.Revision)))
+		args = append(args, number(database), w.Key, w.stateArgument())
 	}
 	for i := range p.Commands {
 		c := &p.Commands[i]
-		args = append(append(args, number(uint64(c.DB)), number(uint64(len(c.Args)))), c.Args...)
+		database := uint64(c.DB)
+		if c.AllowOOM {
+			database += allowOOMMark
+		}
+		args = append(append(args, number(database), number(uint64(len(c.Args)))), c.Args...)
 	}
 	return Operation{Spec: partSpec, Args: args, ScriptRules: p.ScriptRules}
 }
@@ -190,24 +198,27 @@ func ParsePart(args [][]byte) (*Part, *katakv.Error) {
 	return p, nil
 }
 
-func parseWatched(database, key, revision []byte) (w WatchedIn, ok bool) {
+func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {
 	n, ok := ParseInt(database)
 	if w.AllKeys = n > allKeysMark; w.AllKeys {
 		n -= allKeysMark
 	}
-	seen, valid := ParseInt(revision)
-	w.DB, w.Key, w.Revision = uint8(n), key, katakv.Revision(seen)
-	return w, ok && n >= 0 && n <= slot.Single && valid && seen >= 0 && len(key) <= katakv.MaxKeyBytes
+	seen, valid := parseState(key, state)
+	w.DB, w.Watched = uint8(n), seen
+	return w, ok && n >= 0 && n <= slot.Single && valid && len(key) <= katakv.MaxKeyBytes
 }
 
-func takeDatabase(arg []byte) (uint8, bool) {
+func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
 	n, ok := ParseInt(arg)
-	return uint8(n), ok && n >= 0 && n <= slot.Single
+	if allowOOM = n >= allowOOMMark; allowOOM {
+		n -= allowOOMMark
+	}
+	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
 }
 
 // takePartCommand parses one command.
 func takePartCommand(args [][]byte) (c Operation, rest [][]byte, err *katakv.Error) {
-	database, ok := takeDatabase(args[0])
+	database, allowOOM, ok := takeDatabase(args[0])
 	n, rest, valid := takeNumber(args[1:])
 	if !ok || !valid || n == 0 || n > len(rest) {
 		return c, nil, errNoPart
@@ -216,7 +227,10 @@ func takePartCommand(args [][]byte) (c Operation, rest [][]byte, err *katakv.Err
 	if err != nil {
 		return c, nil, err
 	}
-	c = Operation{Spec: spec, DB: database, Args: rest[:n:n]}
+	c = Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM}
+	if _, _, flushes := c.Flushes(); flushes && c.CheckOptions() == nil {
+		return c, rest[n:], nil
+	}
 	if !spec.AllowedInTransaction() || c.NumKeys() == 0 || c.Check() != nil ||
 		spec.Join == JoinNone && !c.OneSlot() {
 		return c, nil, errNoPart
@@ -250,13 +264,22 @@ type PartAnswer struct {
 	// DB and Key name the locked key of a PartConflict, if there is one.
 	DB  uint8
 	Key []byte
+	// Priority is the [Part.Repeats] of the transaction that has locked the key, from [PriorityLevel] on.
+	Priority    uint64
+	HasPriority bool
 }
+
+// PriorityLevel is the feature level that introduced [PartAnswer.Priority].
+const PriorityLevel katakv.FeatureLevel = 11
 
 // Reply returns the answer as a reply.
 func (a *PartAnswer) Reply() Reply {
 	rest := a.Replies
 	if a.Outcome == PartConflict && len(a.Key) > 0 {
 		rest = []Reply{IntReply(int64(a.DB)), BulkReply(a.Key)}
+		if a.HasPriority {
+			rest = append(rest, IntReply(int64(a.Priority)))
+		}
 	}
 	return Reply{Kind: ReplyArray, Array: append([]Reply{IntReply(int64(a.Outcome))}, rest...)}
 }
@@ -269,8 +292,12 @@ func (r *Reply) PartAnswer() (PartAnswer, error) {
 		return PartAnswer{}, malformed("reply of kind %d is no answer to a part", r.Kind)
 	}
 	outcome, rest := PartOutcome(r.Array[0].Int), r.Array[1:]
-	if outcome == PartConflict && len(rest) == 2 {
-		return PartAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}, nil
+	if outcome == PartConflict && len(rest) >= 2 {
+		answer := PartAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}
+		if len(rest) > 2 {
+			answer.Priority, answer.HasPriority = uint64(rest[2].Int), true
+		}
+		return answer, nil
 	}
 	return PartAnswer{Outcome: outcome, Replies: rest}, nil
 }

@@ -75,6 +75,14 @@ func PieceType(piece []byte) Type {
 	return Type(piece[0])
 }
 
+// PieceContinues reports whether an encoded piece follows another one of its collection.
+func PieceContinues(piece []byte) bool { return len(piece) > 1 && piece[1]&pieceFirst == 0 }
+
+// CompletesCollection reports whether the operation is an [AddPiece] that makes earlier pieces visible.
+func (op *Operation) CompletesCollection() bool {
+	return op.Spec.Name == "addpiece" && PieceContinues(op.Args[2]) && op.Args[2][1]&pieceLast != 0
+}
+
 // Each calls visit for each part. It returns false if the parts are malformed.
 func (p *Piece) Each(visit func(name, value []byte)) bool {
 	for rest := p.Parts; len(rest) > 0; {

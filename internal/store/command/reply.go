@@ -22,7 +22,7 @@ const (
 	ReplyDouble   // Bulk holds a number as text
 	ReplyBool     // Int is 1 or 0
 	// ReplyPublishing is the reply of a script that publishes: Array holds the actual reply, then each channel and its
-	// message.
+	// message. An integer in place of a channel marks the script's reads instead; see [ScriptReads].
 	ReplyPublishing
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
 )
@@ -77,7 +77,9 @@ func (r *Reply) TakePublished(publish func(channel, data []byte)) {
 	switch r.Kind {
 	case ReplyPublishing:
 		for i := 1; i+1 < len(r.Array); i += 2 {
-			publish(r.Array[i].Bulk, r.Array[i+1].Bulk)
+			if r.Array[i].Kind == ReplyBulk {
+				publish(r.Array[i].Bulk, r.Array[i+1].Bulk)
+			}
 		}
 		*r = r.Array[0]
 	case ReplyArray: // of a transaction

@@ -14,11 +14,17 @@ import (
 // program is what EVAL executes: a script, or a function of a library.
 type program struct {
 	run func(r *scriptRun, s *lua.State, keys, arguments [][]byte) ([]lua.Value, error)
-	// readOnly says that it has declared that it writes nothing, and mayWrite that it has declared the opposite.
-	readOnly, mayWrite bool
+	scriptFlags
 	// name and chunk are for error messages.
 	name  func() string
 	chunk string
+}
+
+// scriptFlags are what a program has declared. A script without a shebang declares nothing.
+type scriptFlags struct {
+	// readOnly is the flag no-writes, and mayWrite its absence from a function or shebang.
+	readOnly, mayWrite bool
+	allowOOM           bool
 }
 
 var errReadOnlyScript = katakv.Errorf(katakv.CodeInvalid,
@@ -38,8 +44,8 @@ func newProgram(source []byte) (*program, error) {
 				return r.globals(s, textTable(s, keys), textTable(s, arguments))
 			}, compiled.Chunk)
 		},
-		readOnly: compiled.ReadOnly, mayWrite: compiled.MayWrite,
-		name: func() string { return script.Hash(source) }, chunk: script.ChunkName,
+		scriptFlags: scriptFlags{readOnly: compiled.ReadOnly, mayWrite: compiled.MayWrite, allowOOM: compiled.AllowOOM},
+		name:        func() string { return script.Hash(source) }, chunk: script.ChunkName,
 	}, nil
 }
 
@@ -68,17 +74,34 @@ func functionProgram(name, source string) (*program, error) {
 			return created.Call(s, func() *lua.Table { return r.globals(s, lua.Nil, lua.Nil) },
 				func() (k, a lua.Value) { return textTable(s, keys), textTable(s, arguments) })
 		},
-		readOnly: function.ReadOnly(), mayWrite: !function.ReadOnly(),
+		scriptFlags: scriptFlags{
+			readOnly: function.ReadOnly(), mayWrite: !function.ReadOnly(), allowOOM: function.AllowOOM(),
+		},
 		name: func() string { return function.Name }, chunk: script.LibraryChunkName,
 	}, nil
 }
 
 func textTable(s *lua.State, texts [][]byte) lua.Value {
-	t := s.NewTable(0, 0)
+	t, all := s.NewSequence(len(texts)), joinTexts(texts)
 	for i, text := range texts {
-		t.Set(s, lua.Int(i+1), s.String(string(text)))
+		t.Set(s, lua.Int(i+1), s.String(all[:len(text)]))
+		all = all[len(text):]
 	}
 	return lua.TableValue(t)
+}
+
+// joinTexts concatenates texts with one allocation.
+func joinTexts(texts [][]byte) string {
+	size := 0
+	for _, text := range texts {
+		size += len(text)
+	}
+	var all strings.Builder
+	all.Grow(size)
+	for _, text := range texts {
+		all.Write(text)
+	}
+	return all.String()
 }
 
 // globals returns the global variables of the script: Lua's and Redis's libraries, and KEYS and ARGV, which are nil in
@@ -86,12 +109,14 @@ func textTable(s *lua.State, texts [][]byte) lua.Value {
 func (r *scriptRun) globals(state *lua.State, keys, arguments lua.Value) *lua.Table {
 	state.Host, state.Random = r, r.tx.Random
 	globals := scriptGlobals.Clone(state)
-	globals.SetField("KEYS", keys)
-	globals.SetField("ARGV", arguments)
-	globals.SetField("_G", lua.TableValue(globals))
+	globals.Set(nil, nameKeys, keys)
+	globals.Set(nil, nameArguments, arguments)
+	globals.Set(nil, nameGlobals, lua.TableValue(globals))
 	globals.Protect()
 	return globals
 }
+
+var nameKeys, nameArguments, nameGlobals = lua.Constant("KEYS"), lua.Constant("ARGV"), lua.Constant("_G")
 
 // error converts the error of a failed script into the one that the client gets.
 func (p *program) error(state *lua.State, err error) *katakv.Error {
@@ -112,7 +137,7 @@ func (p *program) error(state *lua.State, err error) *katakv.Error {
 	text = fmt.Sprintf("%s script: %s, on @%s:%d.", text, p.name(), p.chunk, state.Line())
 	for _, code := range []katakv.Code{
 		katakv.CodeInvalid, katakv.CodeWrongType, katakv.CodeNoPermission,
-		katakv.CodeCrossSlot,
+		katakv.CodeCrossSlot, katakv.CodeFull,
 	} {
 		if message, ok := strings.CutPrefix(text, (&katakv.Error{Code: code}).Prefix()+" "); ok {
 			return &katakv.Error{Code: code, Message: oneLine(message)}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -11,10 +12,10 @@ import (
 
 // scriptGlobals holds the global variables that all scripts share. Each script gets a copy of the table, with its own
 // KEYS and ARGV.
-var scriptGlobals, scriptMethods *lua.Table
+var scriptGlobals *lua.Table
 
 // An init function avoids an initialisation cycle: the globals call commands, and the table of commands contains EVAL.
-func init() { scriptGlobals, scriptMethods = newScriptGlobals() }
+func init() { scriptGlobals, scriptStates.StringMethods = newScriptGlobals() }
 
 func newScriptGlobals() (globals, methods *lua.Table) {
 	globals, methods = lua.Libraries()
@@ -85,7 +86,7 @@ var redisFunctions = map[string]lua.Native{
 		return nil
 	},
 	"acl_check_cmd": func(s *lua.State, arguments []lua.Value) []lua.Value {
-		args, err := redisArguments(s, arguments)
+		args, err := s.Host.(*scriptRun).arguments(s, arguments)
 		if err != nil {
 			raise(s, err.Error())
 		}
@@ -124,13 +125,13 @@ func redisReply(s *lua.State, arguments []lua.Value, field string) []lua.Value {
 	return s.Return(lua.TableValue(t))
 }
 
-// redisArguments converts the arguments of redis.call into those of a command.
-func redisArguments(s *lua.State, arguments []lua.Value) ([][]byte, *katakv.Error) {
+// arguments converts the arguments of redis.call into those of a command. The list is valid until the next call.
+func (r *scriptRun) arguments(s *lua.State, arguments []lua.Value) ([][]byte, *katakv.Error) {
 	if len(arguments) == 0 {
 		return nil, errScriptNothing
 	}
-	args := make([][]byte, len(arguments))
-	for i, v := range arguments {
+	args := slices.Grow(r.op.Args[:0], max(len(arguments), usualArguments))
+	for _, v := range arguments {
 		text, ok := v.AsString()
 		if n, isNumber := v.AsNumber(); isNumber {
 			text, ok = lua.FormatDigits(n, 17), true
@@ -139,16 +140,38 @@ func redisArguments(s *lua.State, arguments []lua.Value) ([][]byte, *katakv.Erro
 			return nil, errScriptArgument
 		}
 		s.Alloc(len(text) + 24)
-		args[i] = []byte(text)
+		args = append(args, r.copyText(text))
 	}
+	r.op.Args = args
 	return args, nil
+}
+
+const (
+	// usualArguments is how many arguments most commands of scripts have at most.
+	usualArguments = 16
+	// spareBytes is how much memory is allocated at a time for short arguments.
+	spareBytes = 512
+)
+
+// copyText returns the bytes of a text, which nothing overwrites later.
+func (r *scriptRun) copyText(text string) []byte {
+	if len(text) > spareBytes/4 || text == "" {
+		return []byte(text)
+	}
+	if len(r.spare) < len(text) {
+		r.spare = make([]byte, spareBytes)
+	}
+	n := copy(r.spare, text)
+	copied := r.spare[:n:n]
+	r.spare = r.spare[n:]
+	return copied
 }
 
 // callRedis implements redis.call, and redis.pcall if protected is set, which returns errors instead of raising them.
 func callRedis(s *lua.State, arguments []lua.Value, protected bool) []lua.Value {
 	r := s.Host.(*scriptRun)
 	s.Spend(scriptCallSteps)
-	args, problem := redisArguments(s, arguments)
+	args, problem := r.arguments(s, arguments)
 	reply := ErrorReply(problem)
 	if problem == nil {
 		reply = r.call(args)
@@ -172,7 +195,8 @@ var (
 	errScriptWrites   = katakv.Errorf(katakv.CodeInvalid, "Write commands are not allowed from read-only scripts.")
 	errScriptDatabase = katakv.Errorf(katakv.CodeCrossSlot,
 		"a script works on one database, that of its client: databases lie in different shards")
-	errScriptSlots = katakv.Errorf(katakv.CodeInvalid,
+	// ErrLacksSlots refuses an operation that needs keys outside its [Reach].
+	ErrLacksSlots = katakv.Errorf(katakv.CodeInvalid,
 		"%s: name its keys in KEYS and give them one hash tag, or SELECT a database other than 0", scriptSlotsText)
 )
 
@@ -199,16 +223,25 @@ func (r *scriptRun) call(args [][]byte) Reply {
 	if answer := scriptServerCommands[spec.Name]; answer != nil && spec.parent == nil {
 		return answer(r, args)
 	}
-	op := Operation{Spec: spec, DB: r.tx.Database(), Args: args}
-	if !spec.AllowedInTransaction() || spec.Flags.Has(SpecScript) || spec.TimeoutAt != 0 {
+	if !spec.AllowedInTransaction() || spec.Flags.Has(SpecScript) {
 		return ErrorReply(errScriptNever)
 	}
 	if err := checkNoBlock(spec, args); err != nil {
 		return ErrorReply(err)
 	}
-	if r.otherDatabase {
+	if spec.Name == "scan" {
+		args = r.widenScan(args)
+	}
+	return r.callShard(spec, r.database, args)
+}
+
+// callShard executes a command on data. A blocking command does not wait, as in a transaction.
+func (r *scriptRun) callShard(spec *Spec, database uint8, args [][]byte) Reply {
+	if database != r.tx.Database() && r.tx.Reach() == OneSlot {
 		return ErrorReply(errScriptDatabase)
 	}
+	op := &r.op
+	*op = Operation{Spec: spec, DB: database, Args: args, AllowOOM: r.allowOOM}
 	if op.Writes() && r.readOnly {
 		return ErrorReply(errScriptWrites)
 	}
@@ -216,17 +249,20 @@ func (r *scriptRun) call(args [][]byte) Reply {
 	if op.Writes() {
 		limits.MaxValueBytes = r.tx.MaxValueBytes()
 	}
-	if err := limits.Check(&op); err != nil {
+	if err := limits.Check(op); err != nil {
 		return ErrorReply(err)
 	}
 	for i := range op.NumKeys() {
-		if slot.In(op.DB, op.Key(i)) != r.slot {
-			return ErrorReply(errScriptSlots)
+		if slot.In(op.DB, op.Key(i)) != r.slot && r.tx.Reach() == OneSlot {
+			return ErrorReply(ErrLacksSlots)
 		}
 	}
-	reply, ok := r.run(&op)
+	reply, ok := r.run(op)
 	if !ok {
 		panic(errTransactionRefused)
+	}
+	if op.Writes() && (reply.Kind != ReplyError || reply.Err.Code != katakv.CodeFull) {
+		r.allowOOM = true
 	}
 	r.hasReadStream = r.hasReadStream || spec.Group == GroupStream && len(reply.Array) > 0
 	return reply
@@ -254,41 +290,3 @@ func scriptCommand(args [][]byte) (*Spec, *katakv.Error) {
 	}
 	return spec, nil
 }
-
-// scriptServerCommands are commands that scripts may call although the server answers them, and no shard.
-var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) Reply{
-	"ping": func(_ *scriptRun, args [][]byte) Reply {
-		if len(args) > 1 {
-			return BulkReply(args[1])
-		}
-		return StatusReply("PONG")
-	},
-	"echo": func(_ *scriptRun, args [][]byte) Reply { return BulkReply(args[1]) },
-	"time": func(r *scriptRun, _ [][]byte) Reply {
-		now := r.tx.Now()
-		return TextsReply([][]byte{number(uint64(now / 1000)), number(uint64(now % 1000 * 1000))})
-	},
-	// Commands on keys are refused after another database was selected, because its keys are in another shard.
-	"select": func(r *scriptRun, args [][]byte) Reply {
-		n, ok := ParseInt(args[1])
-		if !ok || !DatabaseExists(n) {
-			return ErrorReply(ErrNoDatabase)
-		}
-		r.otherDatabase = n != int64(r.tx.Database()%slot.Single)
-		return OKReply()
-	},
-	// The node that has received the script publishes the messages after the script has taken effect.
-	"publish": func(r *scriptRun, args [][]byte) Reply {
-		if len(r.published) >= maxPublished {
-			return ErrorReply(errManyPublished)
-		}
-		r.published = append(r.published, BulkReply(args[1]), BulkReply(args[2]))
-		return IntReply(0)
-	},
-}
-
-// maxPublished limits the elements of scriptRun.published, two for each message, because the messages are kept in
-// memory until the script ends.
-const maxPublished = 20_000
-
-var errManyPublished = katakv.Errorf(katakv.CodeTooLarge, "a script publishes %d messages at most", maxPublished/2)

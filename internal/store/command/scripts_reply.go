@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/cast"
 	"github.com/katakv/katakv/internal/store/lua"
@@ -53,15 +55,15 @@ func luaToReply(s *lua.State, v lua.Value, depth int) Reply {
 	if reply, ok := taggedReply(s, t, depth); ok {
 		return reply
 	}
-	reply := Reply{Kind: ReplyArray}
-	for i := 1; ; i++ {
-		element := t.Index(i)
-		if element.IsNil() {
-			return reply
-		}
+	n := 0
+	for ; !t.Index(n + 1).IsNil(); n++ {
 		s.Alloc(replyCost)
-		reply.Array = append(reply.Array, luaToReply(s, element, depth+1))
 	}
+	reply := Reply{Kind: ReplyArray, Array: slices.Grow([]Reply(nil), n)}
+	for i := range n {
+		reply.Array = append(reply.Array, luaToReply(s, t.Index(i+1), depth+1))
+	}
+	return reply
 }
 
 // replyCost is the memory that an element of a reply takes, including the spare capacity of its array.
@@ -166,14 +168,19 @@ func replyToLua(s *lua.State, r *Reply, protocol int) lua.Value {
 }
 
 func arrayToLua(s *lua.State, r *Reply, protocol int) lua.Value {
-	t := s.NewTable(0, 0)
 	if r.Kind == ReplyPairs && protocol > 2 || r.Kind == ReplyPairMap {
+		t := s.NewSequence(len(r.Array) / 2)
 		for i := 0; i+1 < len(r.Array); i += 2 {
 			pair := Reply{Kind: ReplyArray, Array: r.Array[i : i+2]}
 			t.Set(s, lua.Int(i/2+1), replyToLua(s, &pair, protocol))
 		}
 		return lua.TableValue(t)
 	}
+	size := len(r.Array)
+	if protocol > 2 {
+		size = 0 // elements may be nil
+	}
+	t := s.NewSequence(size)
 	for i := range r.Array {
 		t.Set(s, lua.Int(i+1), replyToLua(s, &r.Array[i], protocol))
 	}

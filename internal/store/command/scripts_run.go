@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/lua"
+	"github.com/katakv/katakv/internal/store/script"
 )
 
 // scriptLimits stop a script that takes too long. The core that executes a script does nothing else meanwhile, and the
@@ -13,6 +14,8 @@ import (
 // measured on two cores. They count steps instead of time, so that a script stops at the same point wherever it is
 // executed.
 var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
+
+var scriptStates = script.States{Limits: scriptLimits}
 
 // scriptCallSteps is the least number of steps that a call of a command costs. It limits a script to 80,000 commands.
 const scriptCallSteps = 500
@@ -33,9 +36,14 @@ type scriptRun struct {
 	run       func(op *Operation) (Reply, bool)
 	authorize Authorizer // nil: the user may do everything
 	readOnly  bool
-	// otherDatabase means that the script has selected another database than that of its client.
-	otherDatabase bool
-	// slot is the only one whose keys the script may use.
+	// allowOOM lets the script call any command in a full database. As in Redis, it is set if the script has declared
+	// the flag, and once the script has called a write command, even one that failed or changed nothing.
+	allowOOM bool
+	// database is the one that the script has selected, at first that of its client.
+	database uint8
+	// scans counts the script's calls of SCAN.
+	scans int
+	// slot is the only one whose keys the script may use, if its [Reach] is OneSlot.
 	slot katakv.Slot
 	// protocol is the version of RESP (2 or 3) whose types the script gets as replies.
 	protocol int
@@ -43,6 +51,10 @@ type scriptRun struct {
 	hasReadStream bool
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []Reply
+	// op is the command that is being called. Its memory is reused, but not that of its arguments: the log entry may
+	// refer to them. They are cut from spare.
+	op    Operation
+	spare []byte
 }
 
 // errTransactionRefused stops a script after one of its commands was refused by the transaction.
@@ -58,7 +70,10 @@ func runScript(tx Tx, args [][]byte, readOnly bool) Reply {
 	}
 	n, _ := ParseInt(args[scriptCount])
 	keys := args[scriptKeys : scriptKeys+n]
-	r := &scriptRun{tx: tx, readOnly: readOnly || p.readOnly, protocol: 2, slot: tx.OperationSlot()}
+	r := &scriptRun{
+		tx: tx, readOnly: readOnly || p.readOnly, allowOOM: p.allowOOM, protocol: 2, slot: tx.OperationSlot(),
+		database: tx.Database(),
+	}
 	if rules := tx.ScriptRules(); len(rules) > 0 {
 		if authorizerOf == nil {
 			return ErrorReply(katakv.Errorf(katakv.CodeInternal, "nobody can say what the user may do"))
@@ -73,7 +88,7 @@ func runScript(tx Tx, args [][]byte, readOnly bool) Reply {
 
 // execute runs the script. It returns the reply, and whether the script's writes are to be kept.
 func (r *scriptRun) execute(p *program, keys, arguments [][]byte) (reply Reply, keepWrites bool) {
-	state := lua.New(scriptLimits, nil, scriptMethods)
+	state := scriptStates.Get()
 	defer func() {
 		switch v := recover(); v {
 		case nil:
@@ -82,6 +97,7 @@ func (r *scriptRun) execute(p *program, keys, arguments [][]byte) (reply Reply, 
 		default:
 			panic(v)
 		}
+		scriptStates.Put(state)
 	}()
 	results, err := p.run(r, state, keys, arguments)
 	if err != nil {

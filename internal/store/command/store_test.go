@@ -301,6 +301,8 @@ const storedDatabase = 3
 
 func (s *store) Database() uint8 { return storedDatabase }
 
+func (s *store) Reach() command.Reach { return command.OneSlot }
+
 func (s *store) OperationSlot() katakv.Slot { return slot.In(storedDatabase, nil) }
 
 // Walk visits all keys in the slot of the database, and in any other slot those that database 0 would have there.

@@ -318,9 +318,9 @@ func TestLimits(t *testing.T) {
 	tests := []struct{ line, err string }{
 		{"set abc 12345", ""},
 		{"set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes"},
-		{"set abc 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes)"},
-		{"mset a 1 b 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes)"},
-		{"setrange a 0 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes)"},
+		{"set abc 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
+		{"mset a 1 b 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
+		{"setrange a 0 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
 		{"kata set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes"},
 		{"mget a b abcd", "ERR key of 4 bytes is over the limit of 3 bytes"},
 	}

@@ -49,16 +49,11 @@ type Transaction struct {
 	Commands []Operation
 }
 
-// Watched is a watched key and the revision that the client has seen; zero means that the key was absent.
-type Watched struct {
-	Key      []byte
-	Revision katakv.Revision
-}
-
 // The operation of a transaction contains it in its arguments:
 //
-//	name  key  number of watched keys  { key  revision }  { number of arguments  argument... }
+//	name  key  number of watched keys  { key  state }  { number of arguments  argument... }
 //
+// The state of a watched key is its revision, or @ and the index of [Watched.AbsentSince].
 // The first key repeats one of the other keys, so that the slot is found as for any command. There are two commands,
 // one of them for transactions that only read.
 
@@ -75,7 +70,7 @@ func (t *Transaction) Operation() (op Operation, oneSlot bool) {
 	}
 	args := append(make([][]byte, transactionWatched, size), number(uint64(len(t.Watched))))
 	for _, w := range t.Watched {
-		args = append(args, w.Key, number(uint64(w.Revision)))
+		args = append(args, w.Key, w.stateArgument())
 	}
 	for i := range t.Commands {
 		c := &t.Commands[i]
@@ -138,6 +133,9 @@ func execute(tx Tx, args [][]byte) Reply {
 		if tx.Find(w.Key).Revision != w.Revision {
 			return Reply{}
 		}
+		if w.Recreated(tx) {
+			return Reply{}
+		}
 	}
 	return Reply{Kind: ReplyArray, Array: tx.Execute(t.Commands)}
 }
@@ -145,6 +143,25 @@ func execute(tx Tx, args [][]byte) Reply {
 // AllowedInTransaction reports whether a shard can execute the command as part of a transaction.
 func (s *Spec) AllowedInTransaction() bool {
 	return s.Exec != nil && s.Target != TargetSlot && s.Target != TargetFunctions
+}
+
+// HitsLimitation reports whether a command has failed because of a limit or restriction that Redis does not have.
+// Applications do not expect such an error, so the other commands of a transaction must not take effect either. Redis
+// limits the length of strings too, so that error does not count.
+func (r *Reply) HitsLimitation() bool {
+	if r.Kind != ReplyError || r.Err == errTooLong {
+		return false
+	}
+	switch r.Err.Code {
+	case katakv.CodeUnsupported, katakv.CodeCrossSlot, katakv.CodeTooLarge:
+		return true
+	}
+	return r.LacksSlots()
+}
+
+// Aborted returns the error of a transaction in which a command has failed with err; see [Reply.HitsLimitation].
+func Aborted(err *katakv.Error) *katakv.Error {
+	return katakv.Errorf(err.Code, "%s (the transaction was aborted, and nothing was changed)", err.Message)
 }
 
 // Run executes a command of a transaction. It checks the options first, because only the number of arguments was
@@ -175,11 +192,11 @@ func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 		return nil, errNoTransaction
 	}
 	for ; watched > 0; watched-- {
-		revision, ok := ParseInt(rest[1])
-		if !ok || revision < 0 {
+		w, ok := parseState(rest[0], rest[1])
+		if !ok {
 			return nil, errNoTransaction
 		}
-		t.Watched = append(t.Watched, Watched{Key: rest[0], Revision: katakv.Revision(revision)})
+		t.Watched = append(t.Watched, w)
 		rest = rest[2:]
 	}
 	t.Commands = make([]Operation, 0, len(rest)/3) // hardly one has fewer arguments, with their number
@@ -188,11 +205,11 @@ func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 		if n, rest, ok = takeNumber(rest); !ok || n == 0 || n > len(rest) {
 			return nil, errNoTransaction
 		}
-		spec, err := Resolve(rest[:n])
+		spec, err := resolve(rest[:n])
 		if err != nil {
 			return nil, err
 		}
-		if !spec.AllowedInTransaction() {
+		if !spec.AllowedInTransaction() || spec.hasCommands {
 			return nil, errNoTransaction
 		}
 		t.Commands = append(t.Commands, Operation{Spec: spec, Args: rest[:n:n]})
@@ -263,17 +280,3 @@ func ParseWatchRevision(word []byte) (katakv.Revision, *katakv.Error) {
 	}
 	return seen, nil
 }
-
-var _ = registerForNodes(&Spec{
-	Name: "revisions", Arity: -2, Flags: SpecReadOnly, FirstKey: 1, LastKey: -1, Step: 1,
-	Exec: func(tx Tx, args [][]byte) Reply {
-		revisions := make([]Reply, len(args)-1)
-		for i, key := range args[1:] {
-			revisions[i] = RevisionReply(tx.Find(key).Revision)
-		}
-		return Reply{Kind: ReplyArray, Array: revisions}
-	},
-})
-
-// Revisions returns the operation that reads the revisions of keys, as an array. The revision of an absent key is zero.
-func Revisions(keys [][]byte) Operation { return New("revisions", keys...) }

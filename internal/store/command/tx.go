@@ -63,6 +63,11 @@ type Tx interface {
 	// Exists reports whether the key exists. It also works if the key's record is damaged: commands that delete or
 	// replace a whole value use it instead of Find, so that a damaged key can be removed.
 	Exists(key []byte) bool
+	// AbsentSince returns the index from which on to watch an absent key: every later write of it gets a higher one.
+	AbsentSince(key []byte) katakv.Index
+	// WrittenAfter reports whether an entry after an index has written or deleted a key. It also returns true if the
+	// replica no longer remembers those entries.
+	WrittenAfter(key []byte, index katakv.Index) bool
 	// Read returns the bytes from (inclusive) to to (exclusive) of a string; both must be within it. The result may be
 	// shared and must not be changed.
 	Read(key []byte, from, to int) []byte
@@ -92,8 +97,8 @@ type Tx interface {
 	Write(key []byte, at int, data []byte)
 	// Delete deletes an existing key.
 	Delete(key []byte)
-	// Copy replaces the key to with the value and expiry of the key from, which must be in the same slot. Move also
-	// deletes from, and takes no longer for a large value.
+	// Copy replaces the key to with the value and expiry of the key from. Move also deletes from; within a slot it
+	// takes no longer for a large value.
 	Copy(from, to []byte)
 	Move(from, to []byte)
 	// Event reports a change of a key to clients that subscribe to keyspace events. Events of a refused command are
@@ -128,6 +133,18 @@ type Walk struct {
 	Brief bool
 }
 
+// Reach says which slots the commands of an operation may use.
+type Reach uint8
+
+const (
+	// OneSlot allows only [Keyspace.OperationSlot].
+	OneSlot Reach = iota
+	// OwnShard allows the slots of the shard: see [Operation.AnySlot]. Any other refuses the whole operation.
+	OwnShard
+	// AllShards allows all slots: the operation runs on a workspace.
+	AllShards
+)
+
 // Keyspace is the part of [Tx] for commands on whole slots and databases, and for commands that nodes send each other.
 type Keyspace interface {
 	// Database returns the number of the command's database.
@@ -135,6 +152,10 @@ type Keyspace interface {
 	// OperationSlot returns the slot of the whole operation, of which this command may be a part, as in a transaction.
 	// The shard has this slot; a split may take any other from it.
 	OperationSlot() katakv.Slot
+	// Reach returns which slots the operation may use.
+	Reach() Reach
+	// TimeReached reports whether the clock that decides when keys expire has reached at, in milliseconds since 1970.
+	TimeReached(at int64) bool
 	// Walk calls visit for keys of the database until visit returns false. They come by slot, then in the order in
 	// which they are stored: by key in database 0, otherwise by CRC-32C and key. A key is valid only during the call.
 	// Walk returns the slot after the last one that was visited completely, which may lie before w.Last because the
@@ -150,6 +171,25 @@ type Keyspace interface {
 	// AddPiece writes a piece of a collection from a backup. The first piece replaces any value of the key. A later one
 	// is ignored unless the collection is still incomplete.
 	AddPiece(key []byte, p *Piece, expireAt int64)
+	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It
+	// works on the stored record, even if that has expired. A patch that does not match the record refuses the whole
+	// operation with [ErrPatchMismatch].
+	ApplyPatch(p *Patch) katakv.Revision
+	// Fetch answers the query of a [Fetch].
+	Fetch(key, query []byte) Reply
+	// Ask returns the reply of any shard to a read, on a workspace. The reply is not validated, and does not show the
+	// workspace's own writes. Ask returns false if the command must stop: its operation is then refused and executed
+	// again with the reply, unless its [Reach] is OneSlot.
+	Ask(op Operation) (Reply, bool)
+	// WrittenKeys visits the keys of the database whose writes the replies of Ask do not show yet. existed says whether
+	// the key was there before. visit must not write.
+	WrittenKeys(visit func(key []byte, existed bool, now KeyInfo))
+	// DatabaseZero returns the database that the client calls 0, on a workspace.
+	DatabaseZero() uint8
+	// InDatabase calls do with another database as that of the command.
+	InDatabase(database uint8, do func())
+	// Transfer is [Tx.Copy] or [Tx.Move] to a key of another database.
+	Transfer(from []byte, database uint8, to []byte, move bool)
 	// ChangeMap applies an encoded change to the cluster map.
 	ChangeMap(change []byte) Reply
 	// PreparePart executes a part of a transaction over several slots on trial, logs it and locks its keys. Its reply
@@ -162,6 +202,9 @@ type Keyspace interface {
 	Remember(key []byte, r *Remembered)
 	// Recall returns the reply of such a request as the only element of an array, or nil.
 	Recall(key, id []byte, fingerprint uint64) Reply
+	// Reserve reserves a key and returns its revision, and Unreserve releases the key; see [Reservation].
+	Reserve(key []byte, r Reservation) katakv.Revision
+	Unreserve(key []byte, holder TransactionID)
 	// Refuse refuses the whole operation, with the other commands of its transaction.
 	Refuse(err *katakv.Error)
 	// BeginAudit marks the index of this log entry as the one at which replicas compare their states.

@@ -69,7 +69,7 @@ func changesOf(
 			return err
 		}
 		switch {
-		case slot.Internal(c.Database):
+		case slot.Internal(c.Database), command.IsStaging(c.Key):
 			continue
 		case kind == effectPut:
 			r, err := describeRecord(&c, value, e.stamp.Time)
@@ -190,13 +190,51 @@ func (t *tx) Changes(q command.ChangesQuery) command.Reply {
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
 	}
-	page := command.ChangesPage{Kept: meta.History.On(), Next: meta.Applied + 1, Slots: *meta.Slots}
-	if q.From == 0 {
-		return page.Reply()
+	// Nodes below command.TimelineLevel ask without timelines, and get the whole log as timeline 0.
+	timelines := OnlyTimelineZero()
+	if timelines.End = meta.Applied; q.Timelines {
+		var err error
+		if timelines, err = ReadTimelines(t.reader, t.shard.shard, meta.Applied); err != nil {
+			t.fail(err, "read changes")
+			return command.Reply{}
+		}
 	}
-	var failure error
-	next, err := ReadHistory(t.reader, t.shard.shard, q.From, maxPageBytes, func(index katakv.Index, data []byte) bool {
-		failure = changesOf(index, data, &q, func(c *command.KeyChange) {
+	page := command.ChangesPage{Kept: true, Next: q.From, Slots: *meta.Slots}
+	switch {
+	case q.Locate:
+		page.Timeline, _, page.Kept = timelines.At(q.From)
+	case q.From == 0:
+		page.Timeline, _, page.Kept = timelines.At(meta.Applied)
+		page.Kept, page.Next = page.Kept && meta.History.On(), meta.Applied+1
+	case !timelines.mayContain(q.From, q.Timeline):
+		page.Foreign = true
+	case q.From > timelines.End && t.hasChangesFrom(q.From):
+		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
+			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))
+	case q.Entries:
+		t.readEntries(&q, timelines, &page)
+	default:
+		t.readChanges(&q, timelines, &page)
+	}
+	return page.Reply(&q)
+}
+
+// hasChangesFrom reports whether the history has an applied change at or after an index.
+func (t *tx) hasChangesFrom(from katakv.Index) bool {
+	meta := &t.shard.meta
+	if from > meta.Applied {
+		return false
+	}
+	first, _, err := KeptHistory(t.reader, t.shard.shard, meta.History, from)
+	t.fail(err, "read changes")
+	return first != 0
+}
+
+// readChanges fills a page with the changes that a query asks for.
+func (t *tx) readChanges(q *command.ChangesQuery, timelines Timelines, page *command.ChangesPage) {
+	var failure, err error
+	add := func(index katakv.Index, data []byte) bool {
+		failure = changesOf(index, data, q, func(c *command.KeyChange) {
 			if q.Wants(c) {
 				if len(page.Changes) >= maxChangesValues {
 					c.Dump = nil
@@ -206,11 +244,10 @@ func (t *tx) Changes(q command.ChangesQuery) command.Reply {
 			}
 		})
 		return failure == nil && len(page.Changes) < q.MaxBytes
-	})
-	page.Kept, page.Next = !errors.Is(err, ErrHistoryGone), next
-	if page.Kept {
+	}
+	page.Timeline, page.Next, err = ReadTimeline(t.reader, t.shard.shard, timelines, q.From, maxPageBytes, add)
+	if page.Kept = !errors.Is(err, ErrHistoryGone); page.Kept {
 		t.fail(errors.Join(err, failure), "read changes")
 	}
 	t.own += len(page.Changes)
-	return page.Reply()
 }

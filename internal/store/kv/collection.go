@@ -127,7 +127,13 @@ func (c *elements) Head() []byte {
 }
 
 // Expired implements [collection.Store].
-func (c *elements) Expired(at int64) bool { return c.tx.timeReached(at) }
+func (c *elements) Expired(at int64) bool {
+	expired := c.tx.timeReached(at)
+	if w := c.tx.workspace(); w != nil {
+		w.noteFieldTime(creationID{c.tx.database, c.slot, c.record.creation}, at, expired)
+	}
+	return expired
+}
 
 // Damaged implements [collection.Store]. A command that was refused finds nothing any more, which is no damage.
 func (c *elements) Damaged(what string) {

@@ -2,78 +2,143 @@ package kv
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// renameMarkCreation is the creation revision, which no value has, under which an entry logs the source of a rename
+	// for [PatchesOf]. It deletes a part whose name is the real creation revision (u64) and the source key.
+	renameMarkCreation katakv.Revision = 0
+
+	// maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
+	// delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a [Workspace].
+	maxInlineCopyBytes = 2 << 20
 )
 
 // Copy implements [command.Tx].
-func (t *tx) Copy(from, to []byte) {
-	if !t.mayWrite(to) {
+func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
+
+// Move implements [command.Tx]. Within a slot, parts stay where they are: their engine keys do not contain the client's
+// key.
+func (t *tx) Move(from, to []byte) {
+	if slot.In(t.database, from) != slot.In(t.database, to) {
+		t.Transfer(from, t.database, to, true)
 		return
 	}
-	if t.Exists(to) { // a copy over an existing key counts as a new key, too
-		t.Event(keyevent.New, "new", to)
-	}
+	t.allowRollback()
 	r := t.lookup(from).record
-	if r.isCollection() {
-		t.copyCollection(r, slot.In(t.database, to), to)
-		return
-	}
+	t.detach(from, &r)
+	t.attach(to, r)
+	t.Event(keyevent.New, "new", to)
+}
+
+// InDatabase implements [command.Tx].
+func (t *tx) InDatabase(database uint8, do func()) {
+	defer t.useDatabase(t.useDatabase(database))
+	do()
+}
+
+// Transfer implements [command.Tx].
+func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
+	t.allowRollback()
+	r := t.lookup(from).record
+	source := creationID{t.database, slot.In(t.database, from), r.creation}
 	value := r.payload
 	if r.kind == kindLong {
-		value = t.readLong(from, slot.In(t.database, from), &r, 0, r.size)
+		value = t.readLong(from, source.slot, &r, 0, r.size)
 	}
-	t.Set(to, value, r.expireAt)
+	if move {
+		t.mayWrite(from)
+	}
+	previous := t.useDatabase(database)
+	if t.mayWrite(to) && t.Exists(to) { // a copy over an existing key counts as a new key, too
+		t.Event(keyevent.New, "new", to)
+	}
+	if r.isCollection() {
+		t.copyCollection(source, r, to, move)
+	} else {
+		t.Set(to, value, r.expireAt)
+	}
+	if t.useDatabase(previous); move {
+		t.Delete(from)
+	}
 }
 
 // copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
-func (t *tx) copyCollection(r record, s katakv.Slot, to []byte) {
-	t.allowRollback()
-	if !t.needs(r.kind) {
+func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
+	if t.refusal != nil || !t.needs(r.kind) {
 		return
 	}
 	t.addNewEvent(to)
-	t.clear(to, t.lookupEvenDamaged(to))
-	t.last = found{}
-	source := engine.Span{
-		Start: appendCreation(nil, t.database, s, r.creation), End: appendCreation(nil, t.database, s, r.creation+1),
+	var stageable *cachedKey
+	if w := t.workspace(); w != nil && w.limits.FeatureLevel >= command.PatchLevel {
+		stageable = w.cache.owners[source]
 	}
-	created, beside := r.creation.Index(), r.mayHaveParts()
-	r.creation, r.revision, r.written = t.creation(), t.writer.revision(), 0
-	if beside {
-		*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
-		t.fail(t.merge(source, false, created, func(key, value []byte) bool {
-			copied := t.writer.draft.partKey(t.database, s, r.creation, key[len(source.Start):])
-			t.writer.draft.put(write{effect: effectPut, key: copied, value: bytes.Clone(value)})
-			r.written = min(r.written+1, manyParts)
-			return t.mayReadMore(len(key) + len(value))
-		}), "copy a collection")
-	}
-	t.putRecord(to, r)
-}
-
-// Move implements [command.Tx]. Parts stay where they are: their engine keys do not contain the client's key.
-func (t *tx) Move(from, to []byte) {
-	if slot.In(t.database, from) != slot.In(t.database, to) {
-		t.refuse(errManySlots)
-	}
-	if !t.mayWrite(to) {
+	if stageable != nil && t.adoptStaged(stageable, r, to) {
 		return
 	}
-	r := t.lookup(from).record
 	t.clear(to, t.lookupEvenDamaged(to))
-	t.forgetExpiry(from, r.expireAt)
 	t.last = found{}
-	t.writer.draft.put(write{effect: effectDelete, key: t.writer.draft.recordKey(t.database, from)})
-	r.revision = t.writer.revision()
-	if r.isCollection() && r.mayHaveParts() { // see partsWritten
-		t.writer.draft.put(write{
-			effect: effectDelete, key: t.writer.draft.partKey(t.database, slot.In(t.database, to), r.creation, nil),
-		})
+	s, beside := slot.In(t.database, to), r.mayHaveParts()
+	r.creation, r.revision, r.written = t.creation(), t.writer.revision(), 0
+	bounded := stageable != nil || t.Reach() == command.OwnShard && s != source.slot
+	switch {
+	case !beside || t.copyParts(source, s, &r, bounded):
+		t.putRecord(to, r)
+	case stageable != nil:
+		t.stage(stageable, to, move)
+	default:
+		t.refuse(command.ErrLacksSlots)
 	}
-	t.Event(keyevent.New, "new", to)
-	t.putRecord(to, r)
+}
+
+// copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
+// returns false after maxInlineCopyBytes.
+func (t *tx) copyParts(source creationID, s katakv.Slot, r *record, bounded bool) bool {
+	span, size := source.span(), 0
+	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
+	t.fail(t.merge(span, false, source.creation.Index(), func(key, value []byte) bool {
+		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
+			return false
+		}
+		copied := t.writer.draft.partKey(t.database, s, r.creation, key[len(span.Start):])
+		t.writer.draft.put(write{effect: effectPut, key: copied, value: bytes.Clone(value)})
+		r.written = min(r.written+1, manyParts)
+		return t.mayReadMore(len(key) + len(value))
+	}), "copy a collection")
+	return !bounded || size <= maxInlineCopyBytes
+}
+
+// detach deletes the record r of a key, but not its parts. The caller must attach it to a key of the same slot.
+func (t *tx) detach(key []byte, r *record) {
+	if !t.mayWrite(key) {
+		return
+	}
+	d, s := &t.writer.draft, slot.In(t.database, key)
+	t.forgetExpiry(key, r.expireAt)
+	t.last = found{}
+	d.put(write{effect: effectDelete, key: d.recordKey(t.database, key)})
+	if r.isCollection() && r.mayHaveParts() { // see partsWritten
+		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, r.creation, nil)})
+	}
+	if r.kind != kindString && (t.writer.FeatureLevel >= command.PatchLevel || t.workspace() != nil) {
+		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.creation)), key...)
+		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, renameMarkCreation, name)})
+	}
+}
+
+// attach replaces the value of a key with a detached record, and returns the new revision.
+func (t *tx) attach(key []byte, r record) katakv.Revision {
+	if !t.mayWrite(key) {
+		return 0
+	}
+	t.clear(key, t.lookupEvenDamaged(key))
+	t.last, r.revision = found{}, t.writer.revision()
+	t.putRecord(key, r)
+	return r.revision
 }

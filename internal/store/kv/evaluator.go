@@ -44,10 +44,19 @@ type Evaluator struct {
 	// blocked and releases are for locked keys: see locks.go.
 	blocked  bool
 	releases int
+	// reservations are the advisory locks of cross-shard executors.
+	reservations reservations
 	// recalled is set if the last operation with a request id was a retry and got the stored reply.
 	recalled bool
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
+	// bench is the workbench whose commands are executed; nil in a shard.
+	bench *Workbench
+	// workspace is the workspace whose commands are executed; nil in a shard.
+	workspace *Workspace
+	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a
+	// whole at its first write command; one that only reads is executed.
+	WriteRefusal *katakv.Error
 	// MaxValueBytes is the cluster's limit on the size of values.
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
@@ -187,6 +196,9 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		}
 		replies = append(replies, reply)
 		e.draft.operations++
+		if reply.LacksSlots() { // it is repeated across shards, and later operations must not overtake it
+			break
+		}
 	}
 	return replies, nil
 }
@@ -330,7 +342,7 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *record) {
 	size := 0
 	end := appendCreation(nil, e.tx.database, s, r.creation+1)
 	switch {
-	case !r.mayHaveParts():
+	case !r.mayHaveParts(), e.workspace != nil: // the shard that applies the patch deletes them
 		return
 	case r.kind == kindLong:
 		count := r.parts()

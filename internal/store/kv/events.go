@@ -18,7 +18,7 @@ const expiredRest = 100
 
 // Event implements [command.Tx].
 func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
-	if t.writer != nil && t.writer.Events&class != 0 && !slot.Internal(t.database) {
+	if t.writer != nil && t.writer.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
 		w := &t.writer.draft.writes
 		w.events = append(w.events, keyevent.Event{
 			Class: class, Name: name, Database: t.database, Key: bytes.Clone(key),
@@ -71,6 +71,9 @@ func (t *tx) addMissEvents(op *command.Operation) {
 // addNewEvent adds the event that a key is created, if clients subscribe to it. Call it before the record is written. A
 // key that the current command has deleted does not count as new.
 func (t *tx) addNewEvent(key []byte) {
+	if w := t.workspace(); w != nil && !w.knows(t.database, key) { // see lacksNewEvent
+		return
+	}
 	if t.writer.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
 		t.Event(keyevent.New, "new", key)
 	}

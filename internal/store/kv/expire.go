@@ -150,6 +150,10 @@ func (e *Evaluator) expire() {
 	x.prepare(e.shard)
 	x.visited = make([]visited, 0, expireSteps/placeSteps)
 	e.tx.begin()
+	if e.tx.standby().following {
+		e.hideExpired()
+		return
+	}
 	look := left / 2
 	e.findExpiries(&look)
 	left -= expireSteps/2 - look

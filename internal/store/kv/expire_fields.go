@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // fieldsNote is the value of an expiry note for fields of a hash; such notes lie among those of records. The note stays
@@ -37,7 +38,7 @@ func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *record) bool {
 // noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
 func (t *tx) noteFields(key []byte, r *record) {
 	at := nextField(r)
-	if at == 0 || r.expireAt != 0 && r.expireAt <= at {
+	if at == 0 || r.expireAt != 0 && r.expireAt <= at || command.IsStaging(key) { // its parts may be incomplete
 		return
 	}
 	e := t.writer

@@ -39,9 +39,8 @@ func TestClientsOnlyReadFeedStreams(t *testing.T) {
 	run(3, set("{a}other", "x"))
 	del := do("del", "{a}changes")
 	inTransaction, _ := (&command.Transaction{DB: 3, Commands: []command.Operation{del, do("xack", "{a}changes", "early", "1-1")}}).Operation()
-	replies := run(3, inTransaction).Array
-	if len(replies) != 2 || replies[0].Kind != command.ReplyError || replies[1].Kind == command.ReplyError {
-		t.Errorf("a transaction is answered with %+v", replies)
+	if reply := run(3, inTransaction); reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeNoPermission {
+		t.Errorf("a transaction is answered with %+v, want that all of it is refused", reply)
 	}
 	for _, op := range []command.Operation{
 		del, set("{a}changes", "x"), do("xadd", "{a}changes", "*", "f", "v"), do("xtrim", "{a}changes", "MAXLEN", "0"),

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -19,8 +20,8 @@ import (
 //
 // The log decides when the history begins, what is deleted of it, and when it ends. So it is equal on all replicas, and
 // snapshots and audits include it. An entry with flag 16 holds the new first index, or zero to end the history, and the
-// epoch of the cluster map that asks for it (uvarints). After a split, the history of the new shard begins behind the
-// entry that made it.
+// epoch of the cluster map that asks for it (uvarints). A third uvarint, if present, is the id of a new timeline. After
+// a split, the history of the new shard begins behind the entry that made it.
 
 // History is the part of a shard's Meta about its history of changes.
 type History struct {
@@ -44,7 +45,17 @@ var ErrHistoryGone = errors.New("the history of changes does not go back that fa
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
 // leader's cluster map.
 func HistoryEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
-	head := entry{level: byte(placement.HistoryLevel), flags: entrySlots | entryHistory, slots: slots}
+	return historyEntry(placement.HistoryLevel, slots, from, epoch)
+}
+
+// TimelineEntry returns the payload of the entry that starts a timeline, whose id must not be zero. It also switches
+// the history on if there is none.
+func TimelineEntry(slots *slot.Range, id katakv.TimelineID, epoch katakv.Epoch) []byte {
+	return binary.AppendUvarint(historyEntry(command.TimelineLevel, slots, 1, epoch), uint64(id))
+}
+
+func historyEntry(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
+	head := entry{level: byte(level), flags: entrySlots | entryHistory, slots: slots}
 	return binary.AppendUvarint(binary.AppendUvarint(appendEntryHead(nil, &head), uint64(from)), uint64(epoch))
 }
 
@@ -53,12 +64,21 @@ func ChangesHistory(data []byte) bool {
 	return len(data) > 2 && data[0] == entryVersion && data[2]&entryHistory != 0
 }
 
-// changeHistory applies what HistoryEntry has made, in the entry at index.
+// changeHistory applies what HistoryEntry or TimelineEntry has made, in the entry at index.
 func (w *Writer) changeHistory(m *ShardState, index katakv.Index, data []byte) error {
 	r := reader{data: data}
 	from, epoch := katakv.Index(r.uvarint(1<<64-1)), katakv.Epoch(r.uvarint(1<<64-1))
+	timeline := katakv.TimelineID(0)
+	if len(r.data) > 0 {
+		timeline = katakv.TimelineID(r.uvarint(1<<64 - 1))
+	}
 	if r.failed || len(r.data) > 0 {
 		return fmt.Errorf("change of the history in %d bytes", len(data))
+	}
+	if timeline != 0 {
+		if err := w.startTimeline(m, index, timeline); err != nil {
+			return err
+		}
 	}
 	h := &m.meta.History
 	switch {

@@ -22,6 +22,8 @@ import (
 //	'k' slot(u16) key                        a record
 //	'm' shard(u64) 0                         the replica's Meta
 //	'm' shard(u64) 1                         the cluster map, in the meta shard only
+//	'm' shard(u64) 2                         the shard's Timelines
+//	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see standby.go
 //	't' slot(u16) ...                        transactions over several slots; see part_record.go
 //	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
 //
@@ -44,8 +46,10 @@ const (
 	// capital is subtracted from a prefix of database 0 to get the prefix of the other databases.
 	capital = 'a' - 'A'
 
-	subMeta = 0
-	subMap  = 1
+	subMeta      = 0
+	subMap       = 1
+	subTimelines = 2
+	subStandby   = 3
 
 	slotKeyBytes = 3  // a prefix and a slot
 	metaKeyBytes = 10 // a prefix, a shard and a sub byte

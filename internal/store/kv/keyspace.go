@@ -131,7 +131,7 @@ func (k *walker) upTo(key []byte) bool {
 }
 
 func (k *walker) take(key []byte, r *record, present bool) bool {
-	if present {
+	if present && !command.IsStaging(k.tx.clientKey(key)) {
 		k.stopped = !k.visit(katakv.Slot(binary.BigEndian.Uint16(key[1:])), k.tx.clientKey(key), valueOf(r))
 	}
 	return !k.stopped
@@ -182,8 +182,11 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		return 0
 	}
 	slots := slot.Range{First: w.First, Last: min(w.Last, t.shard.meta.Slots.Last)}
-	if t.awaitsParts(slots) {
+	if t.locks.inPart && !t.ownsSlot(w.Last) || t.awaitsParts(slots) { // after a split the coordinator divides it anew
 		return 0
+	}
+	if t.locks.taking != nil {
+		t.locks.taking.addFlush(slots, t.database, all)
 	}
 	var spans []engine.Span
 	for _, prefix := range flushed {

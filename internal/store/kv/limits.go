@@ -3,7 +3,6 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -59,28 +58,6 @@ func (l *limited) proposed(index katakv.Index, g *growth) {
 	}
 	l.held.add(g)
 	l.evicted += g.evicted
-}
-
-// errDatabaseFull refuses writes in Redis's words.
-var errDatabaseFull = &katakv.Error{
-	Code: katakv.CodeFull, Message: "command not allowed when used memory > 'maxmemory'.",
-}
-
-// mayGrow returns an error if a command may need more room in a database that is full, and from which nothing is
-// evicted. What the cluster writes itself is never refused.
-func (t *tx) mayGrow(op *command.Operation) *katakv.Error {
-	if t.writer == nil || t.writer.limited == nil || t.locks.inPart ||
-		!op.Spec.Flags.Has(command.SpecDenyOOM) || op.Internal {
-		return nil
-	}
-	l := t.writer.limited
-	if !l.counts(t.database) || !l.held.known || l.held.bytes[t.database] <= l.limits[t.database].MaxBytes {
-		return nil
-	}
-	if l.limits[t.database].Eviction == placement.NoEviction || l.hands[t.database].barren {
-		return errDatabaseFull
-	}
-	return nil
 }
 
 // DatabaseSize is the size of a database with a limit, in one shard.

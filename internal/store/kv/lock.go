@@ -45,6 +45,16 @@ func (l *lock) addDatabase(database uint8) {
 	l.databases |= 1 << database
 }
 
+// addFlush adds all keys of a database in some slots, or those of all databases.
+func (l *lock) addFlush(slots slot.Range, database uint8, all bool) {
+	l.addSlot(slots.First)
+	l.databases |= 1 << database
+	if all {
+		l.databases |= 1<<databases - 1
+	}
+	l.addSlot(slots.Last)
+}
+
 func (l *lock) addSlot(s katakv.Slot) {
 	if len(l.keys) == 0 && l.databases == 0 {
 		l.slots = slot.Range{First: s, Last: s}

@@ -62,8 +62,12 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 		}
 	}
 	switch {
+	case t.reserved(key):
+		return false
 	case t.locks.taking != nil:
 		t.locks.taking.add(s, t.database, key)
+	case t.workspace() != nil:
+		t.workspace().noteUse(t.database, key)
 	case t.locks.copied != nil:
 		t.locks.copied[UsedKey{t.database, string(key)}] = true
 	}
@@ -78,7 +82,7 @@ func (t *tx) refuseLocked(l *lock, key []byte) {
 // awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
 // outside the log have waited before: only those of the replica know when they came.
 func (t *tx) awaitsParts(slots slot.Range) bool {
-	if t.locks.copied != nil {
+	if t.locks.copied != nil || t.workspace() != nil {
 		t.refuse(errOnlyCopies)
 		return true
 	}

@@ -17,7 +17,7 @@ var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.
 func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	t.allowRollback()
 	for i := range commands {
-		if err := t.mayGrow(&commands[i]); err != nil {
+		if err := t.mayExecute(&commands[i]); err != nil {
 			t.refuse(err)
 			return nil
 		}
@@ -25,13 +25,23 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	replies := make([]command.Reply, 0, len(commands))
 	for i := range commands {
 		reply, ok := t.next(&commands[i])
-		if !ok {
+		if !ok || t.op.Writes() && t.abortedBy(&reply) {
 			return nil
 		}
 		replies = append(replies, reply)
 	}
 	t.opened = false // next has counted all replies
 	return replies
+}
+
+// abortedBy reports whether the reply to one of its commands aborts a transaction, and if so refuses the transaction. A
+// part that is being applied is committed already.
+func (t *tx) abortedBy(reply *command.Reply) bool {
+	if !reply.HitsLimitation() || t.writer.draft.trial != nil {
+		return false
+	}
+	t.refuse(command.Aborted(reply.Err))
+	return true
 }
 
 // next executes one command of a transaction or script. It returns false if the whole transaction is refused.
@@ -70,7 +80,7 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	}
 	own, used, most, tooMuch := t.own, t.used, t.most, t.tooMuch
 	t.own, t.used, t.most, t.tooMuch = 0, 0, maxOperationReplyBytes, errTooMuch
-	reply, counts := do(t.next)
+	reply, counts := t.runScript(do)
 	t.own, t.used, t.most, t.tooMuch = own, used, most, tooMuch
 	t.addToReply(valueBytes(&reply))
 	t.last, t.opened = found{}, false
@@ -78,6 +88,37 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 		t.writer.draft.decide(before, counts)
 	}
 	return reply
+}
+
+// runScript is the part of Attempt that observes the commands of the script.
+func (t *tx) runScript(
+	do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool),
+) (reply command.Reply, counts bool) {
+	var reads *command.ReadRecorder
+	if t.op.ReportsReads {
+		reads = command.NewReadRecorder(t.op)
+	}
+	var limitation *katakv.Error // of the last command
+	reply, counts = do(func(op *command.Operation) (command.Reply, bool) {
+		if reads != nil {
+			reads.Record(op)
+		}
+		database := t.useDatabase(op.DB)
+		reply, ok := t.next(op)
+		t.database = database
+		if limitation = nil; reply.HitsLimitation() {
+			limitation = reply.Err
+		}
+		return reply, ok
+	})
+	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.locks.copied != nil || t.workspace() != nil
+	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
+		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
+	}
+	if reads != nil {
+		reply = reads.AddTo(reply)
+	}
+	return reply, counts
 }
 
 // ScriptRules implements [command.Tx].

@@ -65,7 +65,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if refusal := e.shard.checkSlots(op); refusal != nil {
 		return command.ErrorReply(refusal)
 	}
-	if !op.OneSlot() {
+	if !op.AnySlot && !op.OneSlot() {
 		return command.ErrorReply(errManySlots)
 	}
 	id := requestID{database: op.DB, slot: op.Slot(), id: op.Once.ID}
@@ -98,7 +98,10 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	before := d.changes
 	reply := t.run(op)
-	if t.failure != nil || !decided(&reply) {
+	if t.failure != nil || !decided(&reply, op.Once) {
+		return reply
+	}
+	if op.AnySlot && reply.LacksSlots() && !op.Once.FromNode() { // a workspace executes it under the same id
 		return reply
 	}
 	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.GivesUp
@@ -149,13 +152,17 @@ func (e *Evaluator) rememberReply(id requestID, once *command.Once, fingerprint 
 
 // decided reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.
-func decided(reply *command.Reply) bool {
+func decided(reply *command.Reply, once *command.Once) bool {
 	if reply.Kind != command.ReplyError {
 		return true
 	}
 	switch reply.Err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeNoRoom, katakv.CodeNoScript:
 		return false
+	case katakv.CodeClosed, katakv.CodeReadOnly:
+		// A client's retry must succeed once the shard accepts writes again. A node's retry must not: it repeats a
+		// whole pipeline, and the write would take effect behind later scripts whose replies are remembered.
+		return once.FromNode()
 	}
 	return true
 }

@@ -344,3 +344,27 @@ func TestSnapshotRemembers(t *testing.T) {
 		})
 	}
 }
+
+// TestRepeatedPipelineAfterRefusedWrite repeats a pipeline whose write was refused while its script was executed. The
+// write must not take effect behind the script, whose stored reply does not show it.
+func TestRepeatedPipelineAfterRefusedWrite(t *testing.T) {
+	e := engine.NewMemory()
+	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
+	pipeline := []command.Operation{set("k", "new"), do("eval", "return redis.call('get', KEYS[1])", "1", "k")}
+	for i := range pipeline {
+		pipeline[i].Once = command.NodeOnce(1, uint64(i)).Repeated()
+	}
+	own := once("client", time.Minute, incrBy("n", 1))
+
+	full := kv.NewEvaluator(e, m)
+	full.WriteRefusal = katakv.Errorf(katakv.CodeReadOnly, "the disk is nearly full")
+	data, first := evaluate(t, full, m.Meta().Applied+1, noon, append(pipeline, own)...)
+	applyEntry(t, w, m, data)
+
+	if got, want := texts(applyAt(t, w, m, noon, pipeline...)), texts(first[:2]); got != want {
+		t.Errorf("the repeated pipeline: got %s, want %s", got, want)
+	}
+	if got, want := texts(applyAt(t, w, m, noon, own)), "1; "; got != want {
+		t.Errorf("a client's retry of a refused request id: got %s, want %s", got, want)
+	}
+}

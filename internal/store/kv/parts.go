@@ -37,6 +37,9 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 		if e.RefuseParts || !t.locks.met.mayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = command.PartAnswer{Outcome: command.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
+			if !e.RefuseParts && t.locks.met != reservedLock && e.FeatureLevel >= command.PriorityLevel {
+				answer.Priority, answer.HasPriority = t.locks.met.repeats, true
+			}
 		}
 	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet
 		t.refusal, answer = nil, command.PartAnswer{Outcome: command.PartConflict}
@@ -105,7 +108,7 @@ func (t *tx) executePart(p *command.Part) (replies []command.Reply, unchanged bo
 	}
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
-		if t.revisionOf(w) != w.Revision {
+		if t.revisionOf(w) != w.Revision || w.Recreated(t) {
 			return nil, false
 		}
 	}
@@ -114,7 +117,7 @@ func (t *tx) executePart(p *command.Part) (replies []command.Reply, unchanged bo
 		c := &p.Commands[i]
 		t.database = c.DB
 		reply, ok := t.nextUnless(nil, c) // preparePart has asked whether it may be executed
-		if !ok {
+		if !ok || t.abortedBy(&reply) {
 			return nil, true
 		}
 		replies = append(replies, reply)

@@ -8,8 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Recent is what a replica keeps in memory of its latest entries: the locks of transactions, and where keys were
-// deleted. A copy stays valid while the replica applies further entries, and may be read on any goroutine.
+// Recent is what a replica keeps in memory of its latest entries: the locks of transactions, which keys were
+// written, and where keys were deleted. A copy stays valid while the replica applies further entries, and may be read
+// on any goroutine.
 type Recent struct {
 	applied katakv.Index
 	locks   locks
@@ -17,6 +18,9 @@ type Recent struct {
 	// Deletions up to the index forgotten may be missing.
 	deletions []deletion
 	forgotten katakv.Index
+	writes    recentWrites
+	// clock is [Meta.Clock] as of the entry that is being applied.
+	clock int64
 }
 
 // deletion says that an entry has deleted a key of a slot.
@@ -37,7 +41,10 @@ func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
 // note records an effect of the entry at index.
 func (r *Recent) note(index katakv.Index, kind effect, key, value []byte) error {
-	isRecord := key[0] == prefixRecord || key[0] == prefixRecord-capital
+	isRecord := isRecordKey(key)
+	if isRecord && kind != effectDeleteRange {
+		r.writes.add(index, r.clock, key)
+	}
 	switch {
 	case isRecord && kind == effectDelete && len(key) >= slotKeyBytes:
 		r.noteDeletion(deletion{index, katakv.Slot(binary.BigEndian.Uint16(key[1:]))})
@@ -54,6 +61,9 @@ func (r *Recent) note(index katakv.Index, kind effect, key, value []byte) error 
 	}
 	return nil
 }
+
+// isRecordKey reports whether an engine key is that of a record.
+func isRecordKey(key []byte) bool { return key[0] == prefixRecord || key[0] == prefixRecord-capital }
 
 func (r *Recent) noteDeletion(d deletion) {
 	if len(r.deletions) == maxDeletions {

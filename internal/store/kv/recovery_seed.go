@@ -38,6 +38,7 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta Meta) erro
 	meta.Replica, meta.Slots, meta.Configured = seed.Replica, seed.Slots, seed.Configured
 	meta.Applied, meta.AppliedTerm = seed.Index, max(seed.Term, meta.AppliedTerm)
 	b.DeleteRange(historySpan(seed.Shard))
+	b.Delete(metaKey(seed.Shard, subTimelines))
 	meta.History = History{}
 	meta.ConfState = &raftpb.ConfState{Voters: []uint64{uint64(seed.Replica)}}
 	WriteMeta(b, seed.Shard, &meta)

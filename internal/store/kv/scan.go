@@ -84,6 +84,9 @@ func (s *scanner) seek(last katakv.Slot) {
 			ended = false
 			return false
 		}
+		if command.IsStaging(key) {
+			return true
+		}
 		record, err := decodeRecord(data)
 		if err != nil {
 			s.tx.refuseDamaged(key, err)

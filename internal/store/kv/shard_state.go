@@ -50,7 +50,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	}
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
-	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied}
+	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = readLocks(r, *meta.Slots); err != nil {
 			return nil, fmt.Errorf("%v: %w", shard, err)
@@ -103,6 +103,9 @@ func (m *ShardState) CheckSlots(ops []command.Operation) *katakv.Error {
 func (m *ShardState) checkSlots(op *command.Operation) *katakv.Error {
 	switch op.Spec.Target {
 	case command.TargetSlot, command.TargetDatabase, command.TargetFunctions:
+		return m.checkSlot(op.Slot())
+	}
+	if op.AnySlot { // its other keys are checked when they are used
 		return m.checkSlot(op.Slot())
 	}
 	for i := range op.NumKeys() {

@@ -29,7 +29,7 @@ type SnapshotReader struct {
 	meta     Meta
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
-	// isCopy is set if the stream leaves out the history.
+	// isCopy is set if the stream leaves out the history and the timelines.
 	isCopy bool
 	// pending is what was read and not returned yet. sum is the checksum up to its end.
 	pending []byte
@@ -124,6 +124,9 @@ func (r *SnapshotReader) fill(maxBytes int) error {
 	}
 	stopped := false
 	err := r.snapshot.Scan(r.spans[0], func(key, value []byte) bool {
+		if r.isCopy && key[0] == prefixMeta && key[len(key)-1] == subTimelines {
+			return true
+		}
 		before := len(r.pending)
 		if r.isCopy && key[0] == prefixMeta && key[len(key)-1] == subMeta {
 			value = encodeMeta(&r.meta)

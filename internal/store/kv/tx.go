@@ -120,7 +120,8 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	t.database, t.op = op.DB, op
 	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
 	// more than the largest value, for which a small entry has room.
-	if t.writer != nil && (op.NumKeys() > 1 || t.writer.draft.bytes > smallEntryBytes || len(t.heldLocks()) > 0) {
+	if e := t.writer; e != nil &&
+		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.heldLocks()) > 0 || e.HasReservations()) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
@@ -146,22 +147,6 @@ func (t *tx) run(op *command.Operation) command.Reply {
 		return command.DatedReply(reply, t.since, t.settled())
 	}
 	return reply
-}
-
-// mayExecute returns the reason why a command is refused whatever its keys hold, or nil.
-func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
-	if err := t.mayChangeFeeds(op); err != nil {
-		return err
-	}
-	return t.mayGrow(op)
-}
-
-// mayChangeFeeds returns an error if the operation would change a stream that clients may only read.
-func (t *tx) mayChangeFeeds(op *command.Operation) *katakv.Error {
-	if t.writer == nil || len(t.writer.Feeds) == 0 {
-		return nil
-	}
-	return op.ChangesFeed(t.database, t.writer.Feeds)
 }
 
 // allowRollback prepares to roll back what the current command writes from now on, in case it is refused.
@@ -300,7 +285,12 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 			return
 		}
 	}
-	data, present := t.readBeforeDraft(t.key, engine.Reader.GetShared)
+	t.readStored(s, key, t.key)
+}
+
+// readStored fills in t.last with the record under an engine key before the entry that is being made.
+func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
+	data, present := t.readBeforeDraft(engineKey, engine.Reader.GetShared)
 	if !present {
 		return
 	}
@@ -310,11 +300,18 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 		return
 	}
 	t.last.record, t.last.stored = r, true
-	t.last.present = !t.gone(key, s, &r)
+	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.workspace() != nil {
+		t.workspace().noteHidden(t.database, key)
+	}
 }
 
 // Now implements [command.Tx].
-func (t *tx) Now() int64 { return max(t.time(), t.presentTime) }
+func (t *tx) Now() int64 {
+	if w := t.workspace(); w != nil {
+		w.group.usedTime = true
+	}
+	return max(t.time(), t.presentTime)
+}
 
 // time returns the shard's time, which decides whether keys have expired.
 func (t *tx) time() int64 {
@@ -347,11 +344,29 @@ func (t *tx) timeReached(at int64) bool {
 // ownsSlot reports whether the shard has the slot, and refuses the command if not.
 func (t *tx) ownsSlot(s katakv.Slot) bool {
 	err := t.shard.checkSlot(s)
-	if err != nil {
-		t.refuse(err)
+	if err == nil {
+		return true
 	}
-	return err == nil
+	if t.Reach() == command.OwnShard && t.shard.checkSlot(t.op.Slot()) == nil {
+		err = command.ErrLacksSlots
+	}
+	t.refuse(err)
+	return false
 }
+
+// Reach implements [command.Tx].
+func (t *tx) Reach() command.Reach {
+	switch {
+	case t.workspace() != nil:
+		return command.AllShards
+	case t.op != nil && t.op.AnySlot:
+		return command.OwnShard
+	}
+	return command.OneSlot
+}
+
+// TimeReached implements [command.Tx].
+func (t *tx) TimeReached(at int64) bool { return t.timeReached(at) }
 
 // Find implements [command.Tx].
 func (t *tx) Find(key []byte) command.KeyInfo {
@@ -410,7 +425,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	creation, revision := e.nextRevision()
-	if e.extraKeys.mayBeIn(t, s) {
+	if e.workspace == nil && e.extraKeys.mayBeIn(t, s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
 	t.addNewEvent(key)
@@ -461,6 +476,9 @@ func (t *tx) Delete(key []byte) {
 // clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
 // replaces the record.
 func (t *tx) clear(key []byte, old *found) {
+	if t.workspace() != nil { // the shard that applies the patch does it
+		return
+	}
 	if old.damage != nil {
 		t.clearDamaged(key)
 		return
@@ -476,14 +494,21 @@ func (t *tx) clear(key []byte, old *found) {
 
 // putRecord writes a record and its expiry notes.
 func (t *tx) putRecord(key []byte, r record) {
-	t.writer.draft.put(write{
-		effect: effectPut, key: t.writer.draft.recordKey(t.database, key), record: t.writer.draft.newRecord(r),
-	})
+	if t.putRecordOnly(key, r); r.expireAt == unfinished {
+		return
+	}
 	if r.expireAt != 0 {
 		*t.writer.extraKeys.at(t.shard, slot.In(t.database, key)) = extraKeysSome
 		t.writer.expires(t.database, key, &r)
 	}
 	t.noteFields(key, &r)
+}
+
+// putRecordOnly writes a record whose expiry notes are up to date.
+func (t *tx) putRecordOnly(key []byte, r record) {
+	t.writer.draft.put(write{
+		effect: effectPut, key: t.writer.draft.recordKey(t.database, key), record: t.writer.draft.newRecord(r),
+	})
 }
 
 // forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.

@@ -25,12 +25,16 @@ type Workbench struct {
 	copied katakv.Index // of the entry with the copies
 	used   map[UsedKey]bool
 	events []keyevent.Event
+
+	demands Demands
 }
 
 // WorkbenchLimits are what the cluster allows commands.
 type WorkbenchLimits struct {
 	MaxValueBytes int
 	FeatureLevel  katakv.FeatureLevel
+	// Full makes commands see their database as full.
+	Full bool
 }
 
 // CopiedKey is a key on a workbench.
@@ -41,15 +45,6 @@ type CopiedKey struct {
 	Payload  []byte
 	ExpireAt int64
 }
-
-// UsedKey is a key that commands have looked for.
-type UsedKey struct {
-	DB  uint8
-	Key string
-}
-
-var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
-	"a transaction on keys in several slots cannot go through all keys: do that before")
 
 // NewWorkbench returns a workbench where it is now, in milliseconds since 1970. seed makes the random choices of
 // commands differ from those on other workbenches.
@@ -93,7 +88,7 @@ func (b *Workbench) Put(keys []CopiedKey) error {
 // Execute executes commands in order, as a transaction. After an error nothing has changed.
 func (b *Workbench) Execute(commands []command.Operation) (replies []command.Reply, err error) {
 	err = b.makeEntry(func(e *Evaluator) error {
-		e.Events = keyevent.Classes(math.MaxUint16)
+		e.Events, e.bench = keyevent.Classes(math.MaxUint16), b
 		t := &e.tx
 		t.begin()
 		t.allowRollback()
@@ -101,8 +96,8 @@ func (b *Workbench) Execute(commands []command.Operation) (replies []command.Rep
 		t.locks.copied = b.used
 		for i := range commands {
 			t.database, t.op = commands[i].DB, &commands[i]
-			reply, ok := t.nextUnless(nil, &commands[i])
-			if !ok {
+			reply, ok := t.next(&commands[i])
+			if !ok || len(commands) > 1 && t.abortedBy(&reply) {
 				break
 			}
 			replies = append(replies, reply)

@@ -14,8 +14,9 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Writer applies entries of many shards in one engine batch. It reads from the engine only for splits and for entries
-// that older releases wrote. Before such an entry it commits the batch, which is allowed between any two entries.
+// Writer applies entries of many shards in one engine batch. It reads from the engine only for splits, timelines and
+// entries that older releases wrote. Before such an entry it commits the batch, which is allowed between any two
+// entries.
 type Writer struct {
 	engine engine.Engine
 	batch  engine.Batch
@@ -52,6 +53,9 @@ func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data
 	if w.failed != nil {
 		return false, w.failed
 	}
+	if w.failed = w.endTimeline(m, term); w.failed != nil {
+		return false, w.failed
+	}
 	effective, err := w.applyEntry(m, index, term, data)
 	if err != nil {
 		w.failed = fmt.Errorf("apply entry %d of %v: %w", index, m.shard, err)
@@ -74,6 +78,9 @@ func (w *Writer) ApplyConf(
 ) error {
 	checkNext(m, index, term)
 	if w.failed != nil {
+		return w.failed
+	}
+	if w.failed = w.endTimeline(m, term); w.failed != nil {
 		return w.failed
 	}
 	m.meta.ConfState, m.meta.Configured = cs, configured
@@ -137,6 +144,11 @@ func checkNext(m *ShardState, index katakv.Index, term katakv.Term) {
 // advance records that m has applied the entry at index.
 func (w *Writer) advance(m *ShardState, index katakv.Index, term katakv.Term) {
 	m.meta.Applied, m.meta.AppliedTerm, m.recent.applied = index, term, index
+	w.touch(m)
+}
+
+// touch makes the next Commit write m's Meta.
+func (w *Writer) touch(m *ShardState) {
 	if !m.touched {
 		m.touched = true
 		w.touched = append(w.touched, m)
@@ -171,8 +183,9 @@ func (w *Writer) applyEntry(
 	}
 	m.meta.Level = max(m.meta.Level, data[1])
 	m.meta.Clock, m.meta.Time = max(m.meta.Clock, e.stamp.Clock), max(m.meta.Time, e.stamp.Time)
+	m.recent.clock = m.meta.Clock
 	if e.flags&entrySplit != 0 {
-		return true, w.split(m, index, term, e.data)
+		return true, w.applySplit(m, index, term, e.data)
 	}
 	if e.flags&entryHistory != 0 {
 		return true, w.changeHistory(m, index, e.data)
@@ -187,6 +200,16 @@ func (w *Writer) applyEntry(
 		m.audited = index
 	}
 	return true, w.applyEffects(m, index, e.data)
+}
+
+// applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
+func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
+	slots := m.meta.Slots
+	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
+		return err
+	}
+	child := w.openSplits[len(w.openSplits)-1]
+	return errors.Join(w.splitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
 }
 
 func sameSlots(a, b *slot.Range) bool { return a == b || a != nil && b != nil && *a == *b }
@@ -209,8 +232,8 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 			if w.expectReads && (key[0] == prefixRecord || key[0] == prefixRecord-capital) {
 				w.batch.ExpectReads()
 			}
-			if key[0] == prefixMeta {
-				w.openMap = bytes.Clone(value) // entries write no other key with this prefix than the cluster map
+			if key[0] == prefixMeta && key[len(key)-1] == subMap {
+				w.openMap = bytes.Clone(value)
 			}
 		case effectDelete:
 			w.batch.Delete(key)

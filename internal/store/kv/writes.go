@@ -87,7 +87,7 @@ func (w *writes) clear() {
 func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 
 // clearRanges deletes everything in some ranges. It drops earlier writes there from the list, so that all writes in the
-// list come after the deletion.
+// list come after the deletion. Writes of records become deletions instead, so that WATCH sees that the keys existed.
 func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
 	w.changes++
@@ -97,7 +97,12 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	if w.kept > 0 { // the list may be restored
 		w.list, w.kept = slices.Clone(w.list), 0
 	}
-	w.list = slices.DeleteFunc(w.list, func(old write) bool { return within(spans, old.key) })
+	w.list = slices.DeleteFunc(w.list, func(old write) bool { return within(spans, old.key) && !isRecordKey(old.key) })
+	for i := range w.list {
+		if key := w.list[i].key; within(spans, key) {
+			w.list[i] = write{effect: effectDelete, key: key}
+		}
+	}
 	w.parts.clear()
 	w.others.clear()
 	w.bytes, w.unapplied = 0, nil

@@ -106,9 +106,9 @@ func (e *indexExpr) eval(f *frame) Value {
 
 func (e *functionExpr) eval(f *frame) Value {
 	f.state.Alloc(functionBytes + len(e.proto.upvalues)*8)
-	fn := &Function{proto: e.proto, id: f.state.newID()}
+	fn := f.state.arena.functions.add(Function{proto: e.proto, id: f.state.newID()})
 	if len(e.proto.upvalues) > 0 {
-		fn.upvalues = make([]*cell, len(e.proto.upvalues))
+		fn.upvalues = f.state.arena.upvalues.take(len(e.proto.upvalues))
 	}
 	for i, c := range e.proto.upvalues {
 		if c.local != nil {
@@ -207,7 +207,7 @@ func (e *concatExpr) eval(f *frame) Value {
 			b.WriteString(text)
 		}
 		s.top = before
-		return String(b.String())
+		return s.newString(b.String())
 	}
 	v := values[0]
 	for i := 1; i < len(values); i++ {
@@ -334,7 +334,10 @@ func (e *callExpr) evalMulti(f *frame) []Value {
 			if last, ok := argument.(multiExpr); ok {
 				more := last.evalMulti(f)
 				s.Alloc(len(more) * valueBytes)
-				arguments = append(arguments[:at:at], more...)
+				if len(more) > 1 {
+					arguments = append(s.newValues(at + len(more))[:0], arguments[:at]...)
+				}
+				arguments = append(arguments[:at], more...)
 				break
 			}
 		}

@@ -41,9 +41,10 @@ func (t *Table) SetField(name string, v Value) { t.Set(nil, constant(name), v) }
 // Clone returns a copy of the table that is not frozen. The values are shared, not copied.
 func (t *Table) Clone(s *State) *Table {
 	s.Alloc(tableBytes + len(t.nodes)*nodeBytes + len(t.array)*valueBytes)
-	clone := &Table{free: t.free, meta: t.meta, id: s.newID()}
-	clone.nodes = append(clone.nodes, t.nodes...)
-	clone.array = append(clone.array, t.array...)
+	clone := s.newTable()
+	clone.free, clone.meta = t.free, t.meta
+	clone.nodes = append(s.newNodes(len(t.nodes))[:0], t.nodes...)
+	clone.array = append(s.newValues(len(t.array))[:0], t.array...)
 	return clone
 }
 

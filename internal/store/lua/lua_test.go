@@ -2,6 +2,7 @@ package lua_test
 
 import (
 	"errors"
+	"sort"
 	"strings"
 	"testing"
 
@@ -158,6 +159,44 @@ func BenchmarkCalls(b *testing.B) {
 	for b.Loop() {
 		if _, err := lua.New(ample, globals, methods).Run(chunk); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+// TestResetStateIsLikeNew runs a chunk that outgrows the arena, with the fewest bytes that a new state needs for it.
+func TestResetStateIsLikeNew(t *testing.T) {
+	chunk, err := lua.Compile("test", `
+		local function depth(n, ...) if n == 0 then return select('#', ...) end return 1 + depth(n - 1, n, ...) end
+		local all, sum = {}, 0
+		for i = 1, 300 do
+			local t = {name = 'k' .. i}
+			assert(t[1] == nil and t.get == nil)
+			t[1], t.get = i, function() return t[1] + #t.name end
+			all[i] = t
+		end
+		for _, t in ipairs(all) do sum = sum + t.get() end
+		return sum .. ' ' .. depth(40) .. ' ' .. tostring({})`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	globals, methods := lua.Libraries()
+	outcome := func(s *lua.State) string {
+		results, err := s.Run(chunk)
+		if err != nil {
+			return err.Error()
+		}
+		text, _ := results[0].ToText()
+		return text
+	}
+	limits := func(bytes int) lua.Limits { return lua.Limits{Steps: ample.Steps, Bytes: bytes} }
+	least := sort.Search(1<<20, func(bytes int) bool {
+		return outcome(lua.New(limits(bytes), globals, methods)) != lua.ErrBytes.Error()
+	})
+	reused := lua.New(ample, globals, methods)
+	for _, bytes := range []int{least, least, least / 2, least - 1, least} {
+		reused.Reset(limits(bytes), globals, methods)
+		if got, want := outcome(reused), outcome(lua.New(limits(bytes), globals, methods)); got != want {
+			t.Errorf("with %d bytes: got %q, want %q", bytes, got, want)
 		}
 	}
 }

@@ -86,6 +86,7 @@ type sharedState struct {
 	globals              *Table
 	stringMeta           *Table
 	ids                  uint32
+	arena                arena // empty until the first Reset
 	// seed is the state of math.random, once seeded is set.
 	seed   uint64
 	seeded bool
@@ -159,13 +160,13 @@ func (s *State) newID() uint32 {
 // String returns a string, whose memory it counts.
 func (s *State) String(text string) Value {
 	s.Alloc(len(text) + stringBytes)
-	return String(text)
+	return s.newString(text)
 }
 
 // NewTable returns a table of this run with room for array elements and for other keys. It counts the memory.
 func (s *State) NewTable(array, others int) *Table {
 	s.Alloc(tableBytes)
-	t := &Table{id: s.newID()}
+	t := s.newTable()
 	if array > 0 || others > 0 {
 		t.resize(s, array, others)
 	}
@@ -314,7 +315,7 @@ func (s *State) call(f *Function, arguments []Value) []Value {
 	}
 	if s.depth == len(s.frames) {
 		s.Alloc(frameBytes)
-		s.frames = append(s.frames, &frame{state: s})
+		s.frames = append(s.frames, s.arena.frames.add(frame{state: s}))
 	}
 	fr := s.frames[s.depth]
 	fr.function, fr.calledAt, fr.byNative, fr.varargs, fr.results = f, s.line, byNative, nil, nil

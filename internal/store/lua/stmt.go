@@ -99,7 +99,7 @@ func (s *returnStmt) exec(f *frame) completion {
 // evalAll evaluates a list of expressions. The last one may yield any number of values.
 func (f *frame) evalAll(list []expr) []Value {
 	f.state.Alloc(len(list) * valueBytes)
-	values := make([]Value, 0, len(list))
+	values := f.state.newValues(len(list))[:0]
 	for i, e := range list {
 		if i == len(list)-1 {
 			if last, ok := e.(multiExpr); ok {
@@ -117,7 +117,7 @@ func (f *frame) evalAll(list []expr) []Value {
 func (f *frame) declare(v *variable, value Value) {
 	if v.captured {
 		f.state.Alloc(valueBytes)
-		value = Value{ref: &cell{value}}
+		value = Value{ref: f.state.arena.cells.add(cell{value})}
 	}
 	f.slots[v.slot] = value
 }

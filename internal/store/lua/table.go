@@ -233,13 +233,14 @@ func (t *Table) resize(s *State, size, nodes int) {
 	oldArray, oldNodes := t.array, t.nodes
 	if size > len(oldArray) {
 		s.Alloc((size - len(oldArray)) * valueBytes)
-		t.array = append(make([]Value, 0, size), oldArray...)[:size]
+		t.array = s.newValues(size)
+		copy(t.array, oldArray)
 	}
 	t.nodes, t.free = nil, 0
 	if nodes > 0 {
 		n := 1 << bits.Len(uint(nodes-1))
 		s.Alloc(n * nodeBytes)
-		t.nodes, t.free = make([]node, n), n
+		t.nodes, t.free = s.newNodes(n), n
 	}
 	if size < len(oldArray) {
 		t.array = oldArray[:size:size]
@@ -350,4 +351,12 @@ func (v Value) freeze() {
 	case *Table:
 		x.Freeze()
 	}
+}
+
+// NewSequence returns an empty table whose array has the size that appending n values would give it.
+func (s *State) NewSequence(n int) *Table {
+	if n == 0 {
+		return s.NewTable(0, 0)
+	}
+	return s.NewTable(1<<bits.Len(uint(n-1)), 0)
 }

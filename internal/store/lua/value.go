@@ -146,16 +146,13 @@ func (v Value) equal(b Value) bool {
 const maxPlainInteger = 1e14
 
 // FormatNumber formats a number as Lua does, with up to 14 significant digits.
-func FormatNumber(n float64) string {
-	if n == math.Trunc(n) && math.Abs(n) < maxPlainInteger && (n != 0 || !math.Signbit(n)) {
-		return strconv.FormatInt(int64(n), 10)
-	}
-	return FormatDigits(n, 14)
-}
+func FormatNumber(n float64) string { return FormatDigits(n, 14) }
 
 // FormatDigits formats a number with up to the given number of significant digits.
 func FormatDigits(n float64, digits int) string {
 	switch {
+	case digits >= 14 && n == math.Trunc(n) && math.Abs(n) < maxPlainInteger && (n != 0 || !math.Signbit(n)):
+		return strconv.FormatInt(int64(n), 10)
 	case math.IsNaN(n) && math.Signbit(n):
 		return "-nan"
 	case math.IsNaN(n):

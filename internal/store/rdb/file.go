@@ -60,6 +60,8 @@ type Record struct {
 	ExpireAt int64
 	// Skipped says why the record has no Value; otherwise it is empty.
 	Skipped string
+	// Library is the source of a function library, for readers that take it instead of skipping it.
+	Library string
 }
 
 // Reader reads the keys of an RDB file, in their order there. It holds one value in memory at a time.
@@ -127,7 +129,9 @@ func (r *Reader) next() (*Record, error) {
 		case kind == recordEnd:
 			return nil, r.end()
 		case kind == recordFunctions:
-			record.Skipped = d.unsupported("library of functions" + libraryName(d.text())).Message
+			code := d.text()
+			record.Library = string(code)
+			record.Skipped = d.unsupported("library of functions" + libraryName(code)).Message
 			return record, r.damage("a library of functions")
 		case kind == recordModule:
 			record.Skipped = d.unsupported("module's data: " + d.module()).Message

@@ -60,14 +60,21 @@ func unseal(payload []byte) (data []byte, version uint16, err *katakv.Error) {
 }
 
 // Parse decodes what DUMP returned. The result may alias payload. No string may be longer than maxBytes. Parse accepts
-// every RDB version, because later versions use new numbers for new forms.
+// every RDB version, because later versions use new numbers for new forms. The value may decompress to as much as one
+// in an RDB file.
 func Parse(payload []byte, maxBytes int) (Value, *katakv.Error) {
-	return ParseUpTo(payload, maxBytes, 0)
+	return parse(payload, decoder{maxBytes: maxBytes, maxUnpacked: maxUnpackedBytes})
 }
 
-// ParseUpTo is Parse for payloads that nobody has checked. It refuses one with more than maxElements elements; zero
-// means no limit. A field and its value count as two, and so do a member and its score.
-func ParseUpTo(payload []byte, maxBytes, maxElements int) (v Value, err *katakv.Error) {
+// ParseUpTo is Parse for payloads from clients. It refuses one that decompresses to more than [katakv.MaxValueBytes],
+// or has more than maxElements elements; zero means no limit. A field and its value count as two, and so do a member
+// and its score.
+func ParseUpTo(payload []byte, maxBytes, maxElements int) (Value, *katakv.Error) {
+	return parse(payload, decoder{maxBytes: maxBytes, maxUnpacked: katakv.MaxValueBytes, maxElements: maxElements})
+}
+
+// parse decodes a payload within the limits of d.
+func parse(payload []byte, d decoder) (v Value, err *katakv.Error) {
 	data, version, err := unseal(payload)
 	if err != nil {
 		return v, err
@@ -75,7 +82,7 @@ func ParseUpTo(payload []byte, maxBytes, maxElements int) (v Value, err *katakv.
 	if len(data) == 0 {
 		return v, errFormat
 	}
-	d := decoder{data: data[1:], maxBytes: maxBytes, maxUnpacked: katakv.MaxValueBytes, maxElements: maxElements}
+	d.data = data[1:]
 	v, err = d.value(data[0], version)
 	if err == nil && len(d.data) > 0 {
 		return v, errFormat // Redis ignores what follows, but a wrong number of elements may have left it out

@@ -49,6 +49,15 @@ func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 	return errors.Join(w.write(head), w.write(payload[1:len(payload)-trailerBytes]))
 }
 
+// AddFunctions writes the function libraries that FUNCTION DUMP returned. Redis reads such a file since 7.0.
+func (w *Writer) AddFunctions(payload []byte) error {
+	records, _, err := unseal(payload)
+	if err != nil {
+		return err
+	}
+	return w.write(records)
+}
+
 // OlderStream returns the payload of a stream in a form that Redis 7.0 reads, which does not know when consumers last
 // got an entry.
 func OlderStream(payload []byte) ([]byte, error) {

@@ -20,6 +20,8 @@ type Script struct {
 	Chunk *lua.Chunk
 	// ReadOnly says that the script has declared the flag no-writes, and MayWrite that its first line lacks it.
 	ReadOnly, MayWrite bool
+	// AllowOOM is set if the script has declared the flag allow-oom.
+	AllowOOM bool
 }
 
 // HashLength is the number of hexadecimal digits of a SHA-1.
@@ -90,6 +92,7 @@ func (s *Script) parseShebang(line string) error {
 				return fmt.Errorf("Unexpected flag in script shebang: %s", flag) //nolint:staticcheck // Redis's words
 			}
 			s.ReadOnly = s.ReadOnly || flag == flagNoWrites
+			s.AllowOOM = s.AllowOOM || flag == flagAllowOOM
 		}
 	}
 	s.MayWrite = !s.ReadOnly

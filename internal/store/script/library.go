@@ -30,16 +30,20 @@ type Function struct {
 // ReadOnly reports whether the function has declared that it writes nothing.
 func (f *Function) ReadOnly() bool { return slices.Contains(f.Flags, flagNoWrites) }
 
+// AllowOOM reports whether the function has declared that it may write to a full database.
+func (f *Function) AllowOOM() bool { return slices.Contains(f.Flags, flagAllowOOM) }
+
 const (
 	engineName = "LUA"
 	// LibraryChunkName is the name of libraries in error messages.
 	LibraryChunkName = "user_function"
 
 	flagNoWrites = "no-writes"
+	flagAllowOOM = "allow-oom"
 )
 
 // scriptFlags are the flags that scripts and functions can declare, in the order in which Redis lists them.
-var scriptFlags = []string{flagNoWrites, "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
+var scriptFlags = []string{flagNoWrites, flagAllowOOM, "allow-stale", "no-cluster", "allow-cross-slot-keys"}
 
 // loadLimits stop a library that does more than to register functions. Each call of a function begins with the same
 // steps, since no variable of a library outlives a call.

@@ -52,7 +52,7 @@ func AddConstants(redis *lua.Table) {
 	} {
 		redis.SetField(name, lua.Int(n))
 	}
-	redis.SetField("REDIS_VERSION", lua.String("7.4.0"))
+	redis.SetField("REDIS_VERSION", lua.String(RedisVersion))
 }
 
 // UnknownNames returns the metatable of a table that raises an error for a name that it does not have.
@@ -182,3 +182,6 @@ func readFlags(t *lua.Table) (flags []string, ok bool) {
 	}
 	return flags, true
 }
+
+// RedisVersion is the version of Redis that scripts see.
+const RedisVersion = "7.4.0"

@@ -26,6 +26,9 @@ const (
 	writeRead
 	readWrite
 	realTime
+	connectionOrder
+
+	anyDependency = writeWrite | writeRead | readWrite | realTime | connectionOrder
 )
 
 var dependencyReasons = map[dependencyKind]string{
@@ -33,6 +36,8 @@ var dependencyReasons = map[dependencyKind]string{
 	writeRead:  "which reads its append to %q",
 	readWrite:  "whose append to %q it does not see",
 	realTime:   "which begins after it has returned",
+
+	connectionOrder: "which follows it in its pipeline",
 }
 
 // anomalies are the kinds of cycles, worst first. once marks those with exactly one dependency of kind readWrite.
@@ -49,6 +54,7 @@ var anomalies = []struct {
 	{"G1c in real time", writeWrite | writeRead | realTime, false},
 	{"G-single in real time", writeWrite | writeRead | realTime, true},
 	{"G2 in real time", writeWrite | writeRead | readWrite | realTime, false},
+	{"connection order", anyDependency, false},
 }
 
 // add adds a dependency of another transaction on the given one.
@@ -65,7 +71,7 @@ func (g *graph) add(from int, d dependency) {
 // findCycles reports the cycles of the worst kind that there is. ops are the transactions by node; further nodes are
 // moments.
 func (g *graph) findCycles(found *findings, ops []*Operation) {
-	whole := g.components(writeWrite | writeRead | readWrite | realTime)
+	whole := g.components(anyDependency)
 	if len(whole) == 0 {
 		return
 	}
@@ -194,7 +200,7 @@ func describeCycle(cycle []step, ops []*Operation) string {
 			continue
 		}
 		reason := dependencyReasons[s.kind]
-		if s.kind != realTime {
+		if s.key != "" {
 			reason = fmt.Sprintf(reason, s.key)
 		}
 		fmt.Fprintf(&text, "\n\t%v; before the next one, %s", ops[s.from], reason)

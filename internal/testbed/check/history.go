@@ -70,6 +70,9 @@ type Operation struct {
 	Outcome katakv.Outcome
 	// Reply is the reply, if the outcome is OutcomeApplied.
 	Reply Reply
+	// Position is the place of the operation in a pipeline that must keep its order, from 1 on; otherwise 0. The
+	// operations of a pipeline have the same Client and Call. Those with the same position have no order.
+	Position int
 	// Session is the number of the operation's session, 0 for none. The operations or pipelines of a session do not
 	// overlap.
 	Session int

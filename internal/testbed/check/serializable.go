@@ -13,7 +13,7 @@ import (
 // StrictlySerializable checks that transactions, and single commands, took effect one after the other, each between its
 // call and its return. It judges keys that were absent before the history and are changed by Append only, each time by
 // another token. Tokens end with [TokenEnd] and have it nowhere else. Other keys are ignored, and so are reads below
-// LevelStrong.
+// LevelStrong. The operations of a pipeline must take effect in the order of [Operation.Position].
 //
 // A read then shows all appends before it, in their order. From that follows which transaction must have come before
 // which, and a cycle of such dependencies is a violation. So does Elle (Kingsbury and Alvaro,
@@ -31,6 +31,7 @@ func StrictlySerializable(h History) error {
 	for _, name := range names {
 		a.orderKey(name, a.keys[name])
 	}
+	a.addConnectionOrder(h)
 	for _, name := range names {
 		if len(a.found.errs) == 0 { // otherwise the dependencies would be wrong
 			a.addDependencies(name, a.keys[name])

@@ -85,6 +85,28 @@ func readLayout(dir string) (*layout, error) {
 	return l, nil
 }
 
+// Addresses returns the addresses of the nodes of the cluster in dir; none if it has no readable cluster.
+func Addresses(dir string) []placement.Addresses {
+	l, err := readLayout(dir)
+	if err != nil || l == nil {
+		return nil
+	}
+	addresses := make([]placement.Addresses, len(l.Nodes))
+	for i, n := range l.Nodes {
+		addresses[i] = n.Addresses
+	}
+	return addresses
+}
+
+// DefaultAddresses returns the addresses of a cluster of the default size whose node 1 has the given peer port.
+func DefaultAddresses(firstPort int) []placement.Addresses {
+	addresses := make([]placement.Addresses, DefaultNodes)
+	for i := range addresses {
+		addresses[i] = addressesAt(loopbackHost, portsFrom(firstPort, i+1, 1))
+	}
+	return addresses
+}
+
 // write replaces cluster.json.
 func (l *layout) write(dir string) error {
 	data, err := json.MarshalIndent(l, "", "  ")

@@ -8,7 +8,6 @@
 //   - `console`: commands after a `$`, input of the last one after a prompt such as `127.0.0.1:7301>`, and their
 //     output;
 //   - `sh server`: a command that runs until the end of the page;
-//   - `sh redis`: like `sh`, beside a Redis on its usual port;
 //   - `go`: a program, or a part of one.
 //
 // A block that cannot be run has "not-run" after its language: `sh not-run`. Rendered pages do not show these words.

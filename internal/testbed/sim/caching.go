@@ -134,14 +134,13 @@ func (k *cachingClient) use(key string, count int64) {
 	c.fail(k.group.seen.Read(key, count, heard))
 }
 
-// read reads a key through the node, and keeps the count if the node will tell of changes.
+// read reads a key through the node, and keeps the count until it is invalidated.
 func (k *cachingClient) read(key string) {
 	c, n := k.cluster, k.home
 	op := command.New("get", []byte(key))
 	op.DB = k.group.db
-	shard, _ := n.router.Topology().ShardAt(op.Slot())
 	k.reads++
-	this, keeps := k.reads, n.cached.Read(k, shard.ID, key)
+	this, began := k.reads, n.cached.Mark()
 	k.reading = true
 	ended := func() {
 		k.reads++
@@ -163,6 +162,9 @@ func (k *cachingClient) read(key string) {
 		}
 	})
 	b := &router.Batch{Calls: []router.Call{{Operation: op}}, Client: cachedRead{k, this}}
+	if k.rng.IntN(2) == 0 { // the replica may be behind the reports
+		b.Read.Level = katakv.LevelEventual
+	}
 	n.submit(k.number, b, func(calls []router.Call) {
 		if this != k.reads {
 			return
@@ -170,14 +172,9 @@ func (k *cachingClient) read(key string) {
 		reply, served := &calls[0].Reply, calls[0].Served
 		count, err := strconv.ParseInt(string(reply.Bulk), 10, 64)
 		answered := reply.Kind == command.ReplyBulk && err == nil || reply.Kind == command.ReplyNil
-		if keeps && answered {
+		if answered {
 			k.cache[key] = count
-		}
-		if keeps {
-			if served.Shard != shard.ID || !answered {
-				served.Index = 0
-			}
-			n.cached.HasRead(k, shard.ID, key, served.Index)
+			n.cached.Track(k, served.Shard, key, caches.Read{Began: began, Served: served.Index})
 		}
 		ended()
 	})

@@ -103,6 +103,7 @@ type run struct {
 	spread      *ledger
 	evicts      *evicting
 	carriers    *load
+	watchers    *load
 	workers     *load
 	caching     *caching
 }
@@ -120,7 +121,7 @@ func (r *run) execute() error {
 	r.streams, r.carriers = newStreams(r.Cluster, r.plan.Faults), newCarriers(r.Cluster)
 	r.workers, r.ledger = newWorkers(r.Cluster), newLedger(r.Cluster)
 	r.spread = newSpreadLedger(r.Cluster, r.plan.Workload.Contended)
-	r.caching = newCaching(r.Cluster)
+	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
 	r.evicts = newEvicting(r.Cluster)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
@@ -161,7 +162,7 @@ func (r *run) checkLiveness() error {
 	}
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
-		&r.caching.load, &r.evicts.load,
+		&r.caching.load, &r.evicts.load, r.watchers,
 	}
 	for _, l := range loads {
 		l.stop()

@@ -12,6 +12,9 @@ const (
 	// maxFileBytes keeps recordings, binaries and data sets out of the repository.
 	maxFileBytes = 512 << 10
 
+	// maxSampleBytes is the limit for the files that a release has written, which later code cannot generate.
+	maxSampleBytes = 3 << 20
+
 	// maxFileLines is a length at which a file certainly has a second topic. 100 to 400 lines read well.
 	maxFileLines = 800
 
@@ -27,9 +30,13 @@ const (
 func Sizes(t *Tree) []string {
 	var found []string
 	for _, name := range sortedKeys(t.Files) {
-		if size := len(t.Files[name]); size > maxFileBytes {
+		limit := maxFileBytes
+		if strings.HasPrefix(name, "test/operation/testdata/") && strings.HasSuffix(name, ".tar.zst") {
+			limit = maxSampleBytes
+		}
+		if size := len(t.Files[name]); size > limit {
 			found = append(found, fmt.Sprintf("%s: %d KiB, want at most %d: generate it, or fetch it in the test", name,
-				size>>10, maxFileBytes>>10))
+				size>>10, limit>>10))
 		}
 	}
 	return found

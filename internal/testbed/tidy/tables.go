@@ -106,14 +106,17 @@ var Packages = map[string]Rule{
 	"internal/ops/importer":   {Goroutines: true},
 	"internal/ops/load":       {Goroutines: true},
 	"internal/ops/recovery":   {Pure: true},
+	"internal/ops/standby":    {Pure: true},
 	"internal/ops/usage":      {Pure: true},
 
 	"internal/ops/archive/archivetest": {TestHelp: true},
+	"internal/ops/standby/link":        {Goroutines: true},
 
 	"internal/node":             {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/machine":     {Pure: true},
+	"internal/node/pipeline":    {Pure: true},
 	"internal/node/router":      {Pure: true},
 
 	"internal/node/router/routertest": {TestHelp: true},
@@ -121,6 +124,8 @@ var Packages = map[string]Rule{
 	"internal/api/access": {Pure: true},
 	"internal/api/admin":  {Goroutines: true},
 	"internal/api/server": {Goroutines: true},
+
+	"internal/api/discovery": {Goroutines: true},
 
 	"internal/testbed/bench": {Goroutines: true},
 	"internal/testbed/chaos": {Goroutines: true},
@@ -211,21 +216,23 @@ var Owners = []Owner{
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
 	{"github.com/minio/minio-go", []string{"internal/ops/archive"}},
+	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
 	{"github.com/anishathalye/porcupine", []string{"internal/testbed/check"}},
 	{"github.com/hanwen/go-fuse", []string{"internal/testbed/faultfs"}},
-	{"github.com/zeebo/xxh3", []string{"internal/store/command"}},
+	{"github.com/zeebo/xxh3", []string{"internal/store/command", "internal/store/kv"}},
 
 	// localcluster asks its processes whether they are ready. cmd/katakv opens the listeners, and node passes one
 	// on. importer follows a Redis as its replicas do.
 	{"net", []string{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/testbed/localcluster", "internal/node", "cmd/katakv",
-		"internal/ops/importer",
+		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link",
 	}},
 	{"net/http", []string{
-		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi",
+		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
+		"internal/ops/archive",  // watches the requests of the S3 client
 		"internal/ops/importer", // reads a cluster's feed of changes
-		"internal/testbed/localcluster",
+		"internal/testbed/localcluster", "internal/ops/standby/link",
 	}},
 	// disk uses a file to wait for the kernel's writes in Go's poller.
 	{"os", append([]string{"internal/store/disk"}, osOwners...)},

@@ -16,7 +16,7 @@ let done = 0;
 const seen = new Set();
 queue.process(4, async (job) => {
   if (job.data.fails && job.attemptsMade === 0) throw new Error("on purpose");
-  tell("done", job.id);
+  tell("done", job.id, job.processedOn);
   if (!seen.has(job.id)) done++;
   seen.add(job.id);
   return job.id;

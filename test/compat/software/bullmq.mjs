@@ -10,7 +10,7 @@ const kinds = [{}, { delay: 200 }, { priority: 1 }, { attempts: 5, backoff: 2500
 
 const work = async (job) => {
   if (job.data.fails && job.attemptsMade === 0) throw new Error("on purpose");
-  tell("done", job.id);
+  tell("done", job.id, job.processedOn);
   return job.id;
 };
 const worker = new Worker("invoices", work, { connection, prefix, concurrency: 10, lockDuration: 4000, stalledInterval: 2000, maxStalledCount: 10 });

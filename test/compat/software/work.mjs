@@ -5,7 +5,7 @@ export const url = `redis://${host}:${port}/${database}`;
 let open = true;
 process.stdin.on("end", () => (open = false)).resume();
 
-export const tell = (event, id) => console.log(JSON.stringify({ event, id: String(id) }));
+export const tell = (event, id, requested) => console.log(JSON.stringify({ event, id: String(id), requested }));
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 // whileOpen calls work with 1, 2, 3 and so on, a little apart, and returns how many there were.

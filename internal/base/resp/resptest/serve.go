@@ -50,6 +50,8 @@ func serve(t *testing.T, socket net.Conn, answer Answer) {
 			if goesOn = answer(w, args); goesOn {
 				continue
 			}
+		case errors.As(err, new(*resp.ForeignError)): // the katakv command asks in HTTP which port this is
+			return
 		case !errors.Is(err, resp.ErrIncomplete):
 			t.Errorf("a client sent what is no command: %v", err)
 			return

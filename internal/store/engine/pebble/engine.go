@@ -74,6 +74,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, fmt.Errorf("open state engine in %s: %w", dir, err)
 	}
 	e.db = db
+	e.writer.budget.db.Store(db)
 	if !opts.ManualCompaction {
 		e.tables.Start(db, dir, e.options)
 	}
@@ -165,7 +166,7 @@ func (e *Engine) Commit(b engine.Batch) error {
 	if err := e.sealBeforeDeleting(own); err != nil {
 		return err
 	}
-	e.writer.pace.usage.committed.Add(int64(own.Bytes()))
+	e.writer.pace.usage.countCommit(own.Bytes())
 	e.memtables.Commit(own)
 	own.Replay(e.values) // after the memtables, or a reader could put an old value back into the cache
 	own.Reset()
@@ -203,7 +204,7 @@ func (e *Engine) Flush() error {
 	return e.FlushAtLeisure()
 }
 
-// FlushAtLeisure is Flush for a caller that can wait: the flush and running compactions go on pausing for requests.
+// FlushAtLeisure is Flush for a caller that can wait: the flush goes on pausing for requests.
 func (e *Engine) FlushAtLeisure() error {
 	if err := e.writeAll(); err != nil {
 		return err
@@ -263,6 +264,7 @@ func (e *Engine) Metrics() engine.Metrics {
 
 // Close implements engine.Engine. It waits for running flushes and compactions.
 func (e *Engine) Close() error {
+	e.writer.budget.unlimited.Store(true)
 	defer e.writer.pace.hurry()()
 	e.writer.background.Wait()
 	e.helpers.stop()

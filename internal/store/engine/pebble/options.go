@@ -147,7 +147,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.TargetFileSizes[0] = l0TableBytes
 	if !o.ManualCompaction {
-		p.Experimental.CompactionScheduler = newScheduler(w.bulk.postponesCompactions)
+		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction)
 		p.MemTableSize /= pebbleShare
 		p.MemTableStopWritesThreshold *= pebbleShare
 	} else {
@@ -156,8 +156,9 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
 		p.Levels[i].IndexBlockSize = indexBlockBytes
-		p.Levels[i].FilterPolicy = throttledPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.pace}
+		p.Levels[i].FilterPolicy = budgetedPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.budget}
 	}
+	p.Levels[0].FilterPolicy = throttledPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.pace}
 	p.ApplyCompressionSettings(compression)
 	if o.tune != nil {
 		o.tune(p)

@@ -20,7 +20,7 @@ const (
 	// polls the network only every ten milliseconds, and a write would wait for that on each node that it passes.
 	throttleRest = time.Millisecond
 
-	// quietRest replaces throttleRest while few commits come. What is left of a load then takes about a twentieth of a
+	// quietRest replaces throttleRest while few commits come. Writing tables then takes about a twentieth of a
 	// processor from those who read.
 	quietRest = 8 * time.Millisecond
 
@@ -38,17 +38,21 @@ const (
 	// idleReads is how many reads a quiet period must have for the work to slow down for them. With fewer, it leaves
 	// out all rests but one in idleTurns, and is done before readers come.
 	idleReads, idleTurns = 50, 8
+
+	// idleCommits is how many commits an idle engine may have in a second. Bytes alone do not tell: writers that are
+	// slowed down by background work commit few of them.
+	idleCommits = 30
 )
 
-// pace decides whether writing, flushing and compacting tables pauses for other goroutines. It does, unless somebody
-// waits for the result or the work falls behind while the engine is busy.
+// pace decides whether writing tables of level 0 pauses for other goroutines. It does, unless somebody waits for the
+// result or the work falls behind while the engine is busy. Compactions into lower levels have a [budget] instead.
 type pace struct {
 	waiters atomic.Int32 // callers of hurry that have not called done
 	behind  atomic.Bool  // set by choosePace
 	usage   usage
-	periods periods[activity]
+	periods periods[rates]
 	turns   atomic.Uint32 // calls of rest while the engine is idle
-	// resting makes quiet rests follow each other, so that several compactions together take no more than one.
+	// resting makes quiet rests follow each other, so that several goroutines together take no more than one.
 	resting sync.Mutex
 }
 
@@ -61,18 +65,29 @@ const (
 	idle                  // few of all
 )
 
-// activity returns how much the engine was used lately.
-func (p *pace) activity() activity {
-	return p.periods.conclude(&p.usage, measurePeriod, func(r rates) activity {
-		switch reads := p.usage.reads.Swap(0); {
-		case r.committed > quietBytes || r.fileReads > quietFileReads:
-			return busy
-		case reads >= idleReads:
-			return quiet
-		}
-		return idle
+// activity classifies the rates of a period.
+func (r rates) activity() activity {
+	switch {
+	case r.committed > quietBytes || r.fileReads > quietFileReads:
+		return busy
+	case r.manyReads:
+		return quiet
+	case r.commits > idleCommits:
+		return busy
+	}
+	return idle
+}
+
+// rates returns the usage of the last period.
+func (p *pace) rates() rates {
+	return p.periods.conclude(&p.usage, measurePeriod, func(r rates) rates {
+		r.manyReads = p.usage.reads.Swap(0) >= idleReads
+		return r
 	})
 }
+
+// activity returns how much the engine was used lately.
+func (p *pace) activity() activity { return p.rates().activity() }
 
 // hurry stops the pauses until done is called.
 func (p *pace) hurry() (done func()) {
@@ -107,7 +122,7 @@ func (t *throttle) countKey() {
 	t.pace.rest()
 }
 
-// throttledPolicy is a filter policy with the same filters as the wrapped one, which throttles flushes and compactions.
+// throttledPolicy is a filter policy with the same filters as the wrapped one, which throttles writers of level 0.
 // It does so in the filter writer, because that is the only code of ours that Pebble calls for each key of a file.
 type throttledPolicy struct {
 	pebble.FilterPolicy

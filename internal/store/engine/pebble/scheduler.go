@@ -10,10 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// scheduler starts Pebble's compactions like Pebble's own scheduler, except while they are postponed.
+// scheduler starts Pebble's compactions like Pebble's own scheduler, as far as admits allows.
 type scheduler struct {
-	postponed func() bool
-	db        pebble.DBForCompaction
+	admits func(running int) bool
+	db     pebble.DBForCompaction
 
 	running atomic.Int32
 	// wake makes grant look for compactions, and stop ends it.
@@ -26,8 +26,8 @@ var (
 	_ pebble.CompactionGrantHandle = (*scheduler)(nil)
 )
 
-func newScheduler(postponed func() bool) *scheduler {
-	return &scheduler{postponed: postponed, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+func newScheduler(admits func(running int) bool) *scheduler {
+	return &scheduler{admits: admits, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
 // Register implements pebble.CompactionScheduler.
@@ -63,16 +63,15 @@ func (s *scheduler) wakeUp() {
 
 // reserve counts one more compaction as running, if one may start.
 func (s *scheduler) reserve() bool {
-	for !s.postponed() {
+	for {
 		n := s.running.Load()
-		if int(n) >= s.db.GetAllowedWithoutPermission() {
+		if !s.admits(int(n)) || int(n) >= s.db.GetAllowedWithoutPermission() {
 			return false
 		}
 		if s.running.CompareAndSwap(n, n+1) {
 			return true
 		}
 	}
-	return false
 }
 
 // grant starts compactions that wait, until Unregister is called.

@@ -25,9 +25,8 @@ const (
 	// longGapManual replaces [memtable.LongGap] with ManualCompaction.
 	longGapManual = 3
 
-	// leisureMemTables and leisureDebt are limits of Pebble's memtables and of its bytes to compact. Above one of them,
-	// writes to Pebble, flushes and compactions run without pauses.
-	leisureMemTables, leisureDebt = 4, 128 << 20
+	// leisureMemTables is a limit of Pebble's memtables. Above it, writes to Pebble and flushes run without pauses.
+	leisureMemTables = 4
 
 	// manualShare makes memtables small with ManualCompaction: a 64th of Pebble's memtable, which holds everything that
 	// is written between two flushes.
@@ -43,8 +42,9 @@ type tableWriter struct {
 	fatal      func(error)
 	onFlush    func()
 
-	pace pace
-	bulk bulk
+	pace   pace
+	budget budget
+	bulk   bulk
 
 	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
 	slots      chan struct{}
@@ -57,15 +57,21 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
 	}
-	w.bulk.usage = &w.pace.usage
+	w.bulk.usage, w.budget.pace = &w.pace.usage, &w.pace
 	if w.onFlush = o.OnFlush; w.onFlush == nil {
 		w.onFlush = func() {}
 	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
 		w.pace.hurry()
+		w.budget.unlimited.Store(true)
 	}
 	return w
+}
+
+// admitsCompaction reports whether a compaction may start while so many run.
+func (w *tableWriter) admitsCompaction(running int) bool {
+	return !w.bulk.postponesCompactions() && w.budget.admits(running)
 }
 
 // sealIfFull seals the newest memtable if it is full. It waits if maxSealed others are not written yet. It also seals a
@@ -139,9 +145,7 @@ func (e *Engine) choosePace() {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
 	w.bulk.noteRoom(s)
-	postponed := w.bulk.postponesCompactions() && m.Compact.NumInProgress == 0
-	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables ||
-		m.Compact.EstimatedDebt > leisureDebt && !postponed)
+	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables)
 }
 
 // writeAll writes to Pebble everything that was committed.

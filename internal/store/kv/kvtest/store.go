@@ -136,6 +136,21 @@ func (s *Store) KeepHistory(t testing.TB) {
 	}
 }
 
+// StartTimeline starts a timeline in all shards, as their new leaders do.
+func (s *Store) StartTimeline(t testing.TB, id katakv.TimelineID) {
+	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.machines {
+		if meta := m.Meta(); meta.Slots != nil {
+			_, err := s.writer.Apply(m, meta.Applied+1, 1, kv.TimelineEntry(meta.Slots, id, 1))
+			if err := errors.Join(err, s.writer.Commit()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
 // Split gives the slots of a shard from at on to a new one.
 func (s *Store) Split(t testing.TB, shard, child katakv.ShardID, at katakv.Slot) {
 	t.Helper()

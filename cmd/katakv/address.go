@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/localcluster"
+)
+
+// serveAddresses are the default ports of 'katakv serve'.
+var serveAddresses = placement.Addresses{Cluster: "127.0.0.1:7200", Plain: "127.0.0.1:7300", HTTP: "127.0.0.1:7400"}
+
+// localDialTimeout bounds the check whether a port of this machine is open.
+const localDialTimeout = time.Second
+
+// addressDefault is the end of the help of --addr.
+const addressDefault = " (default: the local 'katakv serve', else 'katakv up')"
+
+// addAddresses adds --addr for a list of nodes. Before the command runs, the addresses are resolved to one of the
+// accepted ports, preferably the first. Call it before [addAccess], whose flags the resolver needs.
+func addAddresses(cmd *cobra.Command, into *[]string, accept ...discovery.Port) {
+	cmd.Flags().StringSliceVar(into, "addr", nil, "any client ports of nodes, HOST:PORT,..."+addressDefault)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		*into, _ = resolveAddresses(cmd.Context(), cmd.ErrOrStderr(), discovery.Resolver{Accept: accept}, *into)
+		return run(cmd, args)
+	}
+}
+
+// resolveAddresses returns the addresses that a command should use for the given ones, or for the default if none is
+// given. It writes a warning for each one that is probably unusable. answered is false if a later call may do better.
+func resolveAddresses(
+	ctx context.Context, stderr io.Writer, resolver discovery.Resolver, given []string,
+) (addresses []string, answered bool) {
+	if len(given) == 0 {
+		given = []string{defaultAddress(ctx, resolver.Accept[0], serveAddresses, upAddresses())}
+	}
+	for _, address := range given {
+		addresses = append(addresses, withoutScheme(address))
+	}
+	resolver.TLS, answered = accessOf(ctx).tls, true
+	for i, result := range resolver.ResolveAll(ctx, addresses) {
+		addresses[i], answered = result.Address, answered && result.Answered
+		if result.Problem != nil {
+			_, _ = fmt.Fprintf(stderr, "katakv: %v\n", result.Problem)
+		}
+	}
+	return addresses, answered
+}
+
+// withoutScheme turns a URL such as http://HOST:PORT/ into HOST:PORT.
+func withoutScheme(address string) string {
+	for _, scheme := range []string{"http://", "https://", "redis://", "rediss://"} {
+		if rest, ok := strings.CutPrefix(address, scheme); ok {
+			return strings.TrimSuffix(rest, "/")
+		}
+	}
+	return address
+}
+
+// upAddresses returns where the nodes of 'katakv up' may be: those of the cluster in the current directory, then those
+// with the default ports.
+func upAddresses() []placement.Addresses {
+	return append(localcluster.Addresses(defaultUpDir), localcluster.DefaultAddresses(defaultFirstPort)...)
+}
+
+// defaultAddress returns the port of the first local node that is running, or else that of serve. While $KATAKV_ADDR is
+// set it takes the place of the nodes of up: its user does not mean those.
+func defaultAddress(
+	ctx context.Context, port discovery.Port, serve placement.Addresses, up []placement.Addresses,
+) string {
+	if isOpen(ctx, addressOf(serve, port)) {
+		return addressOf(serve, port)
+	}
+	if address := os.Getenv(config.EnvName(addrVariable)); address != "" {
+		return address
+	}
+	for _, node := range up {
+		if isOpen(ctx, addressOf(node, port)) {
+			return addressOf(node, port)
+		}
+	}
+	return addressOf(serve, port)
+}
+
+func addressOf(node placement.Addresses, port discovery.Port) string {
+	switch port {
+	case discovery.Cluster:
+		return node.Cluster
+	case discovery.Plain:
+		return node.Plain
+	default:
+		return node.HTTP
+	}
+}
+
+func isOpen(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: localDialTimeout}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+// nodeAddress is the flag --addr of a command that talks to one node.
+type nodeAddress struct {
+	given    string
+	resolver discovery.Resolver
+	cmd      *cobra.Command
+
+	resolved string
+	answered bool
+}
+
+// add adds the flag to a command that needs the given port.
+func (a *nodeAddress) add(cmd *cobra.Command, port discovery.Port) {
+	a.cmd, a.resolver.Accept = cmd, []discovery.Port{port}
+	cmd.Flags().StringVar(&a.given, "addr", "", "any client port of any node, HOST:PORT"+addressDefault)
+}
+
+// get returns the address. The first call resolves it, so a command that needs no node contacts none.
+func (a *nodeAddress) get() string {
+	if a.resolved == "" {
+		a.resolve(a.cmd.Context())
+	}
+	return a.resolved
+}
+
+// resolve resolves the address, unless the node has answered an earlier call.
+func (a *nodeAddress) resolve(ctx context.Context) {
+	if a.answered {
+		return
+	}
+	var given []string
+	if a.given != "" {
+		given = []string{a.given}
+	}
+	addresses, answered := resolveAddresses(ctx, a.cmd.ErrOrStderr(), a.resolver, given)
+	a.resolved, a.answered = addresses[0], answered
+}

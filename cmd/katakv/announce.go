@@ -1,0 +1,46 @@
+package main
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"net"
+
+	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// announcer builds the announcements by which commands find one client port of this node from another.
+type announcer struct {
+	node      *node.Node
+	process   string
+	addresses map[discovery.Port][]string
+}
+
+func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
+	a := &announcer{node: n, process: rand.Text(), addresses: map[discovery.Port][]string{}}
+	for kind, listener := range map[discovery.Port]net.Listener{
+		discovery.Cluster: ports.cluster, discovery.Plain: ports.plain, discovery.HTTP: ports.http,
+	} {
+		advertised := addressOf(ports.advertised, kind)
+		a.addresses[kind] = []string{advertised}
+		if listening := port(listener.Addr().String()); listening != port(advertised) {
+			a.addresses[kind] = append(a.addresses[kind], ":"+listening)
+		}
+	}
+	return a
+}
+
+// of returns the function that encodes the current announcement of a port.
+func (a *announcer) of(kind discovery.Port) func() string {
+	return func() string {
+		announcement := discovery.Announcement{Port: kind, Process: a.process, Addresses: a.addresses}
+		if m := a.node.Topology().Map; m != nil {
+			sum := sha256.Sum256([]byte(m.Cluster.String())) // unauthenticated clients need not learn the id
+			announcement.ClusterTag = hex.EncodeToString(sum[:8])
+			announcement.SeparateDatabase0 = m.Settings.PlainDatabase0 == placement.DatabaseSingle
+		}
+		return announcement.Encode()
+	}
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// exportRequestTimeout bounds the requests of an RDB export that carry no data.
+	exportRequestTimeout = 20 * time.Second
+	// exportProgressInterval is how often an RDB export reports its progress.
+	exportProgressInterval = 200 * time.Millisecond
+)
+
+// noSnapshotError says why a cluster cannot send a consistent snapshot to this machine.
+type noSnapshotError struct{ reason string }
+
+// Error returns the reason.
+func (e *noSnapshotError) Error() string { return e.reason }
+
+// writeRDB writes a consistent snapshot of the cluster to file. If the cluster is too old for that, or only its plain
+// ports can be reached, it warns and reads the keys one by one.
+func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importer.Config) (importer.Progress, error) {
+	progress, err := writeSnapshotRDB(ctx, file, plainAddrs, &c)
+	unavailable, ok := errors.AsType[*noSnapshotError](err)
+	if !ok {
+		return progress, err
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return progress, err
+	}
+	if err := file.Truncate(0); err != nil {
+		return progress, err
+	}
+	if progress, err = importer.SaveFile(ctx, file, c); err == nil {
+		c.OnNote(inconsistentWarning("file", unavailable.reason))
+	}
+	return progress, err
+}
+
+func writeSnapshotRDB(
+	ctx context.Context, file *os.File, plainAddrs []string, c *importer.Config,
+) (importer.Progress, error) {
+	cluster, err := findSnapshotSource(ctx, plainAddrs)
+	if err != nil {
+		return importer.Progress{}, err
+	}
+	cluster.Rate, cluster.SharedRate = c.Rate, true
+	var reported time.Time
+	exported, err := backup.ExportRDB(ctx, file, cluster, backup.ExportOptions{
+		OnRetry: func(err error) { c.OnNote(fmt.Sprintf("The export restarts: %v", err)) },
+		OnProgress: func(e backup.Exported) {
+			if time.Since(reported) >= exportProgressInterval {
+				reported = time.Now()
+				c.OnProgress(exportProgress(e))
+			}
+		},
+	})
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && ctx.Err() == nil {
+		return importer.Progress{}, &noSnapshotError{
+			fmt.Sprintf("a snapshot needs the HTTP ports of all nodes (%v). %s", failed, openHTTPAdvice),
+		}
+	}
+	for _, sentence := range exported.LeftOut {
+		c.OnNote("LEFT OUT: " + sentence)
+	}
+	return exportProgress(exported), err
+}
+
+const openHTTPAdvice = "Run the export where it can reach them, or stop the writers first"
+
+// findSnapshotSource returns a client for the HTTP port of the first node that answers there.
+func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.BackupClient, error) {
+	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.HTTP}, TLS: accessOf(ctx).tls}
+	var failure error = &noSnapshotError{
+		"a snapshot needs nodes of this release, and their HTTP ports. " + openHTTPAdvice,
+	}
+	for i, found := range resolver.ResolveAll(ctx, plainAddrs) {
+		if found.Address == plainAddrs[i] {
+			continue
+		}
+		client := adminapi.BackupClient{Address: found.Address, Timeout: exportRequestTimeout}
+		cluster, err := client.Look(ctx)
+		if err == nil && cluster.FeatureLevel < command.SnapshotLevel {
+			return client, &noSnapshotError{levelReason(cluster.FeatureLevel)}
+		}
+		if refused, _ := adminapi.Refused(err); !refused { // the export retries other errors, such as an election
+			return client, nil
+		}
+		failure = err
+	}
+	return adminapi.BackupClient{}, failure
+}
+
+func exportProgress(e backup.Exported) importer.Progress {
+	return importer.Progress{Phase: importer.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
+}

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	takeSnapshotPath = "/v1/snapshot"
+	sendSnapshotPath = "/v1/snapshot/shards"
+)
+
+// mayReadEverything reports whether a user can read every key through the Redis ports. A snapshot reveals no more.
+func mayReadEverything(user *access.User) bool {
+	return user.MayRunOnAll("dump") && user.MayRun("scan")
+}
+
+// takeSnapshot lets the leaders pin a consistent snapshot, and answers with the nodes that have it.
+func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) {
+	liftDeadlines(w)
+	id, pinned, err := b.backend.TakeSnapshot(r.Context())
+	if err != nil {
+		writeFailure(w, err)
+		return
+	}
+	addresses := make(map[katakv.NodeID]string)
+	nodes := b.backend.Topology().Map.Nodes
+	for i := range nodes {
+		addresses[nodes[i].ID] = nodes[i].Addresses.HTTP
+	}
+	snapshot := backup.Snapshot{ID: id, Shards: make([]backup.PinnedShard, len(pinned))}
+	for i, p := range pinned {
+		snapshot.Shards[i] = backup.PinnedShard{Shard: p.Shard, Index: p.Index, Address: addresses[p.Node]}
+	}
+	writeJSON(w, http.StatusOK, snapshot)
+}
+
+// sendSnapshot streams the shards that this node has pinned, in the format of backup.SendSnapshot.
+func (b *backups) sendSnapshot(w http.ResponseWriter, r *http.Request) {
+	id, err := strconv.ParseInt(r.URL.Query().Get("id"), 10, 64)
+	if err != nil || id <= 0 {
+		writeCode(w, katakv.CodeInvalid, "id is missing or invalid: use the one that POST "+takeSnapshotPath+" returns")
+		return
+	}
+	request := backup.SnapshotRequest{ID: command.SnapshotID(id)}
+	if user := auth.UserOf(r.Context()); !user.MayRunOnAll("save") && !user.MayRun("function|dump") {
+		request.WithoutFunctions = lacks(user, "function|dump")
+	}
+	sendShards(w, r, 1, func(shards []katakv.ShardID, rate int, out io.Writer) error {
+		request.Shards, request.BytesPerSecond = shards, rate
+		return b.backend.SendSnapshot(r.Context(), request, out)
+	})
+}

@@ -1,0 +1,158 @@
+package discovery
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// probeRequest has no Host header, which a Redis would log as an attack.
+	probeRequest = "GET /healthz HTTP/1.0\r\n\r\n"
+
+	// probeTimeout bounds the delay that a hung node adds to a command. It covers a TLS handshake across continents.
+	probeTimeout = 3 * time.Second
+
+	// maxProbeBytes bounds the response headers. Those of a node take less than 1 KiB.
+	maxProbeBytes = 64 << 10
+
+	// tlsRefusal is part of what every client port answers to a client without TLS, if it requires TLS.
+	tlsRefusal = "speaks TLS only"
+)
+
+// Resolver finds ports of nodes.
+type Resolver struct {
+	// Accept lists the ports that the command can use. Addresses of other ports are resolved to the first one.
+	Accept []Port
+	// TLS is nil for connections without TLS.
+	TLS *tls.Config
+	// SameNode rejects the ports of other nodes of the cluster, to which a load balancer or port mapping may lead.
+	SameNode bool
+}
+
+// Result is the outcome of resolving one address.
+type Result struct {
+	// Address is the address to use. It is never empty if the given one was not.
+	Address string
+	// Answered is false if nothing accepted a connection at the given address, so a later attempt may find out more.
+	Answered bool
+	// Problem says why Address is probably unusable; nil if nothing suggests that.
+	Problem error
+}
+
+// ResolveAll resolves addresses to ports of one kind. If they are already of one accepted kind, none is replaced.
+func (r Resolver) ResolveAll(ctx context.Context, addresses []string) []Result {
+	answers := make([]answer, len(addresses))
+	each(addresses, func(i int) { answers[i] = r.probe(ctx, addresses[i]) })
+	var kinds []Port
+	for _, a := range answers {
+		if a.announced && !slices.Contains(kinds, a.Port) {
+			kinds = append(kinds, a.Port)
+		}
+	}
+	want := r.Accept[0]
+	if len(kinds) == 1 && slices.Contains(r.Accept, kinds[0]) {
+		want = kinds[0]
+	}
+	results := make([]Result, len(addresses))
+	each(addresses, func(i int) {
+		results[i].Answered = answers[i].connected
+		results[i].Address, results[i].Problem = r.resolve(ctx, addresses[i], answers[i], want)
+	})
+	return results
+}
+
+func each(addresses []string, do func(i int)) {
+	var group sync.WaitGroup
+	for i := range addresses {
+		group.Go(func() { do(i) })
+	}
+	group.Wait()
+}
+
+// resolve returns the address of the wanted port, or the given address if there is no better one.
+func (r Resolver) resolve(ctx context.Context, given string, a answer, want Port) (string, error) {
+	switch {
+	case a.needsTLS && a.speaksHTTP != (want == HTTP): // the command could not parse the refusal
+		return given, fmt.Errorf("%s requires TLS: name the CA certificate with --tls-ca", given)
+	case !a.announced || a.Port == want:
+		return given, nil
+	case a.SeparateDatabase0 && a.Port != HTTP && want != HTTP: // the other Redis port has other keys
+		return given, nil
+	}
+	tried := candidates(given, a.Addresses[want])
+	for _, address := range tried {
+		if b := r.probe(ctx, address); b.announced && b.Port == want && r.same(a.Announcement, b.Announcement) {
+			return address, nil
+		}
+	}
+	return given, fmt.Errorf("%s is the %s port of a node whose %s port is not reachable at %s: "+
+		"give the address of the %[3]s port", given, a.Port, want, strings.Join(tried, " or "))
+}
+
+func (r Resolver) same(a, b Announcement) bool {
+	return a.Process == b.Process || !r.SameNode && a.ClusterTag != "" && a.ClusterTag == b.ClusterTag
+}
+
+// candidates returns where an announced port may be. The given host comes first, because it is known to be reachable
+// and to match the node's certificate.
+func candidates(given string, announced []string) []string {
+	givenHost, _, _ := net.SplitHostPort(given) // valid: it was dialled
+	var near, far []string
+	for _, address := range announced {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil {
+			continue
+		}
+		near = append(near, net.JoinHostPort(givenHost, port))
+		if host != "" && host != givenHost {
+			far = append(far, address)
+		}
+	}
+	return append(near, far...)
+}
+
+// answer is what a probe found at an address.
+type answer struct {
+	connected, speaksHTTP, needsTLS, announced bool
+	Announcement
+}
+
+// probe asks an address for its announcement. It reports no errors: the command will meet and report them.
+func (r Resolver) probe(ctx context.Context, address string) answer {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	dial := new(net.Dialer).DialContext
+	if r.TLS != nil {
+		dial = (&tls.Dialer{Config: r.TLS}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", address)
+	if err != nil {
+		failed, ok := errors.AsType[*net.OpError](err)
+		return answer{connected: !ok || failed.Op != "dial"} // otherwise the TLS handshake failed
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	a := answer{connected: true}
+	if _, err := io.WriteString(conn, probeRequest); err != nil {
+		return a
+	}
+	var received strings.Builder
+	in := bufio.NewReader(io.TeeReader(io.LimitReader(conn, maxProbeBytes), &received))
+	response, err := http.ReadResponse(in, nil)
+	a.needsTLS = r.TLS == nil && strings.Contains(received.String(), tlsRefusal)
+	if err == nil {
+		a.speaksHTTP = true
+		a.Announcement, a.announced = decode(response.Header.Get(Header))
+	}
+	return a
+}

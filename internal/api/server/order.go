@@ -1,0 +1,86 @@
+package server
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Package pipeline keeps the order within a batch. But a pipeline may consist of several batches, so after a write has
+// failed the connection also refuses the writes that the client has sent before it could know of the failure.
+
+// maxInterruption limits for how long a connection refuses writes after a failed one. Usually it accepts them again as
+// soon as all its input is answered, but a connection that many callers share may never be idle.
+const maxInterruption = time.Second
+
+// order returns the order in which the connection's commands take effect.
+func (c *conn) order(topology *router.Topology) router.Order {
+	switch setting := topology.Map.Settings.PipelineOrder; {
+	case !c.writesAnywhere(topology):
+		return router.Unordered
+	case c.server.clustered(), setting == placement.PipelinePerShard:
+		return router.OrderPerShard
+	case setting == placement.PipelineStrict:
+		return router.OrderStrict
+	}
+	return router.OrderExceptBulk
+}
+
+// runInOrder executes a batch, unless its writes would overtake one that has failed.
+func (c *conn) runInOrder(batch router.Batch, topology *router.Topology) {
+	if c.interrupted() && anyWrites(batch.Calls) {
+		batch.Refuse(pipeline.ErrSkipped)
+		return
+	}
+	c.runBatch(batch, topology)
+	c.noteFailures(batch.Calls, topology)
+}
+
+// noteFailures interrupts the pipeline if one of the calls is a write that has failed.
+func (c *conn) noteFailures(calls []router.Call, topology *router.Topology) {
+	if pipeline.Interrupted(calls) && c.order(topology).AcrossShards() {
+		c.interruptedUntil = c.server.config.Now().Add(maxInterruption)
+	}
+}
+
+// interrupted reports whether writes are refused because an earlier one has failed.
+func (c *conn) interrupted() bool {
+	return !c.interruptedUntil.IsZero() && c.server.config.Now().Before(c.interruptedUntil)
+}
+
+// skipsControl reports whether a command outside a batch is refused because it would overtake a failed write.
+func (c *conn) skipsControl(spec *command.Spec) bool {
+	return c.interrupted() && !c.transaction.open &&
+		(spec.Flags.Has(command.SpecWrite) || spec.Name == "publish" || spec.Name == "spublish")
+}
+
+// endInterruption accepts writes again if no more input waits. Call it before the last replies are sent: whatever
+// arrives afterwards may be a retry.
+func (c *conn) endInterruption() {
+	if c.interruptedUntil.IsZero() {
+		return
+	}
+	if !c.interrupted() || !c.parser.Pending() && len(c.backlog.chunks) == 0 && !c.socketHasInput() {
+		c.interruptedUntil = time.Time{}
+	}
+}
+
+// socketHasInput reports whether the kernel has received bytes that the connection has not read.
+func (c *conn) socketHasInput() bool {
+	socket, ok := c.socket()
+	if !ok {
+		return false
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return false
+	}
+	waiting := 0
+	_ = raw.Control(func(fd uintptr) { waiting, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) }) // zero after an error
+	return waiting > 0
+}

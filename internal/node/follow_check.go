@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// identifyTimeout bounds the wait for the nodes that a new setting follow names. A primary that is down is accepted.
+const identifyTimeout = 2 * time.Second
+
+// checkFollow refuses a setting that would close the cluster for writes without making it a working standby.
+func (n *Node) checkFollow(ctx context.Context, change *placement.SetFollow) error {
+	other, err := placement.ParseFollowed(change.Follow)
+	m := n.Topology().Map
+	if err != nil || m.FeatureLevel < placement.ReadOnlyLevel {
+		return nil // a promotion, or a change that the cluster map refuses
+	}
+	if change.Follow == m.Settings.Follow && !change.Resync {
+		return nil
+	}
+	wanted := standby.LinkOf(m)
+	wanted.Follow = change.Follow
+	switch status, err := n.replicator().ReadStatus(ctx, wanted); {
+	case err != nil:
+		return err
+	case status.Promoted:
+		return katakv.Errorf(katakv.CodeInvalid, "this standby is being promoted: "+
+			"finish that with 'katakv set follow=none'")
+	case change.Resync && !status.Stopped:
+		return katakv.Errorf(katakv.CodeInvalid, "replication has not stopped for a change of the primary: "+
+			"there is nothing to resync")
+	case change.Resync, status.Started: // its keys are copies
+		return nil
+	case n.isOwn(ctx, m, other):
+		return katakv.Errorf(katakv.CodeInvalid, "a cluster cannot follow itself: name the plain ports of the "+
+			"primary cluster, and send the command to the standby")
+	}
+	return n.checkEmpty(ctx, m)
+}
+
+// checkEmpty refuses a new standby that has keys, which the base copy would delete.
+func (n *Node) checkEmpty(ctx context.Context, m *placement.Map) error {
+	var queries []command.Operation
+	for i := range m.Shards {
+		if slots := m.Shards[i].Slots; slots != nil {
+			queries = append(queries, command.HoldsKeys(0, slots.First))
+		}
+	}
+	for database := uint8(1); database <= slot.Single; database++ {
+		queries = append(queries, command.HoldsKeys(database, slot.In(database, nil)))
+	}
+	for _, reply := range n.standbyCluster(ctx).Ask(queries) {
+		switch {
+		case reply.Err != nil:
+			return katakv.Errorf(katakv.CodeTryAgain, "check that this cluster is empty: %v", reply.Err)
+		case reply.Int != 0:
+			return katakv.Errorf(katakv.CodeInvalid, "this cluster has keys, and a new standby must be empty: "+
+				"check that the command went to the standby, and empty that with FLUSHALL")
+		}
+	}
+	return nil
+}
+
+// isOwn reports whether any address of another cluster leads to this one.
+func (n *Node) isOwn(ctx context.Context, m *placement.Map, other placement.Followed) bool {
+	for i := range m.Nodes {
+		a := m.Nodes[i].Addresses
+		for _, addr := range []string{a.Plain, a.Cluster, a.HTTP, a.Peer} {
+			if slices.Contains(other.Addrs, addr) {
+				return true
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	source := n.replicator().Source(other)
+	return slices.Contains(source.ClusterIDs(ctx), m.Cluster.String())
+}

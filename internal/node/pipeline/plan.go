@@ -1,0 +1,232 @@
+package pipeline
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// minBulk is the length from which a run of one write command counts as a bulk write. Shorter runs, like a SET of
+	// data and a SET of a flag, often depend on their order. Ordering a longer one would halve its throughput.
+	minBulk = 8
+	// maxWriteStages is how many stages with writes wait for each other before one transaction replaces them. The
+	// transaction replies after one consensus round, but writes twice as many log entries and locks its keys.
+	maxWriteStages = 3
+	// maxStages is the same limit for all stages. Those that only read take a network round trip at most.
+	maxStages = 2 * maxWriteStages
+	// maxJoinedBytes limits the commands of a joined stage, because a transaction logs its values twice.
+	maxJoinedBytes = 1 << 20
+)
+
+// kind is how a stage keeps its calls in order; see the package comment.
+type kind uint8
+
+const (
+	parallel kind = iota
+	serial
+	reads
+	joined
+)
+
+// step is a stage of the first calls of a list.
+type step struct {
+	kind   kind
+	length int
+}
+
+// planner chooses the next stage.
+type planner struct {
+	topology *router.Topology
+	order    router.Order
+	read     katakv.Consistency
+	// maxJoined limits the calls of a joined stage.
+	maxJoined int
+	// anySlot is set if operations may use all slots of their shard.
+	anySlot bool
+}
+
+// NeedsTransaction reports whether an operation is atomic over several slots, and so cannot go to one shard or be
+// divided. Reads such as MGET are validated instead. Blocking commands and those on several streams are not atomic.
+func NeedsTransaction(op *command.Operation) bool {
+	if op.Spec.Join != command.JoinNone {
+		return op.Writes() && op.NeedsOneMoment()
+	}
+	return op.Wait == nil && op.Spec.Group != command.GroupStream && op.Spec.Group != command.GroupKata && !op.OneSlot()
+}
+
+// MayUseOtherKeys reports whether an operation may use keys that it does not name.
+func MayUseOtherKeys(op *command.Operation) bool {
+	return op.MayHaveScripts() || op.Spec.Name == "sort" || op.Spec.Name == "sort_ro"
+}
+
+// plan returns the stage that executes the first calls.
+func (p *planner) plan(calls []router.Call) step {
+	first := p.firstStep(calls)
+	if first.length == len(calls) || p.order == router.Unordered || !p.order.AcrossShards() && first.kind != joined {
+		return first
+	}
+	length := p.joinable(calls)
+	if tail := trailingReads(calls[:length]); tail >= minBulk { // validation is cheaper than locks
+		length -= tail
+	}
+	if length <= first.length || first.length >= max(minBulk, length/2) || !p.worthJoining(calls[:length]) {
+		return first
+	}
+	return step{joined, length}
+}
+
+// firstStep returns the longest stage that needs no transaction, or a transaction of only the first call.
+func (p *planner) firstStep(calls []router.Call) step {
+	switch {
+	case p.isCrossShard(&calls[0]):
+		return step{joined, 1}
+	case len(calls) == 1:
+		return step{parallel, 1}
+	case !p.order.AcrossShards():
+		return step{parallel, p.unorderedRun(calls)}
+	}
+	best := step{parallel, 1}
+	if n := p.shardRun(calls); n > best.length {
+		if best = (step{serial, n}); n == len(calls) {
+			return best
+		}
+	}
+	if n := p.readRun(calls); n > best.length {
+		best = step{reads, n}
+	}
+	if n := p.bulkRun(calls); n > best.length {
+		best = step{parallel, n}
+	}
+	return best
+}
+
+// isCrossShard reports whether a call needs a transaction even if it is alone.
+func (p *planner) isCrossShard(call *router.Call) bool {
+	op := &call.Operation
+	return lacksSlots(call) || p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
+}
+
+// fitsOneEntry reports whether one shard can execute an operation on several slots, as it does one on a single slot.
+// With a request id it cannot: a retry after a split would not find the remembered reply.
+func (p *planner) fitsOneEntry(op *command.Operation) bool {
+	return p.anySlot && op.Once == nil && p.topology.InOneShard(op)
+}
+
+// usesAnySlot reports whether an operation that goes to one shard needs [command.Operation.AnySlot].
+func (p *planner) usesAnySlot(op *command.Operation) bool {
+	return p.anySlot && (MayUseOtherKeys(op) && op.OneSlot() || p.order != router.Unordered && NeedsTransaction(op))
+}
+
+// worthJoining reports whether one transaction executes calls faster than a series of stages.
+func (p *planner) worthJoining(calls []router.Call) bool {
+	for stages, writing := 1, 0; len(calls) > 0; stages++ {
+		next := p.firstStep(calls)
+		if lastWrite(calls[:next.length]) >= 0 {
+			writing++
+		}
+		if next.kind == joined || stages > maxStages || writing > maxWriteStages {
+			return true
+		}
+		calls = calls[next.length:]
+	}
+	return false
+}
+
+// joinable returns how many of the first calls can share a transaction.
+func (p *planner) joinable(calls []router.Call) int {
+	size := 0
+	return leading(calls[:min(len(calls), p.maxJoined)], func(call *router.Call) bool {
+		op := &call.Operation
+		size += op.Bytes()
+		if op.Spec.Flags.Has(command.SpecScript) { // the source is not logged
+			source, _ := op.Script()
+			size -= len(source)
+		} else if op.NumKeys() == 0 || op.Spec.Group == command.GroupKata {
+			return false
+		}
+		return size <= maxJoinedBytes && op.Once == nil && op.Spec.AllowedInTransaction() && op.Transaction() == nil
+	})
+}
+
+// shardRun returns how many of the first calls go to the same shard.
+func (p *planner) shardRun(calls []router.Call) int {
+	first, _ := p.topology.ShardAt(calls[0].Operation.Slot())
+	return leading(calls, func(call *router.Call) bool {
+		op := &call.Operation
+		shard, _ := p.topology.ShardAt(op.Slot())
+		return shard == first && (op.OneSlot() || NeedsTransaction(op)) && !p.isCrossShard(call)
+	})
+}
+
+// readRun returns how many of the first calls are reads that can be validated.
+func (p *planner) readRun(calls []router.Call) int {
+	return leading(calls, func(call *router.Call) bool {
+		op := &call.Operation
+		return !op.Writes() && !op.PerShard && !op.UsesKeyspace() && !p.isCrossShard(call)
+	})
+}
+
+// bulkRun returns how many of the first calls may run on their shards in parallel: a long run of one write command,
+// commands that the client lets each shard execute independently, or writes with request ids, which a client retries in
+// any order.
+func (p *planner) bulkRun(calls []router.Call) int {
+	first := &calls[0].Operation
+	if p.order == router.OrderStrict || !first.Writes() && !first.PerShard {
+		return 0
+	}
+	n := leading(calls, func(call *router.Call) bool {
+		op := &call.Operation
+		return (sameCommand(op, first) || op.Once != nil && first.Once != nil) && !p.isCrossShard(call)
+	})
+	if n < minBulk && !first.PerShard {
+		return 0
+	}
+	return n
+}
+
+func sameCommand(a, b *command.Operation) bool {
+	scriptA, _ := a.Script()
+	scriptB, _ := b.Script()
+	return a.Spec == b.Spec && a.PerShard == b.PerShard && bytes.Equal(scriptA, scriptB)
+}
+
+// unorderedRun returns how many of the first calls can be sent together if only the calls on one shard keep their
+// order. A write waits for a read such as MGET before it, because that read may be repeated.
+func (p *planner) unorderedRun(calls []router.Call) int {
+	mayRepeat := false
+	return leading(calls, func(call *router.Call) bool {
+		op := &call.Operation
+		mayRepeat = mayRepeat || p.topology.NeedsView(op, p.read)
+		return (!mayRepeat || !op.Writes()) && !p.isCrossShard(call)
+	})
+}
+
+// leading returns how many of the first calls satisfy a condition.
+func leading(calls []router.Call, condition func(*router.Call) bool) int {
+	for i := range calls {
+		if !condition(&calls[i]) {
+			return i
+		}
+	}
+	return len(calls)
+}
+
+// lastWrite returns the position of the last call that writes, or -1.
+func lastWrite(calls []router.Call) int {
+	i := len(calls) - 1
+	for i >= 0 && !calls[i].Operation.Writes() {
+		i--
+	}
+	return i
+}
+
+// trailingReads returns how many calls follow the last write, or zero if there is no write.
+func trailingReads(calls []router.Call) int {
+	if last := lastWrite(calls); last >= 0 {
+		return len(calls) - 1 - last
+	}
+	return 0
+}

@@ -1,0 +1,241 @@
+package pipeline
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// maxTorn is how often reads are sent without locks. The first attempt may only bring the router's versions up to date.
+// Each further one fails only if a key changes within about a round trip.
+const maxTorn = 3
+
+// ErrSkipped is the reply to a command that was not executed because it would have overtaken a failed write.
+var ErrSkipped = katakv.Errorf(katakv.CodeTryAgain,
+	"an earlier write of this pipeline failed, so this command was not executed: send both again")
+
+// Sequence is the execution of one batch. See the package comment.
+type Sequence struct {
+	// batch has the calls from the first one that is still to be executed.
+	batch router.Batch
+	// sent is how many of those calls have been in a stage. They are finished unless they are [router.Call.Postponed],
+	// or scripts that need other slots.
+	sent int
+	// stage is the one under way, and atomic its transaction, if it has one.
+	stage  step
+	atomic *router.Atomic
+	begun  bool
+
+	maxJoined  int // halved when shards refuse a joined stage
+	torn       int // stages in a row whose reads failed validation
+	replyBytes int
+}
+
+// New returns the sequence for a batch. Blocking commands and reads of streams in several slots do not belong here.
+func New(batch router.Batch) Sequence {
+	return Sequence{batch: batch, maxJoined: len(batch.Calls)}
+}
+
+// Next returns the next stage, or false once the batch has its replies. The previous stage must have its replies. The
+// calls of a stage are a slice of those of the batch.
+//
+// If the replies exceed [katakv.MaxReplyBytes], the remaining calls are [router.Call.Postponed]: the caller delivers
+// the replies before them, and then sends them again.
+func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more bool) {
+	if !s.begun {
+		s.begun = true
+		if s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil ||
+			topology.Map.FeatureLevel < command.PartsLevel {
+			stage, s.batch.Calls = s.batch, nil
+			return stage, true
+		}
+		if topology.Map.Settings.Closed() { // clients cannot write, and nothing can be locked
+			s.batch.Order, s.maxJoined = min(s.batch.Order, router.OrderPerShard), 1
+		}
+	} else if len(s.batch.Calls) > 0 {
+		s.finishStage()
+	}
+	if len(s.batch.Calls) == 0 {
+		return stage, false
+	}
+	p := planner{
+		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
+		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= command.PatchLevel,
+	}
+	s.stage = s.plan(&p)
+	return s.beginStage(&p), true
+}
+
+// plan chooses the next stage. Reads whose keys change all the time lock them.
+func (s *Sequence) plan(p *planner) step {
+	calls := s.batch.Calls
+	if n := leading(calls[:s.sent], s.unfinished); n < s.sent {
+		calls = calls[:n]
+	}
+	view := p.topology.NeedsView(&calls[0].Operation, s.batch.Read)
+	if s.torn >= maxTorn || view && s.torn == 0 && s.batch.TornReads.ShouldLock() {
+		if view && s.torn > 0 {
+			s.batch.TornReads.Note(true)
+		}
+		if n := p.joinable(calls[:p.readRun(calls)]); n > 1 || view {
+			return step{joined, max(n, 1)}
+		}
+	}
+	return p.plan(calls)
+}
+
+func (s *Sequence) beginStage(p *planner) router.Batch {
+	stage := s.batch
+	stage.Calls = stage.Calls[:s.stage.length]
+	for i := range stage.Calls[:min(s.sent, len(stage.Calls))] {
+		call := &stage.Calls[i]
+		*call = router.Call{Operation: call.Operation, Tracked: call.Tracked}
+	}
+	for i := range stage.Calls {
+		op := &stage.Calls[i].Operation
+		op.AnySlot = s.stage.kind != joined && p.usesAnySlot(op)
+	}
+	s.sent, s.atomic = max(s.sent, len(stage.Calls)), nil
+	switch s.stage.kind {
+	case serial:
+		stage.Serial = true
+	case reads:
+		stage.Dated = stage.Read.Level == katakv.LevelStrong
+	case joined:
+		first := &stage.Calls[0].Operation
+		s.atomic = &router.Atomic{Once: first.Once, Pipeline: len(stage.Calls) > 1}
+		stage.Atomic, first.Once = s.atomic, nil
+	}
+	return stage
+}
+
+// finishStage decides which replies of the stage stand, and moves on to the first call without one.
+func (s *Sequence) finishStage() {
+	calls := s.batch.Calls[:s.stage.length]
+	for i := range calls {
+		calls[i].Operation.AnySlot = false // the next stage may have another map
+	}
+	if s.atomic == nil {
+		s.validate(calls)
+	} else if err := s.atomic.Err; err != nil && len(calls) > 1 && !Interrupts(err) {
+		// The reason, such as a full database, may not hold for every command.
+		s.maxJoined = len(calls) / 2
+		postpone(calls)
+		return
+	}
+	if s.batch.Order.AcrossShards() && Interrupted(calls) {
+		s.halt()
+	}
+	done := 0
+	if s.atomic != nil { // its replies are final, whatever they say
+		done, s.torn = len(calls), 0
+	}
+	done += leading(s.batch.Calls[done:s.sent], func(call *router.Call) bool { return !s.unfinished(call) })
+	if done > 0 {
+		s.maxJoined = min(2*s.maxJoined, len(s.batch.Calls))
+	}
+	s.batch.Calls, s.sent = s.batch.Calls[done:], s.sent-done
+	if len(s.batch.Calls) > 0 {
+		s.limitReplies(calls)
+	}
+}
+
+// validate postpones the reads of a stage that may be out of order, or that follow a call which must be repeated.
+//
+// Keys that did not change since the stage was sent had their values at that time. A read that finds a newer value
+// takes effect when its shard executed it, so only reads that the shard executed with it or later may follow.
+func (s *Sequence) validate(calls []router.Call) {
+	valid := leading(calls, func(call *router.Call) bool {
+		return !s.unfinished(call) && (!call.Torn || call.Reply.Err != nil)
+	})
+	if valid == len(calls) || !calls[valid].Torn {
+		if s.torn = 0; len(calls[0].Parts) > 0 {
+			s.batch.TornReads.Note(false)
+		}
+	} else {
+		s.torn++
+		newer := calls[valid].Served // empty if the read has several shards
+		valid += leading(calls[valid:], func(call *router.Call) bool {
+			return newer.Index != 0 && call.Served.Shard == newer.Shard && call.Served.Index >= newer.Index &&
+				!s.unfinished(call)
+		})
+		if valid < len(calls) && !s.unfinished(&calls[valid]) {
+			postpone(calls[valid : valid+1])
+		}
+	}
+	for i := len(calls) - 1; i > valid && (s.unfinished(&calls[i]) || !calls[i].Operation.Writes()); i-- {
+		if !lacksSlots(&calls[i]) && (s.torn > 0 || s.batch.Order.AcrossShards()) {
+			postpone(calls[i : i+1])
+		}
+	}
+	for i := range calls {
+		calls[i].Torn = false
+	}
+}
+
+// halt refuses the calls that are still to be executed, up to the last write: they would overtake a write that has
+// failed, or that may yet take effect.
+func (s *Sequence) halt() {
+	end := lastWrite(s.batch.Calls) + 1
+	for i := range s.batch.Calls[:end] {
+		if call := &s.batch.Calls[i]; i >= s.sent || s.unfinished(call) {
+			call.Reply = command.ErrorReply(ErrSkipped)
+		}
+	}
+	s.sent = max(s.sent, end)
+}
+
+// limitReplies counts the replies of a stage, and ends the sequence if they take too much memory.
+func (s *Sequence) limitReplies(stage []router.Call) {
+	for i := range stage {
+		s.replyBytes += stage[i].Reply.Bytes()
+	}
+	if s.replyBytes <= katakv.MaxReplyBytes || s.batch.Order == router.Unordered && s.torn > 0 {
+		return
+	}
+	for i := range s.batch.Calls {
+		if i >= s.sent || s.unfinished(&s.batch.Calls[i]) {
+			postpone(s.batch.Calls[i : i+1])
+		}
+	}
+	s.batch.Calls = nil
+}
+
+// unfinished reports whether a call that was in a stage must be in another one.
+func (s *Sequence) unfinished(call *router.Call) bool {
+	return call.Postponed() || s.batch.Mode == router.Forward && lacksSlots(call)
+}
+
+// lacksSlots reports whether a call is a command whose shard has found that it needs the keys of other shards.
+func lacksSlots(call *router.Call) bool {
+	return call.Reply.LacksSlots() && call.Operation.Transaction() == nil
+}
+
+func postpone(calls []router.Call) {
+	for i := range calls {
+		calls[i].Postpone()
+	}
+}
+
+// Interrupts reports whether later writes of a pipeline must be skipped after a write has failed with an error. That is
+// the case if the client will retry the write, or if it may still take effect. Errors that Redis also returns do not
+// interrupt a pipeline.
+func Interrupts(err *katakv.Error) bool {
+	switch err.Code {
+	case katakv.CodeTryAgain, katakv.CodeClusterDown, katakv.CodeNotLeader, katakv.CodeLoading, katakv.CodeUnknown,
+		katakv.CodeInternal:
+		return true
+	}
+	return false
+}
+
+// Interrupted reports whether one of the calls is a write whose error [Interrupts] its pipeline.
+func Interrupted(calls []router.Call) bool {
+	for i := range calls {
+		call := &calls[i]
+		if call.Reply.Kind == command.ReplyError && call.Operation.Writes() && Interrupts(call.Reply.Err) {
+			return true
+		}
+	}
+	return false
+}

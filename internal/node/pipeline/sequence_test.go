@@ -1,0 +1,222 @@
+package pipeline_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+var ranges = slot.Split(3)
+
+func topologyAt(level katakv.FeatureLevel) *router.Topology {
+	m := &placement.Map{FeatureLevel: level, Shards: []placement.Shard{{ID: katakv.MetaShard}}}
+	for i := range ranges {
+		m.Shards = append(m.Shards, placement.Shard{ID: katakv.ShardID(i + 1), Slots: &ranges[i]})
+	}
+	return router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 })
+}
+
+// parse returns the calls of commands that are separated by semicolons. The words A, B and C are keys of the first,
+// second and third shard, and A2 is a key in another slot of the first.
+func parse(t *testing.T, text string) (calls []router.Call) {
+	t.Helper()
+	keys := map[string]slot.Range{
+		"A": {First: 0, Last: 99}, "A2": {First: 100, Last: 199}, "B": ranges[1], "C": ranges[2],
+	}
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, ";"), ";") {
+		var args [][]byte
+		for _, word := range strings.Fields(line) {
+			if slots, isKey := keys[word]; isKey {
+				word = slots.Key(word)
+			}
+			args = append(args, []byte(word))
+		}
+		op, err := command.Parse(args)
+		if err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		calls = append(calls, router.Call{Operation: op})
+	}
+	return calls
+}
+
+// fault changes the replies of a stage, which has a number from zero on.
+type fault func(number int, stage *router.Batch)
+
+// run executes a batch, in which every command succeeds unless spoil says otherwise. It describes the stages.
+func run(topology *router.Topology, batch router.Batch, spoil fault) string {
+	var stages []string
+	sequence := pipeline.New(batch)
+	for stage, more := sequence.Next(topology); more && len(stages) < 50; stage, more = sequence.Next(topology) {
+		kind := "parallel"
+		switch {
+		case stage.Atomic != nil:
+			kind = "joined"
+		case stage.Serial:
+			kind = "serial"
+		case stage.Dated:
+			kind = "reads"
+		}
+		for i := range stage.Calls {
+			call := &stage.Calls[i]
+			call.Reply = command.OKReply()
+			if shard, _ := topology.ShardAt(call.Operation.Slot()); topology.InOneShard(&call.Operation) {
+				call.Served = katakv.Served{Shard: shard.ID, Index: 1}
+			} else {
+				call.Parts = []katakv.Served{{Shard: shard.ID, Index: 1}}
+			}
+		}
+		if spoil != nil {
+			spoil(len(stages), &stage)
+		}
+		stages = append(stages, fmt.Sprint(kind, " ", len(stage.Calls)))
+	}
+	return strings.Join(stages, ", ")
+}
+
+func TestStages(t *testing.T) {
+	sets, gets := strings.Repeat("set A 1; set B 1;", 5), strings.Repeat("get A; get B;", 5)
+	for _, tt := range []struct {
+		order      router.Order
+		text, want string
+	}{
+		{router.OrderExceptBulk, "hset A f v; lpush B 1", "parallel 1, parallel 1"},
+		{router.OrderExceptBulk, "set A 1; get A2; incr A; set B 1", "serial 3, parallel 1"},
+		{router.OrderExceptBulk, "set A 1; set B 1; set C 1; set A 1", "joined 4"},
+		{router.OrderExceptBulk, "del A B; set C 1; del A B; set C 1", "joined 4"},
+		{router.OrderExceptBulk, "mset A 1 A2 1; rename A A2; get A", "serial 3"},
+		{router.OrderExceptBulk, "eval x 2 A B; eval x 2 A B", "joined 2"},
+		{router.OrderExceptBulk, "eval x 1 A; eval y 1 A", "serial 2"},
+		{router.OrderExceptBulk, strings.Repeat("eval x 1 A; eval x 1 B;", 4), "parallel 8"},
+		{router.OrderExceptBulk, strings.Repeat("eval x 1 A; eval y 1 B;", 4), "joined 8"},
+		{router.OrderExceptBulk, gets, "reads 10"},
+		{router.OrderExceptBulk, "del A B; incr C;" + gets, "joined 2, reads 10"},
+		{router.OrderExceptBulk, sets, "parallel 10"},
+		{router.OrderExceptBulk, sets + "lpush C 1", "parallel 10, parallel 1"},
+		{router.OrderExceptBulk, strings.Repeat(sets+"incr C;", 3), "joined 33"},
+		{router.OrderExceptBulk, "kata each del A B; kata each del A B", "parallel 2"},
+		{router.OrderExceptBulk, strings.Repeat("kata once x incr A; kata once y lpush B 1;", 4), "parallel 8"},
+		{router.OrderExceptBulk, "kata once x del A A2; del A B", "joined 1, joined 1"},
+		{router.OrderStrict, sets, "joined 10"},
+		{router.OrderPerShard, "set A 1; lpush B 1; get C; del A B; set C 1", "parallel 3, joined 2"},
+		{router.Unordered, "del A B; mget A B; get C; set A 1", "parallel 3, parallel 1"},
+	} {
+		got := run(topologyAt(katakv.MaxFeatureLevel), router.Batch{Order: tt.order, Calls: parse(t, tt.text)}, nil)
+		if got != tt.want {
+			t.Errorf("order %d, %s: got %s, want %s", tt.order, tt.text, got, tt.want)
+		}
+	}
+}
+
+// Nodes of earlier releases understand every stage.
+func TestLowerFeatureLevels(t *testing.T) {
+	for level, want := range map[katakv.FeatureLevel]string{9: "parallel 3", 10: "joined 3"} {
+		batch := router.Batch{Order: router.OrderStrict, Calls: parse(t, "del A A2; eval x 1 A; get A")}
+		got := run(topologyAt(level), batch, func(_ int, stage *router.Batch) {
+			if stage.Calls[0].Operation.AnySlot || stage.Calls[1].Operation.AnySlot {
+				t.Errorf("level %d: an operation may use any slot", level)
+			}
+		})
+		if got != want {
+			t.Errorf("level %d: got %s, want %s", level, got, want)
+		}
+	}
+}
+
+func failing(number, call int, err *katakv.Error) fault {
+	return func(n int, stage *router.Batch) {
+		if n == number {
+			stage.Calls[call].Reply = command.ErrorReply(err)
+		}
+	}
+}
+
+// tearing marks a call as torn in the first stages that lock nothing.
+func tearing(stages, call int) fault {
+	return func(n int, stage *router.Batch) {
+		stage.Calls[min(call, len(stage.Calls)-1)].Torn = n < stages && stage.Atomic == nil
+	}
+}
+
+func TestRepetitionsAndFailures(t *testing.T) {
+	unknown, down := katakv.Errorf(katakv.CodeUnknown, "x"), katakv.Errorf(katakv.CodeClusterDown, "x")
+	full, wrongType := katakv.Errorf(katakv.CodeFull, "x"), katakv.Errorf(katakv.CodeWrongType, "x")
+	for _, tt := range []struct {
+		name, text string
+		spoil      fault
+		// want describes the stages, and errors the replies: - is none, and s is [pipeline.ErrSkipped].
+		want, errors string
+	}{
+		{"unknown write", "set A 1; get B; set C 1; get B", failing(0, 0, unknown), "parallel 1, parallel 1", "uss-"},
+		{"failed read", "get A; set B 1", failing(0, 0, down), "parallel 1, parallel 1", "c-"},
+		{"error of Redis", "incr A; set B 1", failing(0, 0, wrongType), "parallel 1, parallel 1", "w-"},
+		{"unavailable shard", "del A B; set C 1; kata once x incr A", func(_ int, stage *router.Batch) {
+			stage.Refuse(down)
+		}, "joined 2", "ccs"},
+		{"full database", "del A B; del A B; set C 1; del A B", func(_ int, stage *router.Batch) {
+			for i := range stage.Calls {
+				if stage.Calls[i].Operation.DenyOOM() {
+					stage.Refuse(full)
+				}
+			}
+		}, "joined 4, joined 2, joined 2, parallel 1, joined 1", "--f-"},
+		{"split", "set A 1; set A2 1; set A 2", func(n int, stage *router.Batch) {
+			for i := 1; n == 0 && i < len(stage.Calls); i++ {
+				stage.Calls[i].Postpone()
+			}
+		}, "serial 3, serial 2", "---"},
+		{"undeclared keys", "set A 1; eval x 1 A; get A", failing(0, 1, command.ErrLacksSlots), "serial 3, joined 2", "---"},
+		{
+			"undeclared keys in bulk", strings.Repeat("eval x 1 A; eval x 1 B;", 4), failing(0, 2, command.ErrLacksSlots),
+			"parallel 8, joined 1", "--------",
+		},
+		{"new last value", "get A; get B", tearing(1, 1), "reads 2", "--"},
+		{"new value", "get B; get A; get A2; get B; get C", tearing(1, 1), "reads 5, reads 2", "-----"},
+		{"torn MGET", "get C; mget A B; get C", tearing(1, 1), "reads 3, reads 2", "---"},
+		{"hot MGET", "mget A B", tearing(9, 0), "parallel 1, parallel 1, parallel 1, joined 1", "-"},
+		{"hot GETs", strings.Repeat("get A; get B;", 4), tearing(9, 0), "reads 8, reads 7, reads 6, joined 5", "--------"},
+		{"large replies", "get A; set B 1; set C 1", func(_ int, stage *router.Batch) {
+			stage.Calls[0].Reply = command.BulkReply(make([]byte, katakv.MaxReplyBytes))
+		}, "parallel 1", "-nn"},
+	} {
+		batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, tt.text)}
+		got, errors := run(topologyAt(katakv.MaxFeatureLevel), batch, tt.spoil), ""
+		for i := range batch.Calls {
+			switch err := batch.Calls[i].Reply.Err; err {
+			case nil:
+				errors += "-"
+			case pipeline.ErrSkipped:
+				errors += "s"
+			default:
+				errors += err.Code.String()[:1]
+			}
+		}
+		if got != tt.want || errors != tt.errors {
+			t.Errorf("%s: got %s with errors %s, want %s with %s", tt.name, got, errors, tt.want, tt.errors)
+		}
+	}
+}
+
+// A client whose MGETs keep failing validation soon locks at once, and stops doing so when the keys calm down.
+func TestLocksAtOnceUnderContention(t *testing.T) {
+	var memory router.TornReads
+	count := func(spoil fault, want string) (n int) {
+		for range 100 {
+			batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, "mget A B"), TornReads: &memory}
+			if run(topologyAt(katakv.MaxFeatureLevel), batch, spoil) == want {
+				n++
+			}
+		}
+		return n
+	}
+	if hot, calm := count(tearing(9, 0), "joined 1"), count(nil, "parallel 1"); hot < 90 || calm < 68 {
+		t.Errorf("of 100 reads, %d locked hot keys at once, and %d did not lock calm keys", hot, calm)
+	}
+}

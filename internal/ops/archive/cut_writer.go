@@ -1,0 +1,98 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	// maxCutsBytes limits the cuts that are merged into one object, which a restore has to read as a whole.
+	maxCutsBytes = 256 << 10
+	// deletionsPerCut is how many merged objects are deleted with each new cut: more than are added, and too few to
+	// delay the next cut.
+	deletionsPerCut = 2
+	// maxMerged limits the objects that wait for their deletion, if the store refuses that. Further ones remain.
+	maxMerged = 1024
+)
+
+// CutWriter stores cuts, each as an object of its own: some stores allow only one write a second to a name. To keep the
+// objects few, it then writes the cuts of a minute under the name of the first one, and deletes the others.
+type CutWriter struct {
+	archive *Archive
+	open    Cuts // not merged yet
+	size    int  // of the JSON of the open cuts
+	// merged are the times of objects that are to be deleted, oldest first.
+	merged []time.Time
+	// witness is the time of an object that [CutWriter.Check] expects to find; zero: none was stored. It moves on to
+	// closed, the newest object that no merge will write again, which would hide its loss.
+	witness, closed time.Time
+}
+
+// NewCutWriter returns a writer that has stored nothing.
+func NewCutWriter(a *Archive) *CutWriter { return &CutWriter{archive: a} }
+
+// Add stores a cut. It is not merged with earlier ones unless it is later than those: the clock may have been set back.
+func (w *CutWriter) Add(ctx context.Context, cut Cut, s *Surroundings) error {
+	cut.Time = cut.Time.UTC().Truncate(time.Millisecond)
+	size, err := w.put(ctx, &Cuts{Surroundings: *s, Cuts: []Cut{cut}})
+	if err != nil {
+		return err
+	}
+	if open := w.open.Cuts; len(open) == 0 || !cut.Time.After(open[len(open)-1].Time) ||
+		cut.Time.Sub(open[0].Time) >= cutsPeriod || w.size >= maxCutsBytes || w.open.Epoch != s.Epoch {
+		if w.merge(ctx, cut.Time); len(open) > 0 {
+			w.closed = open[0].Time
+		}
+		w.open, w.size = Cuts{Surroundings: *s}, 0
+	}
+	w.open.Cuts, w.size = append(w.open.Cuts, cut), w.size+size
+	if w.witness.IsZero() {
+		w.witness = cut.Time
+	}
+	for i := 0; i < deletionsPerCut && len(w.merged) > 0 && w.archive.remove(ctx, cutsName(w.merged[0])) == nil; i++ {
+		w.merged = w.merged[1:]
+	}
+	return nil
+}
+
+// merge writes the open cuts as one object. If that fails they remain as they are, which costs only space. So they do
+// if next, the time of the following cut, is not later, since that cut may have taken one of their names.
+func (w *CutWriter) merge(ctx context.Context, next time.Time) {
+	open := w.open.Cuts
+	if len(open) < 2 || !next.After(open[len(open)-1].Time) || len(w.merged) >= maxMerged {
+		return
+	}
+	if _, err := w.put(ctx, &w.open); err == nil {
+		for _, cut := range open[1:] {
+			w.merged = append(w.merged, cut.Time)
+		}
+	}
+}
+
+func (w *CutWriter) put(ctx context.Context, cuts *Cuts) (size int, err error) {
+	body, err := json.Marshal(cuts)
+	if err != nil {
+		return 0, fmt.Errorf("encode a cut: %w", err)
+	}
+	_, err = w.archive.put(ctx, cutsName(cuts.Cuts[0].Time), body)
+	return len(body), err
+}
+
+// Check checks with one request that the store still has an object that this writer had stored by the time of the last
+// call. If it has not, the error wraps [ErrLost].
+func (w *CutWriter) Check(ctx context.Context) error {
+	if w.witness.IsZero() {
+		return nil
+	}
+	_, err := w.archive.get(ctx, cutsName(w.witness))
+	switch err = w.archive.asLoss(ctx, err); {
+	case err == nil && !w.closed.IsZero():
+		w.witness = w.closed
+	case errors.Is(err, ErrLost):
+		*w = CutWriter{archive: w.archive}
+	}
+	return err
+}

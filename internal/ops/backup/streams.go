@@ -1,0 +1,209 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has [command.SnapshotLevel].
+type SnapshotSource interface {
+	Source
+	// TakeSnapshot lets the nodes pin a consistent snapshot of all shards.
+	TakeSnapshot(ctx context.Context) (*Snapshot, error)
+	// OpenSnapshot lets a node send the shards that it has pinned, as [SendSnapshot] writes them. The stream ends with
+	// ctx. nodes is how many nodes send at the same time.
+	OpenSnapshot(
+		ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, nodes int,
+	) (io.ReadCloser, error)
+}
+
+// streams are the open streams of all nodes. Together they have every slot exactly once.
+type streams struct {
+	all    []*stream
+	cancel context.CancelFunc
+	// consistent is set if they are one snapshot. Then functions are the function libraries of that snapshot.
+	consistent bool
+	functions  Extras
+}
+
+// stream is the stream of one node.
+type stream struct {
+	address   string
+	shards    []katakv.ShardID
+	in        io.ReadCloser
+	heads     []Head
+	functions Extras
+}
+
+// retry calls attempt until it succeeds, fails with a [FinalError], or has failed maxAttempts times.
+func retry(ctx context.Context, onRetry func(error), attempt func() error) error {
+	for n := 1; ; n++ {
+		err := attempt()
+		if _, permanent := errors.AsType[*FinalError](err); err == nil || permanent || ctx.Err() != nil ||
+			n == maxAttempts {
+			return err
+		}
+		if onRetry != nil {
+			onRetry(err)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-clock.After(time.Duration(n) * attemptPause):
+		}
+	}
+}
+
+// openStreams opens a consistent snapshot if the cluster can take one, and otherwise a view of each leader's node. The
+// caller must close the streams.
+func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	s := &streams{cancel: cancel}
+	var err error
+	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= command.SnapshotLevel {
+		err = s.openSnapshot(ctx, snapshots)
+	} else {
+		err = s.openViews(ctx, source, cluster)
+	}
+	if err == nil {
+		err = s.checkCoverage()
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *streams) openViews(ctx context.Context, source Source, cluster *Cluster) error {
+	for address, shards := range cluster.Leaders {
+		s.all = append(s.all, &stream{address: address, shards: shards})
+	}
+	return s.each(func(one *stream) (err error) {
+		if one.in, err = source.Open(ctx, one.address, one.shards); err != nil {
+			return err
+		}
+		return one.readHeads()
+	})
+}
+
+func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error {
+	snapshot, err := source.TakeSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	byAddress, indexes := make(map[string]*stream), make(map[katakv.ShardID]katakv.Index)
+	for _, p := range snapshot.Shards {
+		if byAddress[p.Address] == nil {
+			byAddress[p.Address] = &stream{address: p.Address}
+			s.all = append(s.all, byAddress[p.Address])
+		}
+		byAddress[p.Address].shards, indexes[p.Shard] = append(byAddress[p.Address].shards, p.Shard), p.Index
+	}
+	err = s.each(func(one *stream) (err error) {
+		if one.in, err = source.OpenSnapshot(ctx, one.address, snapshot.ID, one.shards, len(s.all)); err != nil {
+			return err
+		}
+		return one.readSnapshotHeads(indexes)
+	})
+	for _, one := range s.all {
+		if one.functions.Functions != nil || one.functions.LeftOut != nil {
+			s.functions = one.functions
+		}
+	}
+	s.consistent = true
+	return err
+}
+
+func (s *streams) checkCoverage() error {
+	var heads []Head
+	for _, one := range s.all {
+		heads = append(heads, one.heads...)
+	}
+	if err := checkCoverage(heads); err != nil {
+		return fmt.Errorf("shards were split meanwhile: %w", err)
+	}
+	return nil
+}
+
+// each calls do for all streams at the same time. The first failure cancels the others and is returned.
+func (s *streams) each(do func(*stream) error) error {
+	var group sync.WaitGroup
+	var once sync.Once
+	var failure error
+	for _, one := range s.all {
+		group.Go(func() {
+			if err := do(one); err != nil {
+				once.Do(func() { failure = fmt.Errorf("node at %s: %w", one.address, err) })
+				s.cancel()
+			}
+		})
+	}
+	group.Wait()
+	return failure
+}
+
+func (s *streams) close() {
+	for _, one := range s.all {
+		if one.in != nil {
+			_ = one.in.Close() // either everything was read, or the attempt has failed anyway
+		}
+	}
+	s.cancel()
+}
+
+// readJSON reads the next frame, which must be of that kind, and decodes it.
+func (one *stream) readJSON(kind byte, into any) error {
+	frame, err := ReadFrame(one.in, nil)
+	if err != nil {
+		return unexpectedEnd(err)
+	}
+	return frame.decode(kind, into)
+}
+
+// readHeads reads which shards are in the stream.
+func (one *stream) readHeads() error {
+	if err := one.readJSON(kindView, &one.heads); err != nil {
+		return fmt.Errorf("read the list of shards: %w", err)
+	}
+	for _, h := range one.heads {
+		if h.Format > Format {
+			return final(fmt.Errorf("it sends format %d, and this release knows %d: use the release of the nodes",
+				h.Format, Format))
+		}
+	}
+	return nil
+}
+
+// readSnapshotHeads is readHeads for a snapshot, whose shards must be at the confirmed indexes. It also reads the
+// function libraries.
+func (one *stream) readSnapshotHeads(indexes map[katakv.ShardID]katakv.Index) error {
+	if err := one.readHeads(); err != nil {
+		return err
+	}
+	for _, h := range one.heads {
+		if h.Index != indexes[h.Shard] { // a late request of an earlier attempt has replaced the pin
+			return fmt.Errorf("it has %v at index %d, but the snapshot is at %d", h.Shard, h.Index, indexes[h.Shard])
+		}
+	}
+	if err := one.readJSON(kindFunctions, &one.functions); err != nil {
+		return fmt.Errorf("read the function libraries: %w", err)
+	}
+	return nil
+}
+
+// unexpectedEnd replaces io.EOF, where it comes too early, by errCut.
+func unexpectedEnd(err error) error {
+	if errors.Is(err, io.EOF) {
+		return errCut
+	}
+	return err
+}

@@ -1,0 +1,117 @@
+package cuts
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// freezes has the freeze of each attempt at a snapshot. A freeze lasts only as long as the three rounds take, so these
+// limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write is still proposed within its
+// deadline. The last attempts put the snapshot first: a cluster that is that slow must still have backups.
+var freezes = [...]command.SnapshotStep{
+	{Freeze: 400 * time.Millisecond},
+	{Freeze: 800 * time.Millisecond},
+	{Freeze: 800 * time.Millisecond},
+	{Freeze: 1100 * time.Millisecond},
+	{Freeze: 1100 * time.Millisecond},
+	{Freeze: 1100 * time.Millisecond},
+	{Freeze: command.MaxFreeze, Force: true},
+	{Freeze: command.MaxFreeze, Force: true},
+}
+
+// SnapshotAttempts is how many attempts [TakeSnapshot] distinguishes.
+const SnapshotAttempts = len(freezes)
+
+// Freeze returns how long an attempt at a snapshot freezes the shards at most.
+func Freeze(attempt int) time.Duration { return freezes[attempt].Freeze }
+
+// Pinned says which node has pinned a shard's state for a snapshot, and at which index.
+type Pinned struct {
+	Position
+	Node katakv.NodeID `json:"node"`
+}
+
+// Ask sends each operation to the leader of its shard, all at once, and returns the answers in the same order.
+type Ask func([]command.Operation) []Answer
+
+// MissedError says that all shards answered an attempt, but their states are no consistent snapshot. Another attempt
+// may succeed.
+type MissedError struct {
+	Shard  katakv.ShardID
+	Reason string
+}
+
+// Error names the shard and the reason.
+func (e *MissedError) Error() string { return fmt.Sprintf("%v %s", e.Shard, e.Reason) }
+
+// TakeSnapshot makes one attempt to pin the states of all shards at a cut in which no transaction is open. attempt
+// counts from 0 and is below [SnapshotAttempts]. The error is a *[MissedError], or wraps a shard's *katakv.Error.
+func TakeSnapshot(id command.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
+	return drainAndCut(id, attempt, m, command.RoundPin, ask)
+}
+
+// DrainedCutAttempts is how many attempts [TakeDrainedCut] distinguishes. None of them makes a write miss its deadline.
+const DrainedCutAttempts = SnapshotAttempts - 2
+
+// TakeDrainedCut is [TakeSnapshot] for a caller that reads the shards' histories: it pins nothing.
+func TakeDrainedCut(id command.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
+	return drainAndCut(id, attempt, m, command.RoundHold, ask)
+}
+
+func drainAndCut(
+	id command.SnapshotID, attempt int, m *placement.Map, second command.SnapshotRound, ask Ask,
+) ([]Pinned, error) {
+	var shards []Pinned
+	for i := range m.Shards {
+		if s := &m.Shards[i]; s.Slots != nil {
+			shards = append(shards, Pinned{Position: Position{Shard: s.ID, Slots: *s.Slots}})
+		}
+	}
+	var failure error
+	run := func(round command.SnapshotRound) []Answer {
+		step, ops := freezes[attempt], make([]command.Operation, len(shards))
+		step.ID, step.Round = id, round
+		for i := range shards {
+			ops[i] = step.Operation(shards[i].Shard)
+		}
+		answers := ask(ops)
+		for i := range answers {
+			if err := answers[i].Reply.Err; err != nil && failure == nil {
+				failure = fmt.Errorf("%v: %w", shards[i].Shard, err)
+			}
+		}
+		return answers
+	}
+	var pinned []Answer
+	if run(command.RoundDrain); failure == nil {
+		pinned = run(second)
+	}
+	confirmed := run(command.RoundConfirm) // also after a failure: it ends the freeze
+	if failure != nil {
+		return nil, failure
+	}
+	for i := range shards {
+		if reason := shards[i].confirm(&pinned[i], &confirmed[i]); reason != "" {
+			return nil, &MissedError{shards[i].Shard, reason}
+		}
+	}
+	return shards, nil
+}
+
+// confirm fills in where the shard is pinned. If that state is not part of a snapshot, it returns why.
+func (p *Pinned) confirm(pinned, confirmed *Answer) (reason string) {
+	p.Index, p.Node = pinned.Index, pinned.Node
+	switch slots, err := confirmed.Reply.SlotRange(); {
+	case pinned.Reply.Int != 1:
+		return "has an open cross-shard transaction"
+	case err != nil || slots != p.Slots:
+		return "is being split"
+	case pinned.Index == 0 || confirmed.Index != pinned.Index:
+		return "changed before all shards had answered"
+	}
+	return ""
+}

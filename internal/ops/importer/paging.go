@@ -1,0 +1,274 @@
+package importer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// DUMP blocks a Redis for the whole size of a key, so large collections are read in pages. Clients may change the
+// collection meanwhile. Each page is therefore read together with its position in the source's changes, and the changes
+// up to that position are applied to the pages before it. The result is the exact value at the last page's position.
+//
+// Without a stream of changes, as with keyspace events, a hash, set or sorted set has each element as it was at some
+// time during the read, and the change causes another read. A list is accepted only if it has not changed.
+
+const (
+	// pagedBytes is the size from which a collection is read in pages. Its DUMP would take some tens of milliseconds.
+	pagedBytes = 4 << 20
+	// maxDumpBytes is the largest collection that is read by DUMP if pagingAttempts reads in pages were spoiled by
+	// changes. A larger one would block the source for seconds, and its reply could exceed the client's limit.
+	maxDumpBytes   = 256 << 20
+	pagingAttempts = 3
+	// firstPageElements is the size of the first page, as elements may be huge. Later pages adapt to pageBytes.
+	firstPageElements = 4
+	// maxFinishingSteps bounds the reads after the last page that catch up with a collection that keeps changing.
+	maxFinishingSteps = 64
+	// changesTimeout is how long a paged read waits for the changes up to a page.
+	changesTimeout = 10 * time.Second
+)
+
+// errChanged says that a paged read was spoiled by a change that cannot be applied to a partly read collection.
+var errChanged = errors.New("it keeps changing in ways that a read in pages cannot follow")
+
+// collector assembles one type of collection from pages and changes.
+type collector interface {
+	// next returns the commands for the next page of about n elements.
+	next(n int) [][]any
+	// apply applies a replicated command, whose name is in lower case. It returns false if it cannot.
+	apply(name string, args [][]byte) bool
+	// take takes the replies to next, after all changes before them were applied. It reports whether the collection is
+	// complete, or returns errChanged.
+	take(replies []client.Value) (complete bool, err error)
+	// value returns the complete collection.
+	value() *rdb.Value
+}
+
+// readExactly reads a key, and the position in the master's changes at which it had that value. If replaces is set, the
+// caller will write the value, so queued changes that it includes may be dropped.
+func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v value, at followed, err error) {
+	c, err := w.locate(ctx, key)
+	if err == nil {
+		v, at, err = w.readBySize(ctx, c, replaces)
+		c.release()
+	}
+	if err != nil {
+		err = fmt.Errorf("read key %.60q of the source: %w", key.Name, err)
+	}
+	return v, at, err
+}
+
+// readBySize reads a key by DUMP or in pages. DUMP does not block a KataKV cluster, so pages are read from one only if
+// it refuses the DUMP as too large.
+func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v value, at followed, err error) {
+	if c.bytes < pagedBytes {
+		if v, at, err = c.dump(ctx); c.master.Nodes == nil || !isRefusal(err) {
+			return v, at, err
+		}
+	}
+	for range pagingAttempts {
+		if v, at, err = w.readPages(ctx, c, replaces); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	switch changes := errors.Is(err, errChanged); {
+	case changes && (c.master.Nodes != nil || c.bytes > maxDumpBytes):
+		w.noteOnce(c.key, fmt.Sprintf("is too large for DUMP, and %v: pause its writers until it is copied", err))
+	case changes, isRefusal(err) && c.master.Nodes == nil: // Redis 5.0 has no XINFO STREAM FULL
+		w.noteOnce(c.key, fmt.Sprintf("is read by DUMP, which blocks the source meanwhile: %v", err))
+		return c.dump(ctx)
+	}
+	return v, at, err
+}
+
+// noteOnce tells the user about a key, unless that has happened before.
+func (w *worker) noteOnce(key Key, text string) {
+	if w.noted == nil {
+		w.noted = map[Key]bool{}
+	}
+	if !w.noted[key] && len(w.noted) < maxDescribed {
+		w.noted[key] = true
+		w.run.config.OnNote(fmt.Sprintf("key %.60q in database %d %s", key.Name, key.Database, text))
+	}
+}
+
+// pagedRead is one attempt to read a collection in pages.
+type pagedRead struct {
+	*keyConn
+	collector collector
+	kind      string
+	changes   *recording // nil if changes are not applied
+	last      observation
+}
+
+// readPages makes one attempt to read a large key.
+func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (value, followed, error) {
+	first, err := c.observe(ctx)
+	if err != nil {
+		return value{}, followed{}, err
+	}
+	c.positioned = c.positioned && first.history != ""
+	p := &pagedRead{keyConn: c, kind: first.kind}
+	// The feed of a KataKV cluster does not say how a list or stream has changed.
+	tracked := c.positioned && (c.master.Nodes == nil || p.kind != "list" && p.kind != "stream")
+	switch p.kind {
+	case "list":
+		p.collector = &listCollector{key: c.key.Name}
+	case "set", "hash":
+		p.collector, err = newMapCollector(ctx, c, p.kind)
+	case "zset":
+		p.collector = newSortedCollector(c.key.Name, tracked)
+	case "stream":
+		p.collector = &streamCollector{key: c.key.Name}
+	default:
+		return c.readUndivided(ctx, p.kind)
+	}
+	changed := func() (bool, error) { return false, nil }
+	switch {
+	case err != nil:
+	case tracked:
+		p.changes = w.run.queue.record(c.key, replaces)
+		defer p.changes.stop()
+		if c.master.Nodes == nil { // a replicated change that cannot be applied has no offset to tell its age by
+			err = p.reach(ctx, first.offset)
+			p.changes.forget()
+		}
+	case p.kind == "list":
+		changed, err = c.watch(ctx)
+	}
+	if err != nil {
+		return value{}, followed{}, err
+	}
+	return p.collect(ctx, changed)
+}
+
+// readUndivided reads a large key that has no pages. A string that no cluster takes is refused without being read.
+func (c *keyConn) readUndivided(ctx context.Context, kind string) (value, followed, error) {
+	if kind == "string" {
+		o, err := c.observe(ctx, []any{"STRLEN", c.key.Name})
+		if err != nil {
+			return value{}, followed{}, err
+		}
+		if length := o.results[0].value.Int; length > katakv.MaxValueBytes {
+			refusal := katakv.Errorf(katakv.CodeTooLarge, "the string has %d MiB; max-value-bytes is at most %d MiB",
+				length>>20, katakv.MaxValueBytes>>20)
+			return value{refusal: refusal}, followed{}, nil
+		}
+	}
+	return c.dump(ctx)
+}
+
+// collect reads all pages. changed reports whether the result must be rejected.
+func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (value, followed, error) {
+	for n, complete := firstPageElements, false; !complete; {
+		o, err := p.observe(ctx, p.collector.next(n)...)
+		if isRefusal(cmp.Or(err, firstError(o.results))) && n > 1 { // the elements are larger than those before
+			n = 1
+			continue
+		}
+		if err != nil {
+			return value{}, followed{}, err
+		}
+		if o.kind == "none" {
+			v, at := p.valueAt(&o, nil)
+			return v, at, nil
+		}
+		var bytes int
+		if bytes, complete, err = p.add(ctx, &o); err != nil {
+			return value{}, followed{}, err
+		}
+		if bytes < pageBytes/2 {
+			n = min(2*n, pageElements)
+		} else if bytes > 2*pageBytes {
+			n = max(n/2, 1)
+		}
+	}
+	spoiled, err := changed()
+	if err != nil {
+		return value{}, followed{}, err
+	}
+	collection := p.collector.value()
+	if spoiled || len(collection.Elements) == 0 && collection.Stream == nil {
+		return value{}, followed{}, errChanged
+	}
+	v, at := p.valueAt(&p.last, payloadOf(collection))
+	return v, at, nil
+}
+
+// add applies the changes up to a page, and then adds the page. It returns the size of the page.
+func (p *pagedRead) add(ctx context.Context, o *observation) (bytes int, complete bool, err error) {
+	if o.kind != p.kind {
+		return 0, false, errChanged
+	}
+	if err := firstError(o.results); err != nil {
+		return 0, false, err
+	}
+	if p.changes != nil && p.last.kind != "" {
+		if err := p.catchUp(ctx, o); err != nil {
+			return 0, false, err
+		}
+	}
+	p.last = *o
+	replies := make([]client.Value, len(o.results))
+	for i := range replies {
+		replies[i] = o.results[i].value
+		bytes += replySize(&replies[i])
+	}
+	complete, err = p.collector.take(replies)
+	return bytes, complete, err
+}
+
+// catchUp applies the changes between the previous page and another one.
+func (p *pagedRead) catchUp(ctx context.Context, o *observation) error {
+	if o.history != p.last.history {
+		return errChanged
+	}
+	if o.offset == p.last.offset {
+		return nil
+	}
+	if err := p.reach(ctx, o.offset); err != nil {
+		return err
+	}
+	changes, ok := p.changes.take(p.last.offset, o.offset)
+	if !ok {
+		return errChanged
+	}
+	for _, c := range changes {
+		for _, args := range c.commands {
+			name := string(bytes.ToLower(args[0]))
+			// executableNames only change the key's expiry, which is read with every page.
+			if c.history != o.history || !executableNames[name] && !p.collector.apply(name, args[2:]) {
+				return errChanged
+			}
+		}
+	}
+	return nil
+}
+
+// reach waits until the master's changes up to an offset have arrived.
+func (p *pagedRead) reach(ctx context.Context, offset int64) error {
+	limited, cancel := context.WithTimeout(ctx, changesTimeout)
+	defer cancel()
+	if reached, _ := p.master.changes.reach(limited, offset); reached {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return errChanged
+}
+
+func replySize(reply *client.Value) int {
+	size := len(reply.Bytes)
+	for i := range reply.Elems {
+		size += replySize(&reply.Elems[i])
+	}
+	return size
+}

@@ -1,0 +1,33 @@
+package importer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestParseSentinelURL(t *testing.T) {
+	for url, want := range map[string]string{
+		"redis+sentinel://a,b:1,[::1]:2/main":              "{[a:26379 b:1 [::1]:2] main  } : -1 false",
+		"rediss+sentinel://u:p%40ss@a:1/main/3":            "{[a:1] main  } u:p@ss 3 true",
+		"redis-sentinel://:p@a:1,b:2/3#main":               "{[a:1 b:2] main  } :p 3 false",
+		"redis-sentinel://a#main":                          "{[a:26379] main  } : -1 false",
+		"redis+sentinel://a/main?sentinel_username=s":      "{[a:26379] main s } : -1 false",
+		"redis+sentinel://a/main/0?sentinel_password=s%26": "{[a:26379] main  s&} : 0 false",
+	} {
+		s, err := ParseSource(url)
+		if err != nil {
+			t.Errorf("%s: %v", url, err)
+			continue
+		}
+		if got := fmt.Sprintf("%v %s:%s %d %t", *s.Sentinels, s.User, s.Password, s.Database, s.TLS != nil); got != want {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+	for _, rest := range []string{"", "a", "a/", "/main", "a,/main", "a:x/main", "a/main/x", "a/main/-1", "%zz@a/main"} {
+		_, err := ParseSource("redis+sentinel://:secret@" + rest)
+		if err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: got %v, want an error without the password", rest, err)
+		}
+	}
+}

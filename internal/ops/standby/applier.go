@@ -1,0 +1,287 @@
+package standby
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+const (
+	// DefaultMaxStagedBytes bounds the changes that wait for the end of their cut, on the disks of one shard. That is
+	// the default history of 16 shards. A larger backlog is applied without a cut, like a base copy.
+	DefaultMaxStagedBytes = 4 << 30
+	// copyBatches is how many batch numbers a base copy of one shard may use: enough for a petabyte.
+	copyBatches = 1 << 30
+)
+
+// Primary is the primary cluster, as the standby reaches it. Both methods call take for each message of the answer, and
+// return its first error. They return nil only after the last message. See [ReadAnswer].
+type Primary interface {
+	Changes(request *Request, take func(*Message) error) error
+	Copy(request *Request, take func(*Message) error) error
+}
+
+var (
+	// ErrStopped is wrapped by the error of an applier whose primary has another identity. It lasts until a resync.
+	ErrStopped = errors.New("the source's identity has changed")
+	// ErrPromoted is the error of an applier whose cluster was promoted.
+	ErrPromoted = errors.New("the standby was promoted")
+
+	// errAgain ends an answer of the primary, because the next step must ask for something else.
+	errAgain = errors.New("the request is outdated")
+)
+
+// Applier replicates a primary into the standby. Several may run at a time without harm, but they delay each other.
+type Applier struct {
+	// MaxStagedBytes may be changed between steps.
+	MaxStagedBytes int64
+
+	cluster Cluster
+	link    Link
+	origin  Origin
+	shards  shards
+
+	state State
+	// loaded is false while state may differ from the stored one.
+	loaded bool
+	// latest is the batch that was staged last, which then need not be read back.
+	latest struct {
+		number, next uint64
+		steps        []byte
+	}
+}
+
+// NewApplier returns an applier for a link. origin counts only if the standby has no state for that link yet.
+func NewApplier(cluster Cluster, link Link, origin Origin) *Applier {
+	return &Applier{
+		MaxStagedBytes: DefaultMaxStagedBytes, cluster: cluster, link: link, origin: origin,
+		shards: shards{cluster: cluster},
+	}
+}
+
+// State returns the state as the applier last knew it.
+func (a *Applier) State() State { return a.state }
+
+// Step applies the changes up to a new cut, or copies one shard of the primary. now is the standby's time. more is set
+// if the next step should follow at once. After an error, which is also stored as the state's Problem, a later step
+// continues from the stored state.
+func (a *Applier) Step(primary Primary, now time.Time) (more bool, err error) {
+	if more, err = a.step(primary, now); err == nil {
+		return more, nil
+	}
+	a.loaded = false
+	// The error says nothing about a state that another applier has written since.
+	if version := a.state.Version; errors.Is(err, ErrSuperseded) || a.Load() != nil || a.state.Version != version {
+		return false, err
+	}
+	return a.react(err)
+}
+
+// Load reads the stored state, and stores it for the applier's link if it belongs to another one. Step calls it.
+func (a *Applier) Load() (err error) {
+	if a.state, err = ReadState(a.cluster); err != nil {
+		return err
+	}
+	a.latest.steps = nil
+	was, continues := a.state.Link, a.state.Continues(a.link)
+	if err = a.state.adopt(a.link, &a.origin); err == nil && (a.state.Link != was || !continues) {
+		err = a.state.storeAndPrune(a.cluster)
+	}
+	a.loaded = err == nil
+	return err
+}
+
+func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
+	if !a.loaded {
+		if err := a.Load(); err != nil {
+			return false, err
+		}
+	}
+	s := &a.state
+	if s.Promoted {
+		return false, ErrPromoted
+	}
+	if err := a.finish(); err != nil {
+		return false, err
+	}
+	if s.Stopped != "" {
+		return false, fmt.Errorf("%w: %s", ErrStopped, s.Stopped)
+	}
+	if !s.Held {
+		if err := a.hold(); err != nil {
+			return false, err
+		}
+	}
+	if len(s.Cursors.live()) > 0 { // also during a base copy, so that these cursors stay within the history
+		err := primary.Changes(a.request(), func(m *Message) error { return a.stage(m, now) })
+		if again := errors.Is(err, errAgain); err != nil && !again {
+			return false, err
+		} else if err := a.finish(); err != nil || again {
+			return again, err
+		}
+	}
+	if first, partial := s.Cursors.uncovered(); partial {
+		return true, a.copy(primary, first)
+	}
+	return false, nil
+}
+
+// react stores what follows from the error of a step, and returns the step's result.
+func (a *Applier) react(cause error) (more bool, err error) {
+	s := &a.state
+	failure, _ := errors.AsType[*Failure](cause)
+	switch {
+	case s.Promoted:
+		return false, ErrPromoted
+	case errors.Is(cause, errDiverged):
+		s.diverge()
+	case failure != nil && failure.Reason == ReasonIdentity:
+		s.Stopped, cause = failure.Text, fmt.Errorf("%w: %s", ErrStopped, failure.Text)
+	case failure != nil && failure.Reason == ReasonTrimmed:
+		s.Cursors, more = s.Cursors.lose(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) }), true
+	case s.Problem == cause.Error():
+		return false, cause
+	}
+	s.Problem = cause.Error()
+	a.loaded = s.storeAndPrune(a.cluster) == nil // otherwise the next step meets the cause again
+	return more, cause
+}
+
+func (a *Applier) request() *Request {
+	s := &a.state
+	return &Request{
+		Cluster: s.Primary, FeatureLevel: a.cluster.Map().FeatureLevel, Cursors: s.Cursors,
+		CatalogEpoch: s.Catalog.Epoch,
+	}
+}
+
+// hold makes every shard keep its expired data.
+func (a *Applier) hold() error {
+	if err := a.markShards(false); err != nil {
+		return err
+	}
+	a.state.Held = true
+	return a.state.store(a.cluster)
+}
+
+func (a *Applier) markShards(promote bool) error {
+	number, err := a.state.reserve(a.cluster, &a.shards, 1)
+	if err != nil {
+		return err
+	}
+	return a.shards.mark(number, promote)
+}
+
+// stage stores a message with changes. The last one of a cut commits the staged batches.
+func (a *Applier) stage(m *Message, asked time.Time) error {
+	s := &a.state
+	if s.CodeMissing && !m.Denied.Code { // the permission was granted: copy the shard with scripts and functions again
+		s.CodeMissing = false
+		s.Cursors = s.Cursors.lose(func(c Cursor) bool { return c.Slots.Contains(slot.In(slot.Functions, nil)) })
+		return errors.Join(s.store(a.cluster), errAgain)
+	}
+	if m.Catalog != nil {
+		if err := a.applyCatalog(m.Catalog, m.Denied); err != nil {
+			return err
+		}
+	}
+	overflows := m.Instant.IsZero() && s.Staging.Bytes+int64(len(m.Steps)) > a.MaxStagedBytes
+	advance := func() {
+		s.Cursors, s.CodeMissing, s.Problem = m.Cursors, m.Denied.Code, ""
+		switch {
+		case !m.Instant.IsZero():
+			s.Cursors = s.Cursors.live()
+			s.commit(Point{Instant: m.Instant, Until: asked})
+		case overflows, m.Last && s.Instant.IsZero():
+			s.commit(Point{})
+		}
+	}
+	var err error
+	if len(m.Steps) == 0 {
+		advance()
+		err = s.store(a.cluster)
+	} else {
+		a.latest.number, a.latest.steps = s.Staging.Next, m.Steps
+		err = s.stage(a.cluster, m.Steps, advance)
+		a.latest.next = s.Staging.Next
+	}
+	if err == nil && overflows {
+		return errAgain
+	}
+	return err
+}
+
+// commit decides that the staged batches are applied. They end at a cut, unless the point is zero.
+func (s *State) commit(at Point) {
+	if !s.Staging.empty() {
+		s.Commit = &at
+	}
+	if s.Staging.empty() || at.Instant.IsZero() {
+		s.Point = at
+	}
+}
+
+// finish applies the committed batches, if there are any.
+func (a *Applier) finish() error {
+	s := &a.state
+	if s.Commit == nil {
+		return nil
+	}
+	for number := s.Staging.First; number < s.Staging.Next; {
+		steps, next := a.latest.steps, a.latest.next
+		var err error
+		if steps == nil || number != a.latest.number {
+			steps, next, err = readBatch(a.cluster, number)
+		}
+		if err == nil {
+			err = a.shards.apply(number, steps)
+		}
+		if err != nil {
+			return err
+		}
+		number = next
+	}
+	s.Point, s.Commit, a.latest.steps = *s.Commit, nil, nil
+	s.Staging.drop()
+	return s.storeAndPrune(a.cluster)
+}
+
+// copy applies a base copy of the primary's shard that starts at a slot. Its batches are not staged: an interrupted
+// copy starts again, and overwrites what it had written.
+func (a *Applier) copy(primary Primary, first katakv.Slot) error {
+	s, request, number := &a.state, a.request(), uint64(0)
+	request.Slot = first
+	return primary.Copy(request, func(m *Message) (err error) {
+		if number == 0 { // the data stays consistent until the primary has begun to send
+			if number, err = a.beginCopy(m); err != nil {
+				return err
+			}
+		}
+		if err := a.shards.apply(number, m.Steps); err != nil {
+			return err
+		}
+		if number++; !m.Last {
+			return nil
+		}
+		s.Cursors = m.Cursors
+		return s.store(a.cluster)
+	})
+}
+
+// beginCopy applies the staged batches, and returns the number for the copy's first batch.
+func (a *Applier) beginCopy(m *Message) (number uint64, err error) {
+	s := &a.state
+	s.Primary, s.Problem, s.CodeMissing = m.Cluster, "", s.CodeMissing || m.Denied.Code
+	s.commit(Point{})
+	if err := s.store(a.cluster); err != nil {
+		return 0, err
+	}
+	if err := a.finish(); err != nil {
+		return 0, err
+	}
+	return s.reserve(a.cluster, &a.shards, copyBatches)
+}

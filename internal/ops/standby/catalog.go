@@ -1,0 +1,142 @@
+package standby
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// Catalog is what a standby takes from the cluster map of its primary.
+type Catalog struct {
+	Epoch katakv.Epoch     `json:"epoch"`
+	Users []placement.User `json:"users,omitempty"`
+	catalogSettings
+}
+
+// catalogSettings are the settings that applications depend on. The others describe a cluster's hardware and operation.
+type catalogSettings struct {
+	Limits         placement.DatabaseLimits `json:"limits,omitzero"`
+	PlainDatabase0 placement.PlainDatabase0 `json:"plainDatabase0,omitempty"`
+	MaxValueBytes  int                      `json:"maxValueBytes,omitempty"`
+}
+
+// appliedCatalog is what the standby remembers of the last catalog that it has applied.
+type appliedCatalog struct {
+	Epoch katakv.Epoch `json:"epoch,omitempty"`
+	// Users came from the primary. Own are not replaced by the primary's users of the same names.
+	Users []string `json:"users,omitempty"`
+	Own   []string `json:"own,omitempty"`
+	catalogSettings
+}
+
+func catalogOf(m *placement.Map, denied Denied) *Catalog {
+	s := &m.Settings
+	c := &Catalog{Epoch: m.Epoch, catalogSettings: catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes}}
+	if !denied.Users {
+		c.Users = m.Users
+	}
+	return c
+}
+
+// applyCatalog changes the standby's cluster map. A change that fails does not hold up the keys: it is reported, and
+// tried again with the next cut. The caller stores the state.
+func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
+	s, m := &a.state, a.cluster.Map()
+	applied := &s.Catalog
+	changes, names := settingChanges(m, &applied.catalogSettings, &c.catalogSettings), applied.Users
+	leftOut := denied.describe()
+	if !denied.Users {
+		var users placement.ChangeUsers
+		users.Users, names = userChanges(m, applied, c.Users)
+		changes = append(changes, placement.Change{ChangeUsers: &users})
+		for i := range c.Users {
+			if name := c.Users[i].Name; slices.Contains(applied.Own, name) {
+				leftOut = append(leftOut, "user "+name+": the standby keeps its own")
+			}
+		}
+	}
+	// New names are stored before their users exist, so that a crash cannot make them look like the standby's own.
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, applied.Users))))
+	if len(all) > len(applied.Users) {
+		applied.Users = all
+		if err := s.store(a.cluster); err != nil {
+			return err
+		}
+	}
+	var failure error
+	for _, change := range changes {
+		if _, err := m.Apply(change); !errors.Is(err, placement.ErrNoChange) {
+			failure = errors.Join(failure, a.cluster.Change(change))
+		}
+	}
+	if failure == nil {
+		applied.Epoch, applied.Users, applied.catalogSettings = c.Epoch, names, c.catalogSettings
+	} else {
+		leftOut = append(leftOut, "users or settings: "+failure.Error())
+	}
+	s.LeftOut = strings.Join(leftOut, "; ")
+	return nil
+}
+
+func (d Denied) describe() (leftOut []string) {
+	if d.Users {
+		leftOut = append(leftOut, "users: grant the standby's user +acl|list at the primary")
+	}
+	if d.Code {
+		leftOut = append(leftOut, "scripts and functions: grant the standby's user +function|dump at the primary")
+	}
+	return leftOut
+}
+
+// settingChanges returns the changes that give the standby the primary's settings. A database limit that an operator
+// has set at the standby stays until the primary's changes.
+func settingChanges(m *placement.Map, was, now *catalogSettings) (changes []placement.Change) {
+	if now.PlainDatabase0.OrDefault() != m.Settings.PlainDatabase0.OrDefault() {
+		change := &placement.SetPlainDatabase0{Database: now.PlainDatabase0.OrDefault()}
+		changes = append(changes, placement.Change{SetPlainDatabase0: change})
+	}
+	if now.MaxValueBytes > m.Settings.MaxValueBytes {
+		change := &placement.SetMaxValueBytes{MaxValueBytes: now.MaxValueBytes}
+		changes = append(changes, placement.Change{SetMaxValueBytes: change})
+	}
+	for i, limit := range now.Limits {
+		if limit.Eviction != was.Limits[i].Eviction {
+			change := &placement.SetEviction{Database: uint8(i), Eviction: limit.Eviction}
+			changes = append(changes, placement.Change{SetEviction: change})
+		}
+		if limit.MaxBytes != was.Limits[i].MaxBytes {
+			change := &placement.SetMaxBytes{Database: uint8(i), MaxBytes: limit.MaxBytes}
+			changes = append(changes, placement.Change{SetMaxBytes: change})
+		}
+	}
+	return changes
+}
+
+// userChanges returns the changes that give the standby the primary's users, and their names. Users that exist only at
+// the standby stay.
+func userChanges(
+	m *placement.Map, applied *appliedCatalog, users []placement.User,
+) (changes []placement.UserChange, names []string) {
+	add := func(name string, user *placement.User) {
+		change := placement.UserChange{Name: name, User: user}
+		if old := m.User(name); old != nil {
+			change.Seen = old.Changed
+		}
+		changes = append(changes, change)
+	}
+	for i := range users {
+		if name := users[i].Name; !slices.Contains(applied.Own, name) {
+			add(name, &users[i])
+			names = append(names, name)
+		}
+	}
+	for _, name := range applied.Users {
+		if !slices.Contains(names, name) {
+			add(name, nil)
+		}
+	}
+	return changes, names
+}

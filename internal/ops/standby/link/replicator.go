@@ -1,0 +1,198 @@
+package link
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// CutInterval is the time from one cut to the next. Each cut pauses the primary's writes for a few round trips.
+	CutInterval = time.Second
+	// cutSkew keeps cuts out of step with the archives' restore points, which also come once a second. Otherwise they
+	// could collide many times in a row.
+	cutSkew = CutInterval / 16
+	// retryPause follows a failed step.
+	retryPause = CutInterval / 2
+	// statusInterval is how often every node reads the progress, and checks whether it is the one to replicate.
+	statusInterval = CutInterval / 2
+)
+
+// Node is the standby's node that runs a [Replicator].
+type Node interface {
+	// Map returns the cluster map, or nil while the node waits for a cluster.
+	Map() *placement.Map
+	// LeadsMeta reports whether the node leads the meta shard. That node replicates.
+	LeadsMeta() bool
+	// Ask executes operations and returns their replies. Reads are strong.
+	Ask(ctx context.Context, operations []command.Operation) []command.Reply
+	// Change changes the cluster map, without the checks that apply to operators.
+	Change(ctx context.Context, c placement.Change) error
+	// LastSlot returns the last slot of the shard that has a slot.
+	LastSlot(katakv.Slot) katakv.Slot
+}
+
+// Config configures a [Replicator].
+type Config struct {
+	Node   Node
+	Access Access
+	Logger *slog.Logger
+	// KeyCopyRate bounds the importer's first copy, in bytes per second.
+	KeyCopyRate int64
+	// KeyCopyPause is how long the importer of another node may still write after this node has taken over.
+	KeyCopyPause time.Duration
+}
+
+// Replicator replicates the cluster's primary whenever its node is the one to do so.
+type Replicator struct {
+	config Config
+	status atomic.Pointer[Status] // as it was read last
+}
+
+// New returns a replicator that does nothing until it runs.
+func New(config Config) *Replicator { return &Replicator{config: config} }
+
+// Cluster returns the node's cluster, for calls that end with a context.
+func (r *Replicator) Cluster(ctx context.Context) standby.Cluster { return cluster{ctx, r.config.Node} }
+
+type cluster struct {
+	ctx  context.Context
+	node Node
+}
+
+// Ask implements [standby.Cluster].
+func (c cluster) Ask(operations []command.Operation) []command.Reply {
+	if c.ctx.Err() != nil {
+		canceled := command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the request was canceled"))
+		return slices.Repeat([]command.Reply{canceled}, len(operations))
+	}
+	return c.node.Ask(c.ctx, operations)
+}
+
+// Map implements [standby.Cluster].
+func (c cluster) Map() *placement.Map { return c.node.Map() }
+
+// Change implements [standby.Cluster]. The standby signs its tokens with a key of its own.
+func (c cluster) Change(change placement.Change) error {
+	if change.ChangeUsers != nil {
+		change.ChangeUsers.TokenKey = make([]byte, placement.TokenKeyBytes)
+		_, _ = rand.Read(change.ChangeUsers.TokenKey) // it never fails
+	}
+	return c.node.Change(c.ctx, change)
+}
+
+// link returns the cluster's link, or the zero value if it is no standby.
+func (r *Replicator) link() standby.Link {
+	if m := r.config.Node.Map(); m != nil && m.Settings.Follow != "" {
+		return standby.LinkOf(m)
+	}
+	return standby.Link{}
+}
+
+// duty returns the link over which this node is to replicate, or the zero value.
+func (r *Replicator) duty() standby.Link {
+	if !r.config.Node.LeadsMeta() {
+		return standby.Link{}
+	}
+	return r.link()
+}
+
+// Run replicates, and reads the progress, until the context ends.
+func (r *Replicator) Run(ctx context.Context) {
+	ticks := clock.NewTicker(statusInterval)
+	defer ticks.Stop()
+	for ctx.Err() == nil {
+		replicating, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		duty := r.duty()
+		if duty.Follow != "" {
+			running.Go(func() { r.replicate(replicating, duty) })
+		}
+		for r.duty() == duty && ctx.Err() == nil {
+			r.refreshStatus(ctx)
+			select {
+			case <-ctx.Done():
+			case <-ticks.C:
+			}
+		}
+		cancel()
+		running.Wait()
+	}
+}
+
+// replicate applies the primary's changes until the context ends.
+func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
+	followed, err := placement.ParseFollowed(link.Follow)
+	if err != nil {
+		return // the map was checked
+	}
+	p := newPrimary(ctx, followed, r.config.Access)
+	defer p.http.CloseIdleConnections()
+	origin, ready := r.awaitPatches(ctx, link, followed)
+	if !ready {
+		return
+	}
+	applier := standby.NewApplier(r.Cluster(ctx), link, origin)
+	for last := (progress{}); ctx.Err() == nil; {
+		began := clock.Monotonic()
+		more, err := applier.Step(p, clock.Wall())
+		if errors.Is(err, standby.ErrPromoted) || ctx.Err() != nil {
+			return
+		}
+		state := applier.State()
+		last = last.log(r.config.Logger, &state, err)
+		switch {
+		case errors.Is(err, standby.ErrStopped) && state.Stopped != "":
+			return // the operator's decision changes the link
+		case more:
+		case err != nil:
+			sleep(ctx, retryPause)
+		default:
+			sleep(ctx, began+CutInterval+cutSkew-clock.Monotonic())
+		}
+	}
+}
+
+// progress is what the log has said of replication.
+type progress struct {
+	failing, consistent bool
+	leftOut             string
+}
+
+// log logs how the result of a step differs from p, and returns the new progress.
+func (p progress) log(log *slog.Logger, s *standby.State, err error) progress {
+	now := progress{failing: err != nil, consistent: !s.Instant.IsZero(), leftOut: s.LeftOut}
+	switch {
+	case errors.Is(err, standby.ErrStopped):
+		log.Error("replication from the primary cluster has stopped. "+stoppedAdvice, "error", err)
+	case now.failing && !p.failing:
+		log.Warn("replication from the primary cluster is interrupted, and will be retried", "error", err)
+	case !now.failing && now.consistent && (p.failing || !p.consistent):
+		log.Info("the standby has a consistent copy of the primary cluster", "instant", s.Instant)
+	}
+	if now.leftOut != p.leftOut && now.leftOut != "" {
+		log.Warn("not everything is replicated from the primary cluster", "missing", now.leftOut)
+	}
+	return now
+}
+
+// sleep waits, and reports whether the context has lasted.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-clock.After(d):
+		return true
+	}
+}

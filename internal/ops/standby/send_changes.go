@@ -1,0 +1,297 @@
+package standby
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// batchBytes is the size from which a batch is sent. Each batch costs the standby at least two consensus rounds.
+	batchBytes = 1 << 20
+	// pageBytes is how much is read from one shard's history at a time, while its other requests wait.
+	pageBytes = 256 << 10
+)
+
+// Source is the primary cluster, as one of its nodes reaches it.
+type Source interface {
+	// Map returns the cluster map.
+	Map() *placement.Map
+	// Ask executes strong reads, all at once, and returns their answers in order.
+	Ask(operations []command.Operation) []cuts.Answer
+	// Cut returns a cut that has all acknowledged writes and no open part of a transaction.
+	Cut() (cuts.Cut, error)
+}
+
+// SendChanges emits the changes after the request's cursors. If these cover all slots, the changes end at a new cut.
+// Otherwise they end at what each shard has applied. Report an error to the standby with [FailureMessage].
+func SendChanges(source Source, request *Request, emit func(*Message) error) error {
+	if err := checkRequest(source, request); err != nil {
+		return err
+	}
+	s := sender{
+		source: source, cursors: slices.Clone(request.Cursors), until: map[katakv.ShardID]katakv.Index{},
+		batch: newBatch(source, request, emit),
+	}
+	var cut cuts.Cut
+	if _, partial := s.cursors.uncovered(); !partial {
+		var err error
+		if cut, err = source.Cut(); err != nil {
+			return err
+		}
+		for _, p := range cut.Shards {
+			s.until[p.Shard] = p.Index
+		}
+	}
+	var unfinished []katakv.ShardID
+	for _, c := range s.cursors.live() {
+		unfinished = append(unfinished, c.Shard)
+	}
+	for len(unfinished) > 0 {
+		var err error
+		if unfinished, err = s.readPages(unfinished); err != nil {
+			return err
+		}
+	}
+	last := &s.batch.message
+	last.Last, last.Instant = true, cut.Time
+	if m := source.Map(); !cut.Time.IsZero() && m.Epoch != request.CatalogEpoch {
+		last.Catalog = catalogOf(m, request.Denied)
+	}
+	return s.batch.send(s.cursors)
+}
+
+// checkRequest returns an error unless this cluster can continue from what the standby has.
+func checkRequest(source Source, request *Request) error {
+	switch m := source.Map(); {
+	case request.Cluster != 0 && request.Cluster != m.Cluster:
+		return errOtherCluster
+	case min(m.FeatureLevel, request.FeatureLevel) < command.StandbyLevel:
+		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", command.StandbyLevel)
+	case !m.Settings.Feed:
+		return errors.New("the primary keeps no changes for a standby: run 'katakv set feed=true' there")
+	}
+	lost := slices.DeleteFunc(slices.Clone(request.Cursors), func(c Cursor) bool { return !c.Lost })
+	_, err := askPages(source, lost, 1)
+	return err
+}
+
+var (
+	errOtherCluster = &Failure{
+		Reason: ReasonIdentity, Text: "another cluster answers in place of the one that was copied",
+	}
+	errRolledBack = &Failure{
+		Reason: ReasonIdentity,
+		Text:   "the cluster was rolled back to an earlier state, and has lost writes that were copied",
+	}
+)
+
+// page is a part of a shard's history, and the index that the shard had applied.
+type page struct {
+	command.ChangesPage
+	applied katakv.Index
+}
+
+// askPages reads the history after each cursor. It fails unless every cursor is on the log that its shard has now.
+func askPages(source Source, cursors Cursors, maxBytes int) ([]page, error) {
+	if len(cursors) == 0 {
+		return nil, nil
+	}
+	queries := make([]command.Operation, len(cursors))
+	for i, c := range cursors {
+		q := command.ChangesQuery{
+			Shard: c.Shard, From: c.Next, Timelines: true, Timeline: c.Timeline, MaxBytes: maxBytes, Entries: true,
+		}
+		queries[i] = q.Operation()
+	}
+	pages := make([]page, len(cursors))
+	var failure error
+	for i, answer := range source.Ask(queries) {
+		p, err := answer.Reply.ChangesPage()
+		if answer.Reply.Err != nil {
+			err = answer.Reply.Err
+		}
+		switch {
+		case err != nil:
+			failure = cmp.Or(failure, fmt.Errorf("read the history of the primary's %v: %w", cursors[i].Shard, err))
+		case p.Foreign || cursors[i].Next > answer.Index+1:
+			return nil, errRolledBack
+		}
+		pages[i] = page{p, answer.Index}
+	}
+	return pages, failure
+}
+
+// sender reads the histories of all shards for one request.
+type sender struct {
+	source  Source
+	cursors Cursors
+	// until has the last index to send of each shard. Without a cut, a shard's first page sets it.
+	until map[katakv.ShardID]katakv.Index
+	batch batch
+}
+
+func (s *sender) cursor(shard katakv.ShardID) *Cursor {
+	return &s.cursors[slices.IndexFunc(s.cursors, func(c Cursor) bool { return c.Shard == shard })]
+}
+
+// readPages converts the next page of some shards, and returns the shards that have more to send.
+func (s *sender) readPages(shards []katakv.ShardID) (unfinished []katakv.ShardID, err error) {
+	asked := make(Cursors, len(shards))
+	for i, shard := range shards {
+		asked[i] = *s.cursor(shard)
+	}
+	pages, err := askPages(s.source, asked, pageBytes)
+	if err != nil {
+		return nil, err
+	}
+	var trimmed []katakv.ShardID
+	for i, shard := range shards {
+		if !pages[i].Kept {
+			trimmed = append(trimmed, shard)
+		}
+	}
+	if trimmed != nil {
+		return nil, trimmedFailure(trimmed...)
+	}
+	for i, shard := range shards {
+		more, err := s.convert(shard, &pages[i])
+		if err == nil && s.batch.full() {
+			err = s.batch.send(s.cursors)
+		}
+		if err != nil {
+			return nil, err
+		}
+		unfinished = append(unfinished, more...)
+	}
+	return unfinished, nil
+}
+
+func trimmedFailure(shards ...katakv.ShardID) *Failure {
+	return &Failure{
+		Reason: ReasonTrimmed, Shards: shards,
+		Text: "the primary no longer has the changes that are missing here, so keys are copied again",
+	}
+}
+
+// convert adds a page to the batch and advances the shard's cursor. It returns the shards to read next: this one if it
+// has more to send, and those that were split from it. So a parent's history always precedes its child's.
+func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, err error) {
+	until, known := s.until[shard]
+	if !known {
+		until, s.until[shard] = p.applied, p.applied
+	}
+	err = kv.EachEntry(&p.ChangesPage, func(index katakv.Index, payload []byte) error {
+		if index > until {
+			return nil
+		}
+		if !kv.IsSplit(payload) {
+			return s.batch.addEntry(index, payload)
+		}
+		split, err := kv.SplitOf(payload)
+		if parent := s.cursor(shard); err == nil && split.Divides(&parent.Slots) {
+			child := Cursor{
+				Shard: split.Child, Next: index + 1, Slots: slot.Range{First: split.At, Last: parent.Slots.Last},
+			}
+			parent.Slots.Last = split.At - 1
+			s.cursors, next = s.cursors.with(child), append(next, child.Shard)
+		}
+		return err
+	})
+	if errors.Is(err, kv.ErrUnknownSource) {
+		return nil, trimmedFailure(shard)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("convert the history of the primary's %v: %w", shard, err)
+	}
+	// A page that does not advance means that no change follows: a new leader has not started its timeline yet.
+	if c := s.cursor(shard); min(p.Next, until+1) > c.Next {
+		if c.Next, c.Timeline = min(p.Next, until+1), p.Timeline; c.Next <= until {
+			next = append(next, shard)
+		}
+	}
+	return next, nil
+}
+
+// batch collects the steps of the next message.
+type batch struct {
+	message Message
+	emit    func(*Message) error
+	patch   []byte // buffer
+}
+
+func newBatch(source Source, request *Request, emit func(*Message) error) batch {
+	return batch{message: Message{Cluster: source.Map().Cluster, Denied: request.Denied}, emit: emit}
+}
+
+// lastDatabase returns the highest database that is replicated. A cluster's own replication state never is.
+func (b *batch) lastDatabase() uint8 {
+	if b.message.Denied.Code {
+		return slot.Single
+	}
+	return slot.Functions
+}
+
+func (b *batch) addEntry(index katakv.Index, payload []byte) error {
+	patches, err := kv.PatchesOf(index, payload)
+	start := len(b.message.Steps)
+	for i := range patches {
+		b.addPatch(&patches[i], len(b.message.Steps) > start)
+	}
+	return err
+}
+
+func (b *batch) addPatch(p *command.Patch, joined bool) {
+	if p.DB > b.lastDatabase() {
+		return
+	}
+	slots := p.Slots
+	if p.Kind != command.PatchFlush {
+		slots.First = p.Slot()
+		slots.Last = slots.First
+	}
+	b.patch = p.Append(b.patch[:0])
+	b.add(command.StandbyStep{Kind: command.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
+}
+
+func (b *batch) add(step command.StandbyStep) { b.message.Steps = step.Append(b.message.Steps) }
+
+func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
+
+// send emits the message, which then belongs to the receiver.
+func (b *batch) send(cursors Cursors) error {
+	m := b.message
+	m.Cursors, b.message.Steps = slices.Clone(cursors), nil
+	return b.emit(&m)
+}
+
+// CursorsAt returns cursors after a new cut of a cluster. A standby that has exactly that data needs no base copy.
+func CursorsAt(source Source) (Cursors, cuts.Cut, error) {
+	cut, err := source.Cut()
+	if err != nil {
+		return nil, cut, err
+	}
+	cursors := make(Cursors, len(cut.Shards))
+	queries := make([]command.Operation, len(cut.Shards))
+	for i, p := range cut.Shards {
+		cursors[i] = Cursor{Shard: p.Shard, Next: p.Index + 1, Slots: p.Slots}
+		queries[i] = (&command.ChangesQuery{Shard: p.Shard, Timelines: true}).Operation()
+	}
+	for i, answer := range source.Ask(queries) {
+		p, err := answer.Reply.ChangesPage()
+		if err != nil || !p.Kept || p.Next != cursors[i].Next {
+			return nil, cut, katakv.Errorf(katakv.CodeTryAgain,
+				"%v has changed since the cut, or does not keep its history yet", cursors[i].Shard)
+		}
+		cursors[i].Timeline = p.Timeline
+	}
+	return cursors, cut, nil
+}

@@ -1,0 +1,127 @@
+package standby
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// SendCopy emits a base copy of the shard that starts at the request's slot. open returns that shard, and an engine
+// snapshot that has all its acknowledged writes. Report an error to the standby with [FailureMessage].
+func SendCopy(
+	source Source, request *Request, open func() (katakv.ShardID, engine.Snapshot, error), emit func(*Message) error,
+) error {
+	if err := checkRequest(source, request); err != nil {
+		return err
+	}
+	shard, view, err := open()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = view.Close() }() // it was only read
+	cursor, err := cursorOf(view, shard, request.Slot)
+	if err != nil {
+		return err
+	}
+	c := copier{batch: newBatch(source, request, emit)}
+	// This step is a batch of its own, so that it is applied by an earlier log entry than the keys.
+	c.add(command.StandbyStep{Kind: command.StandbyBeginCopy, Slots: cursor.Slots})
+	if err := c.send(nil); err != nil {
+		return err
+	}
+	if err := c.copy(view, cursor.Slots); err != nil {
+		return err
+	}
+	c.add(command.StandbyStep{Kind: command.StandbyEndCopy, Slots: cursor.Slots, Data: []byte{c.lastDatabase()}})
+	c.message.Last = true
+	return c.send(request.Cursors.with(cursor))
+}
+
+// cursorOf returns the cursor after a shard's state in a snapshot.
+func cursorOf(view engine.Reader, shard katakv.ShardID, first katakv.Slot) (Cursor, error) {
+	meta, err := kv.ReadMeta(view, shard)
+	if err != nil {
+		return Cursor{}, err
+	}
+	timelines, err := kv.ReadTimelines(view, shard, meta.Applied)
+	if err != nil {
+		return Cursor{}, err
+	}
+	timeline, _, _ := timelines.At(meta.Applied)
+	switch {
+	case meta.Slots == nil || meta.Slots.First != first:
+		return Cursor{}, fmt.Errorf("the primary's %v is being split", shard)
+	case !meta.History.On() || timeline == 0:
+		return Cursor{}, fmt.Errorf("the primary's %v is about to start its history", shard)
+	}
+	return Cursor{Shard: shard, Next: meta.Applied + 1, Timeline: timeline, Slots: *meta.Slots}, nil
+}
+
+// copier converts a snapshot. A value that takes several patches is assembled under a staging key and then renamed, so
+// that readers of the standby find the key's old value or its new one.
+type copier struct {
+	batch
+	// held is the latest patch. The next one shows whether it completes its value.
+	held *command.Patch
+	// staging is the key under which the value of held is being assembled, or nil.
+	staging []byte
+}
+
+func (c *copier) copy(view engine.Reader, slots slot.Range) error {
+	for from := []byte{}; from != nil; {
+		patches, next, err := kv.CopyPatches(view, slots, from, pageBytes)
+		if err != nil {
+			return err
+		}
+		for i := range patches {
+			c.release(patches[i].Kind == command.PatchUpdate)
+			c.held = &patches[i]
+		}
+		if from = next; c.full() {
+			if err := c.send(nil); err != nil {
+				return err
+			}
+		}
+	}
+	c.release(false)
+	return nil
+}
+
+// release adds the held patch to the batch. continued says that more patches of its value follow.
+func (c *copier) release(continued bool) {
+	if c.held == nil {
+		return
+	}
+	p, key := *c.held, c.held.Key
+	if continued && c.staging == nil {
+		c.staging = stagingKey(c.message.Cluster, p.DB, p.Slot())
+	}
+	if c.staging != nil {
+		p.Key = c.staging
+	}
+	if continued {
+		p.ExpireAt = 1 // if the copy is abandoned by a promotion, the staging key expires
+	}
+	if c.addPatch(&p, false); c.staging != nil && !continued {
+		rename := []command.Rename{{From: c.staging, To: key}}
+		c.addPatch(&command.Patch{Kind: command.PatchRename, DB: p.DB, Key: key, Renames: rename}, true)
+		c.staging = nil
+	}
+}
+
+// stagingKey returns a staging key in a slot. The cluster id keeps it apart from those that the primary itself may use,
+// as the standby of another cluster.
+func stagingKey(primary katakv.ClusterID, database uint8, s katakv.Slot) []byte {
+	var tag []byte
+	for n := int64(0); ; n++ {
+		if tag = strconv.AppendInt(tag[:0], n, 10); slot.In(database, tag) == s {
+			return bytes.Join([][]byte{[]byte(command.StagingPrefix + "{"), tag, []byte("}" + primary.String())}, nil)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package standby
+
+import (
+	"errors"
+	"fmt"
+	"sort"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// requestBytes is the size from which a request to a shard takes no steps of a further log entry of the primary.
+	// Other requests of the shard wait while it is executed.
+	requestBytes = 512 << 10
+	// maxRequestBytes also divides the steps of one entry, so that every request fits into a message between nodes.
+	maxRequestBytes = 16 << 20
+)
+
+// errDiverged is wrapped by the error for a step that does not fit the standby's data.
+var errDiverged = errors.New("the standby's data differs from the primary's, so all keys are copied again")
+
+// shards sends batches to the shards of the standby.
+type shards struct {
+	cluster Cluster
+	// slots are those of each shard, ascending, as the shards themselves have reported them; nil: not known.
+	slots []slot.Range
+}
+
+// discover asks the shards for their slots, and returns the highest batch that one of them has seen.
+func (s *shards) discover() (seen uint64, err error) {
+	var found []slot.Range
+	for next := katakv.Slot(0); next < katakv.SlotCount; {
+		query := command.StandbyApply{Slots: slot.Range{First: next, Last: next}}
+		answer, err := s.cluster.Ask([]command.Operation{query.Operation()})[0].StandbyApplied()
+		if err != nil {
+			return 0, fmt.Errorf("ask the standby's shard of slot %d: %w", next, err)
+		}
+		found, seen, next = append(found, answer.Slots), max(seen, answer.Position.Batch), answer.Slots.Last+1
+	}
+	s.slots = found
+	return seen, nil
+}
+
+// numberedStep is a step with its number in the batch.
+type numberedStep struct {
+	number uint64
+	step   command.StandbyStep
+}
+
+// share is what one shard has yet to apply of a batch.
+type share struct {
+	slots slot.Range
+	steps []numberedStep
+}
+
+// apply returns once every shard has applied its steps of a batch. All earlier batches must be applied.
+func (s *shards) apply(batch uint64, steps []byte) error {
+	return s.send(command.StandbyApply{Batch: batch}, steps, false)
+}
+
+// mark sends a batch without steps to every shard. That starts or ends replication there.
+func (s *shards) mark(batch uint64, promote bool) error {
+	return s.send(command.StandbyApply{Batch: batch, Promote: promote}, nil, true)
+}
+
+func (s *shards) send(request command.StandbyApply, steps []byte, toAll bool) error {
+	for {
+		if s.slots == nil {
+			if _, err := s.discover(); err != nil {
+				return err
+			}
+		}
+		left, err := s.divide(steps, toAll)
+		for err == nil && len(left) > 0 {
+			left, err = s.round(request, left)
+		}
+		if err != nil || s.slots != nil {
+			return err
+		}
+		// A shard was split. Both halves have its position, and skip what it had applied.
+	}
+}
+
+// divide returns the shares of the shards that have steps in a batch, or of all.
+func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
+	byShard := make([][]numberedStep, len(s.slots))
+	for number := uint64(1); len(steps) > 0; number++ {
+		step, rest, err := command.TakeStandbyStep(steps)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errDiverged, err)
+		}
+		i := sort.Search(len(s.slots), func(i int) bool { return s.slots[i].Last >= step.Slots.First })
+		for ; i < len(s.slots) && s.slots[i].First <= step.Slots.Last; i++ {
+			byShard[i] = append(byShard[i], numberedStep{number, step})
+		}
+		steps = rest
+	}
+	var shares []share
+	for i, steps := range byShard {
+		if toAll || len(steps) > 0 {
+			shares = append(shares, share{s.slots[i], steps})
+		}
+	}
+	return shares, nil
+}
+
+// round sends each shard the next portion of its share, and returns what is left. If a shard has other slots than
+// expected, it forgets the slots of all and returns nothing.
+func (s *shards) round(request command.StandbyApply, shares []share) (left []share, err error) {
+	operations := make([]command.Operation, len(shares))
+	for i := range shares {
+		operations[i] = shares[i].portion(request)
+	}
+	for i, reply := range s.cluster.Ask(operations) {
+		answer, err := reply.StandbyApplied()
+		switch h := shares[i]; {
+		case reply.Err != nil && reply.Err.Code == katakv.CodeInvalid:
+			return nil, fmt.Errorf("%w: %w", errDiverged, err)
+		case err != nil:
+			return nil, fmt.Errorf("apply changes to the standby's slots %v: %w", h.slots, err)
+		case answer.Slots != h.slots:
+			s.slots = nil
+			return nil, nil
+		default:
+			if h.skip(request.Batch, answer.Position); len(h.steps) > 0 {
+				left = append(left, h)
+			}
+		}
+	}
+	return left, nil
+}
+
+// portion returns the request for the share's next steps. Those of one entry of the primary stay together, unless they
+// are huge: then even a stale read of one slot sees whole transactions.
+func (h *share) portion(request command.StandbyApply) command.Operation {
+	request.Slots = h.slots
+	for i := range h.steps {
+		next, size := &h.steps[i], len(request.Steps)
+		if size >= requestBytes && !next.step.Joined || size > 0 && size+len(next.step.Data) > maxRequestBytes {
+			break
+		}
+		request.Add(next.number, &next.step)
+	}
+	return request.Operation()
+}
+
+// skip removes the steps up to a shard's position.
+func (h *share) skip(batch uint64, applied command.StandbyPosition) {
+	for len(h.steps) > 0 && !applied.Before(command.StandbyPosition{Batch: batch, Step: h.steps[0].number}) {
+		h.steps = h.steps[1:]
+	}
+}

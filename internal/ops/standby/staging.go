@@ -1,0 +1,102 @@
+package standby
+
+import (
+	"strconv"
+
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// chunkBytes is the most that one record holds of a batch. Only a batch with a large value needs several.
+	chunkBytes = 4 << 20
+	// maxDeletedChunks is how many chunks one log entry deletes.
+	maxDeletedChunks = 256
+)
+
+// staging describes the batches that are stored but not applied. A batch is stored as consecutive chunks, and has the
+// number of the first one. A chunk starts with 1 if its batch continues, else with 0.
+//
+// Invariant: Kept <= First <= Next <= End, and none of them ever decreases.
+type staging struct {
+	// Chunks from Kept to First are no longer needed. Those from First to Next are complete batches. Those from Next to
+	// End belong to a batch whose staging was interrupted.
+	Kept  uint64 `json:"kept"`
+	First uint64 `json:"first"`
+	Next  uint64 `json:"next"`
+	End   uint64 `json:"end"`
+	Bytes int64  `json:"bytes,omitempty"`
+}
+
+func (g *staging) empty() bool { return g.First == g.Next }
+
+// drop forgets all staged batches. Their numbers are not used again.
+func (g *staging) drop() { g.First, g.Next, g.Bytes = g.End, g.End, 0 }
+
+func chunkKey(number uint64) []byte {
+	return strconv.AppendUint([]byte("replication:chunk:"), number, 10)
+}
+
+// stage stores a batch. advance makes the other changes of the state that take effect with the batch's last chunk.
+func (s *State) stage(c Cluster, steps []byte, advance func()) error {
+	g := &s.Staging
+	for number, rest := g.Next, steps; ; number++ {
+		size := min(len(rest), chunkBytes)
+		chunk := command.StandbyRecord{Key: chunkKey(number), Value: append([]byte{0}, rest[:size]...)}
+		if g.End, rest = max(g.End, number+1), rest[size:]; len(rest) == 0 {
+			g.Next, g.Bytes = number+1, g.Bytes+int64(len(steps))
+			advance()
+			return s.store(c, chunk)
+		}
+		chunk.Value[0] = 1
+		if err := s.store(c, chunk); err != nil {
+			return err
+		}
+	}
+}
+
+// readBatch returns a staged batch and the number of the next one.
+func readBatch(c Cluster, number uint64) (steps []byte, next uint64, err error) {
+	for next = number; ; {
+		chunk, err := read(c, chunkKey(next))
+		if err != nil {
+			return nil, 0, err
+		}
+		if len(chunk) == 0 { // another node has applied it
+			return nil, 0, ErrSuperseded
+		}
+		if steps, next = append(steps, chunk[1:]...), next+1; chunk[0] == 0 {
+			return steps, next, nil
+		}
+	}
+}
+
+// storeAndPrune stores the state, and deletes the chunks that are no longer needed.
+func (s *State) storeAndPrune(c Cluster) error {
+	for g := &s.Staging; ; {
+		var deleted []command.StandbyRecord
+		for ; g.Kept < g.First && len(deleted) < maxDeletedChunks; g.Kept++ {
+			deleted = append(deleted, command.StandbyRecord{Key: chunkKey(g.Kept)})
+		}
+		if err := s.store(c, deleted...); err != nil || g.Kept == g.First {
+			return err
+		}
+	}
+}
+
+// reserve drops the staged batches, and returns the first of count numbers for batches that are applied without being
+// staged. They are above all that any shard has seen, also if 'katakv recover' has restored an older state.
+func (s *State) reserve(c Cluster, shards *shards, count uint64) (first uint64, err error) {
+	seen, err := shards.discover()
+	if err != nil {
+		return 0, err
+	}
+	if s.Staging.drop(); s.Staging.Kept < s.Staging.First {
+		if err := s.storeAndPrune(c); err != nil {
+			return 0, err
+		}
+	}
+	first = max(s.Staging.End, seen+1)
+	end := first + count
+	s.Staging = staging{Kept: end, First: end, Next: end, End: end}
+	return first, s.store(c)
+}

@@ -1,0 +1,187 @@
+package standby
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Cluster is the standby cluster, as one of its nodes reaches it.
+type Cluster interface {
+	// Ask executes operations, all at once, and returns their replies in order. Reads are strong. A write that is
+	// answered with an error may still take effect, at any later time.
+	Ask(operations []command.Operation) []command.Reply
+	// Map returns the cluster map.
+	Map() *placement.Map
+	// Change changes the cluster map.
+	Change(c placement.Change) error
+}
+
+// Link is what the standby's cluster map says about its primary.
+type Link struct {
+	Follow string       `json:"follow"`
+	Since  katakv.Epoch `json:"since"`
+	// By is the standby itself. 'katakv recover' makes another cluster, which may lack some of the last writes.
+	By katakv.ClusterID `json:"by"`
+	// Resync is the epoch at which an operator last accepted a primary whose identity had changed.
+	Resync katakv.Epoch `json:"resync,omitempty"`
+}
+
+// LinkOf returns the link in a cluster map. Its Follow is empty unless the cluster is a standby.
+func LinkOf(m *placement.Map) Link {
+	s := &m.Settings
+	return Link{Follow: s.Follow, Since: s.FollowSince, By: m.Cluster, Resync: s.FollowResync}
+}
+
+// Origin is what a standby already has when replication over a link starts. The zero value stands for nothing.
+type Origin struct {
+	Primary katakv.ClusterID
+	Cursors Cursors
+	// Instant is set if the standby has exactly the primary's data at the cursors.
+	Instant time.Time
+	// OwnUsers are users of the standby that the primary's do not replace. PrimaryUsers are those that count as copied:
+	// they are deleted if the primary lacks them.
+	OwnUsers, PrimaryUsers []string
+}
+
+// State is the progress of replication. It is stored in the standby, so that any of its nodes can continue.
+type State struct {
+	// Version counts the writes of the state.
+	Version uint64 `json:"version"`
+	Link    Link   `json:"link"`
+	// Primary is the cluster whose data the standby has; zero: none yet.
+	Primary katakv.ClusterID `json:"primary,string,omitempty"`
+	// Cursors are those after the last staged batch.
+	Cursors Cursors `json:"cursors,omitempty"`
+	Staging staging `json:"staging"`
+	// Commit is set while the staged batches are being applied.
+	Commit *Point `json:"commit,omitempty"`
+	// Point is the cut that was last applied. It is zero while the data is not consistent, as during a base copy.
+	Point
+	// Held is set once no shard deletes expired data. Promoted ends replication for this Link.Since.
+	Held     bool `json:"held,omitempty"`
+	Promoted bool `json:"promoted,omitempty"`
+
+	Catalog appliedCatalog `json:"catalog,omitzero"`
+	// CodeMissing is set if changes of scripts and functions were left out.
+	CodeMissing bool `json:"codeMissing,omitempty"`
+	// LeftOut says what is not replicated, and why.
+	LeftOut string `json:"leftOut,omitempty"`
+	// Problem is why replication is interrupted. Stopped is why it waits for an operator's decision.
+	Problem string `json:"problem,omitempty"`
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// Point is the time of a cut.
+type Point struct {
+	// Instant is by the primary's clock.
+	Instant time.Time `json:"instant,omitzero"`
+	// Until is by the standby's clock: the cut has all writes that were acknowledged before it.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// The keys in the database slot.Followed, besides those of staged chunks.
+var (
+	stateKey   = []byte("replication")
+	versionKey = []byte("replication:version")
+	fenceKey   = []byte("replication:fence")
+)
+
+func get(key []byte) command.Operation {
+	op := command.New("get", key)
+	op.DB = slot.Followed
+	return op
+}
+
+// read returns a string of the internal database, or nil.
+func read(c Cluster, key []byte) ([]byte, error) {
+	reply := c.Ask([]command.Operation{get(key)})[0]
+	if reply.Err != nil {
+		return nil, fmt.Errorf("read the standby's replication state: %w", reply.Err)
+	}
+	return reply.Bulk, nil
+}
+
+// ReadState returns the stored state, or the zero value if there is none. It may belong to an earlier link.
+func ReadState(c Cluster) (s State, err error) {
+	data, err := read(c, stateKey)
+	if err == nil && data != nil {
+		err = json.Unmarshal(data, &s)
+	}
+	return s, err
+}
+
+// ErrSuperseded means that another node has written the state, or that the cluster map has changed.
+var ErrSuperseded = errors.New("another node of the standby has taken over replication")
+
+// store writes the state with some other records, unless somebody else has written it since it was read. After an error
+// the state must be read again.
+func (s *State) store(c Cluster, records ...command.StandbyRecord) error {
+	guard := command.StandbyRecord{Key: versionKey}
+	if s.Version > 0 {
+		guard.Value = strconv.AppendUint(nil, s.Version, 10)
+	}
+	s.Version++
+	data, err := json.Marshal(s)
+	if err != nil {
+		return fmt.Errorf("encode the replication state: %w", err)
+	}
+	reply := c.Ask([]command.Operation{command.StandbyStore(guard, append(records,
+		command.StandbyRecord{Key: versionKey, Value: strconv.AppendUint(nil, s.Version, 10)},
+		command.StandbyRecord{Key: stateKey, Value: data},
+		command.StandbyRecord{Key: fenceKey, Value: []byte(s.fence())},
+	))})[0]
+	switch {
+	case reply.Err != nil:
+		return fmt.Errorf("store the standby's replication state: %w", reply.Err)
+	case reply.Int != 1:
+		return ErrSuperseded
+	}
+	return nil
+}
+
+// Continues reports whether the state belongs to the same period as a standby, and the same primary, as a link.
+func (s *State) Continues(link Link) bool {
+	return s.Version > 0 && s.Link.Since == link.Since &&
+		(link.Follow == "" || s.Link.Follow == link.Follow || s.Promoted)
+}
+
+// adopt makes the state that of a link. origin applies unless the state continues.
+func (s *State) adopt(link Link, origin *Origin) error {
+	switch was := s.Link; {
+	case was.By == link.By && (link.Since < was.Since || link.Resync < was.Resync):
+		return ErrSuperseded
+	case s.Promoted && s.Continues(link):
+		return nil
+	case !s.Continues(link): // clients may have written here
+		*s = State{
+			Version: s.Version, Staging: s.Staging, Primary: origin.Primary, Cursors: origin.Cursors,
+			Point:   Point{Instant: origin.Instant, Until: origin.Instant},
+			Catalog: appliedCatalog{Own: origin.OwnUsers, Users: origin.PrimaryUsers},
+		}
+		s.Staging.drop()
+	default:
+		if link.By != was.By {
+			s.Held = false
+			s.diverge()
+		}
+		if link.Resync > was.Resync {
+			s.Primary, s.Cursors, s.Stopped, s.Problem, s.Catalog.Epoch = 0, nil, "", "", 0
+		}
+	}
+	s.Link = link
+	return nil
+}
+
+// diverge records that the data no longer follows from the cursors: all slots need a base copy.
+func (s *State) diverge() {
+	s.Cursors, s.Commit, s.Point = s.Cursors.lose(everyCursor), nil, Point{}
+	s.Staging.drop()
+}

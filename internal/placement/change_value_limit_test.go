@@ -1,0 +1,36 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv"
+)
+
+func TestSetMaxValueBytes(t *testing.T) {
+	const current = 1 << 20
+	for _, test := range []struct {
+		level   katakv.FeatureLevel
+		bytes   int
+		refusal string
+	}{
+		{ValueLimitLevel, current + 1, ""},
+		{ValueLimitLevel, katakv.MaxValueBytes, ""},
+		{ValueLimitLevel, katakv.MaxValueBytes + 1, "at most 64MiB"},
+		{ValueLimitLevel, current - 1, "cannot be lowered"},
+		{ValueLimitLevel, 0, "cannot be lowered"},
+		{ValueLimitLevel, current, ErrNoChange.Error()},
+		{ValueLimitLevel - 1, current, ErrNoChange.Error()},
+		{ValueLimitLevel - 1, current + 1, "need feature level 11"},
+	} {
+		m := &Map{FeatureLevel: test.level, Settings: Settings{Replicas: 1, MaxValueBytes: current}}
+		next, err := m.Apply(Change{SetMaxValueBytes: &SetMaxValueBytes{MaxValueBytes: test.bytes}})
+		switch {
+		case (err == nil) != (test.refusal == ""), !strings.Contains(fmt.Sprint(err), test.refusal):
+			t.Errorf("%+v: got %v", test, err)
+		case err == nil && next.Settings.MaxValueBytes != test.bytes:
+			t.Errorf("%+v: got a limit of %d bytes", test, next.Settings.MaxValueBytes)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package transport
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+func forwardScripts(numbers ...int) *wire.Forward {
+	m := &wire.Forward{UseScriptTable: true, Operations: []command.Operation{command.New("get", []byte("k"))}}
+	for _, n := range numbers {
+		source := fmt.Sprintf("return %d --%s", n, strings.Repeat("x", 2000))
+		m.Operations = append(m.Operations, command.New([]string{"eval", "eval_ro"}[n%2], []byte(source), []byte("0")))
+	}
+	return m
+}
+
+// TestScriptsArrive forwards more scripts than the table holds, while messages are refused and connections break.
+func TestScriptsArrive(t *testing.T) {
+	random, q, conn := rand.New(rand.NewPCG(1, 2)), newQueue(10_000, 10), &bytes.Buffer{}
+	frames := newFrameReader(conn, wire.MaxPayloadBytes, readBufferBytes)
+	for range 1000 {
+		if random.IntN(200) == 0 {
+			_ = q.enqueue(forwardScripts(random.IntN(200)))
+			q.down()
+			q.up(nil, "")
+			frames = newFrameReader(conn, wire.MaxPayloadBytes, readBufferBytes)
+		}
+		numbers := []int{random.IntN(200), random.IntN(3), random.IntN(200)}
+		m := forwardScripts(numbers...)
+		if err := q.enqueue(m); err != nil {
+			t.Fatal(err)
+		}
+		if random.IntN(200) == 0 && !errors.Is(q.enqueue(forwardScripts(0, 201, 202, 203, 204, 205, 206)), errFull) {
+			t.Fatal("the queue took more than it has room for")
+		}
+		batch := q.take()
+		conn.Write(batch)
+		q.written(batch)
+		got, _, err := frames.next()
+		if want := forwardScripts(numbers...); err != nil || !reflect.DeepEqual(m, want) ||
+			!reflect.DeepEqual(got.(*wire.Forward).Operations, want.Operations) {
+			t.Fatalf("scripts %v: got other operations, or %v", numbers, err)
+		}
+	}
+}
+
+func TestScriptIsSentOnce(t *testing.T) {
+	for _, useTable := range []bool{false, true} {
+		q, m := newQueue(1<<20, 100), forwardScripts(1)
+		m.UseScriptTable = useTable
+		for range 10 {
+			if err := q.enqueue(m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, want := bytes.Count(q.take(), []byte("return 1")), map[bool]int{false: 10, true: 1}[useTable]; got != want {
+			t.Errorf("table %v: the source was sent %d times, want %d", useTable, got, want)
+		}
+	}
+}
+
+func TestUnknownScriptEntryIsMalformed(t *testing.T) {
+	var table wire.ScriptTable
+	table.Compress(forwardScripts(1))
+	data := frame(t, table.Compress(forwardScripts(1)))
+	_, _, err := newFrameReader(bytes.NewReader(data), wire.MaxPayloadBytes, readBufferBytes).next()
+	if !errors.Is(err, wire.ErrMalformed) {
+		t.Errorf("got %v, want %v", err, wire.ErrMalformed)
+	}
+}

@@ -1,0 +1,85 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// ScriptTableLevel is the feature level from which a [Forward] may refer to a [ScriptTable].
+const ScriptTableLevel katakv.FeatureLevel = 11
+
+const (
+	// scriptTableEntries is more than the number of scripts that a job queue library has.
+	scriptTableEntries = 128
+	// A script below minTableScriptBytes is as cheap to send as to look up. maxTableScriptBytes bounds a table to
+	// 16 MiB; BullMQ's largest script has 40 KB.
+	minTableScriptBytes, maxTableScriptBytes = 256, 128 << 10
+)
+
+// ScriptEntry says that the script of a forwarded operation is an entry of the connection's [ScriptTable]. If the
+// operation has a source, that replaces the entry.
+type ScriptEntry struct{ Operation, Entry int }
+
+// ScriptTable holds the scripts that were lately forwarded over one connection, so that each source is sent once.
+// Shards execute scripts by source: without the table, one BullMQ job would send 65 KB to the leader. Each end of the
+// connection has a table, which starts empty.
+type ScriptTable struct {
+	sources [][]byte
+	next    int // the entry that the sender replaces next
+}
+
+// Compress returns the message to send in place of m, which it does not change. If the result is not sent, the sender
+// must empty its table.
+func (t *ScriptTable) Compress(m *Forward) *Forward {
+	sent := m
+	for i := range m.Operations {
+		op := &m.Operations[i]
+		source, by := op.Script()
+		if by != command.ScriptBySource || len(source) < minTableScriptBytes || len(source) > maxTableScriptBytes {
+			continue
+		}
+		if sent == m {
+			clone := *m
+			clone.Operations, sent = slices.Clone(m.Operations), &clone
+		}
+		entry := slices.IndexFunc(t.sources, func(known []byte) bool { return bytes.Equal(known, source) })
+		if entry >= 0 {
+			sent.Operations[i] = op.WithSource(nil)
+		} else {
+			entry, t.next = t.next, (t.next+1)%scriptTableEntries
+			t.set(entry, source)
+		}
+		sent.Scripts = append(sent.Scripts, ScriptEntry{Operation: i, Entry: entry})
+	}
+	return sent
+}
+
+// Expand undoes [ScriptTable.Compress] for a decoded message. Errors wrap [ErrMalformed].
+func (t *ScriptTable) Expand(m *Forward) error {
+	for _, s := range m.Scripts {
+		op := &m.Operations[s.Operation]
+		source, by := op.Script()
+		switch {
+		case !op.Spec.Flags.Has(command.SpecScript), by != command.ScriptBySource, len(source) > maxTableScriptBytes:
+			return malformed("operation %d has no script for the table", s.Operation)
+		case len(source) > 0:
+			t.set(s.Entry, source)
+		case s.Entry >= len(t.sources) || t.sources[s.Entry] == nil:
+			return malformed("entry %d of the script table is empty", s.Entry)
+		default:
+			*op = op.WithSource(t.sources[s.Entry])
+		}
+	}
+	m.Scripts = nil
+	return nil
+}
+
+func (t *ScriptTable) set(entry int, source []byte) {
+	for len(t.sources) <= entry {
+		t.sources = append(t.sources, nil)
+	}
+	t.sources[entry] = bytes.Clone(source)
+}

@@ -1,0 +1,103 @@
+package command
+
+import "github.com/katakv/katakv"
+
+// ReservationLevel is the feature level that introduced [Reserve] and [Unreserve].
+const ReservationLevel katakv.FeatureLevel = 11
+
+// Reservation is an advisory lock on a key, held in the memory of the shard's leader. It delays the writes of other
+// clients while a cross-shard executor reads the key and computes its changes. Correctness never depends on it: the
+// executor still validates the key's revision when it commits.
+type Reservation struct {
+	// Holder identifies one attempt of a group of commands.
+	Holder TransactionID
+	// Priority grows with each attempt, and is at least 1.
+	Priority uint64
+}
+
+// Reserve returns the operation that reserves a key, or renews the reservation. It waits while a transaction has locked
+// the key, or a reservation with precedence holds it. Decode its reply with [Reply.Reserved].
+func Reserve(database uint8, key []byte, r Reservation) Operation {
+	op := New(reserveName, key, number(r.Holder.Node), number(r.Holder.Number), number(r.Priority))
+	op.DB, op.Internal = database, true
+	return op
+}
+
+// Reserved decodes the reply to [Reserve]: the revision of the key and the time of its shard. ok is false for an error.
+func (r *Reply) Reserved() (revision katakv.Revision, now int64, ok bool) {
+	if r.Kind != ReplyArray || len(r.Array) != 2 {
+		return 0, 0, false
+	}
+	return katakv.Revision(r.Array[0].Int), r.Array[1].Int, true
+}
+
+// Unreserve returns the operation that releases a reservation.
+func Unreserve(database uint8, key []byte, holder TransactionID) Operation {
+	op := New(unreserveName, key, number(holder.Node), number(holder.Number))
+	op.DB, op.Internal = database, true
+	return op
+}
+
+// Passes reports whether a write may use a key despite its reservation. That holds for the holder's own commit, which
+// contains an [Unreserve], and for a [Part] that has been repeated more often than the reservation's priority.
+func (op *Operation) Passes(r Reservation) bool {
+	if !op.Spec.hasCommands {
+		return op.Spec.Name == reserveName // the shard has compared the two reservations
+	}
+	if op.Spec == partSpec {
+		var p Part // the lowest byte of Repeats counts the attempts that it has lost
+		if p.takeHead(op.Args[partHead]); uint64(uint8(p.Repeats)) > r.Priority {
+			return true
+		}
+	}
+	for args := op.Args; len(args) >= unreserveArity; args = args[1:] {
+		if string(args[0]) == unreserveName {
+			if own, ok := parseReservation(args[:unreserveArity]); ok && own.Holder == r.Holder {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+const (
+	reserveName, unreserveName = "reservekey", "unreservekey"
+	unreserveArity             = 4
+)
+
+// parseReservation parses the arguments after the key. The priority is optional.
+func parseReservation(args [][]byte) (r Reservation, ok bool) {
+	var n [3]int64
+	for i, arg := range args[2:] {
+		if n[i], ok = ParseInt(arg); !ok || n[i] < 0 {
+			return r, false
+		}
+	}
+	holder := TransactionID{Node: katakv.NodeID(n[0]), Number: uint64(n[1])}
+	return Reservation{Holder: holder, Priority: uint64(n[2])}, true
+}
+
+func checkReservation(args [][]byte) *katakv.Error {
+	if _, ok := parseReservation(args); !ok {
+		return errSyntax
+	}
+	return nil
+}
+
+var _ = registerForNodes(&Spec{
+	Name: reserveName, Arity: 5, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: ReservationLevel,
+	Options: checkReservation,
+	Exec: func(tx Tx, args [][]byte) Reply {
+		r, _ := parseReservation(args)
+		revision := tx.Reserve(args[1], r)
+		return Reply{Kind: ReplyArray, Array: []Reply{IntReply(int64(revision)), IntReply(tx.Now())}}
+	},
+}, &Spec{
+	Name: unreserveName, Arity: unreserveArity, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: ReservationLevel, Options: checkReservation,
+	Exec: func(tx Tx, args [][]byte) Reply {
+		r, _ := parseReservation(args)
+		tx.Unreserve(args[1], r.Holder)
+		return OKReply()
+	},
+})

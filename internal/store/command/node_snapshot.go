@@ -1,0 +1,94 @@
+package command
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+)
+
+// SnapshotLevel is the feature level that introduced consistent snapshots of all shards.
+const SnapshotLevel katakv.FeatureLevel = 11
+
+// MaxFreeze bounds [SnapshotStep.Freeze]. It is below the request timeout, so that frozen writes can still be answered.
+const MaxFreeze = 3200 * time.Millisecond
+
+// SnapshotID identifies a consistent snapshot of all shards. It is positive.
+type SnapshotID int64
+
+// SnapshotRound is one of the rounds in which a consistent snapshot is taken. See docs/decisions/0034.
+type SnapshotRound uint16
+
+// The rounds. The first three are in order. Every reply comes with the shard's applied index.
+const (
+	// RoundDrain makes the leader reject new transaction parts. It replies once no part is open.
+	RoundDrain SnapshotRound = iota + 1
+	// RoundPin makes the leader hold back all writes and, once its log is applied, pin an engine snapshot. It replies
+	// 1, or 0 if it has pinned nothing because a transaction part is open.
+	RoundPin
+	// RoundConfirm ends the freeze. It is a strong read of the shard's slots: see [Reply.SlotRange].
+	RoundConfirm
+	// RoundHold takes the place of RoundPin if only the index is wanted: it pins nothing, and replies alike.
+	RoundHold
+)
+
+// SnapshotStep is what one round asks of a shard's leader.
+type SnapshotStep struct {
+	ID    SnapshotID
+	Round SnapshotRound
+	// Freeze is how long the shard stays frozen after RoundDrain if RoundConfirm does not arrive.
+	Freeze time.Duration
+	// Force keeps the shard frozen even if a write then misses its deadline.
+	Force bool
+}
+
+// Operation returns the step as an operation for a shard.
+func (s SnapshotStep) Operation(shard katakv.ShardID) Operation {
+	force := uint16(0)
+	if s.Force {
+		force = 1
+	}
+	return New("snapshotstep", number(shard), number(uint64(s.ID)), number(s.Round),
+		number(uint64(s.Freeze.Milliseconds())), number(force))
+}
+
+// SnapshotStep decodes the result of [SnapshotStep.Operation]. It returns false for any other operation.
+func (op *Operation) SnapshotStep() (SnapshotStep, bool) {
+	if op.Spec != snapshotSpec {
+		return SnapshotStep{}, false
+	}
+	return parseSnapshotStep(op.Args)
+}
+
+// IsPart reports whether the operation prepares a part of a cross-shard transaction.
+func (op *Operation) IsPart() bool { return op.Spec == partSpec }
+
+func parseSnapshotStep(args [][]byte) (SnapshotStep, bool) {
+	var values [4]int64
+	for i := range values {
+		var ok bool
+		if values[i], ok = ParseInt(args[2+i]); !ok || values[i] < 0 {
+			return SnapshotStep{}, false
+		}
+	}
+	id, round, freeze, force := values[0], values[1], values[2], values[3]
+	valid := id > 0 && round >= int64(RoundDrain) && round <= int64(RoundHold) &&
+		freeze <= MaxFreeze.Milliseconds() && force <= 1
+	return SnapshotStep{
+		ID: SnapshotID(id), Round: SnapshotRound(round), Freeze: time.Duration(freeze) * time.Millisecond,
+		Force: force == 1,
+	}, valid
+}
+
+func checkSnapshotStep(args [][]byte) *katakv.Error {
+	if _, ok := parseSnapshotStep(args); !ok {
+		return errSyntax
+	}
+	return checkShard(args)
+}
+
+var snapshotSpec = &Spec{
+	Name: "snapshotstep", Arity: 6, Target: TargetShard, Flags: SpecReadOnly | SpecAsksLeader,
+	Options: checkSnapshotStep, FeatureLevel: SnapshotLevel,
+}
+
+var _ = registerForNodes(snapshotSpec)

@@ -1,0 +1,57 @@
+package command
+
+import (
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+// Transfer returns the operation that copies or moves a key to another database, as COPY with DB and MOVE do. Only a
+// workspace executes it. The reply is 0 if the source is absent, or if the target exists and replace is not set, and 1
+// otherwise.
+func Transfer(fromDB uint8, from []byte, toDB uint8, to []byte, move, replace bool) Operation {
+	name, overwrite := "copytodatabase", uint64(0)
+	if move {
+		name = "movetodatabase"
+	}
+	if replace {
+		overwrite = 1
+	}
+	op := New(name, from, number(uint64(toDB)), to, number(overwrite))
+	op.DB = fromDB
+	return op
+}
+
+var _ = registerForNodes(transferSpec("copytodatabase", SpecDenyOOM, false), transferSpec("movetodatabase", 0, true))
+
+func transferSpec(name string, flags SpecFlags, move bool) *Spec {
+	exec := func(tx Tx, args [][]byte) Reply {
+		database, ok := ParseInt(args[2])
+		if !ok || database < 0 || database > slot.Single {
+			return ErrorReply(ErrNoDatabase)
+		}
+		return transfer(tx, args[1], uint8(database), args[3], move, string(args[4]) == "1")
+	}
+	return &Spec{
+		Name: name, Arity: 5, Flags: SpecWrite | flags, FirstKey: 1, LastKey: 1, Step: 1, Exec: exec,
+	}
+}
+
+// transfer copies or moves the key from to the key to in another database.
+func transfer(tx Tx, from []byte, database uint8, to []byte, move, replace bool) Reply {
+	if tx.Reach() != AllShards {
+		return ErrorReply(errOtherDatabase)
+	}
+	taken := false
+	tx.InDatabase(database, func() { taken = !replace && tx.Exists(to) })
+	if !tx.Find(from).Found() || taken {
+		return IntReply(0)
+	}
+	tx.Transfer(from, database, to, move)
+	event := "copy_to"
+	if move {
+		event = "move_to"
+		tx.Event(keyevent.Generic, "move_from", from)
+	}
+	tx.InDatabase(database, func() { tx.Event(keyevent.Generic, event, to) })
+	return IntReply(1)
+}

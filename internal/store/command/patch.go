@@ -1,0 +1,146 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+// PatchLevel is the feature level that introduced key patches, fetches, [Operation.AnySlot] and the time limits of
+// [Watched].
+const PatchLevel katakv.FeatureLevel = 11
+
+// Patch describes a change of one key, so that another shard or cluster can repeat it at a cost that depends on the
+// change, not on the size of the value. It names parts without the creation revision that their engine keys contain:
+// the shard that applies the patch uses its own.
+type Patch struct {
+	Kind PatchKind
+	DB   uint8
+	// Key is the first target of a PatchRename, and nil for a PatchFlush.
+	Key []byte
+
+	// Type, Long, Size, ExpireAt and Head describe the record after a PatchReplace or PatchUpdate. Long is set for a
+	// string that is stored in parts. The Head of any other string is its value.
+	Type     Type
+	Long     bool
+	Size     int
+	ExpireAt int64
+	Head     []byte
+	// Parts are applied in order.
+	Parts []PartChange
+
+	// Renames are those of a PatchRename. All keys are in one slot.
+	Renames []Rename
+	// Slots are those of a PatchFlush.
+	Slots slot.Range
+
+	// Events are published for Key when the patch is applied.
+	Events []PatchEvent
+	// AllowOOM makes a full database accept the patch's [Patch.Operation]. It is not part of the encoded patch.
+	AllowOOM bool
+}
+
+// PatchKind says what a [Patch] does.
+type PatchKind uint8
+
+// The kinds of patches. Their numbers are part of the encoding.
+const (
+	// PatchDelete deletes the key, if it exists.
+	PatchDelete PatchKind = iota + 1
+	// PatchReplace replaces any value of the key with a new one.
+	PatchReplace
+	// PatchUpdate changes the stored value, which must have the same type, in place.
+	PatchUpdate
+	// PatchRename renames stored keys simultaneously, so two keys can swap their values.
+	PatchRename
+	// PatchFlush deletes all keys of a database in a range of slots.
+	PatchFlush
+)
+
+// PartChange is one change of the parts of a collection or long string.
+type PartChange struct {
+	Kind PartChangeKind
+	// Value is the exclusive end of the range for PartDeleteRange, and unused for PartDelete.
+	Name, Value []byte
+}
+
+// PartChangeKind says what a [PartChange] does.
+type PartChangeKind uint8
+
+// The kinds of changes of parts. Their numbers are part of the encoding.
+const (
+	PartSet PartChangeKind = iota + 1
+	PartDelete
+	PartDeleteRange
+)
+
+// Rename gives the value of the key From to the key To.
+type Rename struct{ From, To []byte }
+
+// PatchEvent is a keyspace event without its key.
+type PatchEvent struct {
+	Class keyevent.Classes
+	Name  string
+}
+
+// ErrPatchMismatch refuses an operation with a patch that was made for another value than the stored one.
+var ErrPatchMismatch = katakv.Errorf(katakv.CodeInvalid,
+	"a key patch does not match the stored value, and nothing was changed: copy the key again")
+
+// Slot returns the slot of the patch's keys, or the first slot of a flush.
+func (p *Patch) Slot() katakv.Slot {
+	if p.Kind == PatchFlush {
+		return p.Slots.First
+	}
+	return slot.In(p.DB, p.Key)
+}
+
+// Operation returns the operation that applies the patch. Its reply is the key's new revision, or zero if the key was
+// deleted. A flush becomes a [FlushRange].
+//
+// The arguments are the key and the encoded body, which is divided if it is longer than an argument may be.
+func (p *Patch) Operation() Operation {
+	if p.Kind == PatchFlush {
+		op := FlushRange(p.Slots, false)
+		op.DB = p.DB
+		return op
+	}
+	spec := patchSpec
+	if p.AllowOOM {
+		spec = patchAllowOOMSpec
+	}
+	body := p.appendBody(make([]byte, 0, p.Bytes()))
+	args := slices.AppendSeq([][]byte{[]byte(spec.Name), p.Key}, slices.Chunk(body, katakv.MaxValueBytes))
+	return Operation{Spec: spec, DB: p.DB, Args: args}
+}
+
+var (
+	patchSpec         = newPatchSpec("patch", SpecWrite|SpecDenyOOM)
+	patchAllowOOMSpec = newPatchSpec("patchallowoom", SpecWrite)
+
+	_ = registerForNodes(patchSpec, patchAllowOOMSpec)
+)
+
+func newPatchSpec(name string, flags SpecFlags) *Spec {
+	return &Spec{
+		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PatchLevel,
+		ValueOverhead: katakv.MaxCommandBytes, Exec: applyPatch,
+	}
+}
+
+func applyPatch(tx Tx, args [][]byte) Reply {
+	body := args[2]
+	if len(args) > 3 {
+		body = bytes.Join(args[2:], nil)
+	}
+	p := Patch{DB: tx.Database(), Key: args[1]}
+	if !p.takeBody(body) || p.Kind == PatchFlush {
+		err := katakv.Errorf(katakv.CodeInvalid, "these arguments are not a key patch")
+		tx.Refuse(err) // the other patches of a transaction must not take effect alone
+		return ErrorReply(err)
+	}
+	return RevisionReply(tx.ApplyPatch(&p))
+}

@@ -1,0 +1,79 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// errDatabaseFull refuses writes in Redis's words.
+var errDatabaseFull = &katakv.Error{
+	Code: katakv.CodeFull, Message: "command not allowed when used memory > 'maxmemory'.",
+}
+
+// mayExecute returns the reason why a command is refused whatever its keys hold, or nil.
+func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
+	e := t.writer
+	if e == nil {
+		return nil
+	}
+	if e.workspace != nil {
+		e.workspace.group.demands.add(op)
+	}
+	if e.bench != nil {
+		e.bench.demands.add(op)
+	}
+	if e.WriteRefusal != nil && e.draft.trial == nil && op.DeclaresWrites() {
+		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
+		return e.WriteRefusal
+	}
+	if len(e.Feeds) > 0 {
+		if err := op.ChangesFeed(t.database, e.Feeds); err != nil {
+			return err
+		}
+	}
+	return t.mayGrow(op)
+}
+
+// mayGrow returns an error if a command may need more space in a database that is full.
+func (t *tx) mayGrow(op *command.Operation) *katakv.Error {
+	if t.writer != nil && t.databaseFull() && op.DenyOOM() {
+		return errDatabaseFull
+	}
+	return nil
+}
+
+// databaseFull reports whether the current command sees its database as full. The commands of a part do not: they were
+// checked before its trial, and must do the same when it is applied.
+func (t *tx) databaseFull() bool {
+	e := t.writer
+	if e.workspace != nil {
+		return e.workspace.limits.Full
+	}
+	if e.bench != nil {
+		return e.bench.limits.Full
+	}
+	return e.limited != nil && !t.locks.inPart && e.limited.full(t.database)
+}
+
+// full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change
+// while the commands of one entry are executed.
+func (l *limited) full(database uint8) bool {
+	return l.counts(database) && l.held.known && l.held.bytes[database] > l.limits[database].MaxBytes &&
+		(l.limits[database].Eviction == placement.NoEviction || l.hands[database].barren)
+}
+
+// Demands are the checks that a shard would have applied to the commands on a [Workbench], including those that scripts
+// have called. The transaction that stores the results must pass the same checks.
+type Demands struct {
+	// Writes is set if a shard that accepts no writes would have refused a command, and DenyOOM if a full database
+	// would have.
+	Writes, DenyOOM bool
+}
+
+func (d *Demands) add(op *command.Operation) {
+	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
+}
+
+// Demands returns the demands of the commands that were executed.
+func (b *Workbench) Demands() Demands { return b.demands }

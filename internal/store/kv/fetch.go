@@ -1,0 +1,117 @@
+package kv
+
+import (
+	"encoding/binary"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// A fetch reads a key for a [Workspace] on another node. Numbers are uvarints, and names and values have their length
+// in front:
+//
+//	query:  revision  { flags  budget  from  to }
+//	reply:  an array of the encoded record and one string for each range: complete (1 B)  { name  value }
+//
+// With revision zero the query accepts any record; otherwise the reply leaves the record out. The reply is nil if the
+// key is absent or has another revision. It leaves out the last ranges if it is full, or has all parts already.
+const (
+	fetchDown   = 1 // the range is read in descending order
+	fetchNeeded = 2 // its first part is returned even if it exceeds the budget
+
+	// maxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
+	maxFetchBytes = katakv.MaxReplyBytes / 2
+	// fetchPartCost is what a part counts besides its bytes, because reading many small parts takes time.
+	fetchPartCost = 64
+)
+
+var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "these arguments are not a fetch")
+
+// fetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
+type fetchRange struct {
+	flags    uint64
+	budget   int
+	from, to []byte
+}
+
+func encodeFetch(revision katakv.Revision, ranges []fetchRange) []byte {
+	query := binary.AppendUvarint(nil, uint64(revision))
+	for _, r := range ranges {
+		query = binary.AppendUvarint(binary.AppendUvarint(query, r.flags), uint64(r.budget))
+		query = command.AppendBytes(command.AppendBytes(query, r.from), r.to)
+	}
+	return query
+}
+
+// span returns the engine keys of the range within the span of all parts of a value.
+func (r *fetchRange) span(all engine.Span) engine.Span {
+	prefix := all.Start[:len(all.Start):len(all.Start)]
+	if all.Start = append(prefix, r.from...); len(r.to) > 0 {
+		all.End = append(prefix, r.to...)
+	}
+	return all
+}
+
+// Fetch implements [command.Tx].
+func (t *tx) Fetch(key, query []byte) command.Reply {
+	q := reader{data: query}
+	revision, f := katakv.Revision(q.uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
+	if !f.present || revision != 0 && revision != f.record.revision {
+		return command.Reply{}
+	}
+	t.opened = true
+	replies := []command.Reply{command.BulkReply([]byte{})}
+	if revision == 0 {
+		replies[0].Bulk = appendRecord(make([]byte, 0, f.record.bytes()), &f.record)
+	}
+	of := creationID{t.database, slot.In(t.database, key), f.record.creation}
+	for left := maxFetchBytes; left > 0 && len(q.data) > 0 && t.refusal == nil; {
+		r := fetchRange{flags: q.uvarint(fetchDown | fetchNeeded), budget: int(q.uvarint(maxFetchBytes))}
+		if r.from, r.to = q.bytes(), q.bytes(); q.failed {
+			return command.ErrorReply(errNoFetch)
+		}
+		page, cost := []byte{1}, 0
+		if r.budget = min(r.budget, left); f.record.mayHaveParts() {
+			page, cost = t.fetchParts(of, &r)
+		}
+		replies, left = append(replies, command.BulkReply(page)), left-cost
+		if page[0] == 1 && len(r.from)+len(r.to) == 0 {
+			break
+		}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: replies}
+}
+
+// fetchParts returns the encoded parts of one range, and how much of the budget they take.
+func (t *tx) fetchParts(of creationID, r *fetchRange) (page []byte, cost int) {
+	all := of.span()
+	page, span := []byte{1}, r.span(all)
+	if string(span.Start) >= string(span.End) || !t.mayReadMore(0) {
+		return page, 0
+	}
+	t.fail(t.merge(span, r.flags&fetchDown != 0, of.creation.Index(), func(key, value []byte) bool {
+		name := key[len(all.Start):]
+		size := len(name) + len(value) + fetchPartCost
+		if cost+size > r.budget && (cost > 0 || r.flags&fetchNeeded == 0) {
+			page[0] = 0
+			return false
+		}
+		page, cost = command.AppendBytes(command.AppendBytes(page, name), value), cost+size
+		return t.mayReadMore(len(name) + len(value))
+	}), "fetch parts")
+	return page, cost
+}
+
+// decodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
+func decodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
+	d := reader{data: page}
+	complete = d.uvarint(1) == 1
+	for len(d.data) > 0 {
+		if name, value := d.bytes(), d.bytes(); !d.failed {
+			visit(name, value)
+		}
+	}
+	return complete, !d.failed
+}

@@ -1,0 +1,143 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// ApplyPatch implements [command.Tx].
+func (t *tx) ApplyPatch(p *command.Patch) (revision katakv.Revision) {
+	t.allowRollback()
+	defer t.useDatabase(t.useDatabase(p.DB))
+	switch {
+	case p.Kind == command.PatchFlush:
+		if t.ownsSlot(p.Slots.Last) {
+			t.Flush(command.Walk{First: p.Slots.First, Last: p.Slots.Last}, false)
+		}
+	case !t.mayWrite(p.Key):
+	case p.Kind == command.PatchRename:
+		revision = t.renameAll(p.Renames)
+	case p.Kind == command.PatchDelete:
+		t.forgetFields(p.Key, &t.lookupEvenDamaged(p.Key).record)
+		t.Delete(p.Key)
+	default:
+		revision = t.patchValue(p)
+	}
+	for _, e := range p.Events {
+		t.Event(e.Class, e.Name, p.Key)
+	}
+	return revision
+}
+
+// useDatabase makes the current command continue in another database, and returns the previous one.
+func (t *tx) useDatabase(database uint8) (previous uint8) {
+	previous, t.database, t.last = t.database, database, found{}
+	return previous
+}
+
+// patchValue applies a PatchReplace or PatchUpdate.
+func (t *tx) patchValue(p *command.Patch) katakv.Revision {
+	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
+	if r.isCollection() && !t.needs(r.kind) {
+		return 0
+	}
+	if !old.present && lacksNewEvent(p.Events) {
+		t.Event(keyevent.New, "new", p.Key)
+	}
+	was := record{} // the record whose expiry notes remain valid
+	if p.Kind == command.PatchUpdate {
+		if !old.stored || old.record.kind != r.kind {
+			t.refuse(command.ErrPatchMismatch)
+			return 0
+		}
+		was, r.creation, r.written = old.record, old.record.creation, old.record.written
+	} else {
+		t.forgetFields(p.Key, &old.record)
+		if t.clear(p.Key, &old); r.kind != kindString {
+			r.creation = t.creation()
+		}
+	}
+	t.patchParts(p, &r)
+	if r.revision = t.writer.revision(); r.kind == kindLong {
+		r.payload = longRecord(r.revision, r.creation, r.size).payload
+	}
+	t.last = found{}
+	if r.expireAt == was.expireAt && r.mayHaveParts() == was.mayHaveParts() && nextField(&r) == nextField(&was) {
+		t.putRecordOnly(p.Key, r)
+		return r.revision
+	}
+	t.forgetExpiry(p.Key, was.expireAt)
+	t.forgetFields(p.Key, &was)
+	t.putRecord(p.Key, r)
+	return r.revision
+}
+
+// lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
+// key without reading it, so only the shard knows whether the key is new.
+func lacksNewEvent(events []command.PatchEvent) bool {
+	for _, e := range events {
+		if e.Class == keyevent.New {
+			return false
+		}
+	}
+	return len(events) > 0
+}
+
+// recordOfPatch returns the record that a patch describes, without its revisions.
+func recordOfPatch(p *command.Patch) record {
+	r := record{kind: kindOf(p.Type), size: p.Size, expireAt: p.ExpireAt, payload: p.Head}
+	if p.Long {
+		r.kind = kindLong
+	}
+	return r
+}
+
+// patchParts applies a patch's changes to the parts of the record r, and counts the writes in r.
+func (t *tx) patchParts(p *command.Patch, r *record) {
+	c := elements{tx: t, key: p.Key, kind: r.kind, slot: slot.In(t.database, p.Key), record: *r, changing: true}
+	for i := range p.Parts {
+		switch change := &p.Parts[i]; change.Kind {
+		case command.PartSet:
+			c.SetPart(change.Name, change.Value)
+		case command.PartDelete:
+			c.DeletePart(change.Name)
+		case command.PartDeleteRange:
+			c.DeleteParts(change.Name, change.Value)
+		}
+	}
+	if r.isCollection() {
+		r.written = c.record.written
+	}
+}
+
+// renameAll applies a PatchRename, and returns the new revision of the first target.
+func (t *tx) renameAll(renames []command.Rename) (first katakv.Revision) {
+	records := make([]record, len(renames))
+	for i, r := range renames {
+		f := t.lookup(r.From)
+		if !f.stored {
+			t.refuse(command.ErrPatchMismatch)
+			return 0
+		}
+		records[i] = f.record
+		t.forgetFields(r.From, &records[i])
+		t.detach(r.From, &records[i])
+	}
+	for i, r := range renames {
+		t.forgetFields(r.To, &t.lookupEvenDamaged(r.To).record)
+		if revision := t.attach(r.To, records[i]); i == 0 {
+			first = revision
+		}
+	}
+	return first
+}
+
+// forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
+// a shard with [Evaluator.KeepExpired] has no sweep.
+func (t *tx) forgetFields(key []byte, r *record) {
+	if at := nextField(r); r.expireAt == 0 || at < r.expireAt {
+		t.forgetExpiry(key, at)
+	}
+}

@@ -1,0 +1,107 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
+// their parts. That includes expired records, unfinished collections, staging keys and the internal databases. A large
+// value becomes a PatchReplace followed by PatchUpdates, and is incomplete until the last one is applied.
+//
+// Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
+func CopyPatches(
+	r engine.Reader, slots slot.Range, cursor []byte, maxBytes int,
+) (patches []command.Patch, next []byte, err error) {
+	// A cursor is the engine key of the next record, with its length in front, and the name of its next part if the
+	// record has been copied already.
+	var from, part []byte
+	if len(cursor) > 0 {
+		d := reader{data: cursor}
+		if from, part = d.bytes(), d.data; d.failed {
+			return nil, nil, fmt.Errorf("cursor %x of a copy", cursor)
+		}
+	}
+	c := patchCopier{reader: r, left: max(maxBytes, 1)}
+	for _, prefix := range []byte{prefixRecord - capital, prefixRecord} {
+		span := slotSpan(prefix, slots)
+		if bytes.Compare(from, span.End) >= 0 {
+			continue
+		}
+		if bytes.Compare(from, span.Start) > 0 {
+			span.Start = from
+		}
+		err := r.Scan(span, func(key, data []byte) bool {
+			if !bytes.Equal(key, from) {
+				part = nil
+			}
+			return c.add(key, data, part)
+		})
+		if err := errors.Join(err, c.failure); err != nil {
+			return nil, nil, fmt.Errorf("copy keys: %w", err)
+		}
+		if c.next != nil {
+			break
+		}
+	}
+	return c.patches, c.next, nil
+}
+
+// patchCopier collects one page of [CopyPatches].
+type patchCopier struct {
+	reader  engine.Reader
+	left    int // bytes
+	patches []command.Patch
+	next    []byte
+	failure error
+}
+
+// add adds the patch for a record and its parts from a name on, and reports whether the page has room for more.
+func (c *patchCopier) add(engineKey, data, part []byte) bool {
+	if c.left <= 0 {
+		c.next = command.AppendBytes(nil, engineKey)
+		return false
+	}
+	database, key, err := splitAnyRecordKey(bytes.Clone(engineKey))
+	r, damage := decodeRecord(bytes.Clone(data))
+	if err := errors.Join(err, damage); err != nil {
+		c.failure = fmt.Errorf("key %.100q: %w", key, err)
+		return false
+	}
+	p := patchOfRecord(database, key, &r)
+	if c.left -= p.Bytes(); len(part) > 0 {
+		p.Kind = command.PatchUpdate
+	}
+	if r.mayHaveParts() {
+		span := creationID{database, p.Slot(), r.creation}.span()
+		prefixBytes := len(span.Start)
+		span.Start = append(span.Start, part...)
+		c.failure = c.reader.Scan(span, func(key, value []byte) bool {
+			name := key[prefixBytes:]
+			if len(p.Parts) > 0 && len(name)+len(value) > c.left {
+				c.next = append(command.AppendBytes(nil, engineKey), name...)
+				return false
+			}
+			c.left -= len(key) + len(value)
+			p.Parts = append(p.Parts, command.PartChange{
+				Kind: command.PartSet, Name: bytes.Clone(name), Value: bytes.Clone(value),
+			})
+			return true
+		})
+	}
+	c.patches = append(c.patches, p)
+	return c.failure == nil && c.next == nil
+}
+
+// span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
+func (of creationID) span() engine.Span {
+	return engine.Span{
+		Start: appendCreation(nil, of.database, of.slot, of.creation),
+		End:   appendCreation(nil, of.database, of.slot, of.creation+1),
+	}
+}

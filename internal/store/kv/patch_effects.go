@@ -1,0 +1,216 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/commandlog"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// ErrUnknownSource is the error for an entry that renames a collection and was made below [command.PatchLevel].
+var ErrUnknownSource = errors.New("the entry renames a collection without naming the source")
+
+// PatchesOf returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
+// payload, and include staging keys, unfinished collections and the internal databases.
+func PatchesOf(index katakv.Index, payload []byte) ([]command.Patch, error) {
+	switch {
+	case len(payload) == 0:
+		return nil, nil
+	case commandlog.HoldsCommands(payload):
+		return nil, errors.New("the entry holds commands, as those of old releases")
+	}
+	e, err := takeEntryHead(payload)
+	if err != nil || e.flags&(entrySplit|entryHistory) != 0 {
+		return nil, err
+	}
+	c := newConverter(index)
+	for data := e.data; len(data) > 0; {
+		var w write
+		if w.effect, w.key, w.value, data, err = takeEffect(data); err != nil {
+			return nil, err
+		}
+		if err := c.add(&w); err != nil {
+			return nil, err
+		}
+	}
+	return c.patches()
+}
+
+// converter turns the effects of one entry into patches. Every change of a value also writes its key's record, so the
+// last record of each key says which changes of parts still matter. The shard that applies a patch derives the other
+// effects itself: expiry notes, and the deletion of a replaced value's parts.
+type converter struct {
+	index   katakv.Index
+	flushes []command.Patch
+	// records are the last writes of the keys, in the order of the first ones. at has their positions by engine key.
+	records []writtenRecord
+	at      map[string]int
+	values  map[creationID]*changedValue
+}
+
+// writtenRecord is the state of a key after an entry. record is nil if the key was deleted.
+type writtenRecord struct {
+	database uint8
+	key      []byte
+	record   *record
+}
+
+// changedValue is what an entry does to a collection or long string.
+type changedValue struct {
+	parts []command.PartChange
+	// renamed is set if the value has had several keys. source is the first of them, if hasSource is set.
+	renamed, hasSource bool
+	source             []byte
+}
+
+func newConverter(index katakv.Index) *converter {
+	return &converter{index: index, at: make(map[string]int), values: make(map[creationID]*changedValue)}
+}
+
+// add takes the next effect. The converter keeps its slices.
+func (c *converter) add(w *write) error {
+	switch {
+	case isRecordKey(w.key) && w.effect == effectDeleteRange:
+		return c.addFlush(engine.Span{Start: w.key, End: w.value})
+	case isRecordKey(w.key):
+		return c.addRecord(w)
+	case isPart(w.key) && len(w.key) > slotKeyBytes && len(w.key) >= partPrefixBytes(databaseOf(w.key)):
+		c.addPart(w)
+	}
+	return nil
+}
+
+// partPrefixBytes returns the length of what precedes the name in the engine key of a part.
+func partPrefixBytes(database uint8) int {
+	if database == 0 {
+		return creationBytes
+	}
+	return creationBytes + 1
+}
+
+// addFlush takes the deletion of a range of records. An entry has those before all other effects.
+func (c *converter) addFlush(span engine.Span) error {
+	if len(span.Start) < slotKeyBytes || len(span.End) < slotKeyBytes {
+		return fmt.Errorf("deletion of the records from %x to %x", span.Start, span.End)
+	}
+	if span.Start[0] == prefixRecord {
+		slots := slot.Range{First: slotOf(span.Start), Last: slotOf(span.End) - 1}
+		c.flushes = append(c.flushes, command.Patch{Kind: command.PatchFlush, Slots: slots})
+		return nil
+	}
+	for database := uint8(1); database <= slot.Followed; database++ {
+		if home := slot.In(database, nil); span.Contains(appendSlotKey(nil, prefixRecord, database, home)) {
+			c.flushes = append(c.flushes, command.Patch{
+				Kind: command.PatchFlush, DB: database, Slots: slot.Range{First: home, Last: home},
+			})
+		}
+	}
+	return nil
+}
+
+func (c *converter) addRecord(w *write) error {
+	database, key, err := splitAnyRecordKey(w.key)
+	if err != nil {
+		return err
+	}
+	next := writtenRecord{database: database, key: key, record: w.record}
+	if w.effect == effectPut && w.record == nil {
+		r, err := decodeRecord(w.value)
+		if err != nil {
+			return fmt.Errorf("key %.100q: %w", key, err)
+		}
+		next.record = &r
+	}
+	if at, known := c.at[string(w.key)]; known {
+		c.records[at] = next
+		return nil
+	}
+	c.at[string(w.key)], c.records = len(c.records), append(c.records, next)
+	return nil
+}
+
+func (c *converter) addPart(w *write) {
+	of, name := creationOf(w.key)
+	if of.creation == renameMarkCreation && len(name) >= 8 {
+		of.creation = katakv.Revision(binary.BigEndian.Uint64(name))
+		if v := c.value(of); !v.hasSource {
+			v.renamed, v.hasSource, v.source = true, true, name[8:]
+		}
+		return
+	}
+	switch v := c.value(of); {
+	case len(name) == 0: // the mark of a rename, or the deletion of the whole value
+		v.renamed = v.renamed || w.effect == effectDelete
+	case w.effect == effectPut:
+		v.parts = append(v.parts, command.PartChange{Kind: command.PartSet, Name: name, Value: w.value})
+	case w.effect == effectDelete:
+		v.parts = append(v.parts, command.PartChange{Kind: command.PartDelete, Name: name})
+	default:
+		end := w.value[min(len(w.key)-len(name), len(w.value)):]
+		v.parts = append(v.parts, command.PartChange{Kind: command.PartDeleteRange, Name: name, Value: end})
+	}
+}
+
+func (c *converter) value(of creationID) *changedValue {
+	v := c.values[of]
+	if v == nil {
+		v = &changedValue{}
+		c.values[of] = v
+	}
+	return v
+}
+
+// patches returns the flushes, then the renames of each slot, and then one patch for each of c.records, in their order.
+func (c *converter) patches() ([]command.Patch, error) {
+	first, rest := c.flushes, make([]command.Patch, len(c.records))
+	renames := make(map[creationID]int) // positions in first, by database and slot
+	for i, w := range c.records {
+		p := &rest[i]
+		if *p = patchOfRecord(w.database, w.key, w.record); w.record == nil || !w.record.mayHaveParts() {
+			continue
+		}
+		place := creationID{database: w.database, slot: p.Slot()}
+		v := c.value(creationID{w.database, place.slot, w.record.creation})
+		if p.Parts = v.parts; w.record.creation.Index() == c.index {
+			continue
+		}
+		if p.Kind = command.PatchUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {
+			continue
+		}
+		if !v.hasSource {
+			return nil, fmt.Errorf("key %.100q: %w", w.key, ErrUnknownSource)
+		}
+		at, known := renames[place]
+		if !known {
+			at, renames[place] = len(first), len(first)
+			first = append(first, command.Patch{Kind: command.PatchRename, DB: w.database, Key: w.key})
+		}
+		first[at].Renames = append(first[at].Renames, command.Rename{From: v.source, To: w.key})
+	}
+	if len(first) == 0 {
+		return rest, nil
+	}
+	return append(first, rest...), nil
+}
+
+// patchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
+// deletes the key.
+func patchOfRecord(database uint8, key []byte, r *record) command.Patch {
+	if r == nil {
+		return command.Patch{Kind: command.PatchDelete, DB: database, Key: key}
+	}
+	p := command.Patch{
+		Kind: command.PatchReplace, DB: database, Key: key,
+		Type: types[r.kind], Long: r.kind == kindLong, Size: r.size, ExpireAt: r.expireAt,
+	}
+	if !p.Long {
+		p.Head = r.payload
+	}
+	return p
+}

@@ -1,0 +1,107 @@
+package kv
+
+import (
+	"maps"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A [command.Reservation] exists only in the leader's evaluator, and ends with it. It affects other operations so:
+//
+//	reads                   pass
+//	writes                  wait, as for a locked key
+//	parts of transactions   never wait, because they hold locks elsewhere for which the holder may be waiting: they
+//	                        conflict until they have been repeated more often than the reservation's priority
+//	other reservations      take the key if they have precedence, and wait otherwise
+//
+// So no cycle of waiting operations can form.
+
+const (
+	// reservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
+	// its holder is lost, the writes that wait for it are still proposed before their deadline of 1.5 s.
+	reservationLife = 750
+	// maxReservations bounds their memory in one shard. Further keys are not reserved, which only risks a retry.
+	maxReservations = 1 << 16
+)
+
+// reservations are those of one shard.
+type reservations struct {
+	byKey map[UsedKey]reservation
+	// sweepAt is when the expired ones are deleted next.
+	sweepAt int64
+}
+
+type reservation struct {
+	command.Reservation
+	until int64
+}
+
+// reservedLock stands for any reservation where a lock is expected. No transaction may wait for it.
+var reservedLock = &lock{repeats: math.MaxUint64}
+
+// precedes reports whether r may take a key from another reservation.
+func (r *reservation) precedes(other *reservation) bool {
+	held := lock{holder: other.Holder, repeats: other.Priority}
+	return r.Holder == other.Holder || r.Priority > 0 && held.mayBeAwaitedBy(r.Holder, r.Priority)
+}
+
+// find returns the reservation of a key at a time of the shard's clock.
+func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
+	if now >= all.sweepAt {
+		all.sweepAt = now + reservationLife
+		maps.DeleteFunc(all.byKey, func(_ UsedKey, r reservation) bool { return r.until <= now })
+	}
+	r, found := all.byKey[key]
+	return r, found && now < r.until
+}
+
+// HasReservations reports whether keys may be reserved. Reservations expire without an event, so the caller must retry
+// blocked operations periodically.
+func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 0 }
+
+// reserved reports whether the current operation must not use a key because it is reserved, and refuses it if so.
+func (t *tx) reserved(key []byte) bool {
+	e := t.writer
+	if e == nil || !e.HasReservations() || e.draft.trial != nil || t.op == nil || !t.op.Writes() {
+		return false
+	}
+	r, found := e.reservations.find(UsedKey{t.database, string(key)}, e.draft.state.Clock)
+	if !found || t.op.Passes(r.Reservation) {
+		return false
+	}
+	t.refuseLocked(reservedLock, key)
+	return true
+}
+
+// Reserve implements [command.Tx].
+func (t *tx) Reserve(key []byte, wanted command.Reservation) katakv.Revision {
+	all, now := &t.writer.reservations, t.writer.draft.state.Clock
+	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + reservationLife}
+	if held, found := all.find(id, now); found && !r.precedes(&held) {
+		t.refuseLocked(reservedLock, key)
+		return 0
+	}
+	revision := t.Find(key).Revision
+	if t.refusal == nil && len(all.byKey) < maxReservations {
+		if all.byKey == nil {
+			all.byKey = make(map[UsedKey]reservation)
+		}
+		all.byKey[id] = r
+	}
+	return revision
+}
+
+// Unreserve implements [command.Tx].
+func (t *tx) Unreserve(key []byte, holder command.TransactionID) {
+	e, id := t.writer, UsedKey{t.database, string(key)}
+	if !t.ownsSlot(slot.In(t.database, key)) || e.draft.trial != nil { // the trial of the part has released the key
+		return
+	}
+	if r, found := e.reservations.byKey[id]; found && r.Holder == holder {
+		delete(e.reservations.byKey, id)
+		e.releases++
+	}
+}

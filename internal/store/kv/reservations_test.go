@@ -1,0 +1,56 @@
+package kv_test
+
+import (
+	"testing"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+func TestReservations(t *testing.T) {
+	key := []byte("a")
+	reserve := func(holder, priority uint64) command.Operation {
+		return command.Reserve(0, key, command.Reservation{Holder: attempt(holder), Priority: priority})
+	}
+	unreserve := func(holder uint64) command.Operation { return command.Unreserve(0, key, attempt(holder)) }
+	part := func(repeats uint64, commands ...command.Operation) command.Operation {
+		p := partOf(attempt(9), "a", commands...)
+		p.Repeats = repeats
+		return p.Operation()
+	}
+	for _, c := range []struct {
+		name    string
+		elapsed int64
+		ops     []command.Operation // the last one is judged
+		want    string
+	}{
+		{"a read", 0, []command.Operation{get("a")}, "passes"},
+		{"a write", 0, []command.Operation{set("a", "1")}, "waits"},
+		{"a write of a collection", 0, []command.Operation{do("rpush", "a", "1")}, "waits"},
+		{"another key", 0, []command.Operation{set("b", "1")}, "passes"},
+		{"after the release", 0, []command.Operation{unreserve(5), set("a", "1")}, "passes"},
+		{"after a release by another holder", 0, []command.Operation{unreserve(6), set("a", "1")}, "waits"},
+		{"after the expiry", 750, []command.Operation{set("a", "1")}, "passes"},
+		{"a renewal", 0, []command.Operation{reserve(5, 2)}, "passes"},
+		{"a lower priority", 0, []command.Operation{reserve(4, 1)}, "waits"},
+		{"a higher priority", 0, []command.Operation{reserve(6, 3)}, "passes"},
+		{"a part", 0, []command.Operation{part(2, set("a", "1"))}, "conflicts"},
+		{"a part that has lost often", 0, []command.Operation{part(3, set("a", "1"))}, "passes"},
+		{"the holder's part", 0, []command.Operation{part(0, set("a", "1"), unreserve(5))}, "passes"},
+	} {
+		p := newPlace(t)
+		evaluator := kv.NewEvaluator(p.e, p.m)
+		evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, reserve(5, 2))
+		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock+c.elapsed, c.ops...)
+		got := "waits"
+		if len(replies) == len(c.ops) {
+			got = "passes"
+			if answer, _ := replies[len(replies)-1].PartAnswer(); answer.Outcome == command.PartConflict {
+				got = "conflicts"
+			}
+		}
+		if got != c.want || got != "passes" && data != nil || evaluator.Blocked() != (got == "waits") {
+			t.Errorf("%s: %s with an entry of %d bytes, want: %s", c.name, got, len(data), c.want)
+		}
+	}
+}

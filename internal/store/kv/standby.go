@@ -1,0 +1,210 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// standbyRecord is how far a shard of a standby cluster has applied the changes of its primary. The entry that applies
+// changes also writes the record, and a split copies it to the new shard:
+//
+//	following (0 or 1), batch, step, stale (uvarints), then sweep to the end
+type standbyRecord struct {
+	// following keeps the shard from deleting expired data: the primary may have extended its TTL.
+	following bool
+	position  command.StandbyPosition
+	// stale is the index at which the latest base copy began; zero if its slots were empty. sweep is the engine key
+	// from which the search for stale keys continues.
+	stale katakv.Index
+	sweep []byte
+}
+
+func (s *standbyRecord) encode() []byte {
+	data := []byte{0}
+	if s.following {
+		data[0] = 1
+	}
+	for _, n := range [...]uint64{s.position.Batch, s.position.Step, uint64(s.stale)} {
+		data = binary.AppendUvarint(data, n)
+	}
+	return append(data, s.sweep...)
+}
+
+// standby returns the shard's record, including writes that are not applied yet.
+func (t *tx) standby() (s standbyRecord) {
+	data, found := t.raw(metaKey(t.shard.shard, subStandby))
+	if !found {
+		return s
+	}
+	const most = 1<<63 - 1
+	r := reader{data: data}
+	s.following = r.uvarint(1) == 1
+	s.position = command.StandbyPosition{Batch: r.uvarint(most), Step: r.uvarint(most)}
+	s.stale = katakv.Index(r.uvarint(most))
+	if s.sweep = bytes.Clone(r.data); r.failed {
+		t.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
+	}
+	return s
+}
+
+// splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.
+func (w *Writer) splitStandby(parent, child katakv.ShardID) error {
+	data, err := w.engine.Get(metaKey(parent, subStandby))
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil
+	}
+	if err == nil {
+		w.batch.Set(metaKey(child, subStandby), data)
+	}
+	return err
+}
+
+// hideExpired takes the place of the expiry sweep in a standby. It only advances the shard's time, by which KEYS and
+// DBSIZE leave out expired keys.
+func (e *Evaluator) hideExpired() {
+	x, now := &e.expiries, e.draft.state.Time
+	look := expireSteps
+	e.findExpiries(&look)
+	for i := range x.places {
+		e.draft.clocked = e.draft.clocked || x.places[i].first != 0 && x.places[i].first <= now
+	}
+	if x.unseen == e.shard.meta.Slots.Len() {
+		x.rest, x.alone = now+expireInterval, now+expireInterval
+	}
+}
+
+// ApplyStandby implements [command.StandbyShard].
+func (t *tx) ApplyStandby(a command.StandbyApply) command.Reply {
+	if !t.ownsSlot(a.Slots.First) {
+		return command.Reply{}
+	}
+	e, s := t.writer, t.standby()
+	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
+		return command.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
+	}
+	if e.FeatureLevel < command.StandbyLevel {
+		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the shard's leader has an old cluster map"))
+	}
+	t.allowRollback()
+	if a.Batch > s.position.Batch {
+		s.following, s.position, s.sweep = !a.Promote, command.StandbyPosition{Batch: a.Batch}, nil
+	}
+	for len(a.Steps) > 0 && t.refusal == nil {
+		number, step, err := a.Take()
+		if err != nil {
+			t.refuse(katakv.Errorf(katakv.CodeInvalid, "%v", err))
+		}
+		if err != nil || number <= s.position.Step {
+			continue
+		}
+		if !t.applyStandbyStep(&step, &s) {
+			break
+		}
+		if s.position.Step = number; e.Full() || e.draft.bytes > largeEntryBytes {
+			break
+		}
+	}
+	e.draft.put(write{effect: effectPut, key: metaKey(t.shard.shard, subStandby), value: s.encode()})
+	e.draft.level = max(e.draft.level, byte(command.StandbyLevel))
+	return command.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
+}
+
+// applyStandbyStep applies the shard's share of a step, and reports whether it is finished.
+func (t *tx) applyStandbyStep(step *command.StandbyStep, s *standbyRecord) (finished bool) {
+	own := *t.shard.meta.Slots
+	slots := slot.Range{First: max(step.Slots.First, own.First), Last: min(step.Slots.Last, own.Last)}
+	switch {
+	case !slots.Valid():
+	case step.Kind == command.StandbyPatch:
+		t.applyStandbyPatch(step.Data, slots)
+	case step.Kind == command.StandbyBeginCopy:
+		if s.stale, s.sweep = 0, nil; t.hasRecords(slots) {
+			s.stale = t.writer.draft.index
+		}
+	case s.stale != 0:
+		s.sweep = t.deleteStale(slots, s, step.Data[0])
+		return s.sweep == nil
+	}
+	return true
+}
+
+// recordSpans returns the spans of the records of all databases in some slots, ascending.
+func recordSpans(slots slot.Range) [2]engine.Span {
+	return [2]engine.Span{slotSpan(prefixRecord-capital, slots), slotSpan(prefixRecord, slots)}
+}
+
+func (t *tx) hasRecords(slots slot.Range) (found bool) {
+	for _, span := range recordSpans(slots) {
+		found = found || len(t.unapplied(span)) > 0
+		t.fail(t.reader.Scan(span, func(_, _ []byte) bool { found = true; return false }), "look for keys")
+	}
+	return found
+}
+
+// deleteStale deletes a portion of the keys in some slots that a base copy has not written. It returns the engine key
+// from which to continue, or nil at the end. Loaded scripts, and streams that this cluster fills itself, stay.
+func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
+	keys, size := 0, 0
+	for _, span := range recordSpans(slots) {
+		if bytes.Compare(s.sweep, span.Start) > 0 {
+			span.Start = s.sweep
+		}
+		if next != nil || bytes.Compare(span.Start, span.End) >= 0 {
+			continue
+		}
+		t.fail(t.reader.Scan(span, func(at, value []byte) bool {
+			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && t.writer.draft.bytes > largeEntryBytes {
+				next = bytes.Clone(at)
+				return false
+			}
+			keys, size = keys+1, size+len(value)
+			if r, err := decodeRecord(value); err != nil || r.revision.Index() <= s.stale {
+				t.deleteIfStale(bytes.Clone(at), s.stale, lastDatabase)
+			}
+			return t.refusal == nil
+		}), "delete stale keys")
+	}
+	return next
+}
+
+func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
+	database, key, err := splitAnyRecordKey(at)
+	t.fail(err, "delete stale keys")
+	if err != nil || database > lastDatabase || database == slot.Scripts ||
+		command.FeedStreamOf(t.writer.Feeds, database, key) != nil {
+		return
+	}
+	t.database, t.last = database, found{}
+	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.revision.Index() <= stale {
+		t.Delete(key)
+	}
+}
+
+// applyStandbyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
+// fills with its own changes stays as it is.
+func (t *tx) applyStandbyPatch(data []byte, slots slot.Range) {
+	p, err := command.ParsePatch(data)
+	switch {
+	case err != nil:
+		t.refuse(katakv.Errorf(katakv.CodeInvalid, "%v", err))
+		return
+	case p.Kind == command.PatchFlush:
+		p.Slots = slots
+	case command.FeedStreamOf(t.writer.Feeds, p.DB, p.Key) != nil:
+		return
+	case t.writer.Events == 0:
+	case p.Kind == command.PatchDelete:
+		p.Events = []command.PatchEvent{{Class: keyevent.Generic, Name: "del"}}
+	default:
+		p.Events = []command.PatchEvent{{Class: keyevent.Generic, Name: "restore"}}
+	}
+	t.ApplyPatch(&p)
+}

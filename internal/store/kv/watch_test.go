@@ -1,0 +1,105 @@
+package kv_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// watchOf returns the state of a key after WATCH or its renewal; false: it has changed.
+func (p *place) watchOf(w command.Watched) (command.Watched, bool) {
+	p.t.Helper()
+	reply := read(p.m, p.e, command.Watch([]command.Watched{w}))
+	if kv.NeedsLeader(&reply) {
+		_, replies := evaluateAndApply(p, command.Watch([]command.Watched{w}))
+		reply = replies[0]
+	}
+	return command.WatchedAs(w.Key, reply.Array[0].Int), reply.Array[0].Kind == command.ReplyInt
+}
+
+func execIf(w command.Watched) command.Operation {
+	t := command.Transaction{Watched: []command.Watched{w}, Commands: []command.Operation{set("{k}n", "1")}}
+	op, _ := t.Operation()
+	return op
+}
+
+// TestWatchSeesUnappliedWrites creates and removes a watched key in the entry of the transaction, and in entries that
+// are only proposed.
+func TestWatchSeesUnappliedWrites(t *testing.T) {
+	flush := command.FlushRange(*every(), true)
+	for want, histories := range map[string][][]command.Operation{
+		"nil":   {{set("k", "1"), do("del", "k")}, {set("k", "1"), flush}},
+		"[OK ]": {{set("{k}2", "1"), do("del", "{k}2", "k")}, {set("{k}2", "1"), flush}},
+	} {
+		for _, ops := range histories {
+			for _, entries := range [][]int{{3}, {2, 1}, {1, 2}, {1, 1, 1}} { // how many operations each has
+				p := newPlace(t)
+				w, _ := p.watchOf(command.Watched{Key: []byte("k")})
+				e, index, left := kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied, append(ops[:2:2], execIf(w))
+				var replies []command.Reply
+				for _, n := range entries {
+					var data []byte
+					if data, replies = evaluate(t, e, index+1, p.clock, left[:n]...); data != nil {
+						e.Proposed(data)
+						index++
+					}
+					left = left[n:]
+				}
+				if got := text(replies[len(replies)-1]); got != want {
+					t.Errorf("%q in entries of %v: got %s, want %s", ops[1].Args, entries, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestWatchExpiredKey(t *testing.T) {
+	p := newPlace(t)
+	p.want("before", "OK", do("set", "k", "1", "px", "5"))
+	p.clock += 10
+	// One entry advances the time and watches the key, so that the record is still there.
+	_, replies := evaluateAndApply(p, command.Watch([]command.Watched{{Key: []byte("k")}}))
+	w := command.WatchedAs([]byte("k"), replies[0].Array[0].Int)
+	p.clock += 10_000
+	p.want("other writes", "OK", set("a", "1"))
+	p.want("the key had expired before WATCH", "[OK ]", execIf(w))
+}
+
+// TestWatchOutlastsForgottenWrites writes more than a replica remembers.
+func TestWatchOutlastsForgottenWrites(t *testing.T) {
+	p := newPlace(t)
+	first, _ := p.watchOf(command.Watched{Key: []byte("k")})
+	renewed := first
+	for range 10 {
+		var pairs []string
+		for i := range 30_000 {
+			pairs = append(pairs, fmt.Sprint(i), "")
+		}
+		p.want("other keys", "OK", do("mset", pairs...))
+		var unchanged bool
+		if renewed, unchanged = p.watchOf(renewed); !unchanged {
+			t.Fatal("writes of other keys count as a change")
+		}
+	}
+	p.want("renewed", "[OK ]", execIf(renewed))
+	p.want("never renewed, so the key may have existed", "nil", execIf(first))
+	p.m = openState(t, p.e, 1)
+	p.want("after a restart", "nil", execIf(renewed))
+}
+
+func TestFlushingPartLocksItsDatabase(t *testing.T) {
+	p, id := newPlace(t), attempt(1)
+	p.want("before", "OK; OK", set("a", "0"), in(1, set("a", "0")))
+	part := partOf(id, "a", command.FlushRange(*every(), false), set("b", "1"))
+	if got := p.prepare(part); got.Outcome != command.PartLogged {
+		t.Fatalf("got %+v", got)
+	}
+	p.m = openState(t, p.e, 1) // the lock is in the record
+	p.want("a flushed key", "waits", get("a"))
+	p.want("an absent key", "waits", set("c", "1"))
+	p.want("another database", `"0"`, in(1, get("a")))
+	p.step(id, "a", command.StepCommit)
+	p.want("afterwards", `nil; "1"; "0"`, get("a"), get("b"), in(1, get("a")))
+}

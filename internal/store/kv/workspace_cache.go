@@ -1,0 +1,374 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// keyCache holds the keys of a [Workspace] as they are before its open group.
+type keyCache struct {
+	keys map[UsedKey]*cachedKey
+	// owners has the key of each collection and long string that the open group has read.
+	owners map[creationID]*cachedKey
+	runs   uint64 // calls of Execute
+}
+
+// cachedKey is one state of a key: its record, and what is known of its parts.
+type cachedKey struct {
+	id UsedKey
+	// record is nil if the key is absent. data is its encoded form.
+	record *record
+	data   []byte
+	// revision is that of the record. For an absent key it is the highest revision that is known to be out of date.
+	// While pending is set, the state is that of a sealed group, and revision is still that of the state before.
+	revision katakv.Revision
+	pending  bool
+	// local is set if the state is that of a local replica, and need not be kept.
+	local bool
+	// keptAt is the time of the last group that has used the state; zero if none has been sealed yet.
+	keptAt int64
+
+	// parts holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
+	// at any revision from base to revision supplies the other parts. Within the covered spans, which are ascending and
+	// disjoint, there are no others.
+	parts     *unapplied
+	covered   []engine.Span
+	partBytes int
+	base      katakv.Revision
+	fetches   int
+	// replica is the snapshot that supplies parts in the run with the number run; nil if there is none.
+	replica engine.Reader
+	run     uint64
+}
+
+const (
+	// keptFor is for how long, in milliseconds, a workspace keeps a key that no group uses. Replicas have applied its
+	// writes by then, and other clients may have changed the key.
+	keptFor = 500
+	// maxKeptParts and maxKeptPartBytes limit the parts of one key that are kept for the next group. A busy queue would
+	// otherwise collect deleted parts without end.
+	maxKeptParts, maxKeptPartBytes = 2048, 4 << 20
+)
+
+func newCachedKey(id UsedKey, data []byte) (*cachedKey, error) {
+	k := &cachedKey{id: id, data: data}
+	if data == nil {
+		return k, nil
+	}
+	r, err := decodeRecord(data)
+	k.record, k.revision, k.base = &r, r.revision, r.revision
+	return k, err
+}
+
+// value names the key's collection or long string.
+func (k *cachedKey) value() creationID {
+	return creationID{k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)), k.record.creation}
+}
+
+// putPart stores a part, or that it is absent. It keeps the slices.
+func (k *cachedKey) putPart(key, value []byte, present bool) {
+	if k.parts == nil {
+		k.parts = newUnapplied()
+	}
+	old, _ := k.parts.ReplaceOrInsert(unappliedPart{key: key, pending: pending{present: present, value: value}})
+	k.partBytes += len(key) + len(value) - len(old.key) - len(old.value)
+}
+
+// cover records that k.parts has all parts in a span.
+func (k *cachedKey) cover(span engine.Span) {
+	if bytes.Compare(span.Start, span.End) >= 0 {
+		return
+	}
+	first := sort.Search(len(k.covered), func(i int) bool { return bytes.Compare(k.covered[i].End, span.Start) >= 0 })
+	end := first
+	for ; end < len(k.covered) && bytes.Compare(k.covered[end].Start, span.End) <= 0; end++ {
+		if bytes.Compare(k.covered[end].Start, span.Start) < 0 {
+			span.Start = k.covered[end].Start
+		}
+		if bytes.Compare(k.covered[end].End, span.End) > 0 {
+			span.End = k.covered[end].End
+		}
+	}
+	k.covered = slices.Replace(k.covered, first, end, span)
+}
+
+// divide returns the covered beginning of a walk through a span, and the rest. Either may be empty.
+func (k *cachedKey) divide(span engine.Span, down bool) (known, rest engine.Span) {
+	if down {
+		border := span.End
+		i := sort.Search(len(k.covered), func(i int) bool { return bytes.Compare(k.covered[i].End, border) >= 0 })
+		if i < len(k.covered) && bytes.Compare(k.covered[i].Start, border) < 0 {
+			border = slices.MaxFunc([][]byte{k.covered[i].Start, span.Start}, bytes.Compare)
+		}
+		return engine.Span{Start: border, End: span.End}, engine.Span{Start: span.Start, End: border}
+	}
+	border := span.Start
+	if c := k.coverOf(border); c != nil {
+		border = slices.MinFunc([][]byte{c.End, span.End}, bytes.Compare)
+	}
+	return engine.Span{Start: span.Start, End: border}, engine.Span{Start: border, End: span.End}
+}
+
+// coverOf returns the covered span that contains a key, or nil.
+func (k *cachedKey) coverOf(key []byte) *engine.Span {
+	i := sort.Search(len(k.covered), func(i int) bool { return bytes.Compare(k.covered[i].End, key) > 0 })
+	if i < len(k.covered) && k.covered[i].Contains(key) {
+		return &k.covered[i]
+	}
+	return nil
+}
+
+// CachedBytes returns the approximate size of the keys that the workspace holds.
+func (w *Workspace) CachedBytes() (n int) {
+	for _, k := range w.cache.keys {
+		n += len(k.id.Key) + len(k.data) + k.partBytes
+	}
+	return n
+}
+
+// Revision returns the revision of a key that the workspace has kept or fetched; zero if the key is absent.
+func (w *Workspace) Revision(key UsedKey) (revision katakv.Revision, known bool) {
+	k := w.cache.keys[key]
+	if known = k != nil && !k.pending && !k.local; known && k.record != nil {
+		revision = k.revision
+	}
+	return revision, known
+}
+
+// Forget drops what the workspace has kept of a key, unless the open group has read it.
+func (w *Workspace) Forget(key UsedKey) {
+	if w.group.byKey[key] == nil {
+		delete(w.cache.keys, key)
+	}
+}
+
+// read returns the state of a key before the open group, and adds it to the group's reads. It returns nil if the key
+// has to be fetched.
+func (w *Workspace) read(id UsedKey, engineKey []byte) (*cachedKey, error) {
+	if r := w.group.byKey[id]; r != nil {
+		return r.key, nil
+	}
+	k, err := w.newest(id, engineKey)
+	if k == nil || err != nil {
+		return nil, err
+	}
+	r := &keyRead{key: k}
+	w.cache.keys[id], w.group.byKey[id], w.group.reads = k, r, append(w.group.reads, r)
+	if k.record != nil && k.record.creation != 0 {
+		w.cache.owners[k.value()] = k
+	}
+	return k, nil
+}
+
+// newest returns the cached state of a key or that of the local replica, whichever seems newer; nil if there is
+// neither.
+func (w *Workspace) newest(id UsedKey, engineKey []byte) (*cachedKey, error) {
+	k := w.cache.keys[id]
+	if k != nil && k.pending {
+		return k, nil
+	}
+	if k != nil && k.keptAt != 0 && w.run.now-k.keptAt > keptFor {
+		delete(w.cache.keys, id)
+		k = nil
+	}
+	local, err := w.readLocal(id, engineKey)
+	switch {
+	case local == nil || err != nil:
+		return k, err
+	case k == nil, local.revision > k.revision:
+		return local, nil
+	case k.record != nil && local.revision == k.revision, k.local && k.fetches == 0:
+		return local, nil
+	}
+	return k, nil
+}
+
+// readLocal returns the state of a key in a local replica; nil if there is no replica. For a damaged record it also
+// returns nil, so that the leader decides.
+func (w *Workspace) readLocal(id UsedKey, engineKey []byte) (*cachedKey, error) {
+	if w.run.local == nil {
+		return nil, nil
+	}
+	replica := w.run.local(slotOf(engineKey))
+	if replica == nil {
+		return nil, nil
+	}
+	data, err := replica.Get(engineKey)
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
+		return nil, fmt.Errorf("read the local replica: %w", err)
+	}
+	k, damage := newCachedKey(id, data)
+	if damage != nil {
+		return nil, nil //nolint:nilerr // the fetch reports the damage if the leader has it too
+	}
+	k.local, k.replica, k.run = true, replica, w.cache.runs
+	return k, nil
+}
+
+// replicaOf returns the local replica that has the parts of a key which the cache lacks, or nil.
+func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
+	if k.run == w.cache.runs {
+		return k.replica, nil
+	}
+	local, err := w.readLocal(k.id, appendRecordKey(nil, k.id.DB, []byte(k.id.Key)))
+	k.replica, k.run = nil, w.cache.runs
+	if local != nil && local.record != nil && local.record.creation == k.record.creation &&
+		k.base <= local.revision && local.revision <= k.revision {
+		k.replica = local.replica
+	}
+	return k.replica, err
+}
+
+// workspaceReader is the engine below a workspace's evaluator. What it lacks, it reports as absent and adds to the
+// requests. The run continues, so that one round of requests covers many keys, but its result is discarded.
+type workspaceReader struct{ *Workspace }
+
+// GetShared implements [engine.Reader].
+func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
+	if isPart(key) {
+		return w.part(key)
+	}
+	if !isRecordKey(key) {
+		return nil, engine.ErrNotFound
+	}
+	database, client, err := splitAnyRecordKey(key)
+	if err != nil {
+		return nil, err
+	}
+	id := UsedKey{database, string(client)}
+	switch k, err := w.read(id, key); {
+	case err != nil:
+		return nil, err
+	case k == nil:
+		w.run.incomplete = true
+		w.needs.of(id, nil)
+	case k.record != nil:
+		return k.data, nil
+	}
+	return nil, engine.ErrNotFound
+}
+
+// Get implements [engine.Reader].
+func (w workspaceReader) Get(key []byte) ([]byte, error) {
+	value, err := w.GetShared(key)
+	return bytes.Clone(value), err
+}
+
+func (w workspaceReader) part(key []byte) ([]byte, error) {
+	of, name := creationOf(key)
+	k := w.cache.owners[of]
+	if k == nil || !k.record.mayHaveParts() {
+		return nil, engine.ErrNotFound
+	}
+	if k.parts != nil {
+		if p, ok := k.parts.Get(unappliedPart{key: key}); ok && p.present {
+			return p.value, nil
+		} else if ok {
+			return nil, engine.ErrNotFound
+		}
+	}
+	if k.coverOf(key) != nil {
+		return nil, engine.ErrNotFound
+	}
+	switch replica, err := w.replicaOf(k); {
+	case err != nil:
+		return nil, err
+	case replica != nil:
+		return replica.Get(key)
+	}
+	w.run.incomplete = true
+	w.needs.of(k.id, k).addPart(name)
+	return nil, engine.ErrNotFound
+}
+
+// Scan implements [engine.Reader].
+func (w workspaceReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	return w.scan(span, false, visit)
+}
+
+// ScanDown implements [engine.Reader].
+func (w workspaceReader) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
+	return w.scan(span, true, visit)
+}
+
+// scan visits the parts in a span of one value. At a gap in the cache it stops the run.
+func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
+	if !isPart(span.Start) || len(span.Start) < creationBytes {
+		return nil
+	}
+	of, _ := creationOf(span.Start)
+	k := w.cache.owners[of]
+	if k == nil || !k.record.mayHaveParts() {
+		return nil
+	}
+	known, rest := k.divide(span, down)
+	read := 0
+	counted := func(key, value []byte) bool {
+		read += len(key) + len(value) + fetchPartCost
+		return visit(key, value)
+	}
+	if goOn, err := k.merge(nil, known, down, counted); !goOn || bytes.Equal(rest.Start, rest.End) {
+		return err
+	}
+	replica, err := w.replicaOf(k)
+	switch {
+	case err != nil:
+	case replica != nil:
+		_, err = k.merge(replica, rest, down, visit)
+	default:
+		w.needs.of(k.id, k).addWalk(of.span(), rest, down, read)
+		w.stop()
+	}
+	return err
+}
+
+// stop ends the running member as incomplete.
+func (w *Workspace) stop() {
+	w.run.incomplete = true
+	w.evaluator.tx.refuse(errIncomplete)
+}
+
+// merge visits the cached parts in a span, and those of a replica unless that is nil. It returns false if visit did.
+func (k *cachedKey) merge(
+	replica engine.Reader, span engine.Span, down bool, visit func(key, value []byte) bool,
+) (goOn bool, err error) {
+	cached := &queue{}
+	if k.parts != nil {
+		cached = newQueue(k.parts, span, down)
+	}
+	goOn = true
+	// upTo visits the cached parts up to a key, or all if it is nil, and reports whether the key itself was among them.
+	upTo := func(key []byte) (replaced bool) {
+		for p := cached.next(); goOn && !replaced && p != nil; p = cached.next() {
+			if key != nil && before(key, p.key, down) {
+				break
+			}
+			goOn, replaced = !p.present || visit(p.key, p.value), bytes.Equal(p.key, key)
+			cached.skip(p.key)
+		}
+		return replaced
+	}
+	if replica != nil {
+		scan := replica.Scan
+		if down {
+			scan = replica.ScanDown
+		}
+		err = scan(span, func(key, value []byte) bool {
+			if !upTo(key) && goOn {
+				goOn = visit(key, value)
+			}
+			return goOn
+		})
+	}
+	if err == nil {
+		upTo(nil)
+	}
+	return goOn, err
+}

@@ -1,0 +1,82 @@
+package kv
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// Below [command.PatchLevel], some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
+// and writes it with [command.Rewrite].
+
+// dumpRequest returns the read of a key's description and whole value.
+func dumpRequest(id UsedKey) command.Operation {
+	key := []byte(id.Key)
+	both := command.Transaction{
+		DB: id.DB, Commands: []command.Operation{command.Describe(key), command.New("dump", key)},
+	}
+	op, _ := both.Operation()
+	return op
+}
+
+// takeDump takes the reply to a dumpRequest.
+func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
+	if len(reply.Array) != 2 {
+		return errFetchReply
+	}
+	described, exists, err := reply.Array[0].Description()
+	switch {
+	case err != nil:
+		return errFetchReply
+	case !exists:
+		w.keep(&cachedKey{id: id})
+		return nil
+	case reply.Array[1].Kind == command.ReplyError:
+		return reply.Array[1].Err
+	}
+	e := NewEvaluator(engine.NewMemory(), w.evaluator.shard)
+	w.foreign--
+	e.Begin(w.foreign, Stamp{})
+	restore := command.Rewrite([]byte(id.Key), reply.Array[1].Bulk, 0, nil)
+	restore.DB = id.DB
+	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
+		return reply.Err
+	}
+	patches, records, err := draftPatches(&e.draft)
+	if err != nil || len(records) != 1 || records[0].record == nil {
+		return errFetchReply
+	}
+	r := records[0].record
+	r.revision, r.expireAt = described.Revision, described.ExpireAt
+	k := w.stateAfter(&patches[0], r)
+	k.revision, k.pending = r.revision, false
+	w.keep(k)
+	return nil
+}
+
+// rewrites completes an outcome with the whole value of each key that a patch changes, and forgets all keys.
+func (w *Workspace) rewrites(o Outcome, patches []command.Patch) (Outcome, *katakv.Error) {
+	defer clear(w.cache.keys)
+	t := &w.evaluator.tx
+	w.run = memberRun{used: make(map[UsedKey]bool)}
+	for _, p := range patches {
+		key := bytes.Clone(p.Key)
+		dump := command.New("dump", key)
+		dump.DB, t.used = p.DB, 0
+		value := t.execute(&dump)
+		if value.Kind == command.ReplyError {
+			return Outcome{}, value.Err
+		}
+		events := make([]keyevent.Event, len(p.Events))
+		for i, e := range p.Events {
+			events[i] = keyevent.Event{Class: e.Class, Name: e.Name}
+		}
+		op := command.Rewrite(key, value.Bulk, p.ExpireAt, events)
+		op.DB, op.AllowOOM = p.DB, !o.Demands.DenyOOM
+		o.Writes = append(o.Writes, op)
+	}
+	return o, nil
+}

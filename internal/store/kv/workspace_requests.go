@@ -1,0 +1,304 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+const (
+	// firstReadAhead is the budget for each end of a value in the fetch of its record, where queues are read.
+	firstReadAhead = 16 << 10
+	// seekReadAhead is the budget around a missing part. It doubles with each fetch of the key, which bounds the rounds
+	// of a command that reads at many places. A walk that continues gets walkGrowth times what it has read so far.
+	seekReadAhead, walkGrowth = 2 << 10, 4
+	// minReadAhead is the smallest budget for which the neighbours of a missing part are worth a seek.
+	minReadAhead = 512
+	// maxMissingParts and maxMissingNameBytes limit the parts of one key that one fetch names.
+	maxMissingParts, maxMissingNameBytes = 4096, 1 << 20
+	// maxWorkspaceBytes limits what a workspace fetches: twice what one command may read and write together.
+	maxWorkspaceBytes = 4 * katakv.MaxValueBytes
+)
+
+var (
+	// ErrStale means that a key has changed between two requests of a [Workspace]. Reset it and start again.
+	ErrStale = katakv.Errorf(katakv.CodeTryAgain, "a key changed while it was read, and nothing was changed: try again")
+
+	errLargeWorkspace = katakv.Errorf(katakv.CodeTooLarge, "the command reads more than %d MiB from other nodes, and "+
+		"nothing was changed: use fewer keys or elements at a time", maxWorkspaceBytes>>20)
+	errFetchReply = katakv.Errorf(katakv.CodeInternal, "a leader sent an invalid reply to a fetch")
+)
+
+// needs are the requests of a workspace.
+type needs struct {
+	keys  []*keyNeed
+	byKey map[UsedKey]*keyNeed
+	// questions are the reads of [tx.Ask] without a reply. answers has the replies by encoded operation.
+	questions []command.Operation
+	answers   map[string]command.Reply
+	copies    []*stagedCopy
+	// sent has the function that takes the reply to each of the last requests.
+	sent []func(*command.Reply) *katakv.Error
+}
+
+// keyNeed is what is missing of a key: its record if state is nil, and otherwise parts of that state.
+type keyNeed struct {
+	id        UsedKey
+	state     *cachedKey
+	names     [][]byte
+	nameBytes int
+	walks     []fetchRange
+}
+
+// of returns the need of a key, which it adds if necessary.
+func (n *needs) of(id UsedKey, state *cachedKey) *keyNeed {
+	need := n.byKey[id]
+	if need == nil {
+		if n.byKey == nil {
+			n.byKey = make(map[UsedKey]*keyNeed)
+		}
+		need = &keyNeed{}
+		n.byKey[id], n.keys = need, append(n.keys, need)
+	}
+	if need.id != id || state != nil && need.state != state {
+		*need = keyNeed{id: id, state: state}
+	}
+	return need
+}
+
+func (n *keyNeed) addPart(name []byte) {
+	if len(n.names) < maxMissingParts && n.nameBytes < maxMissingNameBytes {
+		n.names, n.nameBytes = append(n.names, bytes.Clone(name)), n.nameBytes+len(name)
+	}
+}
+
+// addWalk adds the rest of a walk through a value. all is the span of all its parts, and read the cost of those that
+// the walk has visited.
+func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
+	r := fetchRange{
+		flags: fetchNeeded, budget: min(walkGrowth*read, maxFetchBytes), from: bytes.Clone(rest.Start[len(all.Start):]),
+	}
+	if !bytes.Equal(rest.End, all.End) {
+		r.to = bytes.Clone(rest.End[len(all.Start):])
+	}
+	if down {
+		r.flags |= fetchDown
+	}
+	n.walks = append(n.walks, r)
+}
+
+// ranges returns the ranges to fetch: what is missing first, then the read-ahead.
+func (n *keyNeed) ranges() []fetchRange {
+	if n.state == nil {
+		return []fetchRange{{budget: firstReadAhead}, {flags: fetchDown, budget: firstReadAhead}}
+	}
+	slices.SortFunc(n.names, bytes.Compare)
+	n.names = slices.CompactFunc(n.names, bytes.Equal)
+	budget := min(seekReadAhead<<min(n.state.fetches, 16), maxFetchBytes) / (len(n.walks) + len(n.names))
+	var missing, ahead []fetchRange
+	for _, name := range n.names {
+		next := append(name[:len(name):len(name)], 0)
+		missing = append(missing, fetchRange{flags: fetchNeeded, from: name, to: next})
+		if budget >= minReadAhead && len(name) < minReadAhead {
+			ahead = append(ahead, fetchRange{budget: budget / 2, from: next},
+				fetchRange{flags: fetchDown, budget: budget / 2, to: name})
+		}
+	}
+	for _, r := range n.walks {
+		r.budget = max(r.budget, budget)
+		missing = append(missing, r)
+	}
+	return append(missing, ahead...)
+}
+
+// needDeclared requests the keys that an incomplete member names and has not reached yet.
+func (w *Workspace) needDeclared(m *Member) {
+	add := func(database uint8, key []byte) {
+		id := UsedKey{database, string(key)}
+		if w.cache.keys[id] == nil && !w.run.used[id] &&
+			(w.run.local == nil || w.run.local(slot.In(database, key)) == nil) {
+			w.needs.of(id, nil)
+		}
+	}
+	for i := range m.Commands {
+		for k := range m.Commands[i].NumKeys() {
+			add(m.Commands[i].DB, m.Commands[i].Key(k))
+		}
+	}
+}
+
+// Prefetch requests the keys that the workspace has neither kept nor fetched, even if there are local replicas. What
+// the leaders return is preferred to a replica that lags.
+func (w *Workspace) Prefetch(keys []UsedKey) {
+	for _, id := range keys {
+		if k := w.cache.keys[id]; (k == nil || k.local) && w.group.byKey[id] == nil {
+			w.needs.of(id, nil)
+		}
+	}
+}
+
+// Requests returns the operations that the leaders must execute before an incomplete member can continue. They are
+// independent of each other, and are strong reads except for the writes of [Workspace.Staging]. Call it again after
+// [Workspace.Answer] until it returns none. It must not be called between Seal and Committed.
+func (w *Workspace) Requests() (requests []command.Operation) {
+	n := &w.needs
+	n.sent = nil
+	add := func(database uint8, op command.Operation, take func(*command.Reply) *katakv.Error) {
+		op.DB = database
+		requests, n.sent = append(requests, op), append(n.sent, take)
+	}
+	for _, need := range n.keys {
+		op, take := w.fetchRequest(need)
+		add(need.id.DB, op, func(reply *command.Reply) *katakv.Error {
+			delete(n.byKey, need.id)
+			return cmp.Or(errorOf(reply), take(reply))
+		})
+	}
+	for _, op := range n.questions {
+		add(op.DB, op, func(reply *command.Reply) *katakv.Error {
+			n.answers[string(command.AppendOperation(nil, &op))] = *reply
+			return nil
+		})
+	}
+	if n.answers == nil && len(n.questions) > 0 {
+		n.answers = make(map[string]command.Reply)
+	}
+	for _, c := range n.copies {
+		c.addRequests(w, add)
+	}
+	return requests
+}
+
+func errorOf(reply *command.Reply) *katakv.Error {
+	if reply.Kind == command.ReplyError {
+		return reply.Err
+	}
+	return nil
+}
+
+// Answer takes one reply for each of the last requests. Those for which a shard had no room are requested again. After
+// an error, such as [ErrStale], the workspace must be reset.
+func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
+	n := &w.needs
+	for i, take := range n.sent {
+		if err := errorOf(&replies[i]); err != nil && err.Code == katakv.CodeNoRoom {
+			continue
+		}
+		if err := take(&replies[i]); err != nil {
+			return err
+		}
+	}
+	n.sent = nil
+	n.keys = slices.DeleteFunc(n.keys, func(need *keyNeed) bool { return n.byKey[need.id] == nil })
+	n.questions = slices.DeleteFunc(n.questions, func(op command.Operation) bool {
+		_, answered := n.answers[string(command.AppendOperation(nil, &op))]
+		return answered
+	})
+	if w.CachedBytes() > maxWorkspaceBytes {
+		return errLargeWorkspace
+	}
+	return nil
+}
+
+// fetchRequest returns the request for what is missing of a key, and the function that takes its reply.
+func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
+	id, k := need.id, need.state
+	if w.limits.FeatureLevel < command.PatchLevel {
+		return dumpRequest(id), func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
+	}
+	ranges := need.ranges()
+	if k == nil {
+		return command.Fetch([]byte(id.Key), encodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {
+			return w.takeRecord(id, ranges, reply)
+		}
+	}
+	return command.Fetch([]byte(id.Key), encodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
+		if len(reply.Array) == 0 {
+			return ErrStale
+		}
+		return k.takeParts(ranges, reply.Array[1:])
+	}
+}
+
+// takeRecord takes the reply to the first fetch of a key.
+func (w *Workspace) takeRecord(id UsedKey, ranges []fetchRange, reply *command.Reply) *katakv.Error {
+	switch {
+	case reply.Kind == command.ReplyNil:
+		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
+		return nil
+	case len(reply.Array) == 0 || len(reply.Array[0].Bulk) == 0:
+		return errFetchReply
+	}
+	k, err := newCachedKey(id, bytes.Clone(reply.Array[0].Bulk))
+	if err != nil {
+		return errFetchReply
+	}
+	if w.keep(k); !k.record.mayHaveParts() {
+		return nil
+	}
+	return k.takeParts(ranges, reply.Array[1:])
+}
+
+// keep stores a state that a leader has returned, unless the open group has read another.
+func (w *Workspace) keep(k *cachedKey) {
+	if w.group.byKey[k.id] == nil {
+		w.cache.keys[k.id] = k
+	}
+}
+
+// takeParts takes the replies to the ranges of a fetch.
+func (k *cachedKey) takeParts(ranges []fetchRange, pages []command.Reply) *katakv.Error {
+	if len(pages) == 0 || len(pages) > len(ranges) {
+		return errFetchReply
+	}
+	k.fetches++
+	all := k.value().span()
+	for i := range pages {
+		var last []byte
+		complete, ok := decodeFetched(bytes.Clone(pages[i].Bulk), func(name, value []byte) {
+			last = slices.Concat(all.Start, name)
+			k.putPart(last, value, true)
+		})
+		span := ranges[i].span(all)
+		switch {
+		case !ok:
+			return errFetchReply
+		case complete:
+		case last == nil:
+			continue
+		case ranges[i].flags&fetchDown != 0:
+			span.Start = last
+		default:
+			span.End = slices.Concat(last, []byte{0})
+		}
+		k.cover(span)
+	}
+	return nil
+}
+
+// Ask implements [command.Tx].
+func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
+	w := t.workspace()
+	if w == nil {
+		if t.Reach() == command.OwnShard {
+			t.refuse(command.ErrLacksSlots)
+		}
+		return command.Reply{}, false
+	}
+	encoded := command.AppendOperation(nil, &op)
+	if reply, ok := w.needs.answers[string(encoded)]; ok {
+		return reply, true
+	}
+	own, _, err := command.DecodeOperation(encoded) // a copy that the script cannot change
+	t.fail(err, "ask another shard")
+	if err == nil {
+		w.needs.questions = append(w.needs.questions, own)
+	}
+	w.stop()
+	return command.Reply{}, false
+}

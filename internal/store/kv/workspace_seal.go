@@ -1,0 +1,172 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// Outcome is what a group of a [Workspace] has read and changed. The results of its members are valid if the watched
+// keys are unchanged at one instant, at which the writes take effect.
+type Outcome struct {
+	// Watched has every key that was read, also by members that have failed. It lacks keys that were only overwritten.
+	Watched []command.WatchedIn
+	// Writes must be executed in order. They are empty if nothing has changed.
+	Writes []command.Operation
+	// Demands are those of the commands. Writes inherit them; without writes it is up to the caller to enforce them.
+	Demands Demands
+	// Time is the time of the group. UsedTime is set if a command has read it, for instance to compute an expiry time.
+	Time     int64
+	UsedTime bool
+}
+
+// Seal ends the open group. The workspace continues as if the writes had taken effect. If there are any, call
+// [Workspace.Committed] or [Workspace.Reset] before the next Requests or Seal. After an error, call Reset.
+func (w *Workspace) Seal() (Outcome, *katakv.Error) {
+	d, g := &w.evaluator.draft, &w.group
+	o := Outcome{Demands: g.demands, Time: d.state.Time, UsedTime: g.usedTime}
+	o.Demands.DenyOOM = o.Demands.DenyOOM && !w.limits.Full // otherwise those commands were refused already
+	for _, r := range g.reads {
+		o.Watched, r.key.keptAt = append(o.Watched, r.watched()), o.Time
+	}
+	patches, records, err := w.patches()
+	if err != nil {
+		return Outcome{}, katakv.Errorf(katakv.CodeInternal, "convert the changes of a transaction: %v", err)
+	}
+	defer w.beginGroup()
+	w.needs.copies = slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.done })
+	if w.limits.FeatureLevel < command.PatchLevel {
+		return w.rewrites(o, patches[len(patches)-len(records):])
+	}
+	for i := range patches {
+		patches[i].Key, patches[i].AllowOOM = bytes.Clone(patches[i].Key), !o.Demands.DenyOOM
+		o.Writes = append(o.Writes, patches[i].Operation())
+	}
+	w.sealed = make([]*cachedKey, len(patches)-len(records), len(patches))
+	for i, p := range patches[len(w.sealed):] {
+		k := w.stateAfter(&p, records[i].record)
+		k.keptAt, w.sealed = o.Time, append(w.sealed, k)
+	}
+	w.updateCache(o.Time)
+	return o, nil
+}
+
+func (r *keyRead) watched() command.WatchedIn {
+	watched := command.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
+	if r.key.record != nil && !r.hidden {
+		watched.Revision, watched.AbsentSince, watched.From, watched.Until = r.key.revision, 0, r.from, r.until
+	}
+	return command.WatchedIn{DB: r.key.id.DB, Watched: watched}
+}
+
+// draftPatches returns the patches of a draft without flushes. The last ones belong to the records, in their order.
+func draftPatches(d *draft) ([]command.Patch, []writtenRecord, error) {
+	c := newConverter(d.index)
+	for i := range d.list {
+		if err := c.add(&d.list[i]); err != nil {
+			return nil, nil, err
+		}
+	}
+	patches, err := c.patches()
+	return patches, c.records, err
+}
+
+// patches is draftPatches for the open group, with its events.
+func (w *Workspace) patches() ([]command.Patch, []writtenRecord, error) {
+	d := &w.evaluator.draft
+	patches, records, err := draftPatches(d)
+	if err != nil {
+		return nil, nil, err
+	}
+	byKey := make(map[UsedKey]*command.Patch, len(records))
+	for i := len(patches) - len(records); i < len(patches); i++ {
+		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]
+	}
+	for _, e := range d.events {
+		if p := byKey[UsedKey{e.Database, string(e.Key)}]; p != nil {
+			p.Events = append(p.Events, command.PatchEvent{Class: e.Class, Name: e.Name})
+		}
+	}
+	return patches, records, nil
+}
+
+// stateAfter returns the pending state of a key after a patch, which writes the record r.
+func (w *Workspace) stateAfter(p *command.Patch, r *record) *cachedKey {
+	k := &cachedKey{id: UsedKey{p.DB, string(p.Key)}, pending: true, base: katakv.MaxRevision}
+	if old := w.cache.keys[k.id]; old != nil {
+		k.revision = old.revision
+	}
+	if r == nil {
+		return k
+	}
+	k.setRecord(*r)
+	if !r.mayHaveParts() {
+		return k
+	}
+	all := k.value().span()
+	if old := w.cache.owners[k.value()]; p.Kind == command.PatchReplace || old == nil {
+		k.covered = []engine.Span{all}
+	} else {
+		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
+		if !old.record.mayHaveParts() {
+			k.covered = []engine.Span{all}
+		} else if old.id == k.id {
+			k.base = old.base
+		}
+	}
+	for _, c := range p.Parts {
+		if c.Kind != command.PartDeleteRange { // nobody reads such a range again
+			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == command.PartSet)
+		}
+	}
+	return k
+}
+
+// setRecord stores a copy of a record.
+func (k *cachedKey) setRecord(r record) {
+	k.data = appendRecord(make([]byte, 0, r.bytes()), &r)
+	r.payload = k.data[len(k.data)-len(r.payload):]
+	k.record = &r
+}
+
+// updateCache stores the states of the sealed group, and drops those that are not worth keeping.
+func (w *Workspace) updateCache(now int64) {
+	for _, k := range w.sealed {
+		if k != nil {
+			w.cache.keys[k.id] = k
+		}
+	}
+	maps.DeleteFunc(w.cache.keys, func(_ UsedKey, k *cachedKey) bool {
+		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
+		return k.local || now-k.keptAt > keptFor
+	})
+}
+
+// Committed takes the replies to the writes of the sealed group, which has taken effect.
+func (w *Workspace) Committed(replies []command.Reply) {
+	for i, k := range w.sealed {
+		if k == nil {
+			continue
+		}
+		k.pending = false
+		if k.record == nil {
+			if k.revision == 0 { // any record of a replica that lags is older than the deletion
+				k.revision = katakv.MaxRevision
+			}
+			continue
+		}
+		r := *k.record
+		r.revision = katakv.Revision(replies[i].Int)
+		k.setRecord(r)
+		k.revision, k.base = r.revision, min(k.base, r.revision)
+		if k.parts != nil && k.parts.Len() > maxKeptParts || k.partBytes > maxKeptPartBytes {
+			k.parts, k.covered, k.partBytes, k.base = nil, nil, 0, k.revision
+		}
+	}
+	w.sealed = nil
+}

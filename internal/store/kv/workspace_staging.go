@@ -1,0 +1,165 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A collection that is too large for one log entry is copied page by page to a staging key in the target's slot. Every
+// page is read at the same revision of the source. The group then renames the staging key, which moves no parts, and
+// its commit validates both keys. So readers see the target change at once.
+
+const (
+	// stagingLife is for how long, in milliseconds, an abandoned staging key stays. Each page extends it by
+	// stagingLifePerPage, so a copy that makes progress does not expire.
+	stagingLife, stagingLifePerPage = 60_000, 1000
+)
+
+// stagedCopy is the copy of one collection to a staging key.
+type stagedCopy struct {
+	source *cachedKey
+	// key is the staging key. Its name depends on source and target, so a retry replaces an abandoned copy.
+	key      UsedKey
+	allowOOM bool
+	expireAt int64
+	// pages are fetched and not written yet. next is the name at which the next one begins.
+	pages   [][]command.PartChange
+	next    []byte
+	fetched bool
+	// revision is that of the staging key; zero before the first page.
+	revision katakv.Revision
+	done     bool
+}
+
+// Staging reports whether the requests copy a large collection, which may take many seconds. The source must not change
+// meanwhile.
+func (w *Workspace) Staging() bool {
+	return slices.ContainsFunc(w.needs.copies, func(c *stagedCopy) bool { return !c.done })
+}
+
+// stagingKey returns the name of the staging key for a copy from source to a key of the command's database. It skips
+// names that the open group has used up.
+func (t *tx) stagingKey(source *cachedKey, to []byte) UsedKey {
+	s, hash := slot.In(t.database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
+	for n := 0; ; n++ {
+		name := slot.Range{First: s, Last: s}.Key(fmt.Sprintf("%s%x:%d:", command.StagingPrefix, hash, n))
+		if _, used := t.writer.draft.find(appendRecordKey(nil, t.database, []byte(name))); !used {
+			return UsedKey{t.database, name}
+		}
+	}
+}
+
+// stage stops the run, and requests a copy of a collection for the key to.
+func (t *tx) stage(source *cachedKey, to []byte, allowOOM bool) {
+	w, key := t.workspace(), t.stagingKey(source, to)
+	w.needs.copies = append(slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.key == key }),
+		&stagedCopy{source: source, key: key, allowOOM: allowOOM, expireAt: w.run.now + stagingLife})
+	w.stop()
+}
+
+// adoptStaged gives the key to the staged copy of a collection, if there is one. r is the present record of the
+// collection, which the open group may have changed.
+func (t *tx) adoptStaged(source *cachedKey, r record, to []byte) (adopted bool) {
+	w := t.workspace()
+	if len(w.needs.copies) == 0 {
+		return false
+	}
+	key := t.stagingKey(source, to)
+	if !slices.ContainsFunc(w.needs.copies, func(c *stagedCopy) bool {
+		return c.done && c.key == key && c.source.revision == source.revision
+	}) {
+		return false
+	}
+	f := *t.lookup([]byte(key.Key))
+	if !f.stored {
+		return false
+	}
+	t.detach([]byte(key.Key), &f.record)
+	d, prefix, s := &t.writer.draft, source.value().span().Start, slot.In(t.database, to)
+	for _, change := range d.list { // the loop does not see what it appends
+		if name, ok := bytes.CutPrefix(change.key, prefix); ok && len(name) > 0 {
+			if change.key = d.partKey(t.database, s, f.record.creation, name); change.effect == effectDeleteRange {
+				change.value = d.partKey(t.database, s, f.record.creation, change.value[len(prefix):])
+			}
+			d.put(change)
+		}
+	}
+	r.creation, r.written = f.record.creation, manyParts
+	t.attach(to, r)
+	return true
+}
+
+// addRequests adds the write of the oldest page and the fetch of the next one.
+func (c *stagedCopy) addRequests(
+	w *Workspace, add func(database uint8, op command.Operation, take func(*command.Reply) *katakv.Error),
+) {
+	if len(c.pages) > 0 {
+		add(c.key.DB, c.write(), func(reply *command.Reply) *katakv.Error { return c.takeWritten(w, reply) })
+	}
+	if !c.fetched && len(c.pages) < 2 {
+		query := encodeFetch(c.source.revision, []fetchRange{{flags: fetchNeeded, budget: maxFetchBytes, from: c.next}})
+		add(c.source.id.DB, command.Fetch([]byte(c.source.id.Key), query), c.takePage)
+	}
+}
+
+func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
+	switch {
+	case reply.Kind == command.ReplyError:
+		return reply.Err
+	case len(reply.Array) != 2:
+		return ErrStale
+	}
+	var page []command.PartChange
+	complete, ok := decodeFetched(bytes.Clone(reply.Array[1].Bulk), func(name, value []byte) {
+		page = append(page, command.PartChange{Kind: command.PartSet, Name: name, Value: value})
+	})
+	if !ok || !complete && len(page) == 0 {
+		return errFetchReply
+	}
+	if c.pages, c.fetched = append(c.pages, page), complete; !complete {
+		c.next = slices.Concat(page[len(page)-1].Name, []byte{0})
+	}
+	return nil
+}
+
+// write returns the operation that writes the oldest page, unless somebody else has written the staging key meanwhile.
+func (c *stagedCopy) write() command.Operation {
+	key := []byte(c.key.Key)
+	p := patchOfRecord(c.key.DB, key, c.source.record)
+	p.Parts, p.ExpireAt, p.AllowOOM = c.pages[0], c.expireAt, c.allowOOM
+	t := command.Transaction{DB: c.key.DB}
+	if c.revision != 0 {
+		p.Kind, t.Watched = command.PatchUpdate, []command.Watched{{Key: key, Revision: c.revision}}
+	}
+	t.Commands = []command.Operation{p.Operation()}
+	op, _ := t.Operation()
+	return op
+}
+
+func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Error {
+	if err := errorOf(reply); err != nil && err.Code != katakv.CodeUnknown { // no client sees a staging key
+		return err
+	}
+	if len(reply.Array) != 1 || reply.Array[0].Kind != command.ReplyRevision {
+		return ErrStale
+	}
+	c.revision, c.pages = katakv.Revision(reply.Array[0].Int), c.pages[1:]
+	if c.done = c.fetched && len(c.pages) == 0; !c.done {
+		c.expireAt += stagingLifePerPage
+		return nil
+	}
+	w.foreign--
+	r := *c.source.record
+	r.revision, r.creation, r.expireAt, r.written = c.revision, katakv.NewRevision(w.foreign, 0), c.expireAt, manyParts
+	k := &cachedKey{id: c.key, revision: c.revision, base: c.revision}
+	k.setRecord(r)
+	w.keep(k)
+	return nil
+}

@@ -1,0 +1,74 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+)
+
+// addConnectionOrder adds the dependencies between the commands of each pipeline. Whoever sees the effect of a command
+// must also see the effects of those before it. So a write that took effect proves that all earlier writes did, and
+// only reads may overtake a write whose outcome is unknown.
+func (a *appends) addConnectionOrder(h History) {
+	nodes := make(map[*Operation]int, len(a.ops))
+	for node, op := range a.ops {
+		nodes[op] = node
+	}
+	for _, pipeline := range h.pipelines() {
+		for at, later := range pipeline {
+			to, relevant := nodes[later]
+			if !relevant {
+				continue
+			}
+			wrote := later.appends() && a.known[to]
+			for _, earlier := range pipeline[:at] {
+				from, relevant := nodes[earlier]
+				switch {
+				case earlier.Position == later.Position:
+				case wrote && earlier.appends() && earlier.Outcome == katakv.OutcomeNotApplied:
+					a.found.add("a write overtook a refused one of its pipeline: %v; %v", later, earlier)
+				case relevant && (earlier.Outcome == katakv.OutcomeApplied || wrote && earlier.appends()):
+					a.known[from] = true
+					a.graph.add(from, dependency{to: to, kind: connectionOrder})
+				}
+			}
+		}
+	}
+}
+
+// pipelines returns the operations that have a position, by pipeline and in the order in which they were sent.
+func (h History) pipelines() [][]*Operation {
+	type id struct {
+		client int
+		call   time.Duration
+	}
+	var all [][]*Operation
+	at := make(map[id]int)
+	for i := range h {
+		op := &h[i]
+		if op.Position == 0 {
+			continue
+		}
+		pipeline := id{op.Client, op.Call}
+		if _, known := at[pipeline]; !known {
+			at[pipeline], all = len(all), append(all, nil)
+		}
+		all[at[pipeline]] = append(all[at[pipeline]], op)
+	}
+	for _, pipeline := range all {
+		slices.SortFunc(pipeline, func(a, b *Operation) int { return cmp.Compare(a.Position, b.Position) })
+	}
+	return all
+}
+
+// appends reports whether the operation, or one of its steps, is an Append.
+func (op *Operation) appends() bool {
+	for step := range op.steps() {
+		if step.Kind == Append {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,81 @@
+package compat
+
+import (
+	"maps"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// runTogether runs the workers of all queues and calls meanwhile once all have begun. When a queue has then processed a number of jobs, it checks that none is
+// lost, and stops the workers.
+func runTogether(t *testing.T, queues []*queue, inFlight, jobs int, meanwhile func()) {
+	t.Helper()
+	var all []*workers
+	for _, q := range queues {
+		q.forgetMissing(t)
+	}
+	for _, q := range queues {
+		all = append(all, q.start(t, inFlight))
+	}
+	each := func(do func(w *workers)) {
+		var group sync.WaitGroup
+		for _, w := range all {
+			group.Go(func() { do(w) })
+		}
+		group.Wait()
+	}
+	await := func(w *workers, jobs int) {
+		if !w.await(jobs, stallTimeout) {
+			t.Errorf("%s makes no progress", w.queue.id)
+		}
+	}
+	each(func(w *workers) { await(w, inFlight) })
+	meanwhile()
+	each(func(w *workers) {
+		await(w, jobs)
+		w.checkNothingLost(t)
+		w.stop()
+	})
+}
+
+// checkKill kills the last node while the queues are processed through the first, and checks that no job is lost. Errors and duplicate runs are only logged.
+func checkKill(t *testing.T, to target, queues []*queue, inFlight, jobs int) {
+	t.Helper()
+	runTogether(t, queues, inFlight, jobs, func() {
+		if err := syscall.Kill(to.pids[len(to.pids)-1], syscall.SIGKILL); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, q := range queues {
+		if problems := q.takeProblems(); problems != "" {
+			t.Logf("%s, with a node killed:\n%s", q.id, problems)
+		}
+	}
+}
+
+// watchErrorReplies returns a function that fails the test if the first node has sent an error reply since, even one that the library ignores. NOSCRIPT is
+// part of how scripts are loaded. Call the function before workers stop: the commands of a client that disconnects count as failed.
+func watchErrorReplies(t *testing.T, to target) (check func()) {
+	if to.redis {
+		return func() {} // Redis 7.0 rejects CLIENT SETINFO
+	}
+	count := func() map[string]string {
+		client := redis.NewClient(&redis.Options{Addr: to.plain[0], DisableIdentity: true, Protocol: 2})
+		defer func() { _ = client.Close() }()
+		info, err := client.InfoMap(t.Context(), "errorstats").Result()
+		if err != nil {
+			t.Error(err)
+		}
+		delete(info["Errorstats"], "errorstat_NOSCRIPT")
+		return info["Errorstats"]
+	}
+	before := count()
+	return func() {
+		if after := count(); !maps.Equal(before, after) {
+			t.Errorf("error replies: got %v, want %v as before", after, before)
+		}
+	}
+}

@@ -1,0 +1,278 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+var (
+	baseline      = flag.String("baseline", "", "another katakv, with which TestMultiKeyBenchmark compares this one")
+	benchRounds   = flag.Int("bench-rounds", 5, "rounds of each workload in TestMultiKeyBenchmark")
+	benchDuration = flag.Duration("bench-duration", time.Second, "length of a round in TestMultiKeyBenchmark")
+	benchOnly     = flag.String("bench-only", "", "run only the workloads whose name contains this text")
+)
+
+// hotKeys is the number of keys for which the clients of a workload compete.
+const hotKeys = 100
+
+// role is a kind of client. Each sends a pipeline, waits for its replies, and sends the next.
+type role struct {
+	name     string
+	clients  int
+	pipeline func(*rand.Rand) [][]any
+}
+
+// workload is a set of clients, which are spread evenly over the plain ports of the nodes.
+type workload struct {
+	name  string
+	roles []role
+}
+
+var contendedWorkloads = []workload{
+	{"pipeline of 500 x (DEL a b; SET c)", []role{{"pipelines", 1, deleteAndSet}}},
+	{"36 clients: MSET 10 of 100 keys", []role{{"MSET", 36, setHot}}},
+	{"1 client: MGET 100 keys; 12: INCR", []role{{"MGET", 1, getAllHot}, {"INCR", 12, incrementHot}}},
+	{"12 clients: MGET 100 keys; 12: INCR", []role{{"MGET", 12, getAllHot}, {"INCR", 12, incrementHot}}},
+	{"99 clients: MSET or DEL 10 of 100 keys", []role{{"commands", 99, setOrDeleteHot}}},
+	{"36 clients: MULTI on 2 of 100 keys; 12: INCR", []role{{"MULTI", 36, transferHot}, {"INCR", 12, incrementHot}}},
+	{"12 clients: 16 GETs of 100 keys; 12: INCR", []role{{"pipelines", 12, getHot}, {"INCR", 12, incrementHot}}},
+}
+
+var uncontendedWorkloads = []workload{
+	{"30 clients: SET", []role{{"SET", 30, repeated(1, "SET", "value")}}},
+	{"30 clients: 16 SETs", []role{{"pipelines", 30, repeated(16, "SET", "value")}}},
+	{"30 clients: GET", []role{{"GET", 30, repeated(1, "GET")}}},
+	{"30 clients: 16 GETs", []role{{"pipelines", 30, repeated(16, "GET")}}},
+	{"30 clients: 8 x (SET; EXPIRE)", []role{{"pipelines", 30, setAndExpire}}},
+}
+
+func hotKey(i int) string { return fmt.Sprint("hot:", i) }
+
+func coldKey(rng *rand.Rand) string { return fmt.Sprint("cold:", rng.IntN(100_000)) }
+
+func deleteAndSet(*rand.Rand) (commands [][]any) {
+	for i := range 500 {
+		commands = append(commands, []any{"DEL", fmt.Sprint("a", i), fmt.Sprint("b", i)}, []any{"SET", fmt.Sprint("c", i), 1})
+	}
+	return commands
+}
+
+func setHot(rng *rand.Rand) [][]any {
+	command := []any{"MSET"}
+	for _, i := range rng.Perm(hotKeys)[:10] {
+		command = append(command, hotKey(i), rng.IntN(1000))
+	}
+	return [][]any{command}
+}
+
+func setOrDeleteHot(rng *rand.Rand) [][]any {
+	if rng.IntN(2) == 0 {
+		return setHot(rng)
+	}
+	command := []any{"DEL"}
+	for _, i := range rng.Perm(hotKeys)[:10] {
+		command = append(command, hotKey(i))
+	}
+	return [][]any{command}
+}
+
+func getAllHot(*rand.Rand) [][]any {
+	command := []any{"MGET"}
+	for i := range hotKeys {
+		command = append(command, hotKey(i))
+	}
+	return [][]any{command}
+}
+
+func getHot(rng *rand.Rand) (commands [][]any) {
+	for range 16 {
+		commands = append(commands, []any{"GET", hotKey(rng.IntN(hotKeys))})
+	}
+	return commands
+}
+
+func incrementHot(rng *rand.Rand) [][]any { return [][]any{{"INCR", hotKey(rng.IntN(hotKeys))}} }
+
+func transferHot(rng *rand.Rand) [][]any {
+	return [][]any{{"MULTI"}, {"DECR", hotKey(rng.IntN(hotKeys))}, {"INCR", hotKey(rng.IntN(hotKeys))}, {"EXEC"}}
+}
+
+func setAndExpire(rng *rand.Rand) (commands [][]any) {
+	for range 8 {
+		key := coldKey(rng)
+		commands = append(commands, []any{"SET", key, "value"}, []any{"EXPIRE", key, 3600})
+	}
+	return commands
+}
+
+func repeated(n int, name string, rest ...any) func(*rand.Rand) [][]any {
+	return func(rng *rand.Rand) (commands [][]any) {
+		for range n {
+			commands = append(commands, append([]any{name, coldKey(rng)}, rest...))
+		}
+		return commands
+	}
+}
+
+// sendAll sends commands as one pipeline.
+func sendAll(ctx context.Context, conn *client.Conn, commands [][]any) error {
+	for _, command := range commands {
+		if err := conn.Send(command...); err != nil {
+			return err
+		}
+	}
+	return conn.Flush(ctx)
+}
+
+// exchange sends commands as one pipeline, and returns their replies and the first error among them.
+func exchange(ctx context.Context, conn *client.Conn, commands ...[]any) (replies []client.Value, first error) {
+	if err := sendAll(ctx, conn, commands); err != nil {
+		return nil, err
+	}
+	for range commands {
+		reply, err := conn.Receive(ctx)
+		replies, first = append(replies, reply), cmp.Or(first, err)
+	}
+	return replies, first
+}
+
+// run runs the workload until enough reports true, given how many pipelines each role has completed. It returns these
+// numbers, and the first error, which ends the run.
+func (w *workload) run(t *testing.T, c *localcluster.Cluster, enough func([]int64) bool) ([]int64, error) {
+	counts := make([]atomic.Int64, len(w.roles))
+	completed := func() (all []int64) {
+		for i := range counts {
+			all = append(all, counts[i].Load())
+		}
+		return all
+	}
+	var clients sync.WaitGroup
+	var failure atomic.Pointer[error]
+	for r, role := range w.roles {
+		for i := range role.clients {
+			conn, rng := harness.Dial(t, c.Nodes[i%len(c.Nodes)].Plain), rand.New(rand.NewPCG(uint64(r), uint64(i)))
+			clients.Go(func() {
+				defer conn.Close()
+				for failure.Load() == nil && !enough(completed()) {
+					if _, err := exchange(t.Context(), conn, role.pipeline(rng)...); err != nil {
+						failure.CompareAndSwap(nil, &err)
+					}
+					counts[r].Add(1)
+				}
+			})
+		}
+	}
+	clients.Wait()
+	if err := failure.Load(); err != nil {
+		return completed(), *err
+	}
+	return completed(), nil
+}
+
+// Conflicts between clients of a healthy cluster cause no errors, and no kind of client starves.
+func TestContentionCausesNoErrors(t *testing.T) {
+	c := harness.Start(t, localcluster.Options{})
+	for _, w := range contendedWorkloads {
+		_, err := w.run(t, c, func(completed []int64) bool {
+			for r, role := range w.roles {
+				if completed[r] < int64(harness.Sized(10, 200)*role.clients) {
+					return false
+				}
+			}
+			return true
+		})
+		if err != nil {
+			t.Errorf("%s: %v", w.name, err)
+		}
+	}
+}
+
+// TestMultiKeyBenchmark prints the throughput of each workload, and the CPU time of all nodes for each pipeline of its
+// first role, compared with another release. The two clusters take turns, and the table has the medians.
+func TestMultiKeyBenchmark(t *testing.T) {
+	if *baseline == "" {
+		t.Skip("needs -baseline")
+	}
+	old, err := localcluster.Start(t.Context(), localcluster.Options{Binary: *baseline, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Stop()
+	harness.WaitReady(t, old)
+	current := harness.Start(t, localcluster.Options{})
+	fmt.Println("| workload | | per second | baseline | ratio |\n| --- | --- | --- | --- | --- |")
+	for _, w := range slices.Concat(contendedWorkloads, uncontendedWorkloads) {
+		if !strings.Contains(w.name, *benchOnly) {
+			continue
+		}
+		var ours, theirs [][]float64
+		for range *benchRounds {
+			figures, err := w.measure(t, current)
+			if ours = append(ours, figures); err != nil {
+				t.Errorf("%s: %v", w.name, err)
+			}
+			if figures, err = w.measure(t, old); err == nil { // it may lack a feature
+				theirs = append(theirs, figures)
+			}
+		}
+		for i := range len(w.roles) + 1 {
+			name, a, b := "µs of CPU time", median(ours, i), median(theirs, i)
+			if i < len(w.roles) {
+				name = w.roles[i].name
+			}
+			if b == 0 {
+				fmt.Printf("| %s | %s | %.0f | fails | |\n", w.name, name, a)
+				continue
+			}
+			fmt.Printf("| %s | %s | %.0f | %.0f | %.2f |\n", w.name, name, a, b, a/b)
+		}
+	}
+}
+
+// measure runs one round, and returns the throughput of each role, followed by the CPU time.
+func (w *workload) measure(t *testing.T, c *localcluster.Cluster) (figures []float64, err error) {
+	cpuTime := func() (total time.Duration) {
+		for _, n := range c.Nodes {
+			used, err := bench.ProcessorTime(os.DirFS("/proc"), n.PID())
+			if err != nil {
+				t.Fatal(err)
+			}
+			total += used
+		}
+		return total
+	}
+	before, began := cpuTime(), time.Now()
+	completed, err := w.run(t, c, func([]int64) bool { return time.Since(began) > *benchDuration })
+	for _, n := range completed {
+		figures = append(figures, float64(n)/time.Since(began).Seconds())
+	}
+	return append(figures, float64((cpuTime()-before).Microseconds())/float64(completed[0])), err
+}
+
+// median returns the median of a column, or zero if there are no rows.
+func median(rows [][]float64, column int) float64 {
+	if len(rows) == 0 {
+		return 0
+	}
+	values := make([]float64, len(rows))
+	for i, row := range rows {
+		values[i] = row[column]
+	}
+	slices.Sort(values)
+	return values[len(values)/2]
+}

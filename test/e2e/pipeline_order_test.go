@@ -1,0 +1,170 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// keyLedBy returns a key whose shard the node with the number leads.
+func keyLedBy(t *testing.T, c *localcluster.Cluster, node int, prefix string) (key string) {
+	t.Helper()
+	for i := 0; i < 1000; i++ {
+		if key = prefix + strconv.Itoa(i); leaderOf(t, c.Nodes[0], key) == node {
+			return key
+		}
+	}
+	t.Fatalf("node %d leads no shard", node)
+	return ""
+}
+
+// checkChain writes a rising number to a chain of keys, first key first, in one pipeline for each number. Clients of
+// all nodes read the chain backwards in pipelines, so each value must be at least the one that they read before it.
+func checkChain(t *testing.T, c *localcluster.Cluster, name string, length int, write func(i int, key string, n int) []any) {
+	t.Helper()
+	var keys []string
+	var reads [][]any
+	for i := range length {
+		keys = append(keys, fmt.Sprint(name, ":", i))
+		reads = append(reads, []any{"GET", keys[i]})
+	}
+	slices.Reverse(reads)
+	var readers sync.WaitGroup
+	var ended atomic.Bool
+	defer readers.Wait()
+	defer ended.Store(true)
+	for _, n := range c.Nodes {
+		conn := harness.Dial(t, n.Plain)
+		readers.Go(func() {
+			for !ended.Load() {
+				replies, err := exchange(t.Context(), conn, reads...)
+				values := make([]int, len(replies))
+				for i := range replies {
+					values[i], _ = strconv.Atoi(replies[i].Text()) // an absent key counts as zero
+				}
+				if err != nil || !slices.IsSorted(values) {
+					t.Errorf("%s: read %v from the last key to the first: %v", name, values, err)
+					return
+				}
+			}
+		})
+	}
+	conn := harness.Dial(t, c.Nodes[0].Plain)
+	for n := 1; n <= harness.Sized(40, 2000); n++ {
+		var writes [][]any
+		for i, key := range keys {
+			writes = append(writes, write(i, key, n))
+		}
+		if _, err := exchange(t.Context(), conn, writes...); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestPipelinesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{})
+	set := func(_ int, key string, n int) []any { return []any{"SET", key, n} }
+	checkChain(t, c, "short", 3, set)
+	checkChain(t, c, "mixed", 12, func(i int, key string, n int) []any {
+		return [][]any{{"SET", key, n}, {"INCR", key}, {"MSET", key, n, "other", n}}[i%3]
+	})
+	checkChain(t, c, "undeclared", 4, func(i int, key string, n int) []any {
+		return [][]any{{"EVAL", "return redis.call('set', ARGV[1], ARGV[2])", 1, "q:", key, n}, {"SET", key, n}}[i%2]
+	})
+	harness.Change(t, c, "set", "pipeline-order=strict")
+	checkChain(t, c, "strict", 12, set)
+}
+
+// While the leader of a job's shard hangs, a producer gets errors or waits, but never queues a job that it has not
+// stored. Control commands divide its pipeline into several batches.
+func TestFailedWritesAreNotOvertaken(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{})
+	job, queue := keyLedBy(t, c, 3, "job:"), keyLedBy(t, c, 1, "queue:")
+	pushes := map[string][][]any{
+		"plain": {{"LPUSH", queue, "plain"}},
+		"ping":  {{"PING"}, {"LPUSH", queue, "ping"}},
+		"multi": {{"MULTI"}, {"LPUSH", queue, "multi"}, {"EXEC"}},
+	}
+	conns := make(map[string]*client.Conn)
+	for name := range pushes {
+		conns[name] = harness.Dial(t, c.Nodes[0].Plain)
+	}
+	standStill(t, c.Nodes[2])
+	var producers sync.WaitGroup
+	for name, push := range pushes {
+		producers.Go(func() {
+			commands := append([][]any{{"HSET", job, name, "data"}}, push...)
+			_, err := exchange(t.Context(), conns[name], commands...)
+			t.Logf("%s: %v", name, err)
+		})
+	}
+	producers.Wait()
+	check := func() (queued int) {
+		conn := harness.Dial(t, c.Nodes[0].Plain)
+		names := harness.Do(t, conn, "LRANGE", queue, 0, -1).Elems
+		for _, name := range names {
+			if harness.Do(t, conn, "HGET", job, name.Text()).IsNull() {
+				t.Errorf("job %s is queued, but not stored", name.Text())
+			}
+		}
+		return len(names)
+	}
+	before := check()
+	for name, push := range pushes { // a retry on the same connection is accepted at once
+		commands := append([][]any{{"HSET", job, name, "data"}}, push...)
+		harness.Eventually(t, func() error {
+			_, err := exchange(t.Context(), conns[name], commands...)
+			if err != nil && strings.Contains(err.Error(), "earlier write") {
+				t.Errorf("%s: the retry was skipped: %v", name, err)
+			}
+			return err
+		})
+	}
+	if after := check(); after < before+len(pushes) {
+		t.Errorf("%d jobs are queued after the retries, %d before", after, before)
+	}
+	if err := c.Nodes[2].Resume(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// With multi-key-commands=per-shard, commands on several shards need no transaction, and MULTI stays atomic.
+func TestPerShardCommands(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{})
+	conn := harness.Dial(t, c.Nodes[0].Plain)
+	a, b := keyLedBy(t, c, 1, "a"), keyLedBy(t, c, 2, "b")
+	transactions := func(commands ...[]any) bool {
+		const committed = "katakv_transactions_committed_total"
+		before := harness.Metric(t, c.Nodes[0], committed)
+		for _, command := range commands {
+			harness.Do(t, conn, command...)
+		}
+		harness.Do(t, conn, "GET", b) // waits for the decision
+		return harness.Metric(t, c.Nodes[0], committed) > before
+	}
+	if !transactions([]any{"MSET", a, 1, b, 2}) {
+		t.Error("MSET is no transaction by default")
+	}
+	harness.Change(t, c, "set", "multi-key-commands=per-shard")
+	if transactions([]any{"DEL", a, b}, []any{"MSET", a, 3, b, 4}) {
+		t.Error("DEL or MSET is a transaction despite the setting")
+	}
+	if got := harness.Do(t, conn, "MGET", a, b).Elems; got[0].Text() != "3" || got[1].Text() != "4" {
+		t.Errorf("MGET: got %v", got)
+	}
+	if !transactions([]any{"MULTI"}, []any{"MSET", a, 5, b, 6}, []any{"EXEC"}) {
+		t.Error("MULTI is no transaction")
+	}
+	harness.WantFailure(t, 2, "multi-key-commands", "set", "multi-key-commands=fast", "--addr", c.Nodes[0].HTTP)
+}

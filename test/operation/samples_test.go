@@ -1,0 +1,167 @@
+package operation
+
+import (
+	"crypto/sha1"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// The samples are of one cluster of three nodes of release e2608343, in which a shard was split while clients wrote:
+// its directory after kill -9, so that entries wait in the logs, a backup, and its archive.
+
+func TestSampleData(t *testing.T) {
+	t.Parallel()
+	c := startSample(t, "testdata/data-e2608343.tar.zst", "127.0.7.2", "14886")
+	checkSample(t, c.Nodes[2].Plain)
+	conn := harness.Dial(t, c.Nodes[1].Plain)
+	wantReply(t, conn, []string{"notify-keyspace-events", "xE"}, "CONFIG", "GET", "notify-keyspace-events")
+	harness.Do(t, conn, "SELECT", 9)
+	wantReply(t, conn, []string{"maxmemory", "1073741824"}, "CONFIG", "GET", "maxmemory")
+	harness.SameChecksums(t, c)
+}
+
+func TestSampleBackupAndArchive(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"backup", "archive"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, "testdata/"+kind+"-e2608343.tar.zst")
+			var scratch []string
+			if kind == "archive" {
+				scratch = []string{"--scratch", t.TempDir()}
+			}
+			wantSuccess(t, append([]string{kind, "verify", dir}, scratch...)...)
+			n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
+			wantSuccess(t, append([]string{"restore", dir, "--addr", n.HTTP}, scratch...)...)
+			checkSample(t, n.Plain)
+		})
+	}
+}
+
+// checkSample compares a cluster with what the release stored.
+func checkSample(t *testing.T, addr string) {
+	t.Helper()
+	conn := harness.Dial(t, addr)
+	for _, database := range []int{0, 1, 9} {
+		harness.Do(t, conn, "SELECT", database)
+		checkSampleStrings(t, conn)
+		checkSampleCollections(t, conn)
+		if database != 9 {
+			checkSampleStreams(t, conn)
+			checkSampleTransactions(t, conn)
+		}
+	}
+	wantReply(t, conn, []string{"42"}, "FCALL", "answer", 0)
+	wantReply(t, conn, []string{"17"}, "EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte("return 17"))), 0)
+	wantReply(t, harness.DialWith(t, addr, client.Options{User: "reader", Password: "secret"}), []string{"42"}, "GET", "n")
+}
+
+// sampleExpiry is the expiry time of keys and fields: the year 2100.
+const sampleExpiry = "4102444800000"
+
+func sampleHash(i int) string {
+	sum := sha256.Sum256([]byte(strconv.Itoa(i)))
+	return string(sum[:])
+}
+
+func checkSampleStrings(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	command := []any{"MGET", "bin\x00\r\n\xff", "empty", "long", "n", "once"}
+	want := []string{"\x00\r\n", "", strings.Repeat("0123456789", 60_000) + "tail", "42", "5"}
+	for i := range 2000 {
+		command, want = append(command, fmt.Sprint("s", i)), append(want, strings.Repeat(sampleHash(i), i%7+1))
+	}
+	wantReply(t, conn, want, command...)
+	wantReply(t, conn, []string{"1"}, "EXISTS", "empty", "gone")
+	wantReply(t, conn, []string{sampleExpiry}, "PEXPIRETIME", "ttl")
+	wantReply(t, conn, []string{"100001"}, "BITPOS", "bits", 1)
+	if count := harness.Do(t, conn, "PFCOUNT", "hll").Int; count < 980 || count > 1020 {
+		t.Errorf("PFCOUNT: got %d, want about 1000", count)
+	}
+}
+
+func checkSampleCollections(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	small, items := []string{"a", "1", "\x00", "", "c", sampleHash(1)}, []string{"a", "", sampleHash(3), "7"}
+	var large, many, ranked []string
+	for i := range 3000 {
+		large = append(large, fmt.Sprint("f", i), sampleHash(i))
+	}
+	for i := range 5000 {
+		many = append(many, fmt.Sprint("item ", i))
+	}
+	for i := range 4000 {
+		if i != 3 {
+			ranked = append(ranked, fmt.Sprintf("m%04d", i), fmt.Sprint(float64(i)/8))
+		}
+	}
+	wantUnordered(t, conn, 2, small, "HGETALL", "h")
+	wantUnordered(t, conn, 2, small, "HGETALL", "old")
+	wantUnordered(t, conn, 2, large, "HGETALL", "H")
+	wantReply(t, conn, []string{sampleExpiry}, "HPEXPIRETIME", "h", "FIELDS", 1, "a")
+	wantUnordered(t, conn, 1, items, "SMEMBERS", "set")
+	wantUnordered(t, conn, 1, many, "SMEMBERS", "Set")
+	wantReply(t, conn, items, "LRANGE", "l", 0, -1)
+	list := slices.Concat(many[1:7], []string{"new"}, many[7:])
+	wantReply(t, conn, list, "LRANGE", "L", 0, -1)
+	wantReply(t, conn, list[4000:4001], "LINDEX", "L", 4000)
+	wantReply(t, conn, []string{"a", "-1.5", "b", "2", "c", "inf"}, "ZRANGE", "z", 0, -1, "WITHSCORES")
+	wantReply(t, conn, ranked, "ZRANGE", "Z", 0, -1, "WITHSCORES")
+	wantReply(t, conn, []string{"3998"}, "ZRANK", "Z", "m3999")
+}
+
+func checkSampleStreams(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	var entries []string
+	for i := 1; i <= 1500; i++ {
+		if i != 700 {
+			entries = append(entries, fmt.Sprint(i, "-1"), "n", strconv.Itoa(i), "\x00", strings.Repeat("x", i%50))
+		}
+	}
+	wantReply(t, conn, entries, "XRANGE", "events", "-", "+")
+	wantReply(t, conn, []string{"200", "101-1", "300-1", "w1", "200"}, "XPENDING", "events", "workers")
+	if groups := flatten(harness.Do(t, conn, "XINFO", "GROUPS", "no-events")); !slices.Contains(groups, "idle") {
+		t.Errorf("the groups of the empty stream: got %q, want idle", groups)
+	}
+}
+
+// checkSampleTransactions checks what a cross-shard MSET and RENAME have written.
+func checkSampleTransactions(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	var numbers []string
+	for i := range 2000 {
+		numbers = append(numbers, strconv.Itoa(i))
+	}
+	accounts := []any{"MGET"}
+	for _, i := range numbers[:40] {
+		accounts = append(accounts, "account:"+i)
+	}
+	wantReply(t, conn, numbers[:40], accounts...)
+	wantReply(t, conn, numbers, "LRANGE", "after", 0, -1)
+	wantReply(t, conn, []string{"0"}, "EXISTS", "before")
+}
+
+// wantReply compares the strings and numbers in the reply to a command, in their order.
+func wantReply(t *testing.T, conn *client.Conn, want []string, command ...any) {
+	t.Helper()
+	if got := flatten(harness.Do(t, conn, command...)); !slices.Equal(got, want) {
+		t.Errorf("%v: got %d values, %.20q, want %d, %.20q", command[:2], len(got), got[:min(len(got), 6)], len(want), want[:min(len(want), 6)])
+	}
+}
+
+// wantUnordered is wantReply for a reply whose groups of size values may come in any order.
+func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, command ...any) {
+	t.Helper()
+	sorted := func(values []string) [][]string { return slices.SortedFunc(slices.Chunk(values, size), slices.Compare) }
+	if got := flatten(harness.Do(t, conn, command...)); !slices.EqualFunc(sorted(got), sorted(want), slices.Equal) {
+		t.Errorf("%v: got %d values that differ from the %d stored ones", command, len(got), len(want))
+	}
+}
