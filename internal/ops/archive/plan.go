@@ -234,20 +234,45 @@ func (a *Archive) measure(ctx context.Context, p *Plan, b *base) (missing []erro
 	if err := add(b.copy.Shard, b.copy.Index+1, p.end(b, b.copy.Shard)); err != nil {
 		return nil, err
 	}
-	for _, s := range b.shards {
-		if s.Shard == b.copy.Shard {
-			continue
+	for _, shard := range p.descendants(b) {
+		end := p.end(b, shard)
+		first, err := a.firstAfterSplit(ctx, shard, end)
+		if err == nil {
+			err = add(shard, first, end)
 		}
-		// The changes of a shard that was split off begin at the split, whose index is known only once it is replayed.
-		first := s.Index + 1
-		if err := a.Pieces(ctx, s.Shard, 0, func(piece Piece) bool { first = piece.First; return false }); err != nil {
-			return nil, err
-		}
-		if err := add(s.Shard, first, s.Index); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
 	return missing, nil
+}
+
+// descendants returns the shards that were split off since b's copy and whose changes are replayed on it: b's shards,
+// and their ancestors. A split gives the upper slots to a shard with a new, higher id, so the parent of a shard is the
+// nearest one below its slots that has a lower id.
+func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
+	downwards := slices.SortedFunc(slices.Values(p.Shards), func(a, b Position) int {
+		return cmp.Compare(b.Slots.First, a.Slots.First)
+	})
+	var child katakv.ShardID // the latest one whose parent is still to be found
+	for _, s := range downwards {
+		if s.Shard != b.copy.Shard && contains(b.copy.Slots, s.Slots) && (b.needs(s.Slots) || s.Shard < child) {
+			shards, child = append(shards, s.Shard), s.Shard
+		}
+	}
+	return shards
+}
+
+// firstAfterSplit returns the first index of a shard that was split off, as far as it is known without replaying the
+// split: the start of its first piece or of its first timeline. If there is neither, at least the entry at end is
+// missing, because a shard has committed an entry of its own before it takes part in a cut.
+func (a *Archive) firstAfterSplit(ctx context.Context, shard katakv.ShardID, end katakv.Index) (katakv.Index, error) {
+	first := end
+	err := a.Pieces(ctx, shard, 0, func(piece Piece) bool { first = piece.First; return false })
+	if timelines := a.timelinesOf(shard).List; len(timelines) > 1 {
+		first = min(first, timelines[1].Start)
+	}
+	return first, err
 }
 
 // PlanNewest returns how to restore the newest moment, like [Archive.PlanAt]. now is the present time.

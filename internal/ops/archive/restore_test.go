@@ -125,6 +125,7 @@ func (c *archived) split(s *archivedShard) {
 	c.apply(s, split.Entry(meta.Slots))
 	c.writer.Splits()
 	c.follow(child)
+	c.apply(c.shards[child-1], nil) // the empty entry of its first leader
 }
 
 // flush stores the changes of a shard that are not in the archive yet.
