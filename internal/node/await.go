@@ -49,7 +49,7 @@ func (n *Node) takeAtOnce(ctx context.Context, batch *router.Batch, op *command.
 			}
 		} else {
 			now.Atomic = &router.Atomic{}
-			n.executeTogether(ctx, &now)
+			n.executeStage(ctx, now)
 		}
 		now.Calls[0].Operation = *op
 		if batch.Calls[0] = now.Calls[0]; !now.Calls[0].Reply.NoElements() {

@@ -17,6 +17,7 @@ func (n *Node) runClock() {
 			return
 		case <-ticks.C:
 			n.machine.Tick(n.cfg.TickInterval)
+			n.executor.Tick()
 		case <-routes.C:
 			routes.Reset(n.machine.CheckDeadlines())
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -40,8 +41,7 @@ type Node struct {
 	auditor   *auditor
 	receiver  *receiver
 	inflight  *semaphore.Weighted
-	copied    *semaphore.Weighted
-	turns     *turns
+	executor  *executor.Executor
 	backups   chan struct{} // has a token for each backup that is being sent
 	pins      pins
 
@@ -107,8 +107,6 @@ func Open(cfg Config) (*Node, error) {
 		cfg:      cfg,
 		dir:      dir,
 		inflight: semaphore.NewWeighted(int64(cfg.InflightBytes)),
-		copied:   semaphore.NewWeighted(maxCopiedBytes),
-		turns:    newTurns(),
 		backups:  make(chan struct{}, maxBackups),
 		group:    group.New(),
 		failed:   make(chan error, 1),
@@ -128,6 +126,7 @@ func Open(cfg Config) (*Node, error) {
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
 	n.senders, n.auditor = newSenders(n), newAuditor(n)
 	n.receiver = newReceiver(n)
+	n.executor = newExecutor(n, dir.Identity().Boot+1)
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/gather"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -74,19 +74,17 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 // dispatch executes a batch whose scripts are prepared.
 func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
 	switch {
-	case batch.Atomic != nil && gather.Needed(operationsOf(batch.Calls)):
-		n.executeTogether(ctx, &batch)
+	case batch.Atomic != nil:
+		n.executeStage(ctx, batch)
 	case readsSpreadStreams(&batch):
 		n.readSpreadStreams(ctx, &batch)
 	case batch.Waits() && !batch.Calls[0].Operation.OneSlot():
 		n.awaitOverSlots(ctx, &batch)
 	default:
-		n.executeWithViews(ctx, batch)
-	}
-	if n.needsMoreSlots(&batch) && batch.Calls[0].Operation.MayHaveScripts() {
-		op := &batch.Calls[0].Operation
-		batch.Atomic, op.Once = &router.Atomic{Once: op.Once}, nil
-		n.executeTogether(ctx, &batch)
+		sequence := pipeline.New(batch)
+		for stage, more := sequence.Next(n.Topology()); more; stage, more = sequence.Next(n.Topology()) {
+			n.executeStage(ctx, stage)
+		}
 	}
 }
 

@@ -134,18 +134,8 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 		r.run(calls, []*withOptions{nil}, r.topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.topology)
 	}
-	if once == nil && lacksSlots(&calls[0]) && r.writesAnywhere(r.topology) {
-		r.releaseReplies()
-		return r.runSpread(all, nil, traced)
-	}
 	r.reads.noteServed(&calls[0])
 	return calls[0], nil
-}
-
-// lacksSlots reports whether a transaction in one slot has changed nothing because a script needs keys of other slots.
-func lacksSlots(call *router.Call) bool {
-	return call.Reply.LacksSlots() || !call.Operation.Writes() &&
-		slices.ContainsFunc(call.Reply.Array, func(reply command.Reply) bool { return reply.LacksSlots() })
 }
 
 // collectTransaction returns the watched keys and the data commands, each with its database.

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -144,6 +145,13 @@ func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
 func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 	if batch.Meta {
 		b.changeMap(&batch.Calls[0])
+		return
+	}
+	if executor.Needed(&batch) {
+		b.spread.Add(1)
+		host := routertest.Host{Store: b.store, View: b.Topology()}
+		host.NewExecutor().Submit(batch, func() {})
+		host.Run()
 		return
 	}
 	if batch.Atomic != nil {

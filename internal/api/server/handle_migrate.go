@@ -140,7 +140,7 @@ func (m *migration) insist(key leaving) error {
 func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) {
 	reads := make([]command.Operation, len(keys))
 	for i, key := range keys {
-		reads[i] = readLeaving(m.database(), key)
+		reads[i] = command.DumpRecord(m.database(), key)
 	}
 	calls := m.forward(reads...)
 	if m.reserve(calls) {
@@ -161,29 +161,15 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 	return found, len(keys), nil
 }
 
-// readLeaving returns the read of a key and its value at one moment. Its reply goes to [leavingKey].
-func readLeaving(db uint8, key []byte) command.Operation {
-	together := command.Transaction{DB: db, Commands: []command.Operation{
-		command.Describe(key), command.New("dump", key),
-	}}
-	op, _ := together.Operation()
-	return op
-}
-
-// leavingKey decodes the reply to [readLeaving].
+// leavingKey decodes the reply to [command.DumpRecord].
 func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, err error) {
-	switch {
-	case reply.Kind == command.ReplyError:
-		return key, false, reply.Err
-	case reply.Kind != command.ReplyArray || len(reply.Array) != 2:
-		return key, false, command.ErrMalformed
-	case reply.Array[1].Kind == command.ReplyError:
-		return key, false, reply.Array[1].Err
+	record, exists, refusal := reply.DumpedRecord()
+	if refusal != nil {
+		return key, false, refusal
 	}
-	record, exists, err := reply.Array[0].Description()
-	key.Copy = importer.Copy{Key: name, Payload: reply.Array[1].Bulk, Expires: record.ExpireAt}
+	key.Copy = importer.Copy{Key: name, Payload: record.Value, Expires: record.ExpireAt}
 	key.revision = record.Revision
-	return key, exists, err
+	return key, exists, nil
 }
 
 // send copies keys, and deletes here those that the other server has acknowledged, unless COPY was given. It returns

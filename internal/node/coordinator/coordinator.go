@@ -22,6 +22,8 @@ type Transaction struct {
 	// Barrier makes the transaction execute nothing. It is answered once the earlier transactions of this coordinator
 	// have released its watched keys.
 	Barrier bool
+	// Reserved starts the transaction ahead of earlier ones on its keys, which may be waiting for its reservations.
+	Reserved bool
 	// Alone keeps the transaction from being merged with others; see merge.go.
 	Alone bool
 	// Caller is for whoever has started the transaction.
@@ -155,7 +157,7 @@ func (c *Coordinator) admit(t *Transaction) {
 		return
 	}
 	c.waiting = append(c.waiting, t)
-	if !c.enqueue(t) {
+	if !c.enqueue(t) || t.Reserved {
 		c.begin(t)
 	}
 }

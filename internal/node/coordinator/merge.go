@@ -17,7 +17,7 @@ const maxMergedBytes = 1 << 20
 // mergedBytes returns the size of a transaction that may be merged with others, or zero. It must have no conditions,
 // and only commands that use the keys which they name.
 func (t *Transaction) mergedBytes() (n int) {
-	if t.Alone || t.Once != nil || len(t.Watched) > 0 {
+	if t.Alone || t.Reserved || t.Once != nil || len(t.Watched) > 0 {
 		return 0
 	}
 	for i := range t.Commands {

@@ -34,6 +34,15 @@ type walls struct {
 // may have a majority although most nodes are gone.
 const wallsPatience = time.Second
 
+// ClusterTime returns the time by which this node's leaders expire keys, in milliseconds since 1970, and whether the
+// clocks of a majority agree on it.
+func (m *Machine) ClusterTime() (now int64, agreed bool) {
+	m.locks.Watch.Lock()
+	defer m.locks.Watch.Unlock()
+	t := m.host.Time().Judged(m.walls.state, m.walls.ahead)
+	return t.Wall, t.Walls == replica.WallsAgree
+}
+
 // recordWall records the wall clock that another node has reported in its answer to a probe. It ignores the report if
 // the probe took too long to compare clocks.
 func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {

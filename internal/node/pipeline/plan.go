@@ -106,7 +106,7 @@ func (p *planner) firstStep(calls []router.Call) step {
 // isCrossShard reports whether a call needs a transaction even if it is alone.
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
-	return lacksSlots(call) || p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
+	return call.Reply.LacksSlots() || p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 
 // fitsOneEntry reports whether one shard can execute an operation on several slots, as it does one on a single slot.

@@ -103,7 +103,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		stage.Dated = stage.Read.Level == katakv.LevelStrong
 	case joined:
 		first := &stage.Calls[0].Operation
-		s.atomic = &router.Atomic{Once: first.Once, Pipeline: len(stage.Calls) > 1}
+		s.atomic = &router.Atomic{Once: first.Once}
 		stage.Atomic, first.Once = s.atomic, nil
 	}
 	return stage
@@ -164,7 +164,7 @@ func (s *Sequence) validate(calls []router.Call) {
 		}
 	}
 	for i := len(calls) - 1; i > valid && (s.unfinished(&calls[i]) || !calls[i].Operation.Writes()); i-- {
-		if !lacksSlots(&calls[i]) && (s.torn > 0 || s.batch.Order.AcrossShards()) {
+		if !calls[i].Reply.LacksSlots() && (s.torn > 0 || s.batch.Order.AcrossShards()) {
 			postpone(calls[i : i+1])
 		}
 	}
@@ -203,12 +203,7 @@ func (s *Sequence) limitReplies(stage []router.Call) {
 
 // unfinished reports whether a call that was in a stage must be in another one.
 func (s *Sequence) unfinished(call *router.Call) bool {
-	return call.Postponed() || s.batch.Mode == router.Forward && lacksSlots(call)
-}
-
-// lacksSlots reports whether a call is a command whose shard has found that it needs the keys of other shards.
-func lacksSlots(call *router.Call) bool {
-	return call.Reply.LacksSlots() && call.Operation.Transaction() == nil
+	return call.Postponed() || s.batch.Mode == router.Forward && call.Reply.LacksSlots()
 }
 
 func postpone(calls []router.Call) {

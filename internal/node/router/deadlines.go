@@ -39,6 +39,25 @@ func (r *Router) setDeadlines(g *group, b *Batch) {
 	}
 }
 
+// renewDeadlines gives a write as much time as a new one, because it has only waited for a reserved key. The router
+// checks that its client is still connected before it sends it again. A write that may have other attempts keeps its
+// deadlines, since shards remember request ids for a limited time.
+func (r *Router) renewDeadlines(g *group) {
+	if g.doubtful || g.waits || !g.unrepeatable {
+		return
+	}
+	g.postponeDeadlines(r.now + r.timeout - g.deadline)
+	at := slices.Index(r.active, g)
+	r.active = append(slices.Delete(r.active, at, at+1), g)
+}
+
+func (g *group) postponeDeadlines(by time.Duration) {
+	g.deadline, g.sendBy = g.deadline+by, g.sendBy+by
+	if g.request.Until != 0 {
+		g.request.Until += by
+	}
+}
+
 const (
 	// leadLoss is the inverse of how fast the known lead of another node's clock shrinks: faster than clocks drift.
 	leadLoss = 40

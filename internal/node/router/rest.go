@@ -35,11 +35,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil
 	if !g.doubtful { // it has as much time as a new request
-		more := r.now + r.timeout - g.deadline
-		rest.deadline, rest.sendBy = rest.deadline+more, rest.sendBy+more
-		if rest.request.Until != 0 {
-			rest.request.Until += more
-		}
+		rest.postponeDeadlines(r.now + r.timeout - g.deadline)
 	}
 	return &rest
 }

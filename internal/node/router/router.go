@@ -423,6 +423,9 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
+		if command.IsReserved(err) {
+			r.renewDeadlines(g)
+		}
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
 		l := r.leaders[g.request.Shard]
 		g.hops++

@@ -23,8 +23,8 @@ type Atomic struct {
 	// Barrier makes the batch execute nothing. It is done once the earlier transactions of this node have released the
 	// watched keys.
 	Barrier bool
-	// Pipeline is set if the calls come from a pipeline. They need their order, but may fail separately.
-	Pipeline bool
+	// Reserved is set if the caller has reserved keys of the transaction; see [coordinator.Transaction.Reserved].
+	Reserved bool
 	// Changed and Err are set by the router. Changed means that a watched key had another revision: nothing was
 	// executed, and the calls have no replies. Err is the error of the whole transaction; then it is also the reply to
 	// each call.
@@ -66,7 +66,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil, Barrier: b.Atomic.Barrier,
-		RepeatUntil: r.now + r.timeout, Deadline: r.now + r.timeout,
+		RepeatUntil: r.now + r.timeout, Deadline: r.now + r.timeout, Reserved: b.Atomic.Reserved,
 	}
 	for i := range b.Calls {
 		op := b.Calls[i].Operation

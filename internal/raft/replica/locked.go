@@ -26,6 +26,7 @@ type blocked struct {
 // block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
 // further part is accepted until it was executed.
 func (r *Replica) block(req *Request) {
+	req.reserved = req.reserved || r.evaluator.BlockedByReservation()
 	r.blocked.tried = append(r.blocked.tried, req)
 	r.blocked.allKeys = r.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
 	r.refuseParts()

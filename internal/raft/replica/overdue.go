@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // The sender of a write may give it up and send it again, while a proposed write may take effect long after that. So a
@@ -18,10 +19,13 @@ func (r *Replica) refuseOverdue() {
 	now := r.now().Monotonic
 	refuse := func(req *Request) bool {
 		over := req.Until != 0 && now >= req.Until && !req.waits() // a request that waits for elements gets a nil reply
-		if over {
+		if over && req.reserved {
+			r.answered = append(r.answered, Completion{Request: req, Err: command.ErrReserved})
+		} else if over {
 			r.answered = append(r.answered, Completion{Request: req, Err: katakv.Errorf(katakv.CodeClusterDown,
 				"%v did not get to the write in time; nothing was changed: try again later", r.shard)})
 		}
+		req.reserved = req.reserved && !over
 		return over
 	}
 	r.proposals.queue = slices.DeleteFunc(r.proposals.queue, refuse)

@@ -34,6 +34,8 @@ type Request struct {
 	// needsLeader is set once a read has met a key that may have expired since the last entry, or that is locked: see
 	// [Count.NeedsLeader].
 	needsLeader bool
+	// reserved is set once a write has waited for a reserved key.
+	reserved bool
 	// cancelled is set if the client of a read has gone, or no longer waits for elements.
 	cancelled bool
 	// wait is the request's last wait for elements, by which Cancel finds it; nil if it has not waited.

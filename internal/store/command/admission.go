@@ -10,7 +10,7 @@ const AllowOOMLevel katakv.FeatureLevel = 11
 // when it calls a write command. It is also false for the bookkeeping of cross-slot transactions, which changes no key.
 func (op *Operation) DeclaresWrites() bool {
 	switch {
-	case !op.Writes(), op.Spec.hasCommands, op.IsStep(), op.Spec == rememberSpec:
+	case !op.Writes(), op.Spec.hasCommands, op.IsStep(), op.Spec == rememberSpec, op.Spec.Name == unreserveName:
 		return false
 	case op.Spec.Flags.Has(SpecScript):
 		return op.declaredFlags().mayWrite

@@ -8,7 +8,7 @@ import (
 )
 
 // A request on keys in several slots that no shard can execute alone, such as RENAME, is executed by the node that was
-// asked: see package gather. If it has a request id, its reply is remembered in the slot of one of its keys, by the
+// asked: see package executor. If it has a request id, its reply is remembered in the slot of one of its keys, by the
 // transaction that writes what it has changed. A retry finds it there.
 
 // Remembered is a request with its reply.

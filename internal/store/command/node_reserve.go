@@ -5,13 +5,27 @@ import "github.com/katakv/katakv"
 // ReservationLevel is the feature level that introduced [Reserve] and [Unreserve].
 const ReservationLevel katakv.FeatureLevel = 11
 
+const (
+	// LongReservation is the priority of an executor that copies much data. No transaction passes it.
+	LongReservation = 255
+	// WholeDatabase is the key whose reservation covers all keys of a database other than 0.
+	WholeDatabase = StagingPrefix + "*"
+)
+
+// ErrReserved refuses a write that has waited for a reserved key until its deadline. The router sends it again.
+var ErrReserved = katakv.Errorf(katakv.CodeTryAgain,
+	"a command on several shards has reserved the key; nothing was changed: try again")
+
+// IsReserved reports whether an error, which may come from another node, is [ErrReserved].
+func IsReserved(err *katakv.Error) bool { return err.Message == ErrReserved.Message }
+
 // Reservation is an advisory lock on a key, held in the memory of the shard's leader. It delays the writes of other
 // clients while a cross-shard executor reads the key and computes its changes. Correctness never depends on it: the
 // executor still validates the key's revision when it commits.
 type Reservation struct {
 	// Holder identifies one attempt of a group of commands.
 	Holder TransactionID
-	// Priority grows with each attempt, and is at least 1.
+	// Priority grows with each attempt. With zero, the reservation takes no key from another one.
 	Priority uint64
 }
 

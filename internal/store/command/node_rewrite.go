@@ -9,7 +9,7 @@ import (
 )
 
 // Rewrite returns the operation that gives a key a value that was made elsewhere, of copies of keys: see package
-// gather. payload is what DUMP returns; nil: the key is deleted. It expires at expireAt, in milliseconds since 1970;
+// executor. payload is what DUMP returns; nil: the key is deleted. It expires at expireAt, in milliseconds since 1970;
 // zero: never. events tell what was done to the key. If the payload cannot be stored, nothing of the transaction takes
 // effect: another of its commands may delete the original.
 func Rewrite(key, payload []byte, expireAt int64, events []keyevent.Event) Operation {

@@ -9,9 +9,9 @@ import (
 // workspace executes it. The reply is 0 if the source is absent, or if the target exists and replace is not set, and 1
 // otherwise.
 func Transfer(fromDB uint8, from []byte, toDB uint8, to []byte, move, replace bool) Operation {
-	name, overwrite := "copytodatabase", uint64(0)
+	name, overwrite := copyToName, uint64(0)
 	if move {
-		name = "movetodatabase"
+		name = moveToName
 	}
 	if replace {
 		overwrite = 1
@@ -21,7 +21,28 @@ func Transfer(fromDB uint8, from []byte, toDB uint8, to []byte, move, replace bo
 	return op
 }
 
-var _ = registerForNodes(transferSpec("copytodatabase", SpecDenyOOM, false), transferSpec("movetodatabase", 0, true))
+const copyToName, moveToName = "copytodatabase", "movetodatabase"
+
+// IsTransfer reports whether the operation is a [Transfer].
+func (op *Operation) IsTransfer() bool {
+	return op.Spec.Name == copyToName || op.Spec.Name == moveToName
+}
+
+// SwapDatabases returns SWAPDB with the internal numbers of two databases. Only package executor executes it.
+func SwapDatabases(first, second uint8) Operation {
+	spec := table["swapdb"]
+	return Operation{Spec: spec, DB: first, Args: [][]byte{[]byte(spec.Name), {first}, {second}}}
+}
+
+// SwappedDatabases returns the databases of a [SwapDatabases]. ok is false for other operations.
+func (op *Operation) SwappedDatabases() (first, second uint8, ok bool) {
+	if op.Spec.Name != "swapdb" {
+		return 0, 0, false
+	}
+	return op.Args[1][0], op.Args[2][0], true
+}
+
+var _ = registerForNodes(transferSpec(copyToName, SpecDenyOOM, false), transferSpec(moveToName, 0, true))
 
 func transferSpec(name string, flags SpecFlags, move bool) *Spec {
 	exec := func(tx Tx, args [][]byte) Reply {

@@ -20,9 +20,6 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	if e.workspace != nil {
 		e.workspace.group.demands.add(op)
 	}
-	if e.bench != nil {
-		e.bench.demands.add(op)
-	}
 	if e.WriteRefusal != nil && e.draft.trial == nil && op.DeclaresWrites() {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
 		return e.WriteRefusal
@@ -50,9 +47,6 @@ func (t *tx) databaseFull() bool {
 	if e.workspace != nil {
 		return e.workspace.limits.Full
 	}
-	if e.bench != nil {
-		return e.bench.limits.Full
-	}
 	return e.limited != nil && !t.locks.inPart && e.limited.full(t.database)
 }
 
@@ -63,7 +57,7 @@ func (l *limited) full(database uint8) bool {
 		(l.limits[database].Eviction == placement.NoEviction || l.hands[database].barren)
 }
 
-// Demands are the checks that a shard would have applied to the commands on a [Workbench], including those that scripts
+// Demands are the checks that a shard would have applied to the commands on a [Workspace], including those that scripts
 // have called. The transaction that stores the results must pass the same checks.
 type Demands struct {
 	// Writes is set if a shard that accepts no writes would have refused a command, and DenyOOM if a full database
@@ -74,6 +68,3 @@ type Demands struct {
 func (d *Demands) add(op *command.Operation) {
 	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
 }
-
-// Demands returns the demands of the commands that were executed.
-func (b *Workbench) Demands() Demands { return b.demands }

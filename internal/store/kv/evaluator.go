@@ -50,8 +50,6 @@ type Evaluator struct {
 	recalled bool
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
-	// bench is the workbench whose commands are executed; nil in a shard.
-	bench *Workbench
 	// workspace is the workspace whose commands are executed; nil in a shard.
 	workspace *Workspace
 	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a

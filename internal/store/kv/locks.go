@@ -27,8 +27,8 @@ type locking struct {
 	inPart bool
 	// taking collects the keys that a part uses, while it is executed on trial; nil at other times.
 	taking *lock
-	// copied collects the keys that commands use on a [Workbench]; nil elsewhere.
-	copied map[UsedKey]bool
+	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
+	passed command.Reservation
 	// met is the lock because of which the last command was refused, and key the key that it wanted.
 	met *lock
 	key UsedKey
@@ -68,8 +68,6 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 		t.locks.taking.add(s, t.database, key)
 	case t.workspace() != nil:
 		t.workspace().noteUse(t.database, key)
-	case t.locks.copied != nil:
-		t.locks.copied[UsedKey{t.database, string(key)}] = true
 	}
 	return true
 }
@@ -82,7 +80,7 @@ func (t *tx) refuseLocked(l *lock, key []byte) {
 // awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
 // outside the log have waited before: only those of the replica know when they came.
 func (t *tx) awaitsParts(slots slot.Range) bool {
-	if t.locks.copied != nil || t.workspace() != nil {
+	if t.workspace() != nil {
 		t.refuse(errOnlyCopies)
 		return true
 	}

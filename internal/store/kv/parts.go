@@ -37,8 +37,11 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 		if e.RefuseParts || !t.locks.met.mayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = command.PartAnswer{Outcome: command.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
-			if !e.RefuseParts && t.locks.met != reservedLock && e.FeatureLevel >= command.PriorityLevel {
-				answer.Priority, answer.HasPriority = t.locks.met.repeats, true
+			if !e.RefuseParts && e.FeatureLevel >= command.PriorityLevel {
+				answer.HasPriority = true
+				if t.locks.met != reservedLock {
+					answer.Priority = t.locks.met.repeats
+				}
 			}
 		}
 	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet

@@ -20,9 +20,9 @@ import (
 // So no cycle of waiting operations can form.
 
 const (
-	// reservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
+	// ReservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
 	// its holder is lost, the writes that wait for it are still proposed before their deadline of 1.5 s.
-	reservationLife = 750
+	ReservationLife = 750
 	// maxReservations bounds their memory in one shard. Further keys are not reserved, which only risks a retry.
 	maxReservations = 1 << 16
 )
@@ -51,7 +51,7 @@ func (r *reservation) precedes(other *reservation) bool {
 // find returns the reservation of a key at a time of the shard's clock.
 func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
 	if now >= all.sweepAt {
-		all.sweepAt = now + reservationLife
+		all.sweepAt = now + ReservationLife
 		maps.DeleteFunc(all.byKey, func(_ UsedKey, r reservation) bool { return r.until <= now })
 	}
 	r, found := all.byKey[key]
@@ -62,6 +62,9 @@ func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
 // blocked operations periodically.
 func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 0 }
 
+// BlockedByReservation reports whether a reserved key is the reason for [Evaluator.Blocked].
+func (e *Evaluator) BlockedByReservation() bool { return e.blocked && e.tx.locks.met == reservedLock }
+
 // reserved reports whether the current operation must not use a key because it is reserved, and refuses it if so.
 func (t *tx) reserved(key []byte) bool {
 	e := t.writer
@@ -69,7 +72,14 @@ func (t *tx) reserved(key []byte) bool {
 		return false
 	}
 	r, found := e.reservations.find(UsedKey{t.database, string(key)}, e.draft.state.Clock)
-	if !found || t.op.Passes(r.Reservation) {
+	if !found && t.database != 0 {
+		r, found = e.reservations.find(UsedKey{t.database, command.WholeDatabase}, e.draft.state.Clock)
+	}
+	if !found || t.locks.passed == r.Reservation {
+		return false
+	}
+	if t.op.Passes(r.Reservation) {
+		t.locks.passed = r.Reservation
 		return false
 	}
 	t.refuseLocked(reservedLock, key)
@@ -79,7 +89,7 @@ func (t *tx) reserved(key []byte) bool {
 // Reserve implements [command.Tx].
 func (t *tx) Reserve(key []byte, wanted command.Reservation) katakv.Revision {
 	all, now := &t.writer.reservations, t.writer.draft.state.Clock
-	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + reservationLife}
+	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
 	if held, found := all.find(id, now); found && !r.precedes(&held) {
 		t.refuseLocked(reservedLock, key)
 		return 0

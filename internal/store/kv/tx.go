@@ -103,7 +103,7 @@ var (
 func (t *tx) begin() {
 	t.last, t.own, t.most, t.tooMuch, t.refusal = found{}, 0, maxOperationReplyBytes, errTooMuch, nil
 	t.opened, t.visited, t.parts, t.deletes = false, 0, 0, false
-	t.since = command.Version{}
+	t.since, t.locks.passed = command.Version{}, command.Reservation{}
 }
 
 // execute executes a command and ignores its request id.

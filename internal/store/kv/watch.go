@@ -47,8 +47,3 @@ func (o *overlay) writesAfter(key []byte, index katakv.Index) (found bool) {
 	}
 	return found
 }
-
-// Wrote reports whether the commands have written a key, even if they have deleted it again.
-func (b *Workbench) Wrote(database uint8, key []byte) bool {
-	return b.state.recent.writes.mayHaveWritten(appendRecordKey(nil, database, key), max(b.copied, 1))
-}

@@ -155,6 +155,15 @@ func (w *Workspace) Bytes() int { return w.evaluator.Bytes() }
 // group get the time of the first. local is used only during the call, and may be nil. The slices of the member must
 // not change until the group is sealed.
 func (w *Workspace) Execute(m Member, now int64, local Source) Result {
+	return w.execute(m, now, local, false)
+}
+
+// Explore runs commands only to request the data that they lack, and keeps nothing else.
+func (w *Workspace) Explore(commands []command.Operation, now int64, local Source) {
+	w.execute(Member{Commands: commands}, now, local, true)
+}
+
+func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Result {
 	e, g := w.evaluator, &w.group
 	t := &e.tx
 	if g.members == 0 && (!g.retrying || now-e.draft.state.Time > maxRetryAge) {
@@ -163,7 +172,7 @@ func (w *Workspace) Execute(m Member, now int64, local Source) Result {
 	if w.limits.FeatureLevel < command.PatchLevel {
 		local = nil
 	}
-	w.run = memberRun{local: local, now: now, used: make(map[UsedKey]bool)}
+	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[UsedKey]bool)}
 	w.cache.runs++
 	reads, demands := len(g.reads), g.demands
 	t.begin()

@@ -142,13 +142,6 @@ func (w *Workspace) Revision(key UsedKey) (revision katakv.Revision, known bool)
 	return revision, known
 }
 
-// Forget drops what the workspace has kept of a key, unless the open group has read it.
-func (w *Workspace) Forget(key UsedKey) {
-	if w.group.byKey[key] == nil {
-		delete(w.cache.keys, key)
-	}
-}
-
 // read returns the state of a key before the open group, and adds it to the group's reads. It returns nil if the key
 // has to be fetched.
 func (w *Workspace) read(id UsedKey, engineKey []byte) (*cachedKey, error) {

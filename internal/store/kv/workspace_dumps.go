@@ -12,35 +12,20 @@ import (
 // Below [command.PatchLevel], some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
 // and writes it with [command.Rewrite].
 
-// dumpRequest returns the read of a key's description and whole value.
-func dumpRequest(id UsedKey) command.Operation {
-	key := []byte(id.Key)
-	both := command.Transaction{
-		DB: id.DB, Commands: []command.Operation{command.Describe(key), command.New("dump", key)},
-	}
-	op, _ := both.Operation()
-	return op
-}
-
-// takeDump takes the reply to a dumpRequest.
+// takeDump takes the reply to a [command.DumpRecord].
 func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
-	if len(reply.Array) != 2 {
-		return errFetchReply
+	described, exists, refusal := reply.DumpedRecord()
+	if refusal != nil {
+		return refusal
 	}
-	described, exists, err := reply.Array[0].Description()
-	switch {
-	case err != nil:
-		return errFetchReply
-	case !exists:
+	if !exists {
 		w.keep(&cachedKey{id: id})
 		return nil
-	case reply.Array[1].Kind == command.ReplyError:
-		return reply.Array[1].Err
 	}
 	e := NewEvaluator(engine.NewMemory(), w.evaluator.shard)
 	w.foreign--
 	e.Begin(w.foreign, Stamp{})
-	restore := command.Rewrite([]byte(id.Key), reply.Array[1].Bulk, 0, nil)
+	restore := command.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
 	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
 		return reply.Err

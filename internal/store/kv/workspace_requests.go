@@ -132,14 +132,25 @@ func (w *Workspace) needDeclared(m *Member) {
 	}
 }
 
-// Prefetch requests the keys that the workspace has neither kept nor fetched, even if there are local replicas. What
-// the leaders return is preferred to a replica that lags.
-func (w *Workspace) Prefetch(keys []UsedKey) {
-	for _, id := range keys {
-		if k := w.cache.keys[id]; (k == nil || k.local) && w.group.byKey[id] == nil {
-			w.needs.of(id, nil)
-		}
+// Expect takes the revision that a key has at its leader, before the first member of a group runs. If neither the
+// workspace nor a local replica has that revision, it requests the key and returns false.
+func (w *Workspace) Expect(id UsedKey, revision katakv.Revision, local Source) (available bool) {
+	if revision == 0 {
+		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
+		return true
 	}
+	if kept, _ := w.Revision(id); kept == revision {
+		w.cache.keys[id].keptAt = 0
+		return true
+	}
+	delete(w.cache.keys, id)
+	w.run.local = local
+	k, _ := w.readLocal(id, appendRecordKey(nil, id.DB, []byte(id.Key))) // after an error the leader is asked
+	w.run.local = nil
+	if available = k != nil && k.revision == revision; !available {
+		w.needs.of(id, nil)
+	}
+	return available
 }
 
 // Requests returns the operations that the leaders must execute before an incomplete member can continue. They are
@@ -209,7 +220,8 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
 	if w.limits.FeatureLevel < command.PatchLevel {
-		return dumpRequest(id), func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
+		return command.DumpRecord(id.DB, []byte(id.Key)),
+			func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
 	}
 	ranges := need.ranges()
 	if k == nil {

@@ -39,6 +39,8 @@ const (
 	// In a contended plan the clients pause for at most contendedThink, and some more only read by MGET.
 	viewers        = 4
 	contendedThink = 40 * time.Millisecond
+	// scripters are further clients of a contended plan, which send scripts and pipelines.
+	scripters = 3
 	// otherDatabases is the share of keys that are in a database of their own shard, not in database 0.
 	otherDatabases = 0.2
 )
@@ -56,6 +58,11 @@ func newSpreadLedger(c *Cluster, contended bool) *ledger {
 		for i := range viewers {
 			b := &bookkeeper{ledger: l, loadClient: newLoadClient(&l.load, firstSpreadBookkeeper+bookkeepers+i, 0)}
 			b.repeat(b.view)
+		}
+		for i := range scripters {
+			number := firstSpreadBookkeeper + bookkeepers + viewers + i
+			b := &bookkeeper{ledger: l, loadClient: newLoadClient(&l.load, number, 0)}
+			b.repeat(func() { pick(b.rng, b.useQueue, b.sendPipeline, b.failingScript)() })
 		}
 	}
 	l.open("spread:", firstSpreadBookkeeper)

@@ -95,13 +95,20 @@ func (x *expiring) write() {
 		m.life = longKeyLife
 	}
 	op := command.New("set", m.key, []byte("v"), []byte("px"), strconv.AppendInt(nil, m.life.Milliseconds(), 10))
+	batch, submit := &router.Batch{}, n.submit
+	if n.router.Topology().Map.FeatureLevel >= command.PatchLevel && x.keys%2 == 0 { // the executor chooses the time
+		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", string(m.key),
+			string(op.Args[4]))
+		batch.Atomic, submit = &router.Atomic{}, n.submitInStages
+	}
 	op.DB = m.db
-	n.submit(m.number, &router.Batch{Calls: []router.Call{{Operation: op}}}, func(calls []router.Call) {
+	batch.Calls = []router.Call{{Operation: op}}
+	submit(m.number, batch, func(calls []router.Call) {
 		if c.trace.hasLog() {
 			c.logf("%s of database %d is to last for %v: %v by %+v",
 				m.key, m.db, m.life, calls[0].Reply.Err, calls[0].Served)
 		}
-		if calls[0].Reply.Kind == command.ReplyOK { // otherwise the time of the write is unknown
+		if calls[0].Reply.Kind != command.ReplyError { // otherwise the time of the write is unknown
 			m.written = c.queue.now
 			x.readLater(m)
 		}

@@ -76,7 +76,7 @@ type bookkeeper struct {
 func (b *bookkeeper) act() {
 	l := b.ledger
 	if l.databases != nil && b.rng.IntN(2) == 0 {
-		pick(b.rng, b.single, b.single, b.view, b.view, b.moveDebt)()
+		pick(b.rng, b.single, b.single, b.view, b.view, b.moveDebt, b.sendPipeline, b.useQueue, b.failingScript)()
 		return
 	}
 	switch b.rng.IntN(10) {
@@ -195,27 +195,32 @@ func (b *bookkeeper) watch() {
 	})
 }
 
-// execute executes steps as one transaction, or as a script if no keys are watched.
-func (b *bookkeeper) execute(steps []check.Operation, watched []check.Watched) {
-	h := check.Operation{
-		Client: b.number, Kind: check.Transaction, Multi: &check.Multi{Watched: watched, Steps: steps},
-	}
+// transactionOf returns steps as one operation of the history.
+func transactionOf(steps []check.Operation, watched []check.Watched) check.Operation {
+	h := check.Operation{Kind: check.Transaction, Multi: &check.Multi{Watched: watched, Steps: steps}}
 	for i := range watched {
 		h.Keys = append(h.Keys, watched[i].Key)
 	}
 	for i := range steps {
 		h.Keys = append(h.Keys, steps[i].Keys...)
 	}
+	return h
+}
+
+// execute executes steps as one transaction, or as a script if no keys are watched.
+func (b *bookkeeper) execute(steps []check.Operation, watched []check.Watched) {
+	h := transactionOf(steps, watched)
+	h.Client = b.number
 	ended := func(a requestResult) {
 		b.ledger.record(&h, &a)
 		b.next()
 	}
 	if b.ledger.databases == nil && len(watched) == 0 && b.rng.IntN(3) == 0 {
-		b.send(maxPatience, ledgerScript(steps), ended)
+		b.send(maxPatience, ledgerScript(steps, len(steps), ""), ended)
 		return
 	}
 	if b.ledger.databases != nil && len(watched) == 0 && b.rng.IntN(3) == 0 && b.ledger.inOneDatabase(steps) {
-		b.gather(steps, ended)
+		b.start(&request{op: b.spreadScript(steps, ""), patience: maxPatience, done: ended}, true)
 		return
 	}
 	commands := make([]command.Operation, len(steps))
@@ -269,27 +274,6 @@ func (l *ledger) command(step *check.Operation) command.Operation {
 	op := command.New(strings.ToLower(step.Kind.String()), args...)
 	op.DB = l.databases[step.Keys[0]]
 	return op
-}
-
-// ledgerScript returns a script that executes steps, each with one key and at most one further argument.
-func ledgerScript(steps []check.Operation) command.Operation {
-	const script = `local replies = {}
-for i, key in ipairs(KEYS) do
-	if ARGV[2*i] == '' then
-		replies[i] = redis.call(ARGV[2*i-1], key)
-	else
-		replies[i] = redis.call(ARGV[2*i-1], key, ARGV[2*i])
-	end
-end
-return replies`
-	args := [][]byte{[]byte(script), strconv.AppendInt(nil, int64(len(steps)), 10)}
-	var others [][]byte
-	for i := range steps {
-		words := append(steps[i].Arguments(), "")
-		args = append(args, []byte(words[0]))
-		others = append(others, []byte(steps[i].Kind.String()), []byte(words[1]))
-	}
-	return command.New("eval", append(args, others...)...)
 }
 
 // check reads everything once more, and checks the history.

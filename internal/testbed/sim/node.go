@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/caches"
+	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/controller"
@@ -52,6 +53,7 @@ type Node struct {
 	core        *core.Core
 	router      *router.Router
 	machine     *machine.Machine
+	executor    *executor.Executor
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
 	promises    map[katakv.NodeID]replica.Promise
@@ -184,6 +186,7 @@ func (n *Node) recover() error {
 	n.router = router.New(c.opts.Timeout, katakv.BootID(n.life))
 	n.router.SetMap(n.id, n.savedMap)
 	n.events, n.promises, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
+	n.executor = executor.New(executor.Config{Host: host{n}, Boot: katakv.BootID(n.life), Timeout: c.opts.Timeout})
 	n.machine.TakePart(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
 	return c.witness.started(n, recovered.Replicas, metas)
 }
@@ -227,6 +230,7 @@ func (n *Node) startTimers() {
 	n.every(n.cluster.opts.TickInterval, kindTick, func() {
 		n.observeSoon = true
 		n.machine.Tick(n.cluster.opts.TickInterval)
+		n.executor.Tick()
 	})
 	n.checkDeadlinesAfter(machine.RouterInterval)
 	n.pulse()

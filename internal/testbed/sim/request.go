@@ -31,7 +31,6 @@ type request struct {
 
 	firstSent    time.Duration
 	attempt      int // answers to earlier attempts are ignored
-	torn         int // attempts that were [router.Call.Torn]
 	maybeApplied bool
 }
 
@@ -54,12 +53,25 @@ func (e *request) run() {
 	if e.firstSent == 0 {
 		e.firstSent = c.queue.now
 	}
-	n := c.anyNode(e.rng)
-	if n == nil || !e.isOfferedBy(n) {
+	n := e.chooseNode()
+	if n == nil {
 		c.after(retryPause, kindClient, uint64(e.number), e.run)
 		return
 	}
 	e.sendTo(n)
+}
+
+// chooseNode returns a node that offers the request, or nil. Half of the requests over several slots go to the first
+// node, as those of an application with one URL do, so that its executor forms groups.
+func (e *request) chooseNode() *Node {
+	n := e.cluster.anyNode(e.rng)
+	if first := e.cluster.nodes[0]; e.level >= command.PartsLevel && first.reachable() && chance(e.rng, 0.5) {
+		n = first
+	}
+	if n == nil || !e.isOfferedBy(n) {
+		return nil
+	}
+	return n
 }
 
 // isOfferedBy reports whether a node has the feature level that the request needs. For several slots that is the level
@@ -71,9 +83,6 @@ func (e *request) isOfferedBy(n *Node) bool {
 	}
 	return m != nil && m.FeatureLevel >= max(collectionsLevel, e.level)
 }
-
-// maxTorn is how often a read is sent that finds its shards at different moments. Then it counts as refused.
-const maxTorn = 4
 
 // sendTo sends the next attempt.
 func (e *request) sendTo(n *Node) {
@@ -95,7 +104,11 @@ func (e *request) sendTo(n *Node) {
 	if c.trace.hasLog() {
 		c.logf("c%d sends %.100q as %q to %v", e.number, b.Calls[0].Operation.Args, e.id, n.id)
 	}
-	n.submit(e.number, b, func(calls []router.Call) {
+	submit := n.submit
+	if e.level >= command.PartsLevel {
+		b.Order, submit = router.OrderStrict, n.submitInStages
+	}
+	submit(e.number, b, func(calls []router.Call) {
 		if attempt != e.attempt {
 			return
 		}
@@ -106,19 +119,15 @@ func (e *request) sendTo(n *Node) {
 		if b.Atomic != nil {
 			call.Reply = b.AtomicReply()
 		}
-		outcome := katakv.OutcomeApplied
-		if err := call.Reply.Err; call.Reply.Kind == command.ReplyError && !wasExecuted(err) {
-			outcome = err.Code.Outcome()
-		}
-		if call.Torn && outcome == katakv.OutcomeApplied {
-			if e.torn++; e.torn < maxTorn && n.up && n.life == life {
-				e.sendTo(n)
-				return
-			}
-			outcome = katakv.OutcomeNotApplied
-		}
-		e.finishAttempt(outcome, &call)
+		e.finishAttempt(outcomeOf(&call.Reply), &call)
 	})
+}
+
+func outcomeOf(reply *command.Reply) katakv.Outcome {
+	if reply.Kind == command.ReplyError && !wasExecuted(reply.Err) {
+		return reply.Err.Code.Outcome()
+	}
+	return katakv.OutcomeApplied
 }
 
 // batch returns the batch for one attempt.

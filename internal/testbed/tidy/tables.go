@@ -115,6 +115,7 @@ var Packages = map[string]Rule{
 	"internal/node":             {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
+	"internal/node/executor":    {Pure: true},
 	"internal/node/machine":     {Pure: true},
 	"internal/node/pipeline":    {Pure: true},
 	"internal/node/router":      {Pure: true},

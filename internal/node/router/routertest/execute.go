@@ -18,6 +18,7 @@ var boots atomic.Uint64
 func Execute(store *kvtest.Store, b router.Batch) {
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, RepeatUntil: time.Minute, Deadline: time.Minute,
+		Barrier: b.Atomic.Barrier,
 	}
 	if t.Once != nil {
 		t.Once.Retention = katakv.DefaultRequestRetention
@@ -29,6 +30,9 @@ func Execute(store *kvtest.Store, b router.Batch) {
 	b.SetResult(t)
 	for i := range b.Calls {
 		b.Calls[i].Parts = served
+	}
+	if b.Session == nil {
+		return
 	}
 	for _, s := range served {
 		b.Session.See(s)

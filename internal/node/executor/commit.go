@@ -1,0 +1,143 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// maxTimeError is by how many milliseconds the time of a group may differ from that of a shard when it commits. Nodes
+// count clocks that far apart as equal.
+const maxTimeError = 2000
+
+// seal ends a group whose members have all run.
+func (l *Lane) seal() {
+	o, err := l.workspace.Seal()
+	if err != nil {
+		l.failed(err)
+		return
+	}
+	probes := l.admissionProbes(&o)
+	for _, m := range l.members {
+		if m.id != nil && m.result.Err == nil {
+			o.Writes = append(o.Writes, m.id.remember(&m.result))
+		}
+	}
+	l.limitTime(&o)
+	l.require(probes, func([]router.Call) {
+		switch {
+		case len(o.Writes) > 0:
+			l.commit(o.Watched, o.Writes)
+		case len(o.Watched) > 0 && l.limits.FeatureLevel < command.AbsenceLevel:
+			first := &o.Watched[0]
+			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
+		default:
+			l.validate(o.Watched, false)
+		}
+	})
+}
+
+// admissionProbes returns a write that changes nothing, if the group has write commands without effect that a leader
+// may have to refuse. Otherwise LMOVE from an empty list would succeed in a read-only cluster, and BLMOVE would wait.
+func (l *Lane) admissionProbes(o *kv.Outcome) []command.Operation {
+	if len(o.Writes) > 0 || !o.Demands.Writes {
+		return nil
+	}
+	key, settings := kv.UsedKey{DB: l.members[0].Commands[0].DB}, &l.host.Topology().Map.Settings
+	if keys := l.members[0].keys; len(keys) > 0 {
+		key = keys[0]
+	}
+	if !settings.Closed() && (!o.Demands.DenyOOM || settings.Limits[key.DB].MaxBytes == 0) {
+		return nil
+	}
+	return []command.Operation{inDatabase(key.DB, command.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
+}
+
+// limitTime makes a shard check the time from which the group has computed expiry times and stream ids. After a
+// mismatch, the next attempt takes its time from the shards.
+func (l *Lane) limitTime(o *kv.Outcome) {
+	switch {
+	case l.limits.FeatureLevel < command.PatchLevel:
+		for i := range o.Watched {
+			o.Watched[i].From, o.Watched[i].Until = 0, 0
+		}
+	case o.UsedTime && l.reservation.time == 0 && len(o.Writes) > 0 && len(o.Watched) > 0:
+		w := &o.Watched[0]
+		if w.From = max(w.From, o.Time-maxTimeError); w.Until == 0 || w.Until > o.Time+maxTimeError {
+			w.Until = o.Time + maxTimeError
+		}
+	}
+}
+
+// commit writes the changes of the group, if the watched keys are unchanged.
+func (l *Lane) commit(watched []command.WatchedIn, writes []command.Operation) {
+	if slices.ContainsFunc(l.members, l.abandoned) {
+		l.retry()
+		return
+	}
+	releases, others := l.releasesIn(watched, writes)
+	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0}
+	l.send(append(writes, releases...), atomic, func(calls []router.Call) {
+		switch {
+		case atomic.Err != nil:
+			l.failed(atomic.Err)
+		case atomic.Changed:
+			l.conflicted(watched)
+		default:
+			l.workspace.Committed(repliesOf(calls))
+			l.locked, l.reservation.keys = slices.Clone(watched[:min(len(watched), maxLaneKeys)]), others
+			l.succeeded(calls[0].Parts)
+		}
+	})
+}
+
+// stateOf returns the read of a key's state; see [command.Watch].
+func stateOf(w command.WatchedIn) command.Operation {
+	return inDatabase(w.DB, command.Watch([]command.Watched{w.Watched}))
+}
+
+// validate confirms the reads of a group without changes, and writes no log entry.
+//
+// A key that still has the revision that was read has had it all the time, so all such keys were as read when the
+// validation began. That does not follow for a key or field that is absent. A second round then confirms that nothing
+// has changed since the first.
+func (l *Lane) validate(watched []command.WatchedIn, second bool) {
+	reads := make([]command.Operation, len(watched))
+	for i := range watched {
+		reads[i] = stateOf(watched[i])
+	}
+	l.require(reads, func(calls []router.Call) {
+		var served []katakv.Served
+		absent := false
+		for i := range watched {
+			w, state := &watched[i], &calls[i].Reply.Array[0]
+			now := command.WatchedAs(w.Key, state.Int)
+			if state.Kind == command.ReplyNil || now.Revision != w.Revision {
+				l.conflicted(watched)
+				return
+			}
+			w.AbsentSince, absent = now.AbsentSince, absent || w.Revision == 0 || w.From != 0
+			if !slices.Contains(served, calls[i].Served) {
+				served = append(served, calls[i].Served)
+			}
+		}
+		if absent && !second && len(watched) > 1 {
+			l.validate(watched, true)
+			return
+		}
+		l.succeeded(served)
+	})
+}
+
+// succeeded answers the members of a group that has taken effect.
+func (l *Lane) succeeded(served []katakv.Served) {
+	epoch := l.host.Topology().Map.Epoch
+	for _, m := range l.members {
+		m.reply(served, epoch)
+	}
+	l.members = nil
+	l.release()
+}

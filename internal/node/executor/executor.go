@@ -1,0 +1,208 @@
+package executor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// maxLaneKeys is how many keys of a request choose its lane. Queue libraries name up to about 15.
+	maxLaneKeys = 32
+	// laneLinger is how long an idle lane keeps its workspace. By then the local replicas have applied its writes.
+	laneLinger = 500 * time.Millisecond
+	// maxIdleLanes and maxIdleBytes limit the number of idle lanes, and what each of them caches.
+	maxIdleLanes, maxIdleBytes = 128, 1 << 20
+	// maxFetchedBytes limits what all lanes of a node have fetched: four of the largest workspaces.
+	maxFetchedBytes = 16 * katakv.MaxValueBytes
+)
+
+// Host is the node on which an executor runs.
+type Host interface {
+	Topology() *router.Topology
+	Monotonic() time.Duration
+	// ClusterTime returns milliseconds since 1970, and whether the clocks of a majority agree on them.
+	ClusterTime() (now int64, agreed bool)
+	// Compute calls run with a snapshot of the node's engine, or with nil. It may wait for a free CPU first.
+	Compute(run func(snapshot engine.Reader))
+	// Drive starts to execute the batches of a lane, one at a time, until [Lane.Next] returns nil.
+	Drive(*Lane)
+}
+
+// Config configures an executor.
+type Config struct {
+	Host Host
+	// Lock guards the queues; nil if there is only one goroutine.
+	Lock interface {
+		Lock()
+		Unlock()
+	}
+	// Boot counts the starts of the node, so that no reservation reuses the id of an earlier one.
+	Boot katakv.BootID
+	// Timeout is the node's request timeout.
+	Timeout time.Duration
+}
+
+// Executor assigns requests to lanes. See the package comment.
+type Executor struct {
+	cfg Config
+
+	// lanes are ordered by age, and may include closed ones until the next Tick.
+	lanes   []*Lane
+	byKey   map[kv.UsedKey]*Lane
+	idle    int
+	fetched int    // bytes, of all lanes
+	number  uint64 // of the last lane or reservation
+}
+
+// queue is the part of a lane that the executor's lock guards.
+type queue struct {
+	waiting []*member
+	// keys has the lane's entries in Executor.byKey, each with the last group that has used it.
+	keys   map[kv.UsedKey]uint64
+	groups uint64
+	// progressed is when the lane has last got an answer.
+	progressed time.Duration
+	// A detached lane accepts no further requests, and closes when it is done.
+	idle, detached, closed bool
+	fetched                int
+}
+
+// New returns an executor without requests.
+func New(cfg Config) *Executor {
+	return &Executor{cfg: cfg, byKey: make(map[kv.UsedKey]*Lane), number: cfg.Boot.Numbers()}
+}
+
+func (x *Executor) locked(do func()) {
+	if lock := x.cfg.Lock; lock != nil {
+		lock.Lock()
+		defer lock.Unlock()
+	}
+	do()
+}
+
+// Submit accepts a batch for which [Needed] is true, and calls done once the batch has its replies. done must not
+// block.
+func (x *Executor) Submit(batch router.Batch, done func()) {
+	m := newMember(batch, done, x.cfg.Host.Topology(), x.cfg.Host.Monotonic())
+	if err := unsupported(m.Commands...); err != nil {
+		m.fail(err)
+		return
+	}
+	x.enqueue(m)
+}
+
+// enqueue adds a member to the oldest lane that uses one of its keys, so that lanes with common keys converge.
+func (x *Executor) enqueue(m *member) {
+	var l *Lane
+	start, now := false, x.cfg.Host.Monotonic()
+	x.locked(func() {
+		if l = x.oldestLaneLocked(m.keys); l == nil || m.isolated {
+			x.number++
+			l = &Lane{executor: x, host: x.cfg.Host, number: x.number}
+			l.queue = queue{keys: make(map[kv.UsedKey]uint64), idle: true, detached: m.isolated}
+			x.lanes, x.idle = append(x.lanes, l), x.idle+1
+		}
+		x.registerLocked(l, m.keys)
+		l.queue.waiting = append(l.queue.waiting, m)
+		if start = l.queue.idle; start {
+			l.queue.idle, l.queue.progressed, x.idle = false, now, x.idle-1
+		}
+	})
+	if start {
+		x.cfg.Host.Drive(l)
+	}
+}
+
+func (x *Executor) oldestLaneLocked(keys []kv.UsedKey) (oldest *Lane) {
+	for _, key := range keys[:min(len(keys), maxLaneKeys)] {
+		if l := x.byKey[key]; l != nil && (oldest == nil || l.number < oldest.number) {
+			oldest = l
+		}
+	}
+	return oldest
+}
+
+func (x *Executor) registerLocked(l *Lane, keys []kv.UsedKey) {
+	if l.queue.detached {
+		return
+	}
+	for _, key := range keys[:min(len(keys), maxLaneKeys)] {
+		x.byKey[key], l.queue.keys[key] = l, l.queue.groups
+	}
+}
+
+// unregisterLocked removes the keys that a lane has not used since the group with a number.
+func (x *Executor) unregisterLocked(l *Lane, since uint64) {
+	for key, used := range l.queue.keys {
+		if used >= since {
+			continue
+		}
+		if delete(l.queue.keys, key); x.byKey[key] == l {
+			delete(x.byKey, key)
+		}
+	}
+}
+
+func (x *Executor) detachLocked(l *Lane) {
+	x.unregisterLocked(l, l.queue.groups+1)
+	l.queue.detached = true
+}
+
+func (x *Executor) closeLocked(l *Lane) {
+	x.detachLocked(l)
+	l.queue.closed, l.workspace, x.idle = true, nil, x.idle-1
+}
+
+// rest makes a lane idle, unless members wait. Afterwards another goroutine may drive it.
+func (x *Executor) rest(l *Lane) (idle bool) {
+	x.locked(func() {
+		q := &l.queue
+		if idle = len(q.waiting) == 0; !idle {
+			return
+		}
+		x.fetched -= q.fetched
+		q.idle, q.fetched, x.idle = true, 0, x.idle+1
+		if q.detached || x.idle > maxIdleLanes || l.workspace == nil || l.workspace.CachedBytes() > maxIdleBytes {
+			x.closeLocked(l)
+		}
+	})
+	return idle
+}
+
+// account records how much a lane has fetched, and reports whether the node has room for it.
+func (x *Executor) account(l *Lane, bytes int) (fits bool) {
+	x.locked(func() {
+		x.fetched += bytes - l.queue.fetched
+		l.queue.fetched, fits = bytes, x.fetched <= maxFetchedBytes || bytes <= maxIdleBytes
+	})
+	return fits
+}
+
+// Tick closes lanes that have been idle for long. It also moves waiting members out of a lane that gets no answer: they
+// may not need the shard that it waits for. Call it about ten times a second.
+func (x *Executor) Tick() {
+	var stuck []*member
+	now := x.cfg.Host.Monotonic()
+	x.locked(func() {
+		for _, l := range x.lanes {
+			switch q := &l.queue; {
+			case q.closed:
+			case q.idle && now-q.progressed > laneLinger:
+				x.closeLocked(l)
+			case !q.idle && now-q.progressed > router.ProposeTimeout(x.cfg.Timeout)/2:
+				x.detachLocked(l)
+				stuck, q.waiting = append(stuck, q.waiting...), nil
+			}
+		}
+		x.lanes = slices.DeleteFunc(x.lanes, func(l *Lane) bool { return l.queue.closed })
+	})
+	for _, m := range stuck {
+		m.isolated, m.stalled = m.isolated || m.stalled && m.alone, true
+		x.enqueue(m)
+	}
+}

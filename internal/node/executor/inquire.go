@@ -1,0 +1,106 @@
+package executor
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// requestID makes a member take effect once, however often it is sent. The transaction that writes its changes also
+// stores its replies, in the slot of its first key, and is refused if that slot knows the id.
+type requestID struct {
+	command.Remembered
+	home kv.UsedKey
+	// single is set for one command outside a transaction, whose reply is stored in the form that a shard uses.
+	single bool
+}
+
+func newRequestID(once *command.Once, m *member) *requestID {
+	id := &requestID{
+		Remembered: command.Remembered{Once: *once, Fingerprint: kv.Fingerprint(m.Commands)},
+		home:       kv.UsedKey{DB: m.Commands[0].DB, Key: string(once.ID)},
+		single:     len(m.Commands) == 1 && len(m.Watched) == 0 && m.Commands[0].Transaction() == nil,
+	}
+	if len(m.keys) > 0 { // undeclared keys may differ between attempts
+		id.home = m.keys[0]
+	}
+	return id
+}
+
+func (id *requestID) equal(other *requestID) bool {
+	return id != nil && other != nil && bytes.Equal(id.ID, other.ID)
+}
+
+// remember returns the operation that stores a result.
+func (id *requestID) remember(result *kv.Result) command.Operation {
+	r := id.Remembered
+	if r.Reply = transactionReply(result); id.single {
+		r.Reply = result.Replies[0]
+	}
+	return inDatabase(id.home.DB, command.Remember([]byte(id.home.Key), &r))
+}
+
+// recalled returns the result that a stored reply stands for.
+func (id *requestID) recalled(reply *command.Reply, commands int) kv.Result {
+	switch {
+	case id.single:
+		return kv.Result{Replies: []command.Reply{*reply}}
+	case reply.Kind == command.ReplyNil:
+		return kv.Result{Changed: true}
+	case len(reply.Array) != commands:
+		return kv.Result{Err: katakv.Errorf(katakv.CodeReused, "this request id was used for another command")}
+	}
+	return kv.Result{Replies: reply.Array}
+}
+
+// recall answers the members whose request ids the shards know.
+func (l *Lane) recall() {
+	var recalls []command.Operation
+	for _, m := range l.members {
+		if id := m.id; id != nil {
+			recalls = append(recalls, inDatabase(id.home.DB, command.Recall([]byte(id.home.Key), &id.Remembered)))
+		}
+	}
+	l.ask(recalls, func(calls []router.Call) {
+		l.remove(func(m *member) bool {
+			if m.id == nil {
+				return false
+			}
+			call := &calls[0]
+			switch calls = calls[1:]; {
+			case call.Reply.Kind == command.ReplyError:
+				m.fail(call.Reply.Err)
+			case len(call.Reply.Array) == 1:
+				m.result = m.id.recalled(&call.Reply.Array[0], len(m.Commands))
+				m.reply([]katakv.Served{call.Served}, l.host.Topology().Map.Epoch)
+			default:
+				return false
+			}
+			return true
+		})
+		l.checkAbsent()
+	})
+}
+
+// checkAbsent finds the members whose conflict was caused by a watched key that was created and deleted again. Only
+// leaders know that, so running again would not reveal it.
+func (l *Lane) checkAbsent() {
+	var checks []command.Operation
+	var watchers []*member
+	for _, m := range l.members {
+		for _, w := range m.Watched {
+			if w.AbsentSince != 0 && m.conflicts > 0 {
+				checks, watchers = append(checks, stateOf(w)), append(watchers, m)
+			}
+		}
+	}
+	l.require(checks, func(calls []router.Call) {
+		for i, m := range watchers {
+			m.recreated = m.recreated || calls[i].Reply.Array[0].Kind == command.ReplyNil
+		}
+		l.step = l.run
+	})
+}

@@ -1,0 +1,210 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// maxMembers limits a group. Its commit then costs little compared with running the members.
+	maxMembers = 256
+	// keyGroups is for how many groups a key that is no longer used still leads to the lane.
+	keyGroups = 2
+)
+
+var errGone = katakv.Errorf(katakv.CodeClusterDown, "the client has gone; nothing was changed")
+
+// Lane executes requests with common keys, one group at a time.
+type Lane struct {
+	executor *Executor
+	host     Host
+	number   uint64
+	queue    queue
+
+	// step is what the lane does next, after out has its replies; nil: it starts another group.
+	step func()
+	out  *router.Batch
+
+	workspace *kv.Workspace
+	limits    kv.WorkspaceLimits
+	// locked are keys that the previous group's transaction may not have released yet.
+	locked     []command.WatchedIn
+	contention contention
+	attempt
+}
+
+// attempt is one try to execute a group.
+type attempt struct {
+	members []*member
+	// conflicts is the highest number that a member has had.
+	conflicts   int
+	reservation reservation
+	progress    progress
+}
+
+// Next returns the next batch for the router, or nil once the lane is idle. The previous batch must have its replies.
+func (l *Lane) Next() *router.Batch {
+	now := l.host.Monotonic()
+	l.executor.locked(func() { l.queue.progressed = now })
+	for l.out = nil; l.out == nil; {
+		step := l.step
+		if l.step = nil; step != nil {
+			step()
+			continue
+		}
+		if l.executor.rest(l) {
+			return nil
+		}
+		l.awaitUnlocked()
+	}
+	return l.out
+}
+
+// awaitUnlocked delays the next group until it could commit, so that the clients of the previous one can join it.
+func (l *Lane) awaitUnlocked() {
+	if l.step = l.begin; len(l.locked) > 0 {
+		l.out, l.locked = &router.Batch{Atomic: &router.Atomic{Barrier: true, Watched: l.locked}}, nil
+	}
+}
+
+// begin starts an attempt with the members that wait.
+func (l *Lane) begin() {
+	l.attempt = attempt{members: l.take()}
+	l.remove(func(m *member) bool {
+		abandoned := l.abandoned(m)
+		if abandoned {
+			m.fail(errGone)
+		}
+		return abandoned
+	})
+	if len(l.members) == 0 {
+		return
+	}
+	for _, m := range l.members {
+		l.conflicts = max(l.conflicts, m.conflicts)
+	}
+	topology := l.host.Topology()
+	limits := kv.WorkspaceLimits{
+		MaxValueBytes: topology.Map.Settings.MaxValueBytes, FeatureLevel: topology.Map.FeatureLevel,
+		Full: l.members[0].full,
+	}
+	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
+		limits.DatabaseZero = slot.Single
+	}
+	if l.workspace == nil || limits != l.limits {
+		l.workspace, l.limits = kv.NewWorkspace(l.number+uint64(l.host.Monotonic()), limits), limits
+	}
+	l.reserve(l.recall)
+}
+
+// take removes the members of the next group from the queue.
+func (l *Lane) take() (group []*member) {
+	l.executor.locked(func() {
+		q := &l.queue
+		for _, m := range q.waiting[:min(len(q.waiting), maxMembers)] {
+			if len(group) > 0 && !mayJoin(m, group) {
+				break
+			}
+			group = append(group, m)
+		}
+		q.waiting = slices.Delete(q.waiting, 0, len(group))
+		q.groups++
+		l.executor.unregisterLocked(l, max(q.groups, keyGroups)-keyGroups)
+	})
+	return group
+}
+
+// mayJoin reports whether a member can share a workspace and a transaction with others.
+func mayJoin(m *member, group []*member) bool {
+	first := group[0]
+	return !m.alone && !first.alone && (m.Commands[0].DB == 0) == (first.Commands[0].DB == 0) &&
+		(m.id == nil || !slices.ContainsFunc(group, func(other *member) bool { return m.id.equal(other.id) }))
+}
+
+// abandoned reports whether a member's client has given up waiting.
+func (l *Lane) abandoned(m *member) bool {
+	return l.host.Monotonic()-m.arrived > router.ProposeTimeout(l.executor.cfg.Timeout)/2 && m.gone()
+}
+
+// remove takes members out of the group. leaves is called once for each, in order.
+func (l *Lane) remove(leaves func(*member) bool) {
+	var kept []*member
+	for _, m := range l.members {
+		if !leaves(m) {
+			kept = append(kept, m)
+		}
+	}
+	l.members = kept
+}
+
+// putBack returns the members from a position on to the front of the queue.
+func (l *Lane) putBack(from int) {
+	l.executor.locked(func() { l.queue.waiting = slices.Insert(l.queue.waiting, 0, l.members[from:]...) })
+	l.members = l.members[:from]
+}
+
+// send has the host execute operations, as a transaction unless atomic is nil, and then continues with their replies.
+func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then func([]router.Call)) {
+	calls := make([]router.Call, len(operations))
+	for i := range operations {
+		calls[i].Operation = operations[i]
+	}
+	if l.step = func() { then(calls) }; len(calls) == 0 {
+		return
+	}
+	l.out = &router.Batch{Mode: router.Forward, Calls: calls, Atomic: atomic, Client: clients(l.members)}
+	if len(l.members) == 1 {
+		l.out.Journey = l.members[0].batch.Journey
+	}
+}
+
+// ask sends independent operations. It repeats those for whose replies a shard had no room.
+func (l *Lane) ask(operations []command.Operation, then func([]router.Call)) {
+	l.send(operations, nil, func(calls []router.Call) {
+		at := slices.IndexFunc(calls, func(call router.Call) bool { return call.Postponed() })
+		if at <= 0 {
+			then(calls)
+			return
+		}
+		l.ask(operations[at:], func(rest []router.Call) { then(append(calls[:at], rest...)) })
+	})
+}
+
+// require is ask for operations without which the attempt fails.
+func (l *Lane) require(operations []command.Operation, then func([]router.Call)) {
+	l.ask(operations, func(calls []router.Call) {
+		if err := firstError(calls); err != nil {
+			l.failed(err)
+			return
+		}
+		then(calls)
+	})
+}
+
+func firstError(calls []router.Call) *katakv.Error {
+	for i := range calls {
+		if calls[i].Reply.Kind == command.ReplyError {
+			return calls[i].Reply.Err
+		}
+	}
+	return nil
+}
+
+func repliesOf(calls []router.Call) []command.Reply {
+	replies := make([]command.Reply, len(calls))
+	for i := range calls {
+		replies[i] = calls[i].Reply
+	}
+	return replies
+}
+
+func inDatabase(database uint8, op command.Operation) command.Operation {
+	op.DB = database
+	return op
+}

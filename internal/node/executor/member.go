@@ -1,0 +1,184 @@
+package executor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+var errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
+	"with commands like RENAME whose keys are in several slots; nothing was changed: send the flush separately")
+
+// Needed reports whether a batch is a transaction that the router cannot divide among the shards.
+func Needed(batch *router.Batch) bool {
+	if batch.Atomic == nil {
+		return false
+	}
+	mayUseOtherKeys := false
+	for i := range batch.Calls {
+		op := &batch.Calls[i].Operation
+		_, _, flushes := op.Flushes()
+		switch {
+		case flushes:
+		case op.NumKeys() == 0, op.IsTransfer(), op.Transaction() != nil:
+			return true
+		case op.Spec.Join == command.JoinNone && !op.OneSlot() && (len(batch.Calls) > 1 || op.Spec.Name != "msetnx"):
+			return true // the coordinator divides an MSETNX that is alone
+		case pipeline.MayUseOtherKeys(op):
+			mayUseOtherKeys = true
+		}
+	}
+	return mayUseOtherKeys &&
+		!slices.ContainsFunc(batch.Calls, func(call router.Call) bool { return unsupported(call.Operation) != nil })
+}
+
+// unsupported returns an error if a workspace cannot execute one of the commands. KATA commands reply with revisions,
+// which are unknown before the commit.
+func unsupported(commands ...command.Operation) *katakv.Error {
+	for i := range commands {
+		op := &commands[i]
+		if _, _, flushes := op.Flushes(); flushes {
+			return errFlush
+		}
+		if op.Spec.Group == command.GroupKata {
+			return katakv.Errorf(katakv.CodeCrossSlot, "'%s' cannot be in a transaction with commands like "+
+				"RENAME whose keys are in several slots: give all keys one hash tag", op.Spec.FullName())
+		}
+	}
+	return nil
+}
+
+// member is the request of one client.
+type member struct {
+	kv.Member
+	batch   router.Batch
+	done    func()
+	arrived time.Duration
+	id      *requestID // nil if the request has none
+	swap    *swap      // nil unless the request is SWAPDB
+
+	// packed is set if the client has sent the commands as one [command.Transaction].
+	packed bool
+
+	// keys are those that the commands name, and after a run those that they have used.
+	keys   []kv.UsedKey
+	result kv.Result
+	// conflicts counts the attempts that have failed validation.
+	conflicts int
+	// doubt is set once an attempt may have taken effect.
+	doubt *katakv.Error
+	// recreated is set if a watched key that was absent has existed since.
+	recreated bool
+	// full is set if a shard has reported that the database is full.
+	full bool
+	// alone gives the member a group of its own, and isolated also a lane of its own.
+	alone, isolated bool
+	// moved and stalled are set once it has left a lane: for one with its undeclared keys, or because of no progress.
+	moved, stalled bool
+}
+
+func newMember(batch router.Batch, done func(), topology *router.Topology, now time.Duration) *member {
+	m := &member{batch: batch, done: done, arrived: now, alone: batch.Journey != nil}
+	m.Watched, m.Commands = batch.Atomic.Watched, make([]command.Operation, len(batch.Calls))
+	for i := range batch.Calls {
+		op := &batch.Calls[i].Operation
+		m.Commands[i] = *op
+		for k := range min(op.NumKeys(), maxLaneKeys-len(m.keys)) {
+			m.keys = append(m.keys, kv.UsedKey{DB: op.DB, Key: string(op.Key(k))})
+		}
+	}
+	for i := range m.Watched {
+		m.keys = append(m.keys, keyOf(&m.Watched[i]))
+	}
+	if first, second, swaps := m.Commands[0].SwappedDatabases(); swaps {
+		m.swap, m.alone = &swap{{database: first}, {database: second}}, true
+		m.keys = []kv.UsedKey{{DB: first, Key: command.WholeDatabase}, {DB: second, Key: command.WholeDatabase}}
+	}
+	if once := batch.Atomic.Once; once != nil {
+		topology.CompleteRetention(once)
+		m.id = newRequestID(once, m)
+	}
+	if t := m.Commands[0].Transaction(); t != nil {
+		m.unpack(t)
+	}
+	return m
+}
+
+// unpack replaces the member's only command, a transaction that its shard could not execute alone, with its contents.
+func (m *member) unpack(t *command.Transaction) {
+	whole := m.Commands[0]
+	m.packed, m.Commands = true, t.Commands
+	for i := range m.Commands {
+		op := &m.Commands[i]
+		op.DB, op.ScriptRules, op.ReportsReads = whole.DB, whole.ScriptRules, whole.ReportsReads
+	}
+	for _, w := range t.Watched {
+		m.Watched = append(m.Watched, command.WatchedIn{DB: whole.DB, Watched: w})
+	}
+}
+
+func keyOf(w *command.WatchedIn) kv.UsedKey { return kv.UsedKey{DB: w.DB, Key: string(w.Key)} }
+
+func (m *member) gone() bool { return m.batch.Client != nil && m.batch.Client.Gone() }
+
+func (m *member) writes() bool {
+	return slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.Writes() })
+}
+
+// handlesFull reports whether the member must run again after a full database has refused its writes. A script without
+// a shebang gets the OOM error from the command that it calls, and may handle it.
+func (m *member) handlesFull() bool {
+	return !m.full && !slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.DenyOOM() }) &&
+		slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.MayHaveScripts() })
+}
+
+// fail answers the client with an error.
+func (m *member) fail(err *katakv.Error) {
+	if m.doubt != nil {
+		err = m.doubt
+	}
+	m.batch.Refuse(err)
+	m.done()
+}
+
+// reply answers the client with the validated result. served are the shards that have validated it.
+func (m *member) reply(served []katakv.Served, epoch katakv.Epoch) {
+	b := &m.batch
+	if b.Session != nil {
+		for _, s := range served {
+			b.Session.See(s)
+		}
+		b.Session.SeeEpoch(epoch)
+	}
+	if m.result.Err != nil {
+		m.fail(m.result.Err)
+		return
+	}
+	if m.packed {
+		b.Calls[0].Reply, b.Calls[0].Parts = transactionReply(&m.result), served
+	} else if b.Atomic.Changed = m.result.Changed; !m.result.Changed {
+		for i := range b.Calls {
+			b.Calls[i].Reply, b.Calls[i].Parts = m.result.Replies[i], served
+		}
+	}
+	m.done()
+}
+
+// transactionReply returns a result as EXEC does.
+func transactionReply(result *kv.Result) command.Reply {
+	if result.Changed {
+		return command.Reply{}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: result.Replies}
+}
+
+// clients is the [router.Client] of a group.
+type clients []*member
+
+// Gone reports whether any member's client has disconnected. It may have sent its write again through another node.
+func (c clients) Gone() bool { return slices.ContainsFunc(c, (*member).gone) }

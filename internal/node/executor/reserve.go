@@ -1,0 +1,198 @@
+package executor
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// minPriority and maxPriority are how often a cross-shard transaction yields to a reservation before it passes:
+	// for about 0.1 s at first, and 1 s after many conflicts.
+	minPriority, maxPriority = 6, 16
+	// renewAfter is a third of the time after which leaders drop a reservation.
+	renewAfter = kv.ReservationLife * time.Millisecond / 3
+)
+
+// reservation is the [command.Reservation] of one attempt.
+type reservation struct {
+	command.Reservation
+	keys []kv.UsedKey
+	// answers are the leaders' replies for the keys, until the workspace has taken them.
+	answers []router.Call
+	renewed time.Duration
+	// long is set if the attempt copies much data; see [command.LongReservation].
+	long bool
+	// time is the earliest time that the shards have reported at timeAt; zero if the attempt uses the node's clock.
+	time   int64
+	timeAt time.Duration
+}
+
+// reserve reserves the lane's hot keys, and all keys of members that have had a conflict.
+func (l *Lane) reserve(then func()) {
+	r, c := &l.reservation, &l.contention
+	_, agreed := l.host.ClusterTime()
+	keys := slices.Collect(maps.Keys(c.hot))
+	for _, m := range l.members {
+		if m.conflicts > 0 || !agreed {
+			keys = append(keys, m.keys...)
+		}
+	}
+	if len(keys) == 0 || l.limits.FeatureLevel < command.ReservationLevel {
+		c.rivals, l.step = false, then
+		return
+	}
+	r.keys, r.Holder = c.order(keys), l.newHolder()
+	// Nodes first queue for one key at priority zero, which waits. Otherwise they would take keys from each other.
+	gate := r.keys[:0]
+	if c.rivals {
+		gate = r.keys[:1]
+	}
+	l.sendReservations(gate, func([]router.Call) {
+		r.Priority = uint64(min(minPriority+l.conflicts, maxPriority))
+		l.sendReservations(r.keys, func(calls []router.Call) {
+			if r.answers = calls; l.conflicts > 0 || !agreed {
+				l.adoptShardTime(calls)
+			}
+			then()
+		})
+	})
+}
+
+// reserveForLong reserves all keys of the group while it copies a large collection or a database.
+func (l *Lane) reserveForLong(then func()) {
+	r := &l.reservation
+	if r.long = true; l.limits.FeatureLevel < command.ReservationLevel {
+		l.step = then
+		return
+	}
+	if len(r.keys) == 0 {
+		r.Holder = l.newHolder()
+	}
+	for _, m := range l.members {
+		r.keys = append(r.keys, m.keys...)
+	}
+	r.keys, r.Priority = l.contention.order(r.keys), command.LongReservation
+	l.sendReservations(r.keys, func(calls []router.Call) {
+		l.adoptShardTime(calls)
+		then()
+	})
+}
+
+// renew extends the reservations if that is due.
+func (l *Lane) renew(then func()) {
+	if r := &l.reservation; len(r.keys) > 0 && l.host.Monotonic()-r.renewed > renewAfter {
+		l.sendReservations(r.keys, func([]router.Call) { then() })
+		return
+	}
+	l.step = then
+}
+
+func (l *Lane) newHolder() command.TransactionID {
+	id := command.TransactionID{Node: l.host.Topology().Self}
+	l.executor.locked(func() {
+		l.executor.number++
+		id.Number = l.executor.number
+	})
+	return id
+}
+
+// sendReservations fails the attempt if a shard is unavailable. It ignores other refusals, such as that of a full disk:
+// reservations are advisory.
+func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
+	operations := make([]command.Operation, len(keys))
+	for i, key := range keys {
+		operations[i] = command.Reserve(key.DB, []byte(key.Key), l.reservation.Reservation)
+	}
+	l.reservation.renewed = l.host.Monotonic()
+	l.ask(operations, func(calls []router.Call) {
+		if err := firstError(calls); err != nil && pipeline.Interrupts(err) &&
+			err.Code.Outcome() == katakv.OutcomeNotApplied {
+			l.failed(err)
+			return
+		}
+		then(calls)
+	})
+}
+
+// adoptShardTime makes the attempt use the earliest time of the shards, at which no key that they have has expired.
+func (l *Lane) adoptShardTime(reservations []router.Call) {
+	r := &l.reservation
+	r.time, r.timeAt = 0, l.host.Monotonic()
+	for i := range reservations {
+		if _, now, ok := reservations[i].Reply.Reserved(); ok {
+			r.time = min(cmp.Or(r.time, now), now)
+		}
+	}
+}
+
+// time returns the time for commands, in milliseconds since 1970.
+func (l *Lane) time() int64 {
+	if r := &l.reservation; r.time != 0 {
+		return r.time + (l.host.Monotonic() - r.timeAt).Milliseconds()
+	}
+	now, _ := l.host.ClusterTime()
+	return now
+}
+
+// expectReserved tells the workspace the revisions of the reserved keys. It returns false if some must be fetched.
+func (l *Lane) expectReserved(local kv.Source) (ready bool) {
+	r := &l.reservation
+	ready = true
+	for i := range r.answers {
+		if revision, _, ok := r.answers[i].Reply.Reserved(); ok {
+			kept, known := l.workspace.Revision(r.keys[i])
+			l.contention.observe(r.keys[i], revision, known && kept == revision)
+			ready = l.workspace.Expect(r.keys[i], revision, local) && ready
+		}
+	}
+	r.answers, l.contention.suspects = nil, nil
+	return ready
+}
+
+// releasesIn returns the operations that release the reserved keys in the shards of a transaction, and the other
+// reserved keys. The operations also let the transaction pass its own reservations.
+func (l *Lane) releasesIn(
+	watched []command.WatchedIn, writes []command.Operation,
+) (releases []command.Operation, others []kv.UsedKey) {
+	if len(l.reservation.keys) == 0 {
+		return nil, nil
+	}
+	topology, takesPart := l.host.Topology(), make(map[katakv.ShardID]bool)
+	shardAt := func(s katakv.Slot) katakv.ShardID {
+		shard, _ := topology.ShardAt(s)
+		return shard.ID
+	}
+	for i := range watched {
+		takesPart[shardAt(slot.In(watched[i].DB, watched[i].Key))] = true
+	}
+	for i := range writes {
+		takesPart[shardAt(writes[i].Slot())] = true
+	}
+	for _, key := range l.reservation.keys {
+		if op := command.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder); takesPart[shardAt(op.Slot())] {
+			releases = append(releases, op)
+		} else {
+			others = append(others, key)
+		}
+	}
+	return releases, others
+}
+
+// release ends an attempt that has no members left. A reservation that cannot be released expires.
+func (l *Lane) release() {
+	var releases []command.Operation
+	for _, key := range l.reservation.keys {
+		releases = append(releases, command.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder))
+	}
+	l.attempt = attempt{}
+	l.send(releases, nil, func([]router.Call) {})
+}

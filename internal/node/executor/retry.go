@@ -1,0 +1,88 @@
+package executor
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// maxConflicts is after how many conflicts a member fails, once the request timeout is over too. With reservations it
+// takes that many only if leaders keep losing them, or if each run uses other keys that change at once.
+const maxConflicts = 64
+
+var errContended = katakv.Errorf(katakv.CodeTryAgain,
+	"other clients have changed the same keys all the time; nothing was changed: try again")
+
+// retry discards the attempt, and queues its remaining members for another one.
+func (l *Lane) retry() {
+	l.workspace.Reset()
+	l.putBack(0)
+	l.release()
+}
+
+// conflicted retries a group that has read outdated data. watched is what it has read, if that is known.
+func (l *Lane) conflicted(watched []command.WatchedIn) {
+	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
+	l.remove(func(m *member) bool {
+		m.conflicts++
+		hopeless := l.age(m) > l.executor.cfg.Timeout &&
+			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < command.ReservationLevel)
+		if hopeless {
+			m.fail(errContended)
+		}
+		return hopeless
+	})
+	l.retry()
+}
+
+func (l *Lane) age(m *member) time.Duration { return l.host.Monotonic() - m.arrived }
+
+// failed handles an error of the whole attempt. Members fail separately, so one fails only by an error that it gets on
+// its own, or if it may have taken effect.
+func (l *Lane) failed(err *katakv.Error) {
+	shared, unavailable := len(l.members) > 1, pipeline.Interrupts(err)
+	if unavailable {
+		l.contention = contention{} // its keys may be those of the unavailable shard
+	}
+	l.remove(func(m *member) bool {
+		switch {
+		case !l.mayRetry(m, err, shared):
+			m.fail(err)
+		case unavailable: // in one lane, each member would wait for the timeouts of those before it
+			m.isolated = true
+			l.executor.enqueue(m)
+		default:
+			m.alone = true
+			return false
+		}
+		return true
+	})
+	l.retry()
+}
+
+// mayRetry reports whether a member gets another attempt after an error, and records what the error implies for it.
+func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
+	timeout := l.executor.cfg.Timeout
+	switch {
+	case err.Code.Outcome() == katakv.OutcomeUnknown:
+		if !m.writes() {
+			return shared
+		}
+		m.doubt = err
+		return m.id != nil && l.age(m) < min(timeout, m.id.Retention*2/5) // as for the router's own retries
+	case pipeline.Interrupts(err):
+		return !m.isolated && (shared || l.age(m) < router.ProposeTimeout(timeout)/2) && !m.gone()
+	case shared:
+		return true
+	case err.Code == katakv.CodeReused: // another attempt of the same request has committed
+		return m.id != nil && l.age(m) < timeout
+	case err.Code == katakv.CodeFull:
+		m.full = m.handlesFull()
+		return m.full
+	}
+	m.conflicts++ // the refusal may be due to outdated data, so it counts only after a run on current data
+	return m.conflicts == 1 && m.swap == nil && l.progress.runs <= maxRuns
+}

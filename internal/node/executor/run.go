@@ -1,0 +1,196 @@
+package executor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// A group takes no further member after maxGroupBytes of changes and replies, or after maxGroupTime. Both bound how
+	// long its first member waits for the others, and how long keys are reserved.
+	maxGroupBytes = 1 << 20
+	maxGroupTime  = 100 * time.Millisecond
+	// maxRuns limits how often one member runs to discover the remote data that it needs. Each run repeats the work
+	// of the previous one.
+	maxRuns = 4096
+	// maxExplorations is how often an attempt runs all its remaining members only to fetch their data together.
+	maxExplorations = 2
+	// maxLocalConflicts is after how many conflicts a group stops reading local replicas, which may lag far behind.
+	maxLocalConflicts = 2
+)
+
+var (
+	errManyRuns = katakv.Errorf(katakv.CodeTooLarge, "the script needs more than %d rounds of reads from other "+
+		"nodes, and nothing was changed: name its keys in KEYS, or process fewer at a time", maxRuns)
+	errNoMemory = katakv.Errorf(katakv.CodeTryAgain,
+		"too many large commands on several shards are running, and nothing was changed: try again later")
+)
+
+// progress is how far an attempt has run its members.
+type progress struct {
+	began        time.Duration
+	finished     int // members
+	runs         int // of the next member
+	explorations int
+	replyBytes   int
+}
+
+// run executes members until one lacks data, or the group is ready to commit.
+func (l *Lane) run() {
+	switch {
+	case len(l.members) == 0:
+		l.release()
+		return
+	case l.members[0].swap != nil:
+		l.swapDatabases(l.members[0])
+		return
+	}
+	complete := false
+	l.host.Compute(func(snapshot engine.Reader) {
+		local := l.localReplicas(snapshot)
+		complete = l.expectReserved(local) && l.runMembers(local)
+	})
+	switch {
+	case complete && !l.joinOlderLane():
+		l.seal()
+	case complete:
+	case l.progress.runs > maxRuns:
+		l.failed(errManyRuns)
+	case l.workspace.Staging() && !l.reservation.long:
+		l.reserveForLong(l.fetch)
+	default:
+		l.fetch()
+	}
+}
+
+// localReplicas returns the source of the slots of which this node has a sound replica.
+func (l *Lane) localReplicas(snapshot engine.Reader) kv.Source {
+	if snapshot == nil || l.conflicts > maxLocalConflicts {
+		return nil
+	}
+	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*kv.Meta)
+	return func(s katakv.Slot) engine.Reader {
+		shard, _ := topology.ShardAt(s)
+		replica, found := shard.ReplicaOn(topology.Self)
+		if !found || !replica.Votes() || replica.Quarantined {
+			return nil
+		}
+		meta := metas[shard.ID]
+		if meta == nil {
+			read, _ := kv.ReadMeta(snapshot, shard.ID) // empty if the replica does not exist yet
+			meta, metas[shard.ID] = &read, &read
+		}
+		if meta.Replica != replica.ID || meta.Slots == nil || !meta.Slots.Contains(s) {
+			return nil
+		}
+		return snapshot
+	}
+}
+
+// runMembers continues with the first unfinished member. It returns false if data must be fetched.
+func (l *Lane) runMembers(local kv.Source) (complete bool) {
+	p, now := &l.progress, l.time()
+	if p.finished+p.runs == 0 {
+		p.began = l.host.Monotonic()
+	}
+	for ; p.finished < len(l.members); p.finished, p.runs = p.finished+1, 0 {
+		m := l.members[p.finished]
+		if p.finished > 0 && p.runs == 0 &&
+			(l.workspace.Bytes()+p.replyBytes > maxGroupBytes || l.host.Monotonic()-p.began > maxGroupTime) {
+			break
+		}
+		if m.recreated {
+			m.result = kv.Result{Changed: true}
+			continue
+		}
+		if m.result = l.workspace.Execute(m.Member, now, local); len(m.result.Keys) > 0 {
+			m.keys = m.result.Keys
+		}
+		if m.result.Incomplete {
+			p.runs++
+			l.explore(now, local)
+			return false
+		}
+		if err := m.result.Err; err != nil && err.Code == katakv.CodeNoRoom && p.finished > 0 {
+			break
+		}
+		for i := range m.result.Replies {
+			p.replyBytes += m.result.Replies[i].Bytes()
+		}
+	}
+	l.putBack(p.finished)
+	return true
+}
+
+// explore requests what the members after an incomplete one will probably need. Workers that each pop a job and read it
+// then share one round trip.
+func (l *Lane) explore(now int64, local kv.Source) {
+	rest := l.members[l.progress.finished:]
+	if len(rest) <= 2 || l.progress.explorations == maxExplorations {
+		return
+	}
+	l.progress.explorations++
+	var commands []command.Operation
+	for _, m := range rest {
+		if commands = append(commands, m.Commands...); len(commands) > maxMembers {
+			break
+		}
+	}
+	l.workspace.Explore(commands, now, local)
+}
+
+// fetch answers the requests of the workspace, and then runs the members again.
+func (l *Lane) fetch() {
+	l.renew(func() {
+		requests := l.workspace.Requests()
+		if len(requests) == 0 {
+			l.step = l.run
+			return
+		}
+		l.send(requests, nil, func(calls []router.Call) {
+			switch err := l.workspace.Answer(repliesOf(calls)); {
+			case err == kv.ErrStale: //nolint:errorlint // errors.Is would match any error with the same code
+				l.conflicted(nil)
+			case err != nil:
+				l.failed(err)
+			case !l.executor.account(l, l.workspace.CachedBytes()):
+				l.failed(errNoMemory)
+			case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):
+				l.retry()
+			default:
+				l.fetch()
+			}
+		})
+	})
+}
+
+// joinOlderLane registers the keys that the members have really used. If an older lane is busy with one of them, the
+// two would conflict, so it moves the members there and returns true.
+func (l *Lane) joinOlderLane() (joined bool) {
+	x := l.executor
+	x.locked(func() {
+		joined = !l.queue.detached && slices.ContainsFunc(l.members, func(m *member) bool {
+			other := x.oldestLaneLocked(m.keys)
+			return !m.moved && other != nil && other.number < l.number && !other.queue.idle
+		})
+		for i := 0; i < len(l.members) && !joined; i++ {
+			x.registerLocked(l, l.members[i].keys)
+		}
+	})
+	if !joined {
+		return false
+	}
+	l.remove(func(m *member) bool {
+		m.moved = true
+		x.enqueue(m)
+		return true
+	})
+	l.retry()
+	return true
+}

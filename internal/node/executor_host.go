@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+	"sync"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/executor"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// maxComputingLanes limits how many lanes run commands at a time, because a script may take 128 MiB.
+const maxComputingLanes = 8
+
+var errStopped = katakv.Errorf(katakv.CodeClusterDown,
+	"this node is stopping, and nothing was changed: connect to another one")
+
+// executorHost implements [executor.Host].
+type executorHost struct {
+	host
+	computing chan struct{} // has a token for each lane that runs commands
+}
+
+func newExecutor(n *Node, boot katakv.BootID) *executor.Executor {
+	return executor.New(executor.Config{
+		Host: executorHost{host{n}, make(chan struct{}, maxComputingLanes)}, Lock: &sync.Mutex{},
+		Boot: boot, Timeout: n.cfg.RequestTimeout,
+	})
+}
+
+// ClusterTime returns the time on which the nodes agree.
+func (h executorHost) ClusterTime() (now int64, agreed bool) { return h.machine.ClusterTime() }
+
+// Compute keeps the engine open while run reads a snapshot.
+func (h executorHost) Compute(run func(engine.Reader)) {
+	h.computing <- struct{}{}
+	defer func() { <-h.computing }()
+	m := h.backend.Load()
+	if m != nil {
+		m.tickets.reading.RLock()
+		defer m.tickets.reading.RUnlock()
+	}
+	if m == nil || m.tickets.closed.Load() {
+		run(nil)
+		return
+	}
+	snapshot := m.engine.NewSnapshot()
+	defer snapshot.Close()
+	run(snapshot)
+}
+
+// Drive runs a lane on a goroutine of its own.
+func (h executorHost) Drive(l *executor.Lane) {
+	drive := func() {
+		for batch := l.Next(); batch != nil; batch = l.Next() {
+			select {
+			case <-h.group.Stopped():
+				batch.Refuse(errStopped)
+			default:
+				h.execute(context.Background(), *batch)
+			}
+		}
+	}
+	if !h.group.Start(drive) {
+		drive()
+	}
+}
+
+// executeStage executes a batch that needs no ordering by package pipeline.
+func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
+	if !executor.Needed(&stage) || n.Topology().Map == nil {
+		n.execute(ctx, stage)
+		return
+	}
+	if stage.Client == nil {
+		stage.Client = &waiter{ctx: ctx}
+	}
+	done := make(chan struct{})
+	n.executor.Submit(stage, func() { close(done) })
+	<-done
+}
