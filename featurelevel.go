@@ -20,7 +20,7 @@ package katakv
 //	10     transactions over several slots
 //	11     consistent backups; timelines of the history of changes; WATCH of absent keys; flushes in cross-slot
 //	       transactions; cross-slot writes that a full database accepts; tracking of scripts' undeclared keys; raising
-//	       max-value-bytes; resynchronizing a standby
+//	       max-value-bytes; standbys that apply key patches; annotations for change feeds
 type FeatureLevel uint32
 
 // MaxFeatureLevel is the highest level that this program supports.

@@ -39,6 +39,8 @@ replicated, so that a machine can fail without losing any. Every Redis client is
 	addGroup(root, "cluster", "Look after a cluster:", append(newChangeCommands(),
 		newClusterCommand(), newCertCommand(), newStatusCommand(), newAuditCommand(), newPlanCommand(),
 		newApplyCommand(), newBackupCommand(), newRestoreCommand(), newArchiveCommand(), newRecoverCommand())...)
+	addGroup(root, "standby", "Fail over to a standby cluster:",
+		newPromoteCommand(), newSwitchoverCommand(), newDemoteCommand())
 	root.AddCommand(newBenchCommand(), newChaosCommand(), newHealthCommand(), newManCommand(),
 		newRingCommand(), newVersionCommand())
 	showArguments(root)

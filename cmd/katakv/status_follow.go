@@ -26,5 +26,8 @@ func describeFollowed(view *adminapi.ClusterView, now time.Time) string {
 	if view.FollowProblem != "" {
 		text += "\n  REPLICATION IS INTERRUPTED: " + view.FollowProblem
 	}
+	if view.FollowLeftOut != "" {
+		text += "\n  NOT REPLICATED: " + view.FollowLeftOut
+	}
 	return text + "\n"
 }

@@ -127,6 +127,9 @@ func (n *Node) checkFeedStreams(ctx context.Context, text string) error {
 		return nil // it will be refused
 	}
 	for i := range streams {
+		if streams[i].Query.Applied && m.FeatureLevel < command.AnnotationLevel {
+			return command.FeatureLevelError("applied=true", command.AnnotationLevel, m.FeatureLevel)
+		}
 		where := command.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		answers := asking{n, ctx}.Ask([]command.Operation{where.Operation()}, katakv.Consistency{})
 		if err := answers[0].Reply.Err; err != nil {

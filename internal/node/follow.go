@@ -27,7 +27,8 @@ type following struct {
 	replicator *link.Replicator
 }
 
-func (n *Node) replicator() *link.Replicator {
+// Replicator returns what replicates the cluster's primary, and changes the cluster's role.
+func (n *Node) Replicator() *link.Replicator {
 	n.following.once.Do(func() {
 		n.following.replicator = link.New(link.Config{
 			Node: standbyNode{n}, Access: n.cfg.Follow, Logger: n.cfg.Logger,
@@ -44,14 +45,14 @@ func (n *Node) keyCopyPause() time.Duration {
 }
 
 // follow replicates the cluster's primary, if it has one, until the node stops.
-func (n *Node) follow() { n.replicator().Run(n.ctx) }
+func (n *Node) follow() { n.Replicator().Run(n.ctx) }
 
 // Follows returns the progress of replication, or nil if the cluster is no standby.
-func (n *Node) Follows() *link.Status { return n.replicator().Status() }
+func (n *Node) Follows() *link.Status { return n.Replicator().Status() }
 
 // standbyCluster returns the cluster as package standby uses it.
 func (n *Node) standbyCluster(ctx context.Context) standby.Cluster {
-	return n.replicator().Cluster(ctx)
+	return n.Replicator().Cluster(ctx)
 }
 
 // standbyNode is the node as its replicator sees it.
@@ -79,9 +80,17 @@ func (n standbyNode) Change(ctx context.Context, c placement.Change) error {
 	if err := e.Batch.Calls[0].Reply.Err; err != nil {
 		return err
 	}
-	n.cfg.Logger.Info("a change was replicated from the primary cluster", "change", c.String())
+	n.cfg.Logger.Info("replication has changed the cluster", "change", c.String())
 	return nil
 }
+
+// Administer implements [link.Node].
+func (n standbyNode) Administer(ctx context.Context, c placement.Change) error {
+	return n.Node.Change(ctx, c)
+}
+
+// Source implements [link.Node].
+func (n standbyNode) Source(ctx context.Context) standby.Source { return n.standbySource(ctx) }
 
 // LastSlot implements [link.Node].
 func (n standbyNode) LastSlot(s katakv.Slot) katakv.Slot {
@@ -97,7 +106,7 @@ var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
 func (n *Node) becomeFirst(epoch katakv.Epoch) error {
 	ctx, cancel := context.WithTimeout(n.ctx, promoteTimeout+n.keyCopyPause())
 	defer cancel()
-	status, err := n.replicator().ReadStatus(ctx, standby.LinkOf(n.Topology().Map))
+	status, err := n.Replicator().ReadStatus(ctx, standby.LinkOf(n.Topology().Map))
 	if !n.awaitKnown(ctx, epoch, n.silent) {
 		return errNotPromoted
 	}
@@ -112,31 +121,5 @@ func (n *Node) becomeFirst(epoch katakv.Epoch) error {
 		case <-clock.After(pause):
 		}
 	}
-	if err := n.endReplication(); err != nil {
-		return err
-	}
-	opening, cancel := context.WithTimeout(n.ctx, promoteTimeout)
-	defer cancel()
-	return n.Change(opening, placement.Change{SetReadOnly: &placement.SetReadOnly{}})
-}
-
-// endReplication must succeed before a former standby accepts writes. It takes as long as the last cut takes to apply.
-func (n *Node) endReplication() error {
-	var deadline time.Duration
-	for {
-		m := n.Topology().Map
-		if m == nil || m.Settings.Follow != "" || m.Settings.FollowSince == 0 || m.FeatureLevel < command.StandbyLevel {
-			return nil
-		}
-		_, err := standby.Promote(n.standbyCluster(n.ctx), standby.LinkOf(m), true)
-		switch now := clock.Monotonic(); {
-		case err == nil:
-			return nil
-		case deadline == 0:
-			deadline = now + promoteTimeout
-		case now > deadline || n.ctx.Err() != nil:
-			return katakv.Errorf(katakv.CodeUnknown, "%s (%v)", errNotPromoted.Message, err)
-		}
-		<-clock.After(learnInterval)
-	}
+	return n.Change(n.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}}) // first applies the last cut
 }

@@ -54,8 +54,11 @@ func (s standbySource) Ask(operations []command.Operation) []cuts.Answer {
 }
 
 // Cut implements [standby.Source].
-func (s standbySource) Cut() (cut cuts.Cut, err error) {
-	_, shards, err := s.node.takeCut(s.ctx, cuts.DrainedCutAttempts,
+func (s standbySource) Cut() (cuts.Cut, error) { return s.node.DrainedCut(s.ctx) }
+
+// DrainedCut returns a cut with all acknowledged writes and no open transaction. The error is a *katakv.Error.
+func (n *Node) DrainedCut(ctx context.Context) (cut cuts.Cut, err error) {
+	_, shards, err := n.takeCut(ctx, cuts.DrainedCutAttempts,
 		func(id command.SnapshotID, attempt int, m *placement.Map, ask cuts.Ask) ([]cuts.Pinned, error) {
 			return cuts.TakeDrainedCut(id, attempt, m, func(round []command.Operation) []cuts.Answer {
 				cut.Time = clock.Wall() // the cut is the state at the start of the last round

@@ -222,10 +222,8 @@ func (n *Node) Change(ctx context.Context, c placement.Change) error {
 			return err
 		}
 	}
-	if c.SetFollow != nil {
-		if err := n.checkFollow(ctx, c.SetFollow); err != nil {
-			return err
-		}
+	if err := n.Replicator().Admit(ctx, &c); err != nil {
+		return err
 	}
 	if c.SetArchive != nil {
 		if err := n.checkArchive(ctx, c.SetArchive.Archive); err != nil {

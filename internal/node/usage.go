@@ -223,7 +223,7 @@ func (n *Node) Survey() usage.Survey {
 		s.Verified = verified.Time
 	}
 	if f := n.Follows(); f != nil {
-		s.FollowedUntil, s.FollowProblem = f.Until, f.Problem
+		s.FollowedUntil, s.FollowProblem, s.FollowLeftOut = f.Until, f.Problem, f.LeftOut
 	}
 	return s
 }

@@ -57,6 +57,7 @@ type Workload struct {
 	clients       sync.WaitGroup
 	stopped       atomic.Bool
 	expectsClosed atomic.Bool
+	expectsLost   atomic.Bool
 	// rounds counts the completed rounds of each client, and transient the errors after which a client went on.
 	rounds    []*atomic.Int64
 	transient atomic.Int64
@@ -132,6 +133,9 @@ func (w *Workload) Advance(t *testing.T) WorkloadProgress {
 // ExpectClosed lets the clients end without an error once the server refuses writes, as it does at a cutover.
 func (w *Workload) ExpectClosed() { w.expectsClosed.Store(true) }
 
+// ExpectLost lets the clients end without an error once their connections break.
+func (w *Workload) ExpectLost() { w.expectsLost.Store(true) }
+
 // Stop ends the clients, and returns what was acknowledged.
 func (w *Workload) Stop() WorkloadProgress {
 	first := !w.stopped.Swap(true)
@@ -154,6 +158,8 @@ func (w *Workload) repeat(c *workloadClient, round func(*workloadClient) error, 
 		case err == nil:
 			rounds.Add(1)
 		case c.ctx.Err() != nil, w.expectsClosed.Load() && hasPrefix(err, "NOREPLICAS", "READONLY", "EXECABORT"):
+			return
+		case w.expectsLost.Load() && c.conn.Err() != nil:
 			return
 		case hasPrefix(err, "CLUSTERDOWN", "TRYAGAIN", "UNKNOWN"): // other tests share the CPUs
 			w.transient.Add(1)

@@ -24,6 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -108,6 +109,13 @@ func (b *fakeBackend) SendChanges(_ context.Context, request *standby.Request, w
 	_, err := fmt.Fprintf(w, "changes %+v", request.Denied)
 	return err
 }
+
+func (b *fakeBackend) Replicator() *link.Replicator { return link.New(link.Config{Node: oldNode{}}) }
+
+// oldNode is at feature level 0, so its role cannot be read or changed.
+type oldNode struct{ link.Node }
+
+func (oldNode) Map() *placement.Map { return &placement.Map{} }
 
 func (b *fakeBackend) SendCopy(_ context.Context, request *standby.Request, w io.Writer) error {
 	_, err := fmt.Fprintf(w, "copy %d", request.Slot)

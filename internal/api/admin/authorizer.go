@@ -55,6 +55,7 @@ var commandForPath = map[string]string{
 
 	standby.ChangesPath: "save",
 	standby.CopyPath:    "save",
+	standby.RolePath:    "info",
 }
 
 // allKeysPaths read or write all keys. The user must be allowed to run the command on every key.

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -62,6 +63,9 @@ type Backend interface {
 	// this node.
 	SendChanges(ctx context.Context, request *standby.Request, w io.Writer) error
 	SendCopy(ctx context.Context, request *standby.Request, w io.Writer) error
+
+	// Replicator returns what reads and changes the cluster's role in replication.
+	Replicator() *link.Replicator
 
 	// Run executes a batch of operations, and fills their replies.
 	Run(ctx context.Context, batch router.Batch)

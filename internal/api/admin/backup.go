@@ -121,7 +121,7 @@ func maxBody(r *http.Request) int64 {
 		return backup.MaxFrameBytes
 	case restoreExtrasPath:
 		return maxExtrasBytes
-	case standby.ChangesPath, standby.CopyPath:
+	case standby.ChangesPath, standby.CopyPath, standby.PromotePath:
 		return standby.MaxRequestBytes
 	}
 	return maxBodyBytes

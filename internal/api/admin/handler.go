@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -80,6 +81,7 @@ func getRoutes(g *authorizer, requests *requestMetrics, stopping <-chan struct{}
 
 		backupExtrasPath: b.extras,
 		sendSnapshotPath: b.sendSnapshot,
+		standby.RolePath: serveRole(g.backend, withoutRequest((*link.Replicator).Role)),
 
 		"/metrics": newMetricsHandler(g.backend, requests).ServeHTTP,
 	}
@@ -90,6 +92,9 @@ func allPostRoutes(g *authorizer) map[string]http.HandlerFunc {
 	routes := postRoutes(g)
 	routes[takeSnapshotPath] = newBackups(g.backend).takeSnapshot
 	routes[standby.ChangesPath], routes[standby.CopyPath] = g.sendChanges, g.sendCopy
+	routes[standby.PromotePath] = serveRole(g.backend, (*link.Replicator).Promote)
+	routes[standby.DemotePath] = serveRole(g.backend, (*link.Replicator).Demote)
+	routes[standby.FreezePath] = serveRole(g.backend, withoutRequest((*link.Replicator).Freeze))
 	return routes
 }
 

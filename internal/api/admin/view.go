@@ -19,7 +19,7 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m),
 		Planned: h.countPlanned(m, survey.NearlyFull), ArchiveVerified: survey.Verified,
-		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem,
+		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}
 	if problem != nil {

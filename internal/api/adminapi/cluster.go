@@ -32,6 +32,8 @@ type ClusterView struct {
 	// missing: it still copies keys. FollowProblem says why it does not go on.
 	FollowedUntil time.Time `json:"followedUntil,omitzero"`
 	FollowProblem string    `json:"followProblem,omitempty"`
+	// FollowLeftOut says what a standby does not replicate, and why.
+	FollowLeftOut string `json:"followLeftOut,omitempty"`
 
 	Nodes  []NodeRow  `json:"nodes"`
 	Shards []ShardRow `json:"shards"`

@@ -43,6 +43,18 @@ func Change(ctx context.Context, address string, change placement.Change, apply 
 	return plan, nil
 }
 
+// Post is [Fetch] with a request, which is sent as JSON.
+func Post(ctx context.Context, address, path string, request, into any) error {
+	body, err := json.Marshal(request)
+	if err == nil {
+		err = exchange(ctx, fetchClient, http.MethodPost, address+path, bytes.NewReader(body), into)
+	}
+	if err != nil {
+		return fmt.Errorf("ask node at http://%s%s: %w", address, path, err)
+	}
+	return nil
+}
+
 // BeginAudit asks a node to compare the replicas of a shard. /v1/audit returns the result.
 func BeginAudit(ctx context.Context, address string, shard katakv.ShardID) (*Audit, error) {
 	path, audit := fmt.Sprintf("/v1/cluster/audit?shard=%d", uint64(shard)), &Audit{}

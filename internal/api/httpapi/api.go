@@ -47,6 +47,7 @@ type API struct {
 	config Config
 	memory memoryBudget
 	feeds  chan struct{} // has a token for each feed of changes
+	cuts   sharedCuts
 
 	mu struct {
 		sync.Mutex
@@ -62,7 +63,7 @@ func New(config Config) *API {
 	config = config.withDefaults()
 	return &API{
 		config: config, memory: newMemoryBudget(config.MaxMemoryBytes, config.MemoryWait),
-		feeds:   make(chan struct{}, maxFeeds),
+		feeds: make(chan struct{}, maxFeeds), cuts: sharedCuts{turn: make(chan struct{}, 1)},
 		stopped: make(chan struct{}), drained: make(chan struct{}),
 	}
 }

@@ -30,6 +30,10 @@ type feed struct {
 	exchange *exchange
 	held     share
 	told     time.Duration // when the last position was sent
+	// atomic allows positions only at cuts. beforeCut is set until the latest cut is reached.
+	atomic, beforeCut bool
+	// unconfirmed is set if changes were sent after the last position.
+	unconfirmed bool
 }
 
 // follow answers with a feed of changes, until the client or this node ends it.
@@ -95,11 +99,14 @@ func (f *feed) pause() bool {
 // read reads the next changes of all shards. more is set if there are further ones already.
 func (f *feed) read() (more bool, problem *Problem) {
 	x := f.exchange
-	m := x.api.config.Backend.Topology().Map
-	if problem := f.refusal(m); problem != nil {
+	problem = f.refusal(x.api.config.Backend.Topology().Map)
+	if problem == nil && f.atomic && !f.beforeCut {
+		_, problem = f.nextCut()
+	}
+	if problem != nil {
 		return false, problem
 	}
-	more, err := f.Read(f, m, clock.Monotonic())
+	more, err := f.Read(f, x.api.config.Backend.Topology().Map, clock.Monotonic())
 	if err != nil {
 		return false, problemOfFeed(err)
 	}
@@ -209,6 +216,16 @@ func (f *feed) begin() *Problem {
 		return problem
 	}
 	if err := f.Begin(f, m); err != nil {
+		return problemOf(err)
+	}
+	if !f.atomic {
+		return nil
+	}
+	cut, problem := f.nextCut()
+	if problem != nil {
+		return problem
+	}
+	if err := f.BeginAt(f, cut); err != nil {
 		return problemOf(err)
 	}
 	return nil

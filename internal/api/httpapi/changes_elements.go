@@ -6,6 +6,28 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
+// writeCommands writes the commands that repeat a change of a list or stream, each word in Base64.
+func writeCommands(out *bufio.Writer, c *command.KeyChange) {
+	commands, ok := c.Edits.Commands(c.Key)
+	if !ok {
+		return // the reader then reads the whole value
+	}
+	_, _ = out.WriteString(`,"commands":[`)
+	for i, words := range commands {
+		if i > 0 {
+			_ = out.WriteByte(',')
+		}
+		separator := `["`
+		for _, word := range words {
+			_, _ = out.WriteString(separator)
+			writeBase64(out, word)
+			separator = `","`
+		}
+		_, _ = out.WriteString(`"]`)
+	}
+	_ = out.WriteByte(']')
+}
+
 // writeChanged writes which elements of a large collection have changed:
 //
 //	,"changed":[{"field":"colour","value":"red"},{"field":"size","deleted":true}]

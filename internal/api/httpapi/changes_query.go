@@ -34,6 +34,9 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	if err := x.checkLevel(f.Query.Operation()); err != nil {
 		return nil, problemOf(err)
 	}
+	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < command.AnnotationLevel {
+		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", command.AnnotationLevel, level))
+	}
 	after := values.Get("after")
 	if after == "" {
 		return f, f.awaitBegin()
@@ -54,12 +57,15 @@ func (f *feed) set(name, value string) (wrong string) {
 	known, wrong := f.Query.Set(name, value)
 	switch {
 	case known, name == "after":
-	case name != "follow" && name != "elements" && name != "dumps":
-		wrong = "there are the parameters after, prefix, database, type, values, elements, dumps and follow"
+	case name != "follow" && name != "elements" && name != "dumps" && name != "atomic":
+		wrong = "there are the parameters " +
+			"after, prefix, database, type, values, elements, dumps, applied, atomic and follow"
 	case value != "true" && value != "false":
 		wrong = "it is neither true nor false"
 	case name == "elements":
 		f.Query.Elements = value == "true"
+	case name == "atomic":
+		f.atomic = value == "true"
 	case name == "dumps":
 		f.Query.Dumps = value == "true"
 	default:

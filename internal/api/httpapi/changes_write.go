@@ -14,10 +14,6 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-var eventNames = [...]string{
-	command.KeySet: "set", command.KeyDeleted: "deleted", command.KeyExpired: "expired", command.KeysFlushed: "flushed",
-}
-
 // write writes the changes that were read, one a line, and then the position behind them:
 //
 //	{"event":"set","transaction":"3-12","database":0,"key":"user:1","revision":"12-0","value":"Alice"}
@@ -28,16 +24,17 @@ var eventNames = [...]string{
 // Without changes it writes the position now and then, as a sign of life. more says that the shards have further ones.
 // ended is set if the client wants no others than those that were told.
 func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem) {
-	wrote, user := false, f.exchange.user
+	user := f.exchange.user
 	for i := range f.Pages {
 		page := &f.Pages[i]
 		err := page.Changes.Each(func(c *command.KeyChange) bool {
 			switch {
 			case c.Effect == command.ShardSplit:
 				changes.Split(f.Position, c)
-			case f.Query.Dumps && f.hidden(c.Database):
-			case c.Effect == command.KeysFlushed || user.HasFullKeyAccess() || user.MayRead(c.Key):
-				wrote = true
+			case c.Effect != command.PartApplied && f.Query.Dumps && f.hidden(c.Database):
+			case c.Effect == command.KeysFlushed, c.Effect == command.PartApplied,
+				user.HasFullKeyAccess(), user.MayRead(c.Key):
+				f.unconfirmed = true
 				problem = f.writeChange(out, page.Shard, c)
 			}
 			return problem == nil
@@ -49,16 +46,19 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 			return false, problem
 		}
 		f.Passed(page)
-		if wrote && clock.Monotonic()-f.told >= changes.CheckInterval { // values may take long to read
+		if f.unconfirmed && !f.atomic && f.positionDue() { // values may take long to read
 			f.writePosition(out)
 		}
 	}
-	ended = f.Once && !more && len(f.Position) == len(f.Pages) // else a shard was split off
-	if wrote || ended || clock.Monotonic()-f.told >= changes.CheckInterval {
+	complete := !more && len(f.Position) == len(f.Pages) // else a shard was split off
+	ended, f.beforeCut = f.Once && complete, f.beforeCut && !complete
+	if !f.beforeCut && (f.unconfirmed || ended || f.positionDue()) {
 		f.writePosition(out)
 	}
 	return ended, nil
 }
+
+func (f *feed) positionDue() bool { return clock.Monotonic()-f.told >= changes.CheckInterval }
 
 // hidden reports whether plain ports do not show a database, but another database 0.
 func (f *feed) hidden(database uint8) bool {
@@ -71,14 +71,21 @@ func (f *feed) hidden(database uint8) bool {
 
 func (f *feed) writePosition(out *bufio.Writer) {
 	_, _ = out.WriteString(`{"position":"` + f.Position.Text(f.exchange.topology.Map.Cluster) + "\"}\n")
-	f.told = clock.Monotonic()
+	f.told, f.unconfirmed = clock.Monotonic(), false
 }
 
 func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *command.KeyChange) (problem *Problem) {
-	start := append(append(out.AvailableBuffer(), `{"event":"`...), eventNames[c.Effect]...)
+	start := append(append(out.AvailableBuffer(), `{"event":"`...), c.Effect.Event()...)
 	start = strconv.AppendUint(append(start, `","transaction":"`...), uint64(shard), 10)
 	start = strconv.AppendUint(append(start, '-'), uint64(c.Index), 10)
-	_, _ = out.Write(strconv.AppendUint(append(start, `","database":`...), uint64(c.Database%slot.Single), 10))
+	if start = append(start, '"'); c.CrossShard.Shards > 0 {
+		start = fmt.Appendf(start, `,"xid":"%v","shards":%d`, c.CrossShard.ID, c.CrossShard.Shards)
+	}
+	if c.Effect == command.PartApplied {
+		_, _ = out.Write(append(start, "}\n"...))
+		return nil
+	}
+	_, _ = out.Write(strconv.AppendUint(append(start, `,"database":`...), uint64(c.Database%slot.Single), 10))
 	if c.Database == slot.Single {
 		_, _ = out.WriteString(`,"single":true`)
 	}
@@ -120,6 +127,9 @@ func (f *feed) writeKey(out *bufio.Writer, c *command.KeyChange) *Problem {
 	}
 	if c.Partly {
 		writeChanged(out, c)
+	}
+	if c.HasEdits {
+		writeCommands(out, c)
 	}
 	if !f.Query.Values || !f.HasLatest(c) {
 		return nil

@@ -82,7 +82,7 @@ func (c *Coordinator) begin(t *Transaction) {
 	for i := range t.shares {
 		slots[i], a.parts[i].slot = t.shares[i].slot, t.shares[i].slot
 	}
-	priority, rules := c.priority(t), t.scriptRules()
+	priority, rules, writers := c.priority(t), t.scriptRules(), c.writers(t)
 	for i := range t.shares {
 		s := &t.shares[i]
 		p := command.Part{
@@ -92,10 +92,27 @@ func (c *Coordinator) begin(t *Transaction) {
 		if i == 0 {
 			p.Slots = slots
 		}
+		if writers > 1 && s.writes() {
+			p.Writers = writers
+		}
 		r.Operations[i] = p.Operation()
 	}
 	t.attempt = a
 	c.out.Requests = append(c.out.Requests, r)
+}
+
+// writers returns the number of shares with write commands, or zero if they are not counted.
+func (c *Coordinator) writers(t *Transaction) (n int) {
+	for i := range t.shares {
+		if c.CountsWriters && t.shares[i].writes() {
+			n++
+		}
+	}
+	return n
+}
+
+func (sh *share) writes() bool {
+	return slices.ContainsFunc(sh.commands, func(op command.Operation) bool { return op.WritesKeys() })
 }
 
 // scriptRules returns the access rules for scripts. They are those of the user, and so the same for all commands that

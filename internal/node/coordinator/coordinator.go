@@ -89,6 +89,9 @@ type Figures struct {
 
 // Coordinator is the state machine. See the package comment.
 type Coordinator struct {
+	// CountsWriters makes parts carry [command.Part.Writers].
+	CountsWriters bool
+
 	homeOf func(katakv.Slot) katakv.Slot
 
 	self   katakv.NodeID

@@ -79,6 +79,8 @@ func (r *Router) beginTransaction(b *Batch) {
 		r.topology.CompleteRetention(t.Once)
 	}
 	r.setCoordinatorTime()
+	m := r.topology.Map
+	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= command.AnnotationLevel && m.KeptHistoryBytes() > 0
 	r.transactions.coordinator.Start(r.self, t)
 }
 

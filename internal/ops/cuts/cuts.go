@@ -20,6 +20,15 @@ type Cut struct {
 	Shards []Position `json:"shards"`
 }
 
+// Locate returns, for each shard, the query for the timeline of its last entry in the cut.
+func (c *Cut) Locate() []command.Operation {
+	queries := make([]command.Operation, len(c.Shards))
+	for i, p := range c.Shards {
+		queries[i] = (&command.ChangesQuery{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}).Operation()
+	}
+	return queries
+}
+
 // Position is the last entry of a shard that belongs to a cut. The entry may be one that changes no key.
 type Position struct {
 	Shard katakv.ShardID `json:"shard"`

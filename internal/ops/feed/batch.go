@@ -112,22 +112,23 @@ func (s *Stream) addTransaction(
 	return true, nil
 }
 
-var eventNames = [...]string{
-	command.KeySet: "set", command.KeyDeleted: "deleted", command.KeyExpired: "expired", command.KeysFlushed: "flushed",
-}
-
 // addChange adds the entry of one change.
 func (s *Stream) addChange(
 	b *batch, change *command.KeyChange, transaction, part string, c Cluster, level katakv.FeatureLevel,
 ) error {
 	fields := []string{
-		"event", eventNames[change.Effect], "key", string(change.Key),
+		"event", change.Effect.Event(), "key", string(change.Key),
 		"database", strconv.Itoa(int(change.Database % slot.Single)), "transaction", transaction, "part", part,
 	}
 	if change.Database == slot.Single {
 		fields = append(fields, "single", "true")
 	}
+	if x := change.CrossShard; x.Shards > 0 {
+		fields = append(fields, "xid", x.ID.String(), "shards", strconv.Itoa(x.Shards))
+	}
 	switch change.Effect {
+	case command.PartApplied:
+		fields = slices.Delete(fields, 2, 6) // no key and no database
 	case command.KeysFlushed:
 		fields = slices.Delete(fields, 2, 4) // no key
 		if change.Database == 0 {

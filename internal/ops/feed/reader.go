@@ -67,6 +67,8 @@ type Reader struct {
 	Pages []Page
 	// Checked is when all shards have last answered with a recent state.
 	Checked time.Duration
+	// until has the last index to read of each shard; nil: there is no limit. See [Reader.StopAt].
+	until map[katakv.ShardID]katakv.Index
 	// latest has the last revision in the pages of each key whose value must be read.
 	latest map[databaseKey]katakv.Revision
 }
@@ -84,8 +86,8 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 		return false, errLevelTooLow
 	}
 	level := katakv.Consistency{Level: katakv.LevelEventual}
-	check := now-r.Checked >= CheckInterval
-	if r.Once {
+	check, strong := now-r.Checked >= CheckInterval, r.Once || r.until != nil
+	if strong {
 		level = katakv.Consistency{}
 	} else if check {
 		level = katakv.Consistency{Level: katakv.LevelBounded, Bound: CheckInterval}
@@ -111,6 +113,10 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 		case !page.Kept:
 			gone = true
 		default:
+			if r.until != nil {
+				answer.Index = r.until[asked[i]]
+				clip(&page, place, answer.Index)
+			}
 			more = more || place.Next < page.Next && page.Next <= answer.Index
 		}
 		r.Pages = append(r.Pages, Page{asked[i], page})
@@ -125,9 +131,9 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 	}
 	whole := failure == nil
 	switch {
-	case whole && (check || r.Once):
+	case whole && (check || strong):
 		r.Checked = now
-	case r.Once, !whole && now-r.Checked >= patience:
+	case strong, !whole && now-r.Checked >= patience:
 		return false, failure
 	}
 	if r.Query.Values {

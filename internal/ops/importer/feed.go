@@ -154,6 +154,7 @@ type feedLine struct {
 	Type      string
 	Expires   time.Time
 	Changed   []feedElement // nil: the whole value may have changed
+	Commands  [][][]byte    // instead of Changed, for a list or stream
 	Dump      []byte        // the new value, if the feed has it
 	// Transaction is the same for changes that took effect together. They follow each other.
 	Transaction string
@@ -199,6 +200,9 @@ func (f *feed) read(ctx context.Context, from string) error {
 			}
 		default:
 			key := Key{l.Database, l.Key + string(l.KeyBase64)}
+			if !f.run.config.Target.exactExpiry() {
+				l.forRedis5()
+			}
 			if c := l.change(key.Name); c != nil && f.run.queue.lane(key).follows(key) {
 				return f.run.queue.addChange(ctx, key, c)
 			}

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,10 +38,10 @@ type feedElement struct {
 // change returns the commands that change a large collection as the line says, or nil if its whole value must be read.
 func (l *feedLine) change(key string) *change {
 	revision, err := katakv.ParseRevision(l.Revision)
-	if l.Changed == nil || err != nil {
+	if l.Changed == nil && l.Commands == nil || err != nil {
 		return nil
 	}
-	c := &change{history: clusterHistory, offset: int64(revision)}
+	c := &change{history: clusterHistory, offset: int64(revision), commands: l.Commands}
 	name := []byte(key)
 	set, remove := [][]byte{nil, name}, [][]byte{nil, name}
 	for i := range l.Changed {
@@ -74,6 +75,20 @@ func (l *feedLine) change(key string) *change {
 		return c.with("PERSIST", key)
 	}
 	return c.with("PEXPIREAT", key, strconv.FormatInt(l.Expires.UnixMilli(), 10))
+}
+
+// forRedis5 removes what servers before Redis 7.0 may lack: the count of entries that a group has read, and the
+// creation of a consumer, which XCLAIM also does.
+func (l *feedLine) forRedis5() {
+	isXGROUP := func(args [][]byte) bool { return len(args) >= 5 && string(args[0]) == "XGROUP" }
+	l.Commands = slices.DeleteFunc(l.Commands, func(args [][]byte) bool {
+		return isXGROUP(args) && string(args[1]) == "CREATECONSUMER"
+	})
+	for i, args := range l.Commands {
+		if isXGROUP(args) {
+			l.Commands[i] = args[:5]
+		}
+	}
 }
 
 func (c *change) with(words ...string) *change {

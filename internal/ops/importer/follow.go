@@ -84,15 +84,16 @@ func (w *worker) executeOn(ctx context.Context, key Key, state *followed, entrie
 // executeTogether executes changes as one transaction. If the target refuses it, nothing has changed.
 func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, entries []entry) error {
 	var commands [][]any
-	expires := state.expires
+	expires, offset := state.expires, state.offset
 	soonest := expires // while the commands are executed
 	for _, e := range entries {
 		if state.history != e.change.history {
 			return errReadAgain
 		}
-		if e.change.offset <= state.offset {
+		if e.change.offset <= offset { // the feed repeats changes after a broken connection
 			continue
 		}
+		offset = e.change.offset
 		for _, args := range e.change.commands {
 			commands = append(commands, appendWords(nil, args))
 			var known bool
@@ -120,7 +121,7 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	case isRefusal(err):
 		state.history = history
 	case err == nil:
-		state.history, state.offset, state.expires = history, entries[len(entries)-1].change.offset, expires
+		state.history, state.offset, state.expires = history, offset, expires
 	}
 	return err
 }

@@ -116,8 +116,8 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (valu
 	}
 	c.positioned = c.positioned && first.history != ""
 	p := &pagedRead{keyConn: c, kind: first.kind}
-	// The feed of a KataKV cluster does not say how a list or stream has changed.
-	tracked := c.positioned && (c.master.Nodes == nil || p.kind != "list" && p.kind != "stream")
+	// A stream can be read without its changes, which the feed of an older KataKV cluster lacks.
+	tracked := c.positioned && (c.master.Nodes == nil || p.kind != "stream")
 	switch p.kind {
 	case "list":
 		p.collector = &listCollector{key: c.key.Name}

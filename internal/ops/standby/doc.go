@@ -11,6 +11,8 @@
 //	apply     send every shard its steps of each batch
 //	finish    delete the batches, and open the fence
 //
+// [Promote] ends replication. [Freeze], [HandOver] and [PrepareDemotion] reverse it.
+//
 // # Guarantees
 //
 //   - The [State] changes only by compare-and-swap, so all appliers see one sequence of batches, however many run.

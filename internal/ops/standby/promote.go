@@ -5,7 +5,10 @@ import (
 )
 
 // ErrInconsistent refuses the promotion of a standby whose data is not that of one instant of the primary.
-var ErrInconsistent = errors.New("the standby is in the middle of a base copy, so keys are missing or differ in age")
+var ErrInconsistent = errors.New("the standby has no consistent snapshot: " +
+	"a base copy is incomplete, or the primary is below feature level 11")
+
+var errBehind = errors.New("the standby has not applied all changes of the frozen primary")
 
 // Promote ends replication over a link. It applies the rest of a committed cut, drops the other staged changes, and
 // lets the shards delete expired data again. When it returns nil, no applier can change a key any more, and the cluster
@@ -13,10 +16,12 @@ var ErrInconsistent = errors.New("the standby is in the middle of a base copy, s
 //
 // Without force, it returns [ErrInconsistent] if there is no such instant, and replication continues. Repeat it after
 // any other error. The link may be taken from the cluster map before or after its setting follow is cleared.
-func Promote(c Cluster, link Link, force bool) (State, error) {
+func Promote(c Cluster, link Link, force bool) (State, error) { return promote(c, link, force, nil) }
+
+func promote(c Cluster, link Link, force bool, handover *Handover) (State, error) {
 	for {
 		a := NewApplier(c, link, Origin{})
-		if err := a.promote(force); !errors.Is(err, errLostRace) {
+		if err := a.promote(force, handover); !errors.Is(err, errLostRace) {
 			return a.state, err
 		}
 	}
@@ -25,7 +30,7 @@ func Promote(c Cluster, link Link, force bool) (State, error) {
 // errLostRace means that an applier has written the state during a promotion, which then starts again.
 var errLostRace = errors.New("the state has changed")
 
-func (a *Applier) promote(force bool) (err error) {
+func (a *Applier) promote(force bool, handover *Handover) (err error) {
 	s := &a.state
 	if *s, err = ReadState(a.cluster); err != nil {
 		return err
@@ -48,29 +53,14 @@ func (a *Applier) promote(force bool) (err error) {
 	case !force && s.Instant.IsZero():
 		return ErrInconsistent
 	default:
-		s.Promoted, s.Held, s.Problem = true, false, ""
+		if !s.Promoted {
+			s.Handover = handover
+		}
+		s.Promoted, s.Held, s.Problem, s.Freeze, s.Next = true, false, "", 0, nil
 		err = a.markShards(true)
 	}
 	if errors.Is(err, ErrSuperseded) {
 		return errLostRace
 	}
 	return err
-}
-
-// Hold makes the shards of a cluster that is no standby keep their expired data, so that its keys stop changing once it
-// is read-only. [Release] undoes that.
-func Hold(c Cluster) error { return markIdle(c, false) }
-
-// Release lets the shards of a cluster that is no standby delete expired data again, after [Hold].
-func Release(c Cluster) error { return markIdle(c, true) }
-
-func markIdle(c Cluster, release bool) (err error) {
-	if c.Map().Settings.Follow != "" {
-		return errors.New("the cluster is a standby")
-	}
-	a := NewApplier(c, Link{}, Origin{})
-	if a.state, err = ReadState(c); err != nil {
-		return err
-	}
-	return a.markShards(release)
 }

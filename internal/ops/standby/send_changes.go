@@ -273,25 +273,20 @@ func (b *batch) send(cursors Cursors) error {
 	return b.emit(&m)
 }
 
-// CursorsAt returns cursors after a new cut of a cluster. A standby that has exactly that data needs no base copy.
-func CursorsAt(source Source) (Cursors, cuts.Cut, error) {
+// cursorsAt returns cursors after a new cut of a cluster. A standby that has exactly that data needs no base copy.
+func cursorsAt(source Source) (Cursors, cuts.Cut, error) {
 	cut, err := source.Cut()
 	if err != nil {
 		return nil, cut, err
 	}
 	cursors := make(Cursors, len(cut.Shards))
-	queries := make([]command.Operation, len(cut.Shards))
-	for i, p := range cut.Shards {
-		cursors[i] = Cursor{Shard: p.Shard, Next: p.Index + 1, Slots: p.Slots}
-		queries[i] = (&command.ChangesQuery{Shard: p.Shard, Timelines: true}).Operation()
-	}
-	for i, answer := range source.Ask(queries) {
+	for i, answer := range source.Ask(cut.Locate()) {
+		at := cut.Shards[i]
 		p, err := answer.Reply.ChangesPage()
-		if err != nil || !p.Kept || p.Next != cursors[i].Next {
-			return nil, cut, katakv.Errorf(katakv.CodeTryAgain,
-				"%v has changed since the cut, or does not keep its history yet", cursors[i].Shard)
+		if err != nil || !p.Kept || p.Timeline == 0 {
+			return nil, cut, fmt.Errorf("%v has no leader, or does not keep its history yet", at.Shard)
 		}
-		cursors[i].Timeline = p.Timeline
+		cursors[i] = Cursor{Shard: at.Shard, Next: at.Index + 1, Timeline: p.Timeline, Slots: at.Slots}
 	}
 	return cursors, cut, nil
 }

@@ -42,13 +42,14 @@ func LinkOf(m *placement.Map) Link {
 
 // Origin is what a standby already has when replication over a link starts. The zero value stands for nothing.
 type Origin struct {
-	Primary katakv.ClusterID
-	Cursors Cursors
+	Primary katakv.ClusterID `json:"primary,string"`
+	Cursors Cursors          `json:"cursors,omitempty"`
 	// Instant is set if the standby has exactly the primary's data at the cursors.
-	Instant time.Time
+	Instant time.Time `json:"instant,omitzero"`
 	// OwnUsers are users of the standby that the primary's do not replace. PrimaryUsers are those that count as copied:
 	// they are deleted if the primary lacks them.
-	OwnUsers, PrimaryUsers []string
+	OwnUsers     []string `json:"ownUsers,omitempty"`
+	PrimaryUsers []string `json:"primaryUsers,omitempty"`
 }
 
 // State is the progress of replication. It is stored in the standby, so that any of its nodes can continue.
@@ -68,6 +69,11 @@ type State struct {
 	// Held is set once no shard deletes expired data. Promoted ends replication for this Link.Since.
 	Held     bool `json:"held,omitempty"`
 	Promoted bool `json:"promoted,omitempty"`
+	// Handover is set if a switchover has promoted the cluster. Freeze is [Frozen.Freeze] while it is a frozen primary.
+	Handover *Handover `json:"handover,omitempty"`
+	Freeze   uint64    `json:"freeze,omitempty"`
+	// Next is set while the cluster is being demoted.
+	Next *nextLink `json:"next,omitempty"`
 
 	Catalog appliedCatalog `json:"catalog,omitzero"`
 	// CodeMissing is set if changes of scripts and functions were left out.
@@ -161,6 +167,9 @@ func (s *State) adopt(link Link, origin *Origin) error {
 	case s.Promoted && s.Continues(link):
 		return nil
 	case !s.Continues(link): // clients may have written here
+		if s.Next != nil && s.Next.Follow == link.Follow {
+			origin = &s.Next.Origin
+		}
 		*s = State{
 			Version: s.Version, Staging: s.Staging, Primary: origin.Primary, Cursors: origin.Cursors,
 			Point:   Point{Instant: origin.Instant, Until: origin.Instant},

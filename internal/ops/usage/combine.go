@@ -31,6 +31,8 @@ type Survey struct {
 	// still copies it. FollowProblem is why it does not go on; empty: it does.
 	FollowedUntil time.Time
 	FollowProblem string
+	// FollowLeftOut says what a standby does not replicate, and why.
+	FollowLeftOut string
 }
 
 // Unarchived says that the archive lacks changes of shards that a node leads.

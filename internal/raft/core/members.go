@@ -166,7 +166,7 @@ func (c *Core) locate() {
 		wanted.Split, wanted.MaxValueBytes = splits[s.ID], c.clusterMap.Settings.MaxValueBytes
 		wanted.FeatureLevel = c.clusterMap.FeatureLevel
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds
-		wanted.Limits = limits
+		wanted.Limits, wanted.Journals = limits, c.clusterMap.Settings.Feed
 		wanted.Closed = c.clusterMap.Settings.Closed()
 		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s), c.clusterMap.Epoch
 		m.SetMembers(wanted)

@@ -80,7 +80,7 @@ func (r *Replica) propose() error {
 		r.evaluator.FeatureLevel = r.members.target.FeatureLevel
 	}
 	r.evaluator.Events, r.evaluator.Feeds = r.members.target.Events, r.members.target.Feeds
-	r.evaluator.SplitAt = 0
+	r.evaluator.SplitAt, r.evaluator.Journals = 0, r.members.target.Journals
 	if r.wantsSplit() {
 		r.evaluator.SplitAt = r.members.target.Split.At
 	}

@@ -44,6 +44,8 @@ type Members struct {
 	Events keyevent.Classes
 	// Feeds are the streams that the cluster fills with changes.
 	Feeds []command.FeedStream
+	// Journals is set if the change feed needs the edits of lists and streams.
+	Journals bool
 	// Limits are the limits on databases; nil: there are none.
 	Limits *placement.DatabaseLimits
 	// Closed is set if the cluster takes no writes of clients.

@@ -21,6 +21,7 @@ type List struct {
 	// size is the number of elements, and first and last are their outermost positions, in a list with parts.
 	size        int
 	first, last position
+	journal     *Journal // nil for a list that was packed: its head has all elements
 }
 
 // End is one of the two ends of a list.
@@ -57,7 +58,7 @@ func OpenList(store Store) *List {
 		l.first, head = readPosition(head)
 		l.last, head = readPosition(head)
 		l.size, l.parts = store.Size(), NewCounted(store, listFirstPart, head)
-		l.parts.ends = l
+		l.parts.ends, l.journal = l, JournalOf(store)
 		return l
 	}
 	size := store.Size()
@@ -121,6 +122,7 @@ func (l *List) Len() int {
 func (l *List) Push(at End, elements ...[]byte) {
 	switch {
 	case l.parts != nil:
+		l.journal.pushed(at, elements)
 		for _, element := range elements {
 			l.pushPart(at, element)
 		}
@@ -138,6 +140,7 @@ func (l *List) Pop(at End, n int) [][]byte {
 		return nil
 	}
 	if l.parts != nil {
+		l.journal.popped(at, n)
 		return l.popParts(at, n)
 	}
 	if at == Left {
@@ -170,12 +173,29 @@ func (l *List) Set(index int, element []byte) {
 		return
 	}
 	if key, old := l.partAt(index); key != nil {
+		l.journal.replaced(index, element)
 		l.parts.Replace(key, old, element)
 	}
 }
 
-// Insert adds an element before the one at an index, or at the end if index is Len.
-func (l *List) Insert(index int, element []byte) {
+// InsertBeside adds an element on one side of the first one that equals pivot, and reports whether there is one.
+func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
+	index := 0
+	l.Ascend(0, func(other []byte) bool {
+		if found = bytes.Equal(other, pivot); !found || side == Right {
+			index++
+		}
+		return !found
+	})
+	if found {
+		l.journal.inserted(side, pivot, element)
+		l.insert(index, element)
+	}
+	return found
+}
+
+// insert adds an element before the one at an index, or at the end if index is Len.
+func (l *List) insert(index int, element []byte) {
 	switch {
 	case l.parts == nil:
 		l.packed = slices.Insert(l.packed, index, element)
@@ -225,7 +245,9 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 // Remove removes up to n elements that equal element, starting at an end, and returns how many it removed.
 func (l *List) Remove(from End, element []byte, n int) int {
 	if l.parts != nil {
-		return l.removeParts(from, element, n)
+		n = l.removeParts(from, element, n)
+		l.journal.removed(from, element, n)
+		return n
 	}
 	size := len(l.packed)
 	equal := func(other []byte) bool {

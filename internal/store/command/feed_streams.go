@@ -77,7 +77,7 @@ func parseFeedStream(text string) (FeedStream, error) {
 				wrong = err.Error()
 			}
 		case !known:
-			wrong = "there are prefix, database, type, values and keep"
+			wrong = "there are prefix, database, type, values, applied and keep"
 		}
 		if wrong != "" {
 			return FeedStream{}, fmt.Errorf("parameter %.40q of the stream %q: %s", name, key, wrong)
@@ -125,6 +125,10 @@ func (q *ChangesQuery) Set(name, value string) (known bool, wrong string) {
 		}
 	case "values":
 		if q.Values = value == "true"; !q.Values && value != "false" {
+			wrong = "it is neither true nor false"
+		}
+	case "applied":
+		if q.Applied = value == "true"; !q.Applied && value != "false" {
 			wrong = "it is neither true nor false"
 		}
 	default:

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/katakv/katakv"
@@ -270,20 +269,13 @@ func listInsert(tx Tx, args [][]byte) Reply {
 		if l.Len() == 0 {
 			return IntReply(0)
 		}
-		index, found := 0, false
-		l.Ascend(0, func(element []byte) bool {
-			if found = bytes.Equal(element, args[3]); !found {
-				index++
-			}
-			return !found
-		})
-		if !found {
+		side := collection.Left
+		if equalFold(args[2], "after") {
+			side = collection.Right
+		}
+		if !l.InsertBeside(side, args[3], args[4]) {
 			return IntReply(-1)
 		}
-		if equalFold(args[2], "after") {
-			index++
-		}
-		l.Insert(index, args[4])
 		l.Save()
 		tx.Event(keyevent.List, "linsert", args[1])
 		return IntReply(int64(l.Len()))

@@ -2,10 +2,12 @@ package command
 
 import (
 	"encoding/binary"
+	"math"
 	"strconv"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 )
 
 // ChangesLevel is the feature level that introduced [ChangesQuery].
@@ -13,6 +15,15 @@ const ChangesLevel katakv.FeatureLevel = 9
 
 // TimelineLevel is the feature level that introduced the timelines of a shard's log.
 const TimelineLevel katakv.FeatureLevel = 11
+
+// AnnotationLevel is the feature level that introduced [KeyChange.CrossShard] and [KeyChange.Edits].
+const AnnotationLevel katakv.FeatureLevel = 11
+
+// CrossShard identifies a transaction that has write commands for several shards. The zero value stands for none.
+type CrossShard struct {
+	ID     TransactionID
+	Shards int
+}
 
 // KeyEffect says what a [KeyChange] did.
 type KeyEffect uint8
@@ -28,16 +39,26 @@ const (
 	// ShardSplit means that the shard has given some of its slots to Child. Their further changes are in that shard's
 	// history, from the next index on.
 	ShardSplit
+	// PartApplied follows a shard's changes of a cross-shard transaction, also if there are none.
+	PartApplied
 	keyEffectCount
 )
+
+// Event returns the name of the effect in change feeds, which leave out splits.
+func (e KeyEffect) Event() string {
+	return [...]string{
+		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed", PartApplied: "applied",
+	}[e]
+}
 
 // KeyChange is what a log entry did to one key, or to all keys of a database.
 type KeyChange struct {
 	Effect KeyEffect
 	// Index is that of the log entry. Changes of one entry took effect together.
-	Index    katakv.Index
-	Database uint8 // an internal number: see package slot
-	Key      []byte
+	Index      katakv.Index
+	Database   uint8 // an internal number: see package slot
+	Key        []byte
+	CrossShard CrossShard
 
 	// Revision, Type, Size and ExpireAt are those of a key that was set, as in [KeyInfo].
 	Revision katakv.Revision
@@ -54,6 +75,10 @@ type KeyChange struct {
 	// Partly says that Elements are all that has changed of a large hash, set or sorted set, besides its expiry.
 	Partly   bool
 	Elements []ElementChange
+	// HasEdits says that Edits are all that has changed of a list or stream, besides its expiry. The query must ask for
+	// Elements and Dumps.
+	HasEdits bool
+	Edits    collection.Edits
 
 	Slots slot.Range // with KeysFlushed
 	Child katakv.ShardID
@@ -92,6 +117,8 @@ type ChangesQuery struct {
 	Elements bool
 	// Dumps asks for the values of short strings and small collections as DUMP returns them.
 	Dumps bool
+	// Applied asks for the changes with the effect PartApplied, whatever keys are wanted.
+	Applied bool
 	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
 	// [StandbyLevel]. The page's Changes then hold what kv.EachEntry reads.
 	Entries bool
@@ -102,8 +129,8 @@ const AllDatabases = 0xff
 
 // Wants reports whether a change is one of those that the query asks for.
 func (q *ChangesQuery) Wants(c *KeyChange) bool {
-	if c.Effect == ShardSplit {
-		return true
+	if c.Effect == ShardSplit || c.Effect == PartApplied {
+		return c.Effect == ShardSplit || q.Applied
 	}
 	ofType := c.Effect != KeySet || q.Type == TypeNone || q.Type == c.Type
 	return ofType && (q.Database == AllDatabases || q.Database == c.Database%slot.Single) &&
@@ -117,6 +144,7 @@ const (
 	queryDumps
 	queryLocate
 	queryEntries
+	queryApplied
 )
 
 // Operation returns the query as an operation.
@@ -124,7 +152,7 @@ func (q *ChangesQuery) Operation() Operation {
 	values := uint64(0)
 	for flag, wanted := range map[uint64]bool{
 		queryValues: q.Values, queryElements: q.Elements, queryDumps: q.Dumps, queryLocate: q.Locate,
-		queryEntries: q.Entries,
+		queryEntries: q.Entries, queryApplied: q.Applied,
 	} {
 		if wanted {
 			values |= flag
@@ -174,7 +202,7 @@ func readChanges(tx Tx, args [][]byte) Reply {
 		Shard: katakv.ShardID(n[1]), From: katakv.Index(n[2]), MaxBytes: int(n[3]), Database: uint8(n[4]),
 		Type: Type(n[5]), Values: n[6]&queryValues != 0, Elements: n[6]&queryElements != 0,
 		Dumps: n[6]&queryDumps != 0, Locate: n[6]&queryLocate != 0, Prefix: args[7],
-		Entries:   n[6]&queryEntries != 0,
+		Entries: n[6]&queryEntries != 0, Applied: n[6]&queryApplied != 0,
 		Timelines: len(args) > argTimeline, Timeline: katakv.TimelineID(n[argTimeline]),
 	})
 }
@@ -228,11 +256,12 @@ func (r *Reply) ChangesPage() (ChangesPage, error) {
 
 // KeyChanges holds encoded changes, in order:
 //
-//	effect, database, index (uvarint)
+//	effect, database, index; with 0x80 added to the effect, then the transaction's node, number and shards
 //	KeySet:      key, revision, type, size, expiry, and then 0, or
 //	             1: value
 //	             2: number of elements that changed, and for each: name, 1 if it was deleted, else 0, value, expiry
 //	             3: value as by DUMP
+//	             4: edits
 //	KeysFlushed: first and last slot
 //	ShardSplit:  child
 //	others:      key
@@ -242,7 +271,14 @@ type KeyChanges []byte
 
 // Append returns the changes with another one.
 func (l KeyChanges) Append(c *KeyChange) KeyChanges {
+	start := len(l)
 	l = binary.AppendUvarint(append(l, byte(c.Effect), c.Database), uint64(c.Index))
+	if x := c.CrossShard; x.Shards > 0 {
+		l[start] |= hasCrossShard
+		for _, n := range [...]uint64{uint64(x.ID.Node), x.ID.Number, uint64(x.Shards)} {
+			l = binary.AppendUvarint(l, n)
+		}
+	}
 	switch c.Effect {
 	case KeySet:
 		l = binary.AppendUvarint(appendBytes(l, c.Key), uint64(c.Revision))
@@ -253,6 +289,8 @@ func (l KeyChanges) Append(c *KeyChange) KeyChanges {
 			return appendBytes(append(l, hasDump), c.Dump)
 		case c.HasValue:
 			return appendBytes(append(l, hasValue), c.Value)
+		case c.HasEdits:
+			return appendBytes(append(l, hasEdits), c.Edits)
 		case c.Partly:
 			return l.appendElements(c.Elements)
 		}
@@ -271,7 +309,10 @@ const (
 	hasValue = iota + 1
 	hasElements
 	hasDump
+	hasEdits
 )
+
+const hasCrossShard = 0x80
 
 func (l KeyChanges) appendElements(elements []ElementChange) KeyChanges {
 	l = binary.AppendUvarint(append(l, hasElements), uint64(len(elements)))
@@ -305,53 +346,53 @@ func (l KeyChanges) Each(visit func(*KeyChange) bool) error {
 
 // Next returns the first change, which aliases the list, and the rest. Errors wrap [ErrMalformed].
 func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
-	if len(l) < 2 || l[0] == 0 || l[0] >= byte(keyEffectCount) {
+	if len(l) < 2 || l[0]&^hasCrossShard == 0 || l[0]&^hasCrossShard >= byte(keyEffectCount) {
 		return c, nil, malformed("change in %d bytes", len(l))
 	}
-	c.Effect, c.Database = KeyEffect(l[0]), l[1]
-	data, whole := []byte(l[2:]), true
-	next := func(limit uint64) (n uint64) {
-		ok := false
-		n, data, ok = takeUvarint(data)
-		whole = whole && ok && n <= limit
-		return n
+	c.Effect, c.Database = KeyEffect(l[0]&^hasCrossShard), l[1]
+	d := patchDecoder{data: l[2:]}
+	c.Index = katakv.Index(d.number(math.MaxInt64))
+	if l[0]&hasCrossShard != 0 {
+		c.CrossShard.ID = TransactionID{katakv.NodeID(d.number(math.MaxUint64)), d.number(math.MaxUint64)}
+		c.CrossShard.Shards = int(d.number(katakv.SlotCount))
 	}
-	text := func() (b []byte) {
-		ok := false
-		b, data, ok = takeBytes(data, katakv.MaxValueBytes)
-		whole = whole && ok
-		return b
-	}
-	const most = 1<<63 - 1
-	c.Index = katakv.Index(next(most))
 	switch c.Effect {
 	case KeySet:
-		c.Key, c.Revision = text(), katakv.Revision(next(1<<64-1))
-		c.Type, c.Size, c.ExpireAt = Type(next(uint64(TypeStream))), int(next(most)), int64(next(most))
-		switch next(hasDump) {
-		case hasDump:
-			c.Dump = text()
-		case hasValue:
-			c.Value, c.HasValue = text(), true
-		case hasElements:
-			c.Partly = true
-			for n := next(uint64(len(data))); n > 0 && whole; n-- {
-				e := ElementChange{Name: text(), Deleted: next(1) == 1}
-				if !e.Deleted {
-					e.Value, e.ExpireAt = text(), int64(next(most))
-				}
-				c.Elements = append(c.Elements, e)
-			}
-		}
+		c.takeSet(&d)
 	case KeysFlushed:
-		c.Slots.First, c.Slots.Last = katakv.Slot(next(katakv.SlotCount-1)), katakv.Slot(next(katakv.SlotCount-1))
+		c.Slots.First = katakv.Slot(d.number(katakv.SlotCount - 1))
+		c.Slots.Last = katakv.Slot(d.number(katakv.SlotCount - 1))
 	case ShardSplit:
-		c.Child = katakv.ShardID(next(1<<64 - 1))
+		c.Child = katakv.ShardID(d.number(math.MaxUint64))
 	default:
-		c.Key = text()
+		c.Key = d.bytes(katakv.MaxValueBytes)
 	}
-	if !whole {
+	if d.failed {
 		return c, nil, malformed("change that is cut short")
 	}
-	return c, data, nil
+	return c, d.data, nil
+}
+
+// takeSet decodes the rest of a change with the effect KeySet.
+func (c *KeyChange) takeSet(d *patchDecoder) {
+	text := func() []byte { return d.bytes(katakv.MaxValueBytes) }
+	c.Key, c.Revision, c.Type = text(), katakv.Revision(d.number(math.MaxUint64)), Type(d.number(uint64(TypeStream)))
+	c.Size, c.ExpireAt = int(d.number(math.MaxInt64)), int64(d.number(math.MaxInt64))
+	switch d.number(hasEdits) {
+	case hasDump:
+		c.Dump = text()
+	case hasValue:
+		c.Value, c.HasValue = text(), true
+	case hasEdits:
+		c.Edits, c.HasEdits = text(), true
+	case hasElements:
+		c.Partly = true
+		for n := d.number(uint64(len(d.data))); n > 0 && !d.failed; n-- {
+			e := ElementChange{Name: text(), Deleted: d.number(1) == 1}
+			if !e.Deleted {
+				e.Value, e.ExpireAt = text(), int64(d.number(math.MaxInt64))
+			}
+			c.Elements = append(c.Elements, e)
+		}
+	}
 }

@@ -44,6 +44,9 @@ type Part struct {
 	// each part, including the anchor, in the anchor's part. In others it is empty.
 	Anchor katakv.Slot
 	Slots  []katakv.Slot
+	// Writers is the number of parts with write commands, in each of them, if change feeds are to link these parts.
+	// Otherwise it is zero. It needs [AnnotationLevel].
+	Writers int
 	// Once is the request id of the whole transaction; nil: it has none. With one, the keys of each command are in
 	// one slot, which remembers its reply.
 	Once *Once
@@ -84,7 +87,7 @@ const allowOOMMark = 200
 //
 // The head is binary, all numbers are uvarints:
 //
-//	node  number  repeats  anchor  retention in ms  length and bytes of the request id  { slot }
+//	node  number  repeats  anchor  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
 const partHead = 2 // position of the head
@@ -110,6 +113,11 @@ func (p *Part) Operation() Operation {
 		args = append(append(args, number(database), number(uint64(len(c.Args)))), c.Args...)
 	}
 	return Operation{Spec: partSpec, Args: args, ScriptRules: p.ScriptRules}
+}
+
+// WritesKeys reports whether a command of a part may change a key, and not only what the shard keeps for a coordinator.
+func (op *Operation) WritesKeys() bool {
+	return op.Writes() && op.Spec.Name != unreserveName && op.Spec.Name != "rememberreply"
 }
 
 // Fits reports whether the operation of the part has so few arguments that nodes can decode it.
@@ -138,6 +146,9 @@ func (p *Part) appendHead(dst []byte) []byte {
 	for _, s := range p.Slots {
 		dst = binary.AppendUvarint(dst, uint64(s))
 	}
+	if p.Writers > 0 {
+		dst = binary.AppendUvarint(dst, uint64(katakv.SlotCount+p.Writers))
+	}
 	return dst
 }
 
@@ -161,10 +172,14 @@ func (p *Part) takeHead(data []byte) bool {
 	}
 	for len(data) > 0 {
 		var s uint64
-		if s, data, ok = takeUvarint(data); !ok || s >= katakv.SlotCount {
+		if s, data, ok = takeUvarint(data); !ok || s == katakv.SlotCount || s > 2*katakv.SlotCount || p.Writers > 0 {
 			return false
 		}
-		p.Slots = append(p.Slots, katakv.Slot(s))
+		if s < katakv.SlotCount {
+			p.Slots = append(p.Slots, katakv.Slot(s))
+		} else {
+			p.Writers = int(s - katakv.SlotCount)
+		}
 	}
 	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 )
 
 // PatchLevel is the feature level that introduced key patches, fetches, [Operation.AnySlot] and the time limits of
@@ -31,6 +32,9 @@ type Patch struct {
 	Head     []byte
 	// Parts are applied in order.
 	Parts []PartChange
+	// Edits describe the same PatchUpdate of a list or stream for the change feed, if HasEdits is set.
+	Edits    collection.Edits
+	HasEdits bool
 
 	// Renames are those of a PatchRename. All keys are in one slot.
 	Renames []Rename

@@ -13,9 +13,16 @@ import (
 // in front:
 //
 //	body:             kind  number of events  { class  name }  rest
-//	replace, update:  type  long  size  expireAt  head  { kind of change  name  [value or end of range] }
+//	replace, update:  type  form  size  expireAt  head  [edits]  { kind of change  name  [value or end of range] }
 //	rename:           { from  to }
 //	flush:            first slot  last slot
+
+// The forms of a value in an encoded patch.
+const (
+	patchPlain = iota
+	patchLong
+	patchEdited
+)
 
 // Append appends the encoded patch to dst.
 func (p *Patch) Append(dst []byte) []byte {
@@ -25,7 +32,7 @@ func (p *Patch) Append(dst []byte) []byte {
 // Bytes returns the approximate size of the encoded patch.
 func (p *Patch) Bytes() int {
 	const header, perItem = 32, 8
-	n := header + len(p.Key) + len(p.Head)
+	n := header + len(p.Key) + len(p.Head) + len(p.Edits)
 	for i := range p.Parts {
 		n += perItem + len(p.Parts[i].Name) + len(p.Parts[i].Value)
 	}
@@ -57,12 +64,17 @@ func (p *Patch) appendBody(dst []byte) []byte {
 }
 
 func (p *Patch) appendValue(dst []byte) []byte {
-	long := byte(0)
+	form := byte(patchPlain)
 	if p.Long {
-		long = 1
+		form = patchLong
+	} else if p.HasEdits {
+		form = patchEdited
 	}
-	dst = binary.AppendUvarint(append(dst, byte(p.Type), long), uint64(p.Size))
+	dst = binary.AppendUvarint(append(dst, byte(p.Type), form), uint64(p.Size))
 	dst = appendBytes(binary.AppendUvarint(dst, uint64(p.ExpireAt)), p.Head)
+	if form == patchEdited {
+		dst = appendBytes(dst, p.Edits)
+	}
 	for i := range p.Parts {
 		c := &p.Parts[i]
 		if dst = appendBytes(append(dst, byte(c.Kind)), c.Name); c.Kind != PartDelete {
@@ -107,9 +119,13 @@ func (p *Patch) takeBody(body []byte) bool {
 }
 
 func (p *Patch) takeValue(d *patchDecoder) bool {
-	p.Type, p.Long = Type(d.number(uint64(TypeStream))), d.number(1) == 1
+	p.Type = Type(d.number(uint64(TypeStream)))
+	form := d.number(patchEdited)
 	p.Size, p.ExpireAt = int(d.number(math.MaxUint32)), int64(d.number(math.MaxInt64))
 	p.Head = d.bytes(katakv.MaxEntryBytes)
+	if p.Long, p.HasEdits = form == patchLong, form == patchEdited; p.HasEdits {
+		p.Edits = d.bytes(katakv.MaxEntryBytes)
+	}
 	for len(d.data) > 0 {
 		c := PartChange{Kind: PartChangeKind(d.number(uint64(PartDeleteRange))), Name: d.bytes(katakv.MaxEntryBytes)}
 		if c.Kind != PartDelete {

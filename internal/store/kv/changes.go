@@ -41,30 +41,51 @@ func changesOf(
 		visit(&command.KeyChange{Effect: command.ShardSplit, Index: index, Child: s.Child})
 		return nil
 	}
-	expired, err := expiredIn(&e)
-	if err != nil {
+	d := describer{index: index, time: e.stamp.Time, query: q}
+	if d.expired, err = expiredIn(&e); err != nil {
 		return err
 	}
-	var parts partsWritten
+	if d.annotations, err = decodeAnnotations(e.annotations); err != nil {
+		return err
+	}
 	if q.Elements {
-		if parts, err = partsIn(&e); err != nil {
+		if d.parts, err = partsIn(&e); err != nil {
 			return err
 		}
 	}
-	for data := e.data; len(data) > 0; {
-		kind, key, value, rest, err := takeEffect(data)
+	if q.Elements && q.Dumps {
+		d.edits = d.annotations.byValue()
+	}
+	return d.each(e.data, visit)
+}
+
+// describer turns the effects of one entry into changes of keys.
+type describer struct {
+	index       katakv.Index
+	time        int64
+	query       *command.ChangesQuery
+	expired     map[string]bool
+	annotations annotations
+	parts       partsWritten
+	edits       editsByValue
+}
+
+func (d *describer) each(effects []byte, visit func(*command.KeyChange)) error {
+	for at := (effectCount{}); len(effects) > 0; {
+		kind, key, value, rest, err := takeEffect(effects)
 		if err != nil {
 			return err
 		}
-		data = rest
-		if key[0] != prefixRecord && key[0] != prefixRecord-capital {
+		effects = rest
+		part := d.annotations.partOf(&at, kind, key)
+		if !isRecordKey(key) {
 			continue
 		}
+		c := command.KeyChange{Effect: command.KeyDeleted, Index: d.index, CrossShard: part}
 		if kind == effectDeleteRange {
-			flushedBy(index, key, value, visit)
+			flushedBy(c, key, value, visit)
 			continue
 		}
-		c := command.KeyChange{Effect: command.KeyDeleted, Index: index}
 		if c.Database, c.Key, err = splitAnyRecordKey(key); err != nil {
 			return err
 		}
@@ -72,21 +93,33 @@ func changesOf(
 		case slot.Internal(c.Database), command.IsStaging(c.Key):
 			continue
 		case kind == effectPut:
-			r, err := describeRecord(&c, value, e.stamp.Time)
-			if err != nil {
+			if err := d.describe(&c, value); err != nil {
 				return err
 			}
-			if c.Effect == command.KeySet && q.Elements {
-				parts.describe(&c, &r)
-			}
-			if c.Effect == command.KeySet && q.Dumps && q.Wants(&c) {
-				c.Dump = dumpOf(&r, e.stamp.Time)
-			}
-		case expired[string(expiredKey(nil, c.Database, c.Key))]:
+		case d.expired[string(expiredKey(nil, c.Database, c.Key))]:
 			c.Effect = command.KeyExpired
 		}
 		visit(&c)
 	}
+	for _, p := range d.annotations.parts {
+		visit(&command.KeyChange{Effect: command.PartApplied, Index: d.index, CrossShard: p.CrossShard})
+	}
+	return nil
+}
+
+// describe adds what the query asks for to a change that has written a record.
+func (d *describer) describe(c *command.KeyChange, data []byte) error {
+	r, err := describeRecord(c, data, d.time)
+	if err != nil || c.Effect != command.KeySet || !d.query.Wants(c) {
+		return err
+	}
+	if d.query.Elements {
+		d.parts.describe(c, &r)
+	}
+	if d.query.Dumps {
+		c.Dump = dumpOf(&r, d.time)
+	}
+	c.Edits, c.HasEdits = d.edits.take(d.index, c.Database, c.Key, &r)
 	return nil
 }
 
@@ -161,8 +194,8 @@ func dumpOf(r *record, now int64) []byte {
 }
 
 // flushedBy calls visit for each database whose records lie in a range that was deleted.
-func flushedBy(index katakv.Index, start, end []byte, visit func(*command.KeyChange)) {
-	c := command.KeyChange{Effect: command.KeysFlushed, Index: index}
+func flushedBy(c command.KeyChange, start, end []byte, visit func(*command.KeyChange)) {
+	c.Effect = command.KeysFlushed
 	if start[0] == prefixRecord {
 		c.Slots = slot.Range{
 			First: katakv.Slot(binary.BigEndian.Uint16(start[1:])),

@@ -55,6 +55,8 @@ type elements struct {
 	// looking is set if the elements are read only to see whether they have expired. Damage is then only recorded in
 	// damaged: the next command that uses them reports it.
 	looking, damaged bool
+	// journal has the edits since the last Set; nil: nobody records them.
+	journal *collection.Journal
 }
 
 // Collection implements [command.Tx].
@@ -214,6 +216,7 @@ func (c *elements) Set(size int, head []byte) {
 	if nextField(&old.record) != nextField(&r) {
 		t.noteFields(c.key, &r)
 	}
+	t.annotateEdits(c.key, &r, c.journal)
 	c.record = r
 }
 

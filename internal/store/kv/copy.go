@@ -139,6 +139,7 @@ func (t *tx) attach(key []byte, r record) katakv.Revision {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, r.revision = found{}, t.writer.revision()
+	t.annotateEdits(key, &r, nil)
 	t.putRecord(key, r)
 	return r.revision
 }

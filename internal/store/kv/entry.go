@@ -18,7 +18,8 @@ import (
 //	+---------+-------+-------+-----------------+---------------+--------------------+----------+------------+
 //
 //	memory:  remembered, sweep at, sweep slot (uvarints): the new values of these fields of the Meta;
-//	         with flag 32 then the new number of records of transactions (uvarint)
+//	         with flag 32 then the new number of records of transactions (uvarint);
+//	         with flag 64 then the length (uvarint) and bytes of the [annotations]
 //	effect:  1 (put)           key value
 //	         2 (delete)        key
 //	         3 (delete range)  first key, end key (exclusive)
@@ -46,6 +47,8 @@ const (
 	entryHistory = 16
 	// entryTransactions needs command.PartsLevel.
 	entryTransactions = 32
+	// entryAnnotated needs command.AnnotationLevel.
+	entryAnnotated = 64
 
 	// maxStamp limits clocks that are read. It is far beyond any date, and sums with it do not overflow.
 	maxStamp = 1 << 60
@@ -75,6 +78,7 @@ type entry struct {
 	memory memory
 	// transactions is the new value of [Meta.Transactions], with entryTransactions.
 	transactions int64
+	annotations  []byte // with entryAnnotated
 	data         []byte
 }
 
@@ -93,6 +97,9 @@ func appendEntryHead(dst []byte, e *entry) []byte {
 	if e.flags&entryTransactions != 0 {
 		dst = binary.AppendUvarint(dst, uint64(e.transactions))
 	}
+	if e.flags&entryAnnotated != 0 {
+		dst = append(binary.AppendUvarint(dst, uint64(len(e.annotations))), e.annotations...)
+	}
 	return dst
 }
 
@@ -106,7 +113,7 @@ func takeEntryHead(data []byte) (e entry, err error) {
 		return e, err
 	}
 	e.level, e.flags = data[1], data[2]
-	if e.flags&^(entrySlots|entryMemory|entryAudit|entrySplit|entryHistory|entryTransactions) != 0 {
+	if e.flags&^(entrySlots|entryMemory|entryAudit|entrySplit|entryHistory|entryTransactions|entryAnnotated) != 0 {
 		return e, fmt.Errorf("entry with flags %#x", e.flags)
 	}
 	r := reader{data: data[3:]}
@@ -124,6 +131,9 @@ func takeEntryHead(data []byte) (e entry, err error) {
 	}
 	if e.flags&entryTransactions != 0 {
 		e.transactions = int64(r.uvarint(maxStamp))
+	}
+	if e.flags&entryAnnotated != 0 {
+		e.annotations = r.bytes()
 	}
 	if e.data = r.data; r.failed {
 		return e, fmt.Errorf("entry of %d bytes whose head is cut short", len(data))

@@ -63,6 +63,8 @@ type Evaluator struct {
 	Events keyevent.Classes
 	// Feeds are the streams that the cluster fills with changes, and that clients only read.
 	Feeds []command.FeedStream
+	// Journals makes entries and patches carry the edits of lists and streams, for the change feed.
+	Journals bool
 	// Awaited are the keys for which clients wait; nil: there are none. See [Evaluator.Changed].
 	Awaited Awaited
 	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.
@@ -257,7 +259,10 @@ func (e *Evaluator) Entry() ([]byte, error) {
 			return nil, e.tx.failure
 		}
 	}
-	data := appendEntryHead(make([]byte, 0, d.bytes+d.expired.size()+entryHeadBytes), &head)
+	if head.annotations = new(e.finalAnnotations()).encode(); head.annotations != nil {
+		head.flags, head.level = head.flags|entryAnnotated, max(head.level, byte(command.AnnotationLevel))
+	}
+	data := appendEntryHead(make([]byte, 0, len(head.annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)
 	return d.expired.appendTo(d.appendTo(data)), nil
 }
 

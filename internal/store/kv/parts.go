@@ -149,6 +149,10 @@ func (t *tx) logPart(p *command.Part, logged *loggedPart, changed int) {
 		logged.changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
+	if p.Writers > 1 {
+		logged.changes++ // change feeds count the part, even if it changes nothing
+		d.level = max(d.level, byte(command.AnnotationLevel))
+	}
 	if changed+partsReserve > maxChangeBytes {
 		t.refuse(errLargeTransaction)
 		return
@@ -169,7 +173,8 @@ func (t *tx) endPart(s katakv.Slot, id command.TransactionID, logged *loggedPart
 			t.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
 			return
 		}
-		replies := t.replayPart(op, p, logged)
+		var replies []command.Reply
+		e.annotatePart(p, func() { replies = t.replayPart(op, p, logged) })
 		if t.refusal != nil {
 			return
 		}

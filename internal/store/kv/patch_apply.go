@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -64,6 +65,7 @@ func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 		r.payload = longRecord(r.revision, r.creation, r.size).payload
 	}
 	t.last = found{}
+	t.annotateEdits(p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
 	if r.expireAt == was.expireAt && r.mayHaveParts() == was.mayHaveParts() && nextField(&r) == nextField(&was) {
 		t.putRecordOnly(p.Key, r)
 		return r.revision

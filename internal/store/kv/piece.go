@@ -45,6 +45,7 @@ func (t *tx) AddPiece(key []byte, p *command.Piece, expireAt int64) {
 	}
 	if p.Last {
 		r.expireAt = expireAt
+		t.annotateEdits(key, &r, nil)
 		t.putRecord(key, r)
 		return
 	}

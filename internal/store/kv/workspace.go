@@ -44,6 +44,8 @@ type WorkspaceLimits struct {
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Below [command.PatchLevel], keys are read and written whole.
 	FeatureLevel katakv.FeatureLevel
+	// Journals is [Evaluator.Journals].
+	Journals bool
 	// Full makes commands see their database as full.
 	Full bool
 	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
@@ -130,7 +132,7 @@ func NewWorkspace(seed uint64, limits WorkspaceLimits) *Workspace {
 	e := NewEvaluator(workspaceReader{w}, &ShardState{meta: Meta{Slots: &all}})
 	e.workspace, e.MaxValueBytes, e.FeatureLevel = w, limits.MaxValueBytes, limits.FeatureLevel
 	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
-	w.evaluator = e
+	w.evaluator, e.Journals = e, limits.Journals
 	w.Reset()
 	return w
 }

@@ -83,6 +83,7 @@ func (w *Workspace) patches() ([]command.Patch, []writtenRecord, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	w.evaluator.addEdits(patches, records)
 	byKey := make(map[UsedKey]*command.Patch, len(records))
 	for i := len(patches) - len(records); i < len(patches); i++ {
 		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]

@@ -38,6 +38,9 @@ type writes struct {
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks
+	// sealed is the length of list after the last annotated part. Records below it are not replaced.
+	sealed      int
+	annotations annotations
 }
 
 // index maps keys to the positions of their writes, for the first upTo writes. It is empty until the first look-up.
@@ -81,6 +84,7 @@ func (w *writes) clear() {
 	clear(w.records)
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
+	w.sealed, w.annotations = 0, annotations{}
 	w.settle()
 }
 
@@ -213,7 +217,7 @@ func (w *writes) put(next write) {
 	w.changes++
 	w.noteChanged(next.key)
 	if w.indexOf(next.key).upTo > 0 && next.effect != effectDeleteRange {
-		if at, ok := w.find(next.key); ok {
+		if at, ok := w.find(next.key); ok && (at >= w.sealed || !isRecordKey(next.key)) {
 			if at < w.kept {
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}

@@ -180,6 +180,7 @@ func after(prefix []byte) []byte {
 
 // CreateConsumer creates a consumer. There must be none with that name.
 func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
+	g.stream.journal.group("CREATECONSUMER", g, name)
 	c := &g.consumers
 	c.highest++
 	c.count++
@@ -205,6 +206,7 @@ func (g *Group) nameConsumer(c *Consumer) {
 
 // DeleteConsumer deletes a consumer with its pending entries, and returns how many it had.
 func (g *Group) DeleteConsumer(c *Consumer) int {
+	g.stream.journal.group("DELCONSUMER", g, c.Name)
 	pending := c.pending
 	g.deletePendingOf(c)
 	if at, found := g.consumers.find(c.number); found {

@@ -45,6 +45,7 @@ func (s *Stream) remove(id ID) bool {
 		return false
 	}
 	s.size--
+	s.journal.deleted(id)
 	if id == s.first {
 		s.first = s.after(id)
 	}
@@ -92,6 +93,7 @@ func (s *Stream) SetLastID(id ID) {
 		}
 	}
 	s.last, s.exists = id, true
+	s.journal.Abandon()
 }
 
 // SetMaxDeletedID sets the id that MaxDeletedID returns.

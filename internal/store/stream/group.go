@@ -39,6 +39,7 @@ type Group struct {
 	consumers consumers
 	pending   pending
 	stored    []byte // the value of the group's part
+	journaled groupPosition
 }
 
 const (
@@ -153,6 +154,7 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	g := &Group{Name: bytes.Clone(name), LastID: last, EntriesRead: entriesRead, stream: s, number: number}
 	s.opened = slices.Insert(s.opened, at, g)
 	s.groups++
+	s.journal.positioned("CREATE", g)
 	return g
 }
 
@@ -171,6 +173,7 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	at, _ := s.findGroup(name)
 	s.opened = slices.Delete(s.opened, at, at+1)
 	s.groups--
+	s.journal.group("DESTROY", g)
 	return true
 }
 
@@ -181,6 +184,7 @@ func (s *Stream) readGroup(value []byte) *Group {
 	g := &Group{Name: r.text(), stream: s, number: r.uvarint(), stored: value}
 	g.LastID = ID{r.uvarint(), r.uvarint()}
 	g.EntriesRead = int64(r.uvarint()) - 1
+	g.journaled = groupPosition{g.LastID, g.EntriesRead}
 	g.consumers.read(&r, flags&flagConsumersInParts != 0)
 	g.pending.read(&r, flags&flagPendingInParts != 0)
 	if r.damaged || len(r.rest) > 0 {
@@ -192,6 +196,9 @@ func (s *Stream) readGroup(value []byte) *Group {
 
 // save writes the group's part, and those of its consumers, if they have changed.
 func (g *Group) save() {
+	if g.journaled != (groupPosition{g.LastID, g.EntriesRead}) {
+		g.stream.journal.positioned("SETID", g)
+	}
 	g.saveConsumers()
 	g.pending.saveLists()
 	value := make([]byte, 1, len(g.stored)+64)

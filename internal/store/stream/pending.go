@@ -118,6 +118,7 @@ func (g *Group) resolve(o *owned) Pending {
 
 // SetPending adds a pending entry, or replaces the one with its id.
 func (g *Group) SetPending(p Pending) {
+	g.stream.journal.delivered(g, p)
 	old, found := g.owned(p.ID)
 	next := owned{p.ID, p.Consumer.number, p.DeliveredAt, p.Deliveries}
 	if !found {
@@ -176,6 +177,7 @@ func (g *Group) DeletePending(id ID) bool {
 	if !found {
 		return false
 	}
+	g.stream.journal.acknowledged(g, id)
 	g.release(&o)
 	g.pending.count--
 	if g.pending.inParts {

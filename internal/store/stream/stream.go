@@ -26,9 +26,10 @@ import (
 // So the first part from an id on has the entry with that id. Entries below the first id are deleted, even if their
 // block still has them: to trim a stream by one entry only changes the head.
 type Stream struct {
-	store  collection.Store
-	exists bool
-	size   int
+	store   collection.Store
+	journal journal
+	exists  bool
+	size    int
 
 	last, maxDeleted, first ID
 	added, groups           uint64
@@ -66,7 +67,7 @@ func Open(store collection.Store) *Stream {
 		return s
 	}
 	r := reader{rest: head[1:]}
-	s.exists = true
+	s.exists, s.journal = true, journal{collection.JournalOf(store)}
 	s.last, s.maxDeleted, s.first = ID{r.uvarint(), r.uvarint()}, ID{r.uvarint(), r.uvarint()},
 		ID{r.uvarint(), r.uvarint()}
 	s.added, s.groups, s.tail = r.uvarint(), r.uvarint(), r.rest
@@ -120,6 +121,7 @@ func (s *Stream) SetSource(data []byte) { s.store.SetPart(sourcePart, data) }
 
 // Add adds an entry. Its id must be higher than LastID. fields are names and values in turn.
 func (s *Stream) Add(id ID, fields [][]byte) {
+	s.journal.added(id, fields)
 	bytes := 3 * binary.MaxVarintLen64
 	for _, text := range fields {
 		bytes += binary.MaxVarintLen32 + len(text)

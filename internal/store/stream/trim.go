@@ -163,6 +163,7 @@ func (s *Stream) applyCut(c cut) int {
 	if s.size -= c.removed; s.size == 0 {
 		s.tail, s.ownsTail = nil, false
 	}
+	s.journal.trimmed(s.size)
 	return c.removed
 }
 

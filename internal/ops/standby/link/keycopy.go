@@ -169,7 +169,7 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 		}
 	})
 	_, err := importer.Run(importing, importer.Config{
-		Source: r.Source(followed), Target: importer.ToNode(keyTarget{r, from.Link}),
+		Source: r.source(followed), Target: importer.ToNode(keyTarget{r, from.Link}),
 		Database: importer.AllDatabases, Method: importer.MethodFeed, Rate: r.config.KeyCopyRate, State: from.Import,
 		Save: func(s importer.State) error {
 			update(func() { state.Import, state.Until = s, s.Until })
@@ -193,8 +193,8 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 	r.storeKeyCopy(ctx, &state)
 }
 
-// Source returns a primary as the importer reads it.
-func (r *Replicator) Source(followed placement.Followed) importer.Source {
+// source returns a primary as the importer reads it.
+func (r *Replicator) source(followed placement.Followed) importer.Source {
 	source, options := importer.FromCluster(followed.Addrs), r.config.Access.options(followed)
 	source.User, source.Password, source.TLS = options.User, options.Password, options.TLS
 	return source

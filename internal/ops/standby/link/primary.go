@@ -85,10 +85,12 @@ func (p *primary) post(path string, request *standby.Request, take func(*standby
 // featureLevel asks for the primary's feature level, in a way that earlier releases understand.
 func (p *primary) featureLevel() (katakv.FeatureLevel, error) {
 	var cluster struct{ FeatureLevel katakv.FeatureLevel }
-	err := p.ask(http.MethodGet, "/v1/cluster", nil, func(answer io.Reader) error {
-		return json.NewDecoder(answer).Decode(&cluster)
-	})
+	err := p.get("/v1/cluster", &cluster)
 	return cluster.FeatureLevel, err
+}
+
+func (p *primary) get(path string, into any) error {
+	return p.ask(http.MethodGet, path, nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(into) })
 }
 
 // ask sends a request to a node, and passes the body of its answer to read.

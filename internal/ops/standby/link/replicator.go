@@ -39,6 +39,10 @@ type Node interface {
 	Ask(ctx context.Context, operations []command.Operation) []command.Reply
 	// Change changes the cluster map, without the checks that apply to operators.
 	Change(ctx context.Context, c placement.Change) error
+	// Administer changes the cluster map as an operator does, and waits for the change's effect.
+	Administer(ctx context.Context, c placement.Change) error
+	// Source returns the cluster as a primary.
+	Source(ctx context.Context) standby.Source
 	// LastSlot returns the last slot of the shard that has a slot.
 	LastSlot(katakv.Slot) katakv.Slot
 }

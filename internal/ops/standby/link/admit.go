@@ -1,4 +1,4 @@
-package node
+package link
 
 import (
 	"context"
@@ -15,10 +15,21 @@ import (
 // identifyTimeout bounds the wait for the nodes that a new setting follow names. A primary that is down is accepted.
 const identifyTimeout = 2 * time.Second
 
+// Admit must succeed before an operator's change of the cluster map is proposed.
+func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
+	switch {
+	case c.SetFollow != nil:
+		return r.checkFollow(ctx, c.SetFollow)
+	case c.SetReadOnly != nil && !c.SetReadOnly.ReadOnly:
+		return r.prepareWrites(ctx)
+	}
+	return nil
+}
+
 // checkFollow refuses a setting that would close the cluster for writes without making it a working standby.
-func (n *Node) checkFollow(ctx context.Context, change *placement.SetFollow) error {
+func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
-	m := n.Topology().Map
+	m := r.config.Node.Map()
 	if err != nil || m.FeatureLevel < placement.ReadOnlyLevel {
 		return nil // a promotion, or a change that the cluster map refuses
 	}
@@ -27,7 +38,7 @@ func (n *Node) checkFollow(ctx context.Context, change *placement.SetFollow) err
 	}
 	wanted := standby.LinkOf(m)
 	wanted.Follow = change.Follow
-	switch status, err := n.replicator().ReadStatus(ctx, wanted); {
+	switch status, err := r.ReadStatus(ctx, wanted); {
 	case err != nil:
 		return err
 	case status.Promoted:
@@ -38,15 +49,15 @@ func (n *Node) checkFollow(ctx context.Context, change *placement.SetFollow) err
 			"there is nothing to resync")
 	case change.Resync, status.Started: // its keys are copies
 		return nil
-	case n.isOwn(ctx, m, other):
+	case r.isOwn(ctx, m, other):
 		return katakv.Errorf(katakv.CodeInvalid, "a cluster cannot follow itself: name the plain ports of the "+
 			"primary cluster, and send the command to the standby")
 	}
-	return n.checkEmpty(ctx, m)
+	return r.checkEmpty(ctx, m)
 }
 
 // checkEmpty refuses a new standby that has keys, which the base copy would delete.
-func (n *Node) checkEmpty(ctx context.Context, m *placement.Map) error {
+func (r *Replicator) checkEmpty(ctx context.Context, m *placement.Map) error {
 	var queries []command.Operation
 	for i := range m.Shards {
 		if slots := m.Shards[i].Slots; slots != nil {
@@ -56,20 +67,21 @@ func (n *Node) checkEmpty(ctx context.Context, m *placement.Map) error {
 	for database := uint8(1); database <= slot.Single; database++ {
 		queries = append(queries, command.HoldsKeys(database, slot.In(database, nil)))
 	}
-	for _, reply := range n.standbyCluster(ctx).Ask(queries) {
+	for _, reply := range r.Cluster(ctx).Ask(queries) {
 		switch {
 		case reply.Err != nil:
 			return katakv.Errorf(katakv.CodeTryAgain, "check that this cluster is empty: %v", reply.Err)
 		case reply.Int != 0:
 			return katakv.Errorf(katakv.CodeInvalid, "this cluster has keys, and a new standby must be empty: "+
-				"check that the command went to the standby, and empty that with FLUSHALL")
+				"check that the command went to the standby, and empty that with FLUSHALL. "+
+				"For a former primary, use 'katakv demote'")
 		}
 	}
 	return nil
 }
 
 // isOwn reports whether any address of another cluster leads to this one.
-func (n *Node) isOwn(ctx context.Context, m *placement.Map, other placement.Followed) bool {
+func (r *Replicator) isOwn(ctx context.Context, m *placement.Map, other placement.Followed) bool {
 	for i := range m.Nodes {
 		a := m.Nodes[i].Addresses
 		for _, addr := range []string{a.Plain, a.Cluster, a.HTTP, a.Peer} {
@@ -80,6 +92,6 @@ func (n *Node) isOwn(ctx context.Context, m *placement.Map, other placement.Foll
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
-	source := n.replicator().Source(other)
+	source := r.source(other)
 	return slices.Contains(source.ClusterIDs(ctx), m.Cluster.String())
 }

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
+)
+
+// serveRole returns the handler for a call that reads or changes the cluster's role in replication.
+func serveRole[Request, Answer any](
+	backend Backend, call func(*link.Replicator, context.Context, Request) (Answer, error),
+) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var request Request
+		decoder := json.NewDecoder(r.Body)
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) {
+			writeCode(w, katakv.CodeInvalid, "decode the request: "+err.Error())
+			return
+		}
+		if backend.Topology().Map == nil {
+			writeFailure(w, router.ErrNoCluster)
+			return
+		}
+		liftDeadlines(w)
+		answer, err := call(backend.Replicator(), r.Context(), request)
+		if err != nil {
+			writeFailure(w, err)
+			return
+		}
+		if !auth.UserOf(r.Context()).MayRun("acl|list") {
+			hideUsers(&answer)
+		}
+		writeJSON(w, http.StatusOK, answer)
+	}
+}
+
+func hideUsers(answer any) {
+	switch a := answer.(type) {
+	case *standby.Role:
+		a.Users, a.OwnUsers = nil, nil
+	case *standby.Demoted:
+		hideUsers(&a.Primary)
+	}
+}
+
+// withoutRequest adapts a call without parameters for serveRole.
+func withoutRequest[Answer any](
+	call func(*link.Replicator, context.Context) (Answer, error),
+) func(*link.Replicator, context.Context, struct{}) (Answer, error) {
+	return func(r *link.Replicator, ctx context.Context, _ struct{}) (Answer, error) { return call(r, ctx) }
+}

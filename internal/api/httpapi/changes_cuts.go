@@ -1,0 +1,69 @@
+package httpapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/cuts"
+)
+
+// minCutInterval is the least time between two cuts for a node's atomic feeds. Each cut briefly pauses writes.
+const minCutInterval = 500 * time.Millisecond
+
+// Cutter is a [Backend] that can serve atomic feeds.
+type Cutter interface {
+	// DrainedCut returns a cut with all acknowledged writes and no open transaction. The error is a *katakv.Error.
+	DrainedCut(ctx context.Context) (cuts.Cut, error)
+}
+
+// sharedCuts lets all atomic feeds of a node use the same cuts.
+type sharedCuts struct {
+	turn chan struct{} // has a token while a feed uses the other fields
+	// began and ended are the times of the latest attempt, and cut and err its result.
+	began, ended time.Duration
+	cut          cuts.Cut
+	err          error
+}
+
+var errFeedCanceled = katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
+
+// next returns a cut that was taken after the call began.
+func (s *sharedCuts) next(ctx context.Context, backend Backend) (cuts.Cut, error) {
+	cutter, ok := backend.(Cutter)
+	if !ok {
+		return cuts.Cut{}, katakv.Errorf(katakv.CodeInvalid, "this node does not serve atomic feeds")
+	}
+	called := clock.Monotonic()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return cuts.Cut{}, errFeedCanceled
+	}
+	if s.began > called {
+		return s.cut, s.err
+	}
+	select {
+	case <-clock.After(s.ended + minCutInterval - clock.Monotonic()):
+	case <-ctx.Done():
+		return cuts.Cut{}, errFeedCanceled
+	}
+	s.began = clock.Monotonic()
+	s.cut, s.err = cutter.DrainedCut(context.WithoutCancel(ctx)) // other feeds wait for it too
+	s.ended = clock.Monotonic()
+	return s.cut, s.err
+}
+
+// nextCut makes an atomic feed continue to a new cut.
+func (f *feed) nextCut() (cuts.Cut, *Problem) {
+	api := f.exchange.api
+	cut, err := api.cuts.next(f.exchange.r.Context(), api.config.Backend)
+	if err != nil {
+		return cut, problemOfFeed(err)
+	}
+	f.StopAt(cut)
+	f.beforeCut = true
+	return cut, nil
+}

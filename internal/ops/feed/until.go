@@ -1,0 +1,55 @@
+package feed
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/session"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// StopAt makes the reader leave out changes after a cut, which must not be before its position.
+func (r *Reader) StopAt(cut cuts.Cut) {
+	r.until = make(map[katakv.ShardID]katakv.Index, len(cut.Shards))
+	for _, p := range cut.Shards {
+		r.until[p.Shard] = p.Index
+	}
+}
+
+// clip removes the changes after an index from a page that starts at a place.
+func clip(page *command.ChangesPage, from session.Place, last katakv.Index) {
+	if page.Next <= last+1 {
+		return
+	}
+	if page.Next = last + 1; page.Next <= from.Next {
+		page.Next, page.Timeline = from.Next, from.Timeline
+	}
+	for rest := page.Changes; len(rest) > 0; {
+		c, after, err := rest.Next()
+		if err != nil { // whoever decodes the page reports it
+			return
+		}
+		if c.Index > last {
+			page.Changes = page.Changes[:len(page.Changes)-len(rest)]
+			return
+		}
+		rest = after
+	}
+}
+
+// BeginAt sets the position to a cut. Like [Reader.Begin], it may succeed later after katakv.CodeTryAgain.
+func (r *Reader) BeginAt(c Cluster, cut cuts.Cut) *katakv.Error {
+	position := session.Position{}
+	for i, answer := range c.Ask(cut.Locate(), katakv.Consistency{}) {
+		page, err := changesIn(&answer.Reply)
+		if err != nil {
+			return err
+		}
+		if !page.Kept {
+			return katakv.Errorf(katakv.CodeTryAgain, "%v has not started its timeline yet", cut.Shards[i].Shard)
+		}
+		position[cut.Shards[i].Shard] = session.Place{Next: cut.Shards[i].Index + 1, Timeline: page.Timeline}
+	}
+	r.Position = position
+	r.StopAt(cut)
+	return nil
+}

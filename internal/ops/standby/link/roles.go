@@ -1,0 +1,185 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// rolePatience is how long a step of a change of roles is retried after its first failure: several elections.
+	rolePatience   = 15 * time.Second
+	roleRetryPause = 50 * time.Millisecond
+)
+
+// The methods in this file need a cluster map. Their errors are a *katakv.Error, after which they may be repeated.
+
+// Role returns the cluster's role.
+func (r *Replicator) Role(ctx context.Context) (role standby.Role, err error) {
+	if level := r.config.Node.Map().FeatureLevel; level < command.StandbyLevel {
+		return role, invalid("changing roles needs feature level %d, and this cluster has %d: finish its upgrade, or "+
+			"promote a standby with 'katakv set follow=none'", command.StandbyLevel, level)
+	}
+	err = retry(ctx, func() (err error) { role, err = standby.ReadRole(r.Cluster(ctx)); return err })
+	return role, err
+}
+
+// Promote makes a standby accept writes, and keep its changes for a standby of its own.
+func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.Role, error) {
+	role, err := r.Role(ctx)
+	link := standby.LinkOf(r.config.Node.Map())
+	switch {
+	case err != nil, link.Since == 0 && role.Promoted:
+		return role, err
+	case link.Since == 0:
+		return role, invalid("this cluster is not a standby: send the command to a node of the standby")
+	}
+	if !p.Force { // otherwise the change of the setting does it, after any late writes of the importer
+		if err := retry(ctx, func() error { return r.promoteAtCut(ctx, link, p.From) }); err != nil {
+			return role, err
+		}
+	}
+	err = r.administer(ctx, placement.Change{SetFeed: &placement.SetFeed{Feed: true}})
+	if err == nil {
+		err = r.administer(ctx, placement.Change{SetFollow: &placement.SetFollow{}})
+	}
+	if err != nil {
+		return role, err
+	}
+	return r.Role(ctx)
+}
+
+func (r *Replicator) promoteAtCut(ctx context.Context, link standby.Link, from *standby.Frozen) (err error) {
+	if from != nil {
+		_, err = standby.HandOver(r.Cluster(ctx), r.config.Node.Source(ctx), link, from)
+	} else {
+		_, err = standby.Promote(r.Cluster(ctx), link, false)
+	}
+	if errors.Is(err, standby.ErrInconsistent) {
+		return invalid("%v. Nothing was changed; --force promotes it anyway", err)
+	}
+	return err
+}
+
+var closeForWrites = placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: true}}
+
+// Freeze closes a primary for a switchover. The setting read-only=false opens it again.
+func (r *Replicator) Freeze(ctx context.Context) (frozen standby.Frozen, err error) {
+	switch role, err := r.Role(ctx); {
+	case err != nil:
+		return frozen, err
+	case role.Follow != "":
+		return frozen, invalid("this cluster is itself a standby of %s", role.Follow)
+	}
+	if err := r.administer(ctx, closeForWrites); err != nil {
+		return frozen, err
+	}
+	err = retry(ctx, func() (err error) {
+		frozen, err = standby.Freeze(r.Cluster(ctx), r.config.Node.Source(ctx))
+		return err
+	})
+	return frozen, err
+}
+
+// Demote makes the cluster a standby, although it has keys.
+func (r *Replicator) Demote(ctx context.Context, d standby.Demotion) (done standby.Demoted, err error) {
+	own, err := r.Role(ctx)
+	if err != nil {
+		return done, err
+	}
+	if done.Primary, err = r.probe(ctx, d, &own); err != nil {
+		return done, err
+	}
+	if done.Already = own.Follow == d.Follow; done.Already || d.Check {
+		return done, nil
+	}
+	err = retry(ctx, func() (err error) {
+		done.BaseCopy, err = standby.PrepareDemotion(r.Cluster(ctx), d, &done.Primary)
+		return err
+	})
+	if err == nil { // no write of a client may come after the first change from the new primary
+		err = r.administer(ctx, closeForWrites)
+	}
+	if err != nil {
+		return done, err
+	}
+	return done, retry(ctx, func() error {
+		follow := placement.Change{SetFollow: &placement.SetFollow{Follow: d.Follow}}
+		if err := r.config.Node.Change(ctx, follow); err != nil {
+			return err
+		}
+		if r.link().Follow != d.Follow {
+			return errors.New("this node has not received the new cluster map yet")
+		}
+		return nil
+	})
+}
+
+// probe returns the role of a future primary, once it has served this node an empty request for changes.
+func (r *Replicator) probe(ctx context.Context, d standby.Demotion, own *standby.Role) (standby.Role, error) {
+	followed, err := placement.ParseFollowed(d.Follow)
+	if err != nil {
+		return standby.Role{}, invalid("%v", err)
+	}
+	p := newPrimary(ctx, followed, r.config.Access)
+	defer p.http.CloseIdleConnections()
+	var other standby.Role
+	if err = p.get(standby.RolePath, &other); err == nil {
+		if err := standby.CheckDemotion(d, own, &other); err != nil {
+			return other, err
+		}
+		request := standby.Request{Cluster: other.Cluster, FeatureLevel: r.config.Node.Map().FeatureLevel}
+		err = p.Changes(&request, func(*standby.Message) error { return nil })
+	}
+	if err != nil {
+		return other, katakv.Errorf(katakv.CodeTryAgain, "this cluster cannot replicate %s: %v", d.Follow, err)
+	}
+	return other, nil
+}
+
+// prepareWrites must succeed before a closed cluster that is no standby accepts writes. It takes as long as a former
+// standby's last cut takes to apply.
+func (r *Replicator) prepareWrites(ctx context.Context) error {
+	return retry(ctx, func() (err error) {
+		switch m := r.config.Node.Map(); {
+		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < command.StandbyLevel:
+		case m.Settings.FollowSince != 0:
+			_, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true)
+		default:
+			err = standby.Thaw(r.Cluster(ctx))
+		}
+		return err
+	})
+}
+
+func (r *Replicator) administer(ctx context.Context, c placement.Change) error {
+	return retry(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, rolePatience)
+		defer cancel()
+		return r.config.Node.Administer(ctx, c)
+	})
+}
+
+// retry repeats a step until it succeeds, is refused as invalid, or has failed for rolePatience.
+func retry(ctx context.Context, step func() error) error {
+	err := step()
+	for deadline := clock.Monotonic() + rolePatience; err != nil; err = step() {
+		if errors.Is(err, &katakv.Error{Code: katakv.CodeInvalid}) {
+			return err
+		}
+		if clock.Monotonic() > deadline || !sleep(ctx, roleRetryPause) {
+			return katakv.Errorf(katakv.CodeUnknown, "%v. Repeat the command to finish it", err)
+		}
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return katakv.Errorf(katakv.CodeInvalid, format, args...)
+}

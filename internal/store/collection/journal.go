@@ -1,0 +1,124 @@
+package collection
+
+import (
+	"encoding/binary"
+	"strconv"
+)
+
+// Edits are Redis commands that repeat changes of a list or stream on a copy of it. The changed parts alone do not say
+// that: they lack the indexes of elements, and what a rewritten block held before. Each command is encoded, without
+// its key, as:
+//
+//	number of words (uvarint)  { length (uvarint)  word }
+type Edits []byte
+
+// Commands returns the commands for a key. They alias the edits and the key. ok is false if the edits are malformed.
+func (e Edits) Commands(key []byte) (commands [][][]byte, ok bool) {
+	for at := 0; at < len(e); {
+		count, size := binary.Uvarint(e[at:])
+		if at += size; size <= 0 || count < 2 || count > uint64(len(e)) {
+			return nil, false
+		}
+		words, keyAt := make([][]byte, 0, count+1), 1
+		for range count {
+			var word []byte
+			if word, at, ok = readText(e, at); !ok {
+				return nil, false
+			}
+			if words = append(words, word); string(words[0]) == "XGROUP" {
+				keyAt = 2 // after the subcommand
+			}
+			if len(words) == keyAt {
+				words = append(words, key)
+			}
+		}
+		commands = append(commands, words)
+	}
+	return commands, true
+}
+
+// Journal collects the edits of one collection until its [Store.Set]. A nil journal records nothing.
+type Journal struct {
+	Edits Edits
+	// Incomplete is set after a change that has no edits. A copy must then read the whole collection.
+	Incomplete bool
+}
+
+// Journaled is a [Store] that may want edits.
+type Journaled interface {
+	// Journal returns the journal, or nil. The caller must record all its changes there.
+	Journal() *Journal
+}
+
+// JournalOf returns the journal of a store, or nil.
+func JournalOf(store Store) *Journal {
+	if j, ok := store.(Journaled); ok {
+		return j.Journal()
+	}
+	return nil
+}
+
+// Record adds a command, given without its key.
+func (j *Journal) Record(name string, args ...[]byte) {
+	if j == nil {
+		return
+	}
+	e := binary.AppendUvarint(j.Edits, uint64(1+len(args)))
+	e = append(binary.AppendUvarint(e, uint64(len(name))), name...)
+	for _, arg := range args {
+		e = append(binary.AppendUvarint(e, uint64(len(arg))), arg...)
+	}
+	j.Edits = e
+}
+
+// Abandon records a change that has no edits.
+func (j *Journal) Abandon() {
+	if j != nil {
+		j.Incomplete = true
+	}
+}
+
+func (j *Journal) pushed(at End, elements [][]byte) {
+	if at == Left {
+		j.Record("LPUSH", elements...)
+	} else {
+		j.Record("RPUSH", elements...)
+	}
+}
+
+// popped uses LTRIM, which has a short reply, and needs no Redis 6.2 for several elements.
+func (j *Journal) popped(at End, n int) {
+	switch {
+	case j == nil:
+	case at == Left:
+		j.Record("LTRIM", decimal(n), decimal(-1))
+	default:
+		j.Record("LTRIM", decimal(0), decimal(-n-1))
+	}
+}
+
+func (j *Journal) replaced(index int, element []byte) {
+	if j != nil {
+		j.Record("LSET", decimal(index), element)
+	}
+}
+
+func (j *Journal) inserted(side End, pivot, element []byte) {
+	if side == Left {
+		j.Record("LINSERT", []byte("BEFORE"), pivot, element)
+	} else {
+		j.Record("LINSERT", []byte("AFTER"), pivot, element)
+	}
+}
+
+func (j *Journal) removed(from End, element []byte, n int) {
+	switch {
+	case j == nil, n == 0:
+	case from == Left:
+		j.Record("LREM", decimal(n), element)
+	default:
+		j.Record("LREM", decimal(-n), element)
+	}
+}
+
+func decimal(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }

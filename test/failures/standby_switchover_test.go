@@ -1,0 +1,65 @@
+package failures_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// TestSwitchover exchanges the roles under the shared workload, and back again after an interrupted attempt.
+func TestSwitchover(t *testing.T) {
+	t.Parallel()
+	a, b := startRegion(t, 1, 3, 0), startRegion(t, 3, 2, 0)
+	wantRefused := func(r region, words string, args ...string) {
+		t.Helper()
+		harness.WantFailure(t, 1, words, append(args, "--addr", r.Nodes[0].HTTP)...)
+	}
+	harness.LoadWorkload(t, a.plain())
+	harness.Do(t, harness.Dial(t, a.plain()), "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+	wantRefused(a, "not a standby", "promote")
+	wantRefused(a, "not a standby", "switchover")
+	wantRefused(a, "cannot follow itself", "demote", a.link.URL)
+	wantRefused(a, "was not promoted from this one", "demote", b.link.URL)
+	b.insist(t, "set", "follow="+a.link.URL)
+	wantRefused(b, "no consistent snapshot", "promote")
+	a.insist(t, "set", "feed=true")
+	awaitFollowed(t, b.Cluster, time.Now())
+	wantRefused(a, "still the standby", "demote", b.link.URL, "--force")
+	wantRefused(b, "accepts writes again", "switchover", "--max-pause=1ns")
+
+	w := harness.StartWorkload(t, a.plain())
+	w.Advance(t)
+	w.ExpectClosed()
+	checkTicks := startTicks(t, a.plain(), "ticks")
+	t.Log(b.insist(t, "switchover", "--follow", b.link.URL))
+	harness.CheckWorkload(t, b.plain(), w.Stop())
+	checkTicks(b.plain(), time.Now())
+	if sent := b.link.Bytes.Load(); sent > 200<<10 {
+		t.Errorf("the new primary has sent %d bytes, as for a base copy", sent)
+	}
+
+	harness.Do(t, harness.Dial(t, b.plain()), "ACL", "DELUSER", "app")
+	w = harness.StartWorkload(t, b.plain())
+	w.Advance(t)
+	w.ExpectClosed()
+	request := standby.Promotion{From: &standby.Frozen{}}
+	harness.Eventually(t, func() error {
+		if err := adminapi.Post(t.Context(), b.Nodes[0].HTTP, standby.FreezePath, struct{}{}, request.From); err != nil {
+			return err
+		}
+		return adminapi.Post(t.Context(), a.Nodes[0].HTTP, standby.PromotePath, request, &standby.Role{})
+	})
+	a.insist(t, "switchover")
+	harness.CheckWorkload(t, a.plain(), w.Stop())
+	if users := harness.Do(t, harness.Dial(t, a.plain()), "ACL", "USERS").Elems; len(users) != 1 {
+		t.Errorf("the users are %v, want only the default one", users)
+	}
+	harness.Do(t, harness.Dial(t, a.plain()), "SET", "last", "write")
+	awaitFollowed(t, b.Cluster, time.Now())
+	harness.WantGet(t, b.plain(), "last", "write")
+	a.wantNoDivergence(t)
+	b.wantNoDivergence(t)
+}
