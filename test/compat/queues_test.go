@@ -9,6 +9,30 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// TestQueues runs the queue libraries with their default settings in database 0. With five nodes, some keys have no replica on the clients' node.
+// TestQueueBenchmark makes the same checks with 200,000 waiting jobs.
+func TestQueues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	const waiting, inFlight, jobs = 2000, 4, 20
+	to, _ := startKatakv(t, "--nodes", "5")
+	var queues []*queue
+	for i, l := range libraries {
+		if err := l.lacks(); err != nil {
+			t.Run(l.name, func(t *testing.T) { missing(t, err.Error()) })
+			continue
+		}
+		q := newQueue(t, &libraries[i], to.plain[0], 0, waiting)
+		runTogether(t, []*queue{q}, inFlight, jobs, func() {})
+		if problems := q.takeProblems(); problems != "" {
+			t.Errorf("%s:\n%s", q.id, problems)
+		}
+		queues = append(queues, q)
+	}
+	checkKill(t, to, queues, inFlight, jobs)
+}
+
 // runTogether runs the workers of all queues and calls meanwhile once all have begun. When a queue has then processed a number of jobs, it checks that none is
 // lost, and stops the workers.
 func runTogether(t *testing.T, queues []*queue, inFlight, jobs int, meanwhile func()) {

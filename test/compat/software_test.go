@@ -23,26 +23,24 @@ type software struct {
 	// again is how long the library keeps others from a job that it has handed out, and whose end it has not heard of: then it hands the job out again.
 	// Zero means never, so that a job is lost with the connection over which it is handed out.
 	again time.Duration
-	// spread says that the application gets along with a database whose keys are spread over the cluster.
-	spread bool
-	lacks  func() error // says what is not installed
+	lacks func() error // says what is not installed
 }
 
 var allSoftware = []software{
-	{name: "asynq", run: runAsynq, again: 30 * time.Second, spread: true, lacks: nothing},
+	{name: "asynq", run: runAsynq, again: 30 * time.Second, lacks: nothing},
 	{name: "redsync", run: runRedsync, again: time.Hour, lacks: nothing},
-	{name: "Watermill", run: runWatermill, again: watermillIdle / 2, spread: true, lacks: nothing},
+	{name: "Watermill", run: runWatermill, again: watermillIdle / 2, lacks: nothing},
 	{name: "Bull", run: separately("node", "bull.mjs"), again: 2 * time.Second, lacks: installNode},
-	{name: "BullMQ", run: separately("node", "bullmq.mjs"), again: 4 * time.Second, spread: true, lacks: installNode},
+	{name: "BullMQ", run: separately("node", "bullmq.mjs"), again: 4 * time.Second, lacks: installNode},
 	{name: "Bee-Queue", run: separately("node", "beequeue.mjs"), again: time.Second, lacks: installNode},
-	{name: "rate-limiter-flexible", run: separately("node", "ratelimiter.mjs"), again: time.Hour, spread: true, lacks: installNode},
-	{name: "connect-redis", run: separately("node", "sessions.mjs"), again: time.Hour, spread: true, lacks: installNode},
-	{name: "Socket.IO", run: separately("node", "socketio.mjs"), again: time.Hour, spread: true, lacks: installNode},
+	{name: "rate-limiter-flexible", run: separately("node", "ratelimiter.mjs"), again: time.Hour, lacks: installNode},
+	{name: "connect-redis", run: separately("node", "sessions.mjs"), again: time.Hour, lacks: installNode},
+	{name: "Socket.IO", run: separately("node", "socketio.mjs"), again: time.Hour, lacks: installNode},
 	{name: "Celery", run: separately("/usr/bin/python3", "celery_work.py"), lacks: works("/usr/bin/python3", "-c", "import celery, redis")},
 	{name: "RQ", run: separately("/usr/bin/python3", "rq_work.py"), lacks: works("/usr/bin/python3", "-c", "import rq")},
-	{name: "Sidekiq", run: separately("ruby", "sidekiq_work.rb"), spread: true, lacks: works("ruby", "-e", "require 'sidekiq'")},
-	{name: "Django Channels", run: separately("/usr/bin/python3", "channels_work.py"), spread: true, lacks: works("/usr/bin/python3", "-c", "import channels_redis")},
-	{name: "Laravel", run: separately("php", "laravel_work.php"), spread: true, lacks: works("php", "-r", "require 'Illuminate/Redis/autoload.php';")},
+	{name: "Sidekiq", run: separately("ruby", "sidekiq_work.rb"), lacks: works("ruby", "-e", "require 'sidekiq'")},
+	{name: "Django Channels", run: separately("/usr/bin/python3", "channels_work.py"), lacks: works("/usr/bin/python3", "-c", "import channels_redis")},
+	{name: "Laravel", run: separately("php", "laravel_work.php"), lacks: works("php", "-r", "require 'Illuminate/Redis/autoload.php';")},
 }
 
 // place is the database that an application uses.
@@ -60,10 +58,8 @@ func TestSoftware(t *testing.T) {
 	}
 	redis.SetLogger(silence{})                                                    // it tells of the nodes
 	to, _ := startKatakv(t, "--restart", "--serve-args", "--request-timeout 20s") // where all else works, too, a new leader may take some seconds
-	homes := databases(t, to)
 	var group sync.WaitGroup
 	var courses []*course
-	alone := 0 // applications that need all their keys in one shard
 	for i, s := range allSoftware {
 		if err := s.lacks(); err != nil {
 			t.Run(s.name, func(t *testing.T) { missing(t, err.Error()) })
@@ -74,13 +70,7 @@ func TestSoftware(t *testing.T) {
 		if s.again == 0 {
 			node = 2
 		}
-		home := place{}
-		if !s.spread {
-			home.Database = homes[alone%len(homes)] // their keys have different names
-			alone++
-		}
-		address := split(t, to.plain[node])
-		home.Host, home.Port = address.Host, address.Port
+		home := split(t, to.plain[node])
 		c := &course{name: s.name, again: s.again, began: time.Now(), stop: make(chan struct{})}
 		courses = append(courses, c)
 		group.Go(func() {
@@ -121,22 +111,6 @@ func progress(t *testing.T, courses []*course) {
 		})
 	}
 	group.Wait()
-}
-
-// databases returns those whose leader is one of the first two nodes.
-func databases(t *testing.T, to target) (found []int) {
-	for database := 1; database < 16; database++ {
-		client := redis.NewClient(&redis.Options{Addr: to.plain[2], DB: database, Protocol: 2})
-		journey, err := client.Do(t.Context(), "KATA", "JOURNEY", "GET", "x").Result()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(fmt.Sprint(journey), "forwarded") {
-			found = append(found, database)
-		}
-		_ = client.Close()
-	}
-	return found
 }
 
 func split(t *testing.T, address string) place {

@@ -50,6 +50,8 @@ var contendedWorkloads = []workload{
 	{"12 clients: MGET 100 keys; 12: INCR", []role{{"MGET", 12, getAllHot}, {"INCR", 12, incrementHot}}},
 	{"99 clients: MSET or DEL 10 of 100 keys", []role{{"commands", 99, setOrDeleteHot}}},
 	{"36 clients: MULTI on 2 of 100 keys; 12: INCR", []role{{"MULTI", 36, transferHot}, {"INCR", 12, incrementHot}}},
+	{"12 clients: script LPOP a; ZADD b; 4: RPUSH a", []role{{"scripts", 12, always([]any{"EVAL", takeJob, 2, "a", "b"})}, {"RPUSH", 4, pushJob}}},
+	{"36 clients: script on 2 of 100 keys; 12: INCR", []role{{"scripts", 36, transferHotByScript}, {"INCR", 12, incrementHot}}},
 	{"12 clients: 16 GETs of 100 keys; 12: INCR", []role{{"pipelines", 12, getHot}, {"INCR", 12, incrementHot}}},
 }
 
@@ -110,6 +112,10 @@ func incrementHot(rng *rand.Rand) [][]any { return [][]any{{"INCR", hotKey(rng.I
 
 func transferHot(rng *rand.Rand) [][]any {
 	return [][]any{{"MULTI"}, {"DECR", hotKey(rng.IntN(hotKeys))}, {"INCR", hotKey(rng.IntN(hotKeys))}, {"EXEC"}}
+}
+
+func transferHotByScript(rng *rand.Rand) [][]any {
+	return [][]any{{"EVAL", "redis.call('decr', KEYS[1]) redis.call('incr', KEYS[2])", 2, hotKey(rng.IntN(hotKeys)), hotKey(rng.IntN(hotKeys))}}
 }
 
 func setAndExpire(rng *rand.Rand) (commands [][]any) {

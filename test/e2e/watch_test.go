@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// watchedTransactions run in one shard, read only, span shards, and are executed on copies of their keys.
+// watchedTransactions run in one shard, read only, span shards, and run on a workspace.
 var watchedTransactions = []string{"INCR {k}n", "GET {k}n", "INCR a; INCR b", "SET a 1; RENAME a b"}
 
 // TestWatchAbsentKey watches an absent key while a client of another node writes.

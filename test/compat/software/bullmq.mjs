@@ -3,9 +3,8 @@ import { Queue, QueueEvents, Worker } from "bullmq";
 import { database, host, pause, persist, port, tell, whileOpen } from "./work.mjs";
 
 const connection = { host, port, db: database, maxRetriesPerRequest: null };
-const prefix = "{bull}"; // keeps the keys of the queue in one slot
-const queue = new Queue("invoices", { connection, prefix });
-const events = new QueueEvents("invoices", { connection, prefix, lastEventId: "0" });
+const queue = new Queue("invoices", { connection });
+const events = new QueueEvents("invoices", { connection, lastEventId: "0" });
 const kinds = [{}, { delay: 200 }, { priority: 1 }, { attempts: 5, backoff: 2500 }, { lifo: true }];
 
 const work = async (job) => {
@@ -13,7 +12,7 @@ const work = async (job) => {
   tell("done", job.id, job.processedOn);
   return job.id;
 };
-const worker = new Worker("invoices", work, { connection, prefix, concurrency: 10, lockDuration: 4000, stalledInterval: 2000, maxStalledCount: 10 });
+const worker = new Worker("invoices", work, { connection, concurrency: 10, lockDuration: 4000, stalledInterval: 2000, maxStalledCount: 10 });
 for (const part of [queue, events, worker]) part.on("error", (error) => tell("error", error.message));
 
 const ended = new Set();
