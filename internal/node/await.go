@@ -19,6 +19,7 @@ func (n *Node) awaitOverSlots(ctx context.Context, batch *router.Batch) {
 		if !call.Reply.NoElements() {
 			return
 		}
+		call.Reply.Kind = command.ReplyNilArray // as Redis answers every command that has timed out
 		left := time.Duration(0)
 		if op.Wait.Timeout > 0 {
 			if left = begun + op.Wait.Timeout - clock.Monotonic(); left <= 0 {

@@ -21,7 +21,7 @@ var (
 	benchLibraries = flag.String("libraries", "", "the queue libraries to run, separated by commas (default all)")
 	benchRedis     = flag.Bool("redis", true, "also measure one Redis server with appendfsync always")
 	benchKill      = flag.Bool("kill", true, "finally kill a node of each cluster, and check that no job is lost")
-	benchDuration  = flag.Duration("duration", 1500*time.Millisecond, "how long each combination is measured")
+	benchDuration  = flag.Duration("duration", 3*time.Second, "how long each combination is measured, in five windows")
 	benchProfiles  = flag.String("profiles", "", "a directory for the CPU and allocation profiles of each node and combination")
 	benchNodes     = numbersFlag("nodes", "cluster sizes", 3, 5)
 	benchDatabases = numbersFlag("databases", "databases", 1, 0)
@@ -131,15 +131,15 @@ func (b *queueBenchmark) measure(t *testing.T, to target, q *queue, c combinatio
 			profiles.Go(func() { saveProfile(t, address, "allocs", fmt.Sprintf("%v-n%d.allocs", c, i+1)) })
 		}
 	}
-	began, jobs, cpu := time.Now(), q.done(), cpuTime(t, to.pids)
-	time.Sleep(*benchDuration)
-	elapsed, jobs, cpu := time.Since(began), q.done()-jobs, cpuTime(t, to.pids)-cpu
+	jobs, cpu := q.done(), cpuTime(t, to.pids)
+	rates := sampleRates(q)
+	jobs, cpu = q.done()-jobs, cpuTime(t, to.pids)-cpu
 	profiles.Wait()
 	checkReplies()
 	w.stop()
 
-	b.throughput[c] = float64(jobs) / elapsed.Seconds()
-	line := fmt.Sprintf("%-48v %6.0f jobs/s", c, b.throughput[c])
+	b.throughput[c] = rates[len(rates)/2]
+	line := fmt.Sprintf("%-48v %6.0f jobs/s (%4.0f to %4.0f)", c, b.throughput[c], rates[0], rates[len(rates)-1])
 	if !to.redis {
 		line += fmt.Sprintf(" %7d µs of CPU time per job on all nodes", cpu.Microseconds()/int64(max(jobs, 1)))
 	}
@@ -147,6 +147,19 @@ func (b *queueBenchmark) measure(t *testing.T, to target, q *queue, c combinatio
 	if problems := q.takeProblems(); problems != "" || jobs == 0 {
 		t.Errorf("%v: %d jobs done\n%s", c, jobs, problems)
 	}
+}
+
+// sampleRates returns the jobs per second in five consecutive windows, sorted.
+func sampleRates(q *queue) []float64 {
+	const windows = 5
+	rates := make([]float64, windows)
+	for i := range rates {
+		began, jobs := time.Now(), q.done()
+		time.Sleep(*benchDuration / windows)
+		rates[i] = float64(q.done()-jobs) / time.Since(began).Seconds()
+	}
+	slices.Sort(rates)
+	return rates
 }
 
 // cpuTime returns the CPU time that processes have used so far.

@@ -245,7 +245,8 @@ func TestMultiKeyBenchmark(t *testing.T) {
 				fmt.Printf("| %s | %s | %.0f | fails | |\n", w.name, name, a)
 				continue
 			}
-			fmt.Printf("| %s | %s | %.0f | %.0f | %.2f |\n", w.name, name, a, b, a/b)
+			fmt.Printf("| %s | %s | %.0f | %.0f | %.2f (%.2f to %.2f) |\n", w.name, name, a, b, a/b,
+				slices.Min(column(ours, i))/b, slices.Max(column(ours, i))/b)
 		}
 	}
 }
@@ -271,14 +272,19 @@ func (w *workload) measure(t *testing.T, c *localcluster.Cluster) (figures []flo
 }
 
 // median returns the median of a column, or zero if there are no rows.
-func median(rows [][]float64, column int) float64 {
+func median(rows [][]float64, at int) float64 {
 	if len(rows) == 0 {
 		return 0
 	}
+	return column(rows, at)[len(rows)/2]
+}
+
+// column returns the values of a column, sorted.
+func column(rows [][]float64, at int) []float64 {
 	values := make([]float64, len(rows))
 	for i, row := range rows {
-		values[i] = row[column]
+		values[i] = row[at]
 	}
 	slices.Sort(values)
-	return values[len(values)/2]
+	return values
 }
