@@ -49,6 +49,8 @@ type Options struct {
 	Cuts bool
 	// History makes readers follow the history of changes of every shard.
 	History bool
+	// Standby makes a standby cluster replicate this one.
+	Standby bool
 	// Pebble keeps the state in real Pebble on the simulated disk, instead of the in-memory engine.
 	Pebble bool
 

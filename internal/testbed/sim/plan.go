@@ -85,6 +85,7 @@ func Draw(seed uint64) Plan {
 		return p
 	}
 	p.Options.Cuts = chance(newRand(seed, "cuts"), cutsShare)
+	p.Options.Standby = !p.Options.History && chance(newRand(seed, "plan of the standby"), standbyShare)
 	if rng := newRand(seed, "moves of replicas"); chance(rng, movingShare) {
 		p.Migrate(rng)
 	}
@@ -129,7 +130,7 @@ func (p *Plan) damageStates(rng *rand.Rand) {
 	o.Replicas = 3
 	o.Nodes, o.Shards = pick(rng, 3, 4, 5), max(o.Shards, 4)
 	o.Controlled, o.DeadAfter, o.AuditEvery = true, 30*time.Second, placement.MinAuditEvery
-	o.History = false // readers would copy the damage
+	o.History, o.Standby = false, false // readers would copy the damage
 	// otherwise new replicas never catch up with the clients
 	o.WindowBytes, o.ChunkBytes = 1<<20, max(o.ChunkBytes, 4<<10)
 	p.Moves, p.Severed, p.Workload.Levels = Moves{}, SeveredNot, 0.8 // so that quarantined followers are read, too
@@ -403,6 +404,9 @@ func (p Plan) String() string {
 	}
 	if o.Controlled {
 		s += fmt.Sprintf("; nodes are dead after %v", o.DeadAfter)
+	}
+	if o.Standby {
+		s += "; a standby"
 	}
 	if o.Cuts {
 		s += "; cuts"

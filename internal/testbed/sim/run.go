@@ -129,7 +129,7 @@ func (r *run) execute() error {
 	}
 	r.mover = newMover(r.Cluster, r.plan.Moves)
 	r.startHistoryReaders()
-	if err := r.Run(r.plan.Safety); err != nil {
+	if err := r.runWithStandby(r.plan.Safety, r.spread); err != nil {
 		return err
 	}
 	r.nemesis.stop()
