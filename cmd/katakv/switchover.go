@@ -225,7 +225,7 @@ func (s *switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen
 		"or run 'katakv set read-only=false' there", err)
 }
 
-// demote makes the old primary a standby, and waits until it has applied a cut.
+// demote makes the old primary a standby, and waits until it has applied a cut or begun to copy a shard.
 func (s *switchover) demote(ctx context.Context) error {
 	var done standby.Demoted
 	request := standby.Demotion{Follow: s.url, Lossless: true}
@@ -233,7 +233,7 @@ func (s *switchover) demote(ctx context.Context) error {
 		return err
 	}
 	return awaitRole(ctx, s.primary, func(r *standby.Role) bool {
-		return r.Follow != "" && (r.CatalogEpoch != 0 || r.LeftOut != "")
+		return r.Follow != "" && r.Primary != 0 && (r.CatalogEpoch != 0 || r.LeftOut != "" || r.Instant.IsZero())
 	})
 }
 

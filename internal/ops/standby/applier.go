@@ -116,6 +116,9 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 			return false, err
 		}
 	}
+	if err := a.trackStreams(); err != nil {
+		return false, err
+	}
 	if len(s.Cursors.live()) > 0 { // also during a base copy, so that these cursors stay within the history
 		err := primary.Changes(a.request(), func(m *Message) error { return a.stage(m, now) })
 		if again := errors.Is(err, errAgain); err != nil && !again {

@@ -63,7 +63,8 @@ func HandOver(c Cluster, source Source, link Link, from *Frozen) (State, error) 
 	if err != nil {
 		return s, err
 	}
-	return promote(c, link, false, &Handover{Freeze: from.Freeze, Cursors: cursors, Instant: cut.Time})
+	handover := Handover{Freeze: from.Freeze, Cursors: cursors, Instant: cut.Time, Streams: ownStreams(c.Map())}
+	return promote(c, link, false, &handover)
 }
 
 // nextLink is where replication starts once the cluster map names a primary.
@@ -100,7 +101,7 @@ func PrepareDemotion(c Cluster, d Demotion, primary *Role) (baseCopy bool, err e
 		origin.OwnUsers, origin.PrimaryUsers = primary.OwnUsers, primary.Users
 	}
 	if h := primary.Handover; succeeds && h != nil && s.Freeze != 0 && h.Freeze == s.Freeze {
-		origin.Cursors, origin.Instant = h.Cursors, h.Instant
+		origin.Cursors, origin.Instant, origin.Streams = h.Cursors, h.Instant, h.Streams
 	} else if d.Lossless {
 		return true, refuse("the old primary may have writes that the new one lacks: "+
 			"back it up if you need them, then run 'katakv demote %s' there", d.Follow)

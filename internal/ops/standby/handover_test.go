@@ -51,3 +51,20 @@ func TestHandover(t *testing.T) {
 		}
 	}
 }
+
+// TestHandoverCopiesOwnStreams promotes a standby that has filled a stream of changes, which its primary lacks.
+func TestHandoverCopiesOwnStreams(t *testing.T) {
+	p, back := newPair(t, 2, 3), newPair(t, 1, 1)
+	back.primary, back.standby, back.link.By = p.standby, p.primary, p.primary.m.Cluster
+	p.primary.m.Settings.ReadOnly, p.standby.m.Settings.FeedStreams = true, "changes"
+	frozen, err := standby.Freeze(back, asSource{p.primary, p.between})
+	must(t, err)
+	p.catchUp()
+	p.standby.do("xadd", "changes", "*", "event", "gap")
+	state, err := standby.HandOver(p, asSource{p.standby, p.between}, p.link, &frozen)
+	must(t, err)
+	_, err = standby.PrepareDemotion(back, standby.Demotion{Follow: back.link.Follow}, new(state.Role(p.link)))
+	must(t, err)
+	back.restart()
+	back.wantSynced()
+}

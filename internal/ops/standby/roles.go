@@ -47,9 +47,10 @@ type Frozen struct {
 
 // Handover says where the history of a promoted standby continues the data of its frozen primary.
 type Handover struct {
-	Freeze  uint64    `json:"freeze"`
-	Cursors Cursors   `json:"cursors"`
-	Instant time.Time `json:"instant"`
+	Freeze  uint64      `json:"freeze"`
+	Cursors Cursors     `json:"cursors"`
+	Instant time.Time   `json:"instant"`
+	Streams []ownStream `json:"streams,omitempty"`
 }
 
 // Promotion is the request of [PromotePath].

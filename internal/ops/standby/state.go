@@ -46,6 +46,8 @@ type Origin struct {
 	Cursors Cursors          `json:"cursors,omitempty"`
 	// Instant is set if the standby has exactly the primary's data at the cursors.
 	Instant time.Time `json:"instant,omitzero"`
+	// Streams are the keys that differ nevertheless.
+	Streams []ownStream `json:"streams,omitempty"`
 	// OwnUsers are users of the standby that the primary's do not replace. PrimaryUsers are those that count as copied:
 	// they are deleted if the primary lacks them.
 	OwnUsers     []string `json:"ownUsers,omitempty"`
@@ -76,6 +78,8 @@ type State struct {
 	Next *nextLink `json:"next,omitempty"`
 
 	Catalog appliedCatalog `json:"catalog,omitzero"`
+	// Streams are the keys whose values are not the primary's.
+	Streams []ownStream `json:"streams,omitempty"`
 	// CodeMissing is set if changes of scripts and functions were left out.
 	CodeMissing bool `json:"codeMissing,omitempty"`
 	// LeftOut says what is not replicated, and why.
@@ -172,7 +176,7 @@ func (s *State) adopt(link Link, origin *Origin) error {
 		}
 		*s = State{
 			Version: s.Version, Staging: s.Staging, Primary: origin.Primary, Cursors: origin.Cursors,
-			Point:   Point{Instant: origin.Instant, Until: origin.Instant},
+			Point: Point{Instant: origin.Instant, Until: origin.Instant}, Streams: origin.Streams,
 			Catalog: appliedCatalog{Own: origin.OwnUsers, Users: origin.PrimaryUsers},
 		}
 		s.Staging.drop()

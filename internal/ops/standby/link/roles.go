@@ -35,7 +35,7 @@ func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.
 	role, err := r.Role(ctx)
 	link := standby.LinkOf(r.config.Node.Map())
 	switch {
-	case err != nil, link.Since == 0 && role.Promoted:
+	case err != nil, link.Since == 0 && role.Promoted && !r.config.Node.Map().Settings.ReadOnly:
 		return role, err
 	case link.Since == 0:
 		return role, invalid("this cluster is not a standby: send the command to a node of the standby")
