@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments bank redis-suite compat bench bench-apps bench-peers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -83,6 +83,14 @@ chaos:
 moments:
 	$(GO) test ./test/failures -count=1 -v -timeout=0 -run TestRestoredMoments -faults-for $(TIME)
 
+## promotions: fifty times, a primary is killed under load, and its standby is promoted and checked
+promotions:
+	$(GO) test ./test/failures -count=1 -v -timeout=0 -parallel 2 -run TestPromotionAfterTheLoss -promotions 50
+
+## sentinel: clients and job queues through Sentinel and HAProxy while nodes restart, hang, die and are partitioned; two minutes
+sentinel:
+	$(GO) -C test/compat test -count=1 -v -parallel 1 -run 'TestSentinel|TestHAProxy' . -thorough
+
 ## bank: clients move money between all shards for TIME, ten minutes if it is not given, while nodes die, join and are drained, links are cut and shards split; needs the superuser
 bank: TIME = 10m
 bank:
@@ -101,11 +109,30 @@ compat:
 bench-apps:
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestQueueBenchmark . -bench-apps $(ARGS)
 
-## bench-peers: KataKV beside Redis, etcd, and a VALKEY if it is given, with the same loads in turn; five minutes of a machine that is quiet
-bench-peers: build
+# The benchmarks use the newest Redis and Valkey of conda-forge if micromamba installs them, and otherwise the redis-server in PATH.
+REDIS ?= $(shell ls $(BIN)/peers/redis/bin/redis-server 2>/dev/null)
+VALKEY ?= $(shell ls $(BIN)/peers/valkey/bin/valkey-server 2>/dev/null)
+PEERS = -katakv bin/katakv -redis '$(REDIS)' -valkey '$(VALKEY)' -rounds 5 -warmup 300ms -duration 1200ms
+peer-servers:
+	-for s in redis valkey; do test -e $(BIN)/peers/$$s/bin/$$s-server || micromamba create -y -q -p $(BIN)/peers/$$s -c conda-forge $$s-server; done
+
+## bench-one-address: only the part of bench-peers that uses one plain port; four minutes
+bench-one-address: build peer-servers
+	$(GO) run ./bench/compare -one-address $(PEERS)
+
+## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel; two minutes
+bench-sentinel:
+	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
+
+## bench-multi-key: contended commands on several shards, and single-key commands, compared with the katakv binary BASELINE; three minutes
+bench-multi-key:
+	$(GO) test -count=1 -v -timeout=0 -run TestMultiKeyBenchmark ./test/e2e -baseline '$(abspath $(BASELINE))' $(ARGS)
+
+## bench-peers: KataKV compared with Redis, Valkey and etcd, through the cluster port and one plain port; ten minutes on a quiet machine
+bench-peers: build peer-servers
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd-load ./load
-	$(GO) run ./bench/compare -peers -katakv bin/katakv -etcd bin/etcd,bin/etcd-load -rounds 5 -warmup 300ms -duration 1200ms $(if $(VALKEY),-valkey $(VALKEY)) -svg docs/peers.svg
+	$(GO) run ./bench/compare -peers $(PEERS) -etcd bin/etcd,bin/etcd-load -svg docs/peers.svg
 
 ## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; half an hour, 15 GB of disk
 bench-scale: build

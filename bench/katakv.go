@@ -80,11 +80,13 @@ func (s *system) read(line []byte) error {
 			PID     int
 			Cluster string
 			Plain   string
+			HTTP    string
 		}
 	}
 	if err := json.Unmarshal(line, &up); err != nil || !up.Ready || len(up.Nodes) == 0 {
 		return fmt.Errorf("unexpected line %q: %w", line, err)
 	}
+	s.http = up.Nodes[0].HTTP
 	for _, node := range up.Nodes {
 		s.addrs, s.plain = append(s.addrs, node.Cluster), append(s.plain, node.Plain)
 		s.pids = append(s.pids, node.PID)

@@ -31,7 +31,7 @@ type timing struct{ warmup, duration time.Duration }
 // config describes a load for the load generator.
 func (s *system) config(l load, t timing, seed uint64) bench.Config {
 	return bench.Config{
-		Addrs: s.addrs, Cluster: true, Connections: l.connections, Pipeline: l.depth, ValueBytes: workloadValueBytes, Keys: cmp.Or(l.keys, workloadKeys),
+		Addrs: s.addrs, Cluster: !s.standalone, Connections: l.connections, Pipeline: l.depth, ValueBytes: workloadValueBytes, Keys: cmp.Or(l.keys, workloadKeys),
 		ReadPercent: l.reads, Warmup: t.warmup, Duration: t.duration, Seed: seed, Proc: os.DirFS("/proc"), ServerPIDs: s.pids,
 		Exchange: s.exchange,
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 type PeersOptions struct {
 	// Binary is the path of a built katakv.
 	Binary string
+	// Redis is a redis-server; empty for the one in PATH.
+	Redis string
 	// Valkey is a valkey-server; empty for none.
 	Valkey string
 	// Etcd is etcd; nil for none.
@@ -54,11 +57,14 @@ var peerLoads = []peerLoad{
 
 // MeasurePeers loads KataKV, Redis as durable as it gets, Redis that syncs every second, and, if there is one, a Valkey like the first Redis. After
 // that it loads etcd, if there is one, and KataKV, each by its own Go client. All have three masters, nodes or members, three copies of everything,
-// and their clients on this machine.
+// and their clients on this machine. The report includes that of [MeasureOneAddress].
 func MeasurePeers(ctx context.Context, options PeersOptions) (*PeersReport, error) {
-	report, err := measurePeers(ctx, options, options.likeRedis(ctx))
+	report, err := measurePeers(ctx, options, options.likeRedis(ctx), peerLoads)
+	if err == nil {
+		report.oneAddress, err = MeasureOneAddress(ctx, options)
+	}
 	if err == nil && options.Etcd != nil {
-		report.clients, err = measurePeers(ctx, options, options.byClients(ctx))
+		report.clients, err = measurePeers(ctx, options, options.byClients(ctx), peerLoads)
 	}
 	if err != nil {
 		return nil, err
@@ -67,7 +73,7 @@ func MeasurePeers(ctx context.Context, options PeersOptions) (*PeersReport, erro
 }
 
 // measurePeers loads some systems in turn, while no others run: those with much memory would be slower.
-func measurePeers(ctx context.Context, options PeersOptions, starters []starter) (report *PeersReport, err error) {
+func measurePeers(ctx context.Context, options PeersOptions, starters []starter, loads []peerLoad) (report *PeersReport, err error) {
 	dir, remove, err := temporaryDir(options.Dir)
 	if err != nil {
 		return nil, err
@@ -83,8 +89,8 @@ func measurePeers(ctx context.Context, options PeersOptions, starters []starter)
 			return nil, fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	report = newPeersReport(peers, peerLoads)
-	for i, load := range peerLoads {
+	report = newPeersReport(peers, loads)
+	for i, load := range loads {
 		for n := range options.Rounds {
 			for turn := range peers { // each begins in turn, and soon comes again: memory that was not used for long is slow at first
 				at := (turn + n) % len(peers)
@@ -110,17 +116,19 @@ type starter struct {
 	start func(home string) (*system, error)
 }
 
+func (o *PeersOptions) redis() string { return cmp.Or(o.Redis, "redis-server") }
+
 // durable returns the systems that lose nothing.
 func (o *PeersOptions) durable(ctx context.Context) []starter {
 	return []starter{
-		redisStarter(ctx, "Redis, durable", "redis-server", "always"),
+		redisStarter(ctx, "Redis, durable", o.redis(), "always"),
 		{ownName, func(home string) (*system, error) { return startKataKV(ctx, o.Binary, home) }},
 	}
 }
 
 // likeRedis returns the systems that speak Redis's protocol.
 func (o *PeersOptions) likeRedis(ctx context.Context) []starter {
-	starters := append(o.durable(ctx), redisStarter(ctx, "Redis, everysec", "redis-server", "everysec"))
+	starters := append(o.durable(ctx), redisStarter(ctx, "Redis, everysec", o.redis(), "everysec"))
 	if o.Valkey != "" {
 		starters = append(starters, redisStarter(ctx, "Valkey, durable", o.Valkey, "always"))
 	}

@@ -29,6 +29,8 @@ type PeersReport struct {
 	rows  [][][]measured // by load, system and round
 	// clients is that of the systems that were loaded by their own clients; nil: there are none.
 	clients *PeersReport
+	// oneAddress is that of MeasureOneAddress; nil: there is none.
+	oneAddress *PeersReport
 }
 
 func newPeersReport(peers []peer, loads []peerLoad) *PeersReport {
@@ -74,6 +76,9 @@ func (r *PeersReport) Table() string {
 			}
 			text.WriteString("\n")
 		}
+	}
+	if r.oneAddress != nil {
+		text.WriteString("\nThrough one address:\n" + r.oneAddress.Table())
 	}
 	if r.clients != nil {
 		text.WriteString("\nEach by its own Go client:\n" + r.clients.Table())

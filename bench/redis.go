@@ -17,6 +17,8 @@ import (
 const (
 	redisMasters  = 3
 	redisReplicas = 2 // of each master
+	// noCluster, as the number of masters, asks for one primary without Redis Cluster.
+	noCluster = 0
 )
 
 // ErrNoRedis says that the machine lacks Redis.
@@ -27,9 +29,12 @@ type system struct {
 	addrs []string
 	plain []string // addresses for clients of a single Redis; KataKV's only
 	pids  []int
-	dir   string // of all its files
-	stop  func()
-	wait  int // how many replicas each write is to wait for; other systems than a durable Redis see to that themselves, or need none
+	http  string // of KataKV's first node
+	// standalone says that clients do not speak Redis Cluster.
+	standalone bool
+	dir        string // of all its files
+	stop       func()
+	wait       int // how many replicas each write is to wait for; other systems than a durable Redis see to that themselves, or need none
 	// loader is the program that loads a system which does not speak Redis's protocol; empty for others.
 	loader string
 	// exchange loads it by a client of its own, if it is set.
@@ -46,12 +51,16 @@ func startRedis(ctx context.Context, server, fsync, dir string, masters, replica
 	if err != nil {
 		return nil, ErrNoRedis
 	}
-	count := masters * (1 + replicas)
+	count := max(masters, 1) * (1 + replicas)
 	ports, err := freePorts(count)
 	if err != nil {
 		return nil, err
 	}
-	s := &system{dir: dir}
+	s := &system{dir: dir, standalone: masters == noCluster}
+	clustered := "yes"
+	if s.standalone {
+		clustered = "no"
+	}
 	if fsync == "always" {
 		s.wait = 1
 	}
@@ -68,7 +77,7 @@ func startRedis(ctx context.Context, server, fsync, dir string, masters, replica
 			return nil, fmt.Errorf("make a directory for Redis: %w", err)
 		}
 		p, err := start(exec.Command(server, "--port", fmt.Sprint(port), "--bind", "127.0.0.1", "--dir", home,
-			"--cluster-enabled", "yes", "--cluster-config-file", "nodes.conf", "--appendonly", "yes",
+			"--cluster-enabled", clustered, "--cluster-config-file", "nodes.conf", "--appendonly", "yes",
 			"--appendfsync", fsync, "--save", "", "--repl-diskless-sync-delay", "0", "--daemonize", "no", "--logfile", filepath.Join(home, "log")))
 		if err != nil {
 			s.stop()
@@ -78,7 +87,13 @@ func startRedis(ctx context.Context, server, fsync, dir string, masters, replica
 		s.addrs = append(s.addrs, fmt.Sprintf("127.0.0.1:%d", port))
 		s.pids = append(s.pids, p.pid())
 	}
-	if err := formRedisCluster(ctx, cli, s.addrs, replicas); err != nil {
+	if s.standalone {
+		err = formReplication(ctx, s.addrs)
+		s.addrs = s.addrs[:1]
+	} else {
+		err = formRedisCluster(ctx, cli, s.addrs, replicas)
+	}
+	if err != nil {
 		err = fmt.Errorf("%w; the end of a server's log: %s", err, tailOf(filepath.Join(dir, fmt.Sprint(ports[0]), "log")))
 		s.stop()
 		return nil, err

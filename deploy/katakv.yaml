@@ -8,6 +8,12 @@ cluster-listen: 127.0.0.1:7200
 plain-listen: 127.0.0.1:7300
 http-listen: 127.0.0.1:7400
 
+# For Redis Sentinel clients, which ask for the master "mymaster".
+#sentinel-listen: 127.0.0.1:7500
+
+# Behind a load balancer: how long to keep serving after SIGTERM while /readyz fails.
+#shutdown-delay: 2s
+
 # TLS on all ports, without which the node listens on this machine only. `katakv cert` makes the files; the user katakv must be able to read them.
 #tls-cert: /etc/katakv/node.crt
 #tls-key: /etc/katakv/node.key

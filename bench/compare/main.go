@@ -38,6 +38,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	reads := flags.Bool("reads", false, "measure reads only")
 	asJSON := flags.Bool("json", false, "print the whole report as JSON")
 	peers := flags.Bool("peers", false, "measure more loads, and Redis that syncs every second as well")
+	oneAddress := flags.Bool("one-address", false, "measure only the part of -peers that uses one plain port")
+	flags.StringVar(&options.Redis, "redis", "", "path of the redis-server for -peers and -one-address (default: the one in PATH)")
 	flags.StringVar(&options.Valkey, "valkey", "", "path of a valkey-server that -peers measures, too")
 	etcd := flags.String("etcd", "", "paths of an etcd server and of the program that loads it, with a comma between them, which -peers measures, too")
 	plot := flags.String("svg", "", "file for a plot of what -peers or -scale measures")
@@ -55,6 +57,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	measure := func() error { return compareWithRedis(ctx, options, *reads, *asJSON, stdout) }
 	switch {
+	case *oneAddress:
+		measure = func() error { return compareOneAddress(ctx, options, stdout) }
 	case *peers:
 		measure = func() error { return comparePeers(ctx, options, *etcd, *plot, stdout) }
 	case *scale:
@@ -152,6 +156,14 @@ func numbers[T int | int64](flagName, list string) (all []T, err error) {
 		all = append(all, T(n))
 	}
 	return all, nil
+}
+
+func compareOneAddress(ctx context.Context, options bench.PeersOptions, stdout io.Writer) error {
+	report, err := bench.MeasureOneAddress(ctx, options)
+	if err == nil {
+		_, err = io.WriteString(stdout, report.Table())
+	}
+	return err
 }
 
 func comparePeers(ctx context.Context, options bench.PeersOptions, etcd, plot string, stdout io.Writer) error {

@@ -79,6 +79,26 @@ func (b redisBackend) Peers() []server.Peer {
 	return peers
 }
 
+// plainBackend is the backend of the plain port. It counts operations, so that leaders can follow them.
+type plainBackend struct{ redisBackend }
+
+func (b plainBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
+	b.Run(ctx, router.Batch{Mode: mode, Calls: calls})
+}
+
+func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
+	b.node.Run(ctx, batch)
+	b.node.CountPlain(len(batch.Calls))
+}
+
+func (b plainBackend) TryRead(batch router.Batch) bool {
+	answered := b.node.TryRead(batch)
+	if answered {
+		b.node.CountPlain(len(batch.Calls))
+	}
+	return answered
+}
+
 // backend implements admin.Backend, which the HTTP port uses, with a node.
 type backend struct {
 	*node.Node

@@ -14,6 +14,9 @@ import (
 type openPorts struct {
 	peer, cluster, plain, http net.Listener
 	advertised                 placement.Addresses
+	// sentinel is nil unless the settings open that port.
+	sentinel           net.Listener
+	advertisedSentinel string
 	// outgoing is how the node speaks TLS to servers that are none of its nodes; nil: it speaks none.
 	outgoing func() *tls.Config
 }
@@ -31,7 +34,11 @@ func listen(cfg *config.Config) (*openPorts, error) {
 		{"cluster", cfg.Listen.Cluster, cfg.Advertise.Cluster, &d.cluster, &d.advertised.Cluster},
 		{"plain", cfg.Listen.Plain, cfg.Advertise.Plain, &d.plain, &d.advertised.Plain},
 		{"http", cfg.Listen.HTTP, cfg.Advertise.HTTP, &d.http, &d.advertised.HTTP},
+		{"sentinel", cfg.Sentinel.Listen, cfg.Sentinel.Advertise, &d.sentinel, &d.advertisedSentinel},
 	} {
+		if port.listen == "" {
+			continue
+		}
 		l, err := net.Listen("tcp", port.listen)
 		if err != nil {
 			for _, o := range opened {
@@ -68,7 +75,9 @@ func (d *openPorts) close() {
 
 // closeClientPorts closes all ports except the peer port, which node.Open closes if it fails.
 func (d *openPorts) closeClientPorts() {
-	for _, l := range []net.Listener{d.cluster, d.plain, d.http} {
-		_ = l.Close() // no connection was accepted yet
+	for _, l := range []net.Listener{d.cluster, d.plain, d.http, d.sentinel} {
+		if l != nil {
+			_ = l.Close() // no connection was accepted yet
+		}
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
@@ -40,7 +39,8 @@ as it is started, with --join or without.
 Every setting is a flag, a variable (--peer-listen is KATAKV_PEER_LISTEN) or a line of the YAML file named by
 --config ("peer-listen: 127.0.0.1:7100"). A flag wins over the environment, that over the file.
 
-SIGTERM or Ctrl-C hands leadership to other nodes, answers what runs, and stops; a second one stops at once.`,
+On SIGTERM or Ctrl-C the node fails /readyz, keeps serving for --shutdown-delay, closes connections between commands,
+hands leadership to other nodes, and stops. A second signal stops it at once.`,
 		Example: `  katakv serve --data /var/lib/katakv
   katakv serve --data /var/lib/katakv --join 10.0.0.1:7100,10.0.0.2:7100
   katakv serve --data n2 --peer-listen 127.0.0.1:7101 --cluster-listen 127.0.0.1:7201 \
@@ -121,15 +121,16 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	b := &backend{Node: n, config: cfg, advertised: ports.advertised}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
-	redis := func(l net.Listener, mode router.Mode, kind discovery.Port) *server.Server {
+	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
-			Listener: l, Mode: mode, Backend: redisBackend{n}, Logger: logger, Version: versionString(),
+			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: versionString(),
 			MaxInputBytes: memory.InputBytes, Open: &open, ResidentBytes: residentBytes,
 			LogLevel: level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 		})
 	}
-	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster)
-	plainServer := redis(ports.plain, router.Forward, discovery.Plain)
+	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, redisBackend{n})
+	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{redisBackend{n}})
+	sentinelServer := newSentinel(cfg, ports, n, plainServer, logger)
 	b.redis = map[string]*server.Server{"cluster": clusterServer, "plain": plainServer}
 	kv := httpapi.New(httpapi.Config{Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge})
 	httpServer := admin.New(admin.Config{
@@ -140,8 +141,9 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	n.Start()
 	clusterServer.Start()
 	plainServer.Start()
+	sentinelServer.Start()
 	httpServer.Start()
-	announce(stdout, n, ports.advertised, cfg.Join)
+	announce(stdout, n, ports, cfg.Join)
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
 	if password != "" {
@@ -153,25 +155,32 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	select {
 	case <-ctx.Done():
 		logger.Info("stopping")
+		notify(notifyStopping, logger)
+		err = leave(n, plainServer, cfg.ShutdownDelay)
 	case err = <-n.Failed():
-		if _, planned := errors.AsType[*node.RemovedError](err); planned {
-			err = nil // success: the service manager must not start the node again
-		} else {
-			err = fmt.Errorf("the node stopped: %w", err)
-		}
-		n.GiveUp()
+		err = giveUp(n, err)
+		notify(notifyStopping, logger)
 	}
-	notify(notifyStopping, logger)
 	// First the client ports answer their running requests and close. Then the node hands its leadership over, so that
 	// clients of other nodes are not disturbed. The HTTP port stops last, to report the node's health until then.
 	group.Go(clusterServer.Stop)
 	group.Go(plainServer.Stop)
 	group.Go(kv.Stop)
 	group.Wait()
+	sentinelServer.Stop()
 	n.Stop()
 	httpServer.Stop()
 	logger.Info("stopped")
 	return err
+}
+
+// giveUp stops the replicas of a node that cannot continue, and returns the error with which the process exits.
+func giveUp(n *node.Node, reason error) error {
+	n.GiveUp()
+	if _, planned := errors.AsType[*node.RemovedError](reason); planned {
+		return nil // success: the service manager must not start the node again
+	}
+	return fmt.Errorf("the node stopped: %w", reason)
 }
 
 // openNode opens the node for the settings and the open ports.
@@ -204,7 +213,7 @@ func nodeConfig(cfg *config.Config, ports *openPorts, dial transport.DialFunc, l
 	memory := cfg.Memory()
 	return node.Config{
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: dial, Advertised: ports.advertised,
-		Zone: cfg.Zone, Join: cfg.JoinPeers(),
+		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
@@ -214,8 +223,12 @@ func nodeConfig(cfg *config.Config, ports *openPorts, dial transport.DialFunc, l
 }
 
 // announce writes the addresses of the node, and what it waits for.
-func announce(w io.Writer, n *node.Node, a placement.Addresses, join string) {
+func announce(w io.Writer, n *node.Node, ports *openPorts, join string) {
+	a := ports.advertised
 	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster, a.Plain, a.HTTP)
+	if ports.sentinel != nil {
+		where += ", sentinel " + ports.advertisedSentinel
+	}
 	if t := n.Topology(); t.Map != nil {
 		_, _ = fmt.Fprintf(w, "katakv: node %v of cluster %v listens: %s; waiting for leaders\n",
 			t.Self, t.Map.Cluster, where)

@@ -52,6 +52,9 @@ func (d *openPorts) secure(ctx context.Context, cfg *config.Config, logger *slog
 		Refusal: redisNeedsTLS, Log: logger,
 	}
 	d.cluster, d.plain = secure.Listen(d.cluster, clients), secure.Listen(d.plain, clients)
+	if d.sentinel != nil {
+		d.sentinel = secure.Listen(d.sentinel, clients)
+	}
 	clients.Refusal = httpNeedsTLS
 	d.http = secure.Listen(d.http, clients)
 	if cfg.TLSMode == secure.Require {

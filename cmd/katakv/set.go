@@ -96,6 +96,16 @@ var clusterSettings = []clusterSetting{
 		},
 	},
 	{
+		"leader-placement", "follow-clients|even", "follow-clients",
+		"follow-clients: leaders move to a node while most requests arrive at its plain port; even: they stay " +
+			"spread over all nodes",
+		func(value string) (placement.Change, error) {
+			choice := placement.LeaderPlacement(value)
+			return placement.Change{SetLeaderPlacement: &placement.SetLeaderPlacement{Placement: choice}},
+				choice.Validate()
+		},
+	},
+	{
 		"pipeline-order", "except-bulk|strict|per-shard", "except-bulk",
 		"order of a pipeline's commands on the plain port; except-bulk: as in Redis, except within a run of 8 or " +
 			"more of one write command; strict: always as in Redis; per-shard: only within each shard",

@@ -102,7 +102,7 @@ func writeStatus(w io.Writer, view *adminapi.ClusterView) error {
 		_, _ = fmt.Fprintf(t, "The feature level stays at %d, as %s.\n", view.FeatureLevel, view.FeatureLevelNote)
 	}
 	_, _ = fmt.Fprint(t, describeFollowed(view, time.Now()), describeArchive(view, time.Now()), describeRoom(view),
-		describeLocks(view, time.Now()), describeLimits(view))
+		describeLocks(view, time.Now()), describeLimits(view), describeAffinity(view))
 	_, _ = fmt.Fprintln(t, describeSilence(view))
 	_, _ = fmt.Fprintln(t, "NODE\tSTATE\tZONE\tREPLICAS\tLEADS\tPEER\tCLUSTER\tPLAIN\tHTTP\tVERSION")
 	for _, n := range view.Nodes {

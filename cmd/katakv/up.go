@@ -48,7 +48,8 @@ keeps everything.
 
 Node 1 of a new cluster has the ports 7101 (peer), 7201 (cluster), 7301 (plain) and 7401 (HTTP), node 2 has 7102, 7202
 and so on. If one of them is taken the cluster gets other ports, and says so. --first-port 8101 chooses 8101, 8201,
-8301, 8401 and on, or fails; with --first-port 0, and with --json, any free ports are taken.
+8301, 8401 and on, or fails; with --first-port 0, and with --json, any free ports are taken. The Sentinel ports follow
+at 7501 and on, or are any free ones; their master name is mymaster.
 
 Variables with settings of a node, such as KATAKV_MEMORY, apply to all nodes, except those for addresses and TLS: --tls
 gives the nodes certificates.
@@ -109,6 +110,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 		return usagef("%s: a port is a number from 1 to 65535, and 0 means any that are free", firstPortFlag)
 	}
 	f.options.SetCluster(settings)
+	f.options.Sentinel = true
 	if f.options.Binary, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}

@@ -19,14 +19,15 @@ type readyLine struct {
 }
 
 type readyNode struct {
-	ID      int      `json:"id"`
-	PID     int      `json:"pid"`
-	Peer    string   `json:"peer"`
-	Cluster string   `json:"cluster"`
-	Plain   string   `json:"plain"`
-	HTTP    string   `json:"http"`
-	Data    string   `json:"data"`
-	Args    []string `json:"args"` // command line that starts the node again
+	ID       int      `json:"id"`
+	PID      int      `json:"pid"`
+	Peer     string   `json:"peer"`
+	Cluster  string   `json:"cluster"`
+	Plain    string   `json:"plain"`
+	HTTP     string   `json:"http"`
+	Sentinel string   `json:"sentinel"`
+	Data     string   `json:"data"`
+	Args     []string `json:"args"` // command line that starts the node again
 }
 
 func newReadyLine(c *localcluster.Cluster) readyLine {
@@ -34,7 +35,7 @@ func newReadyLine(c *localcluster.Cluster) readyLine {
 	for _, n := range c.Nodes {
 		line.Nodes = append(line.Nodes, readyNode{
 			ID: n.ID, PID: n.PID(), Peer: n.Peer, Cluster: n.Cluster, Plain: n.Plain, HTTP: n.HTTP,
-			Data: n.Data, Args: n.Args(),
+			Sentinel: n.Sentinel, Data: n.Data, Args: n.Args(),
 		})
 	}
 	return line
@@ -49,9 +50,10 @@ func writeReady(w io.Writer, c *localcluster.Cluster, took time.Duration, ca str
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(t, "The cluster is %s and ready after %.1f s.\n\n", action, took.Seconds())
-	_, _ = fmt.Fprintln(t, "NODE\tPID\tPLAIN\tCLUSTER\tHTTP\tPEER\tLOG")
+	_, _ = fmt.Fprintln(t, "NODE\tPID\tPLAIN\tCLUSTER\tHTTP\tPEER\tSENTINEL\tLOG")
 	for _, n := range c.Nodes {
-		_, _ = fmt.Fprintf(t, "n%d\t%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.PID(), n.Plain, n.Cluster, n.HTTP, n.Peer, n.Log)
+		_, _ = fmt.Fprintf(t, "n%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			n.ID, n.PID(), n.Plain, n.Cluster, n.HTTP, n.Peer, n.Sentinel, n.Log)
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write the nodes: %w", err)

@@ -27,6 +27,7 @@ func logChanges(log *slog.Logger, before, now *placement.Map) {
 				"node", node.ID)
 		}
 	}
+	logAffinity(log, before, now)
 	if now.FeatureLevel != before.FeatureLevel {
 		log.Info("the feature level has risen: no node can return to an older program", "now", now.FeatureLevel)
 	}
@@ -34,6 +35,20 @@ func logChanges(log *slog.Logger, before, now *placement.Map) {
 		if s := &now.Shards[i]; s.Parent != 0 && before.Shard(s.ID) == nil {
 			log.Info("a shard was split", "shard", s.Parent, "new", s.ID, "slots", s.Slots)
 		}
+	}
+}
+
+// logAffinity logs a new Sentinel master or preferred node.
+func logAffinity(log *slog.Logger, before, now *placement.Map) {
+	if now.Affinity.Master != before.Affinity.Master {
+		log.Info("the Sentinel master has changed", "node", now.Master().ID, "before", before.Master().ID)
+	}
+	switch preferred := now.Preferred(); preferred {
+	case before.Preferred():
+	case 0:
+		log.Info("leaders return to an even spread")
+	default:
+		log.Info("leaders move to the node whose plain port receives most requests", "node", preferred)
 	}
 }
 

@@ -38,6 +38,8 @@ type Config struct {
 	Dial transport.DialFunc
 	// Advertised are the addresses under which others reach this node.
 	Advertised placement.Addresses
+	// Sentinel is the advertised address of the Sentinel port; empty: there is none.
+	Sentinel string
 	// Zone is the failure domain, empty when there is only one.
 	Zone string
 	// Join are peer addresses of members of a cluster. A node with an empty data directory asks them to add it. A

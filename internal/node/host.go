@@ -76,6 +76,7 @@ func (h host) Promises() map[katakv.NodeID]replica.Promise { return *h.promises.
 
 // Judged logs that a node is suspected, or answers again.
 func (h host) Judged(v liveness.Verdict) {
+	h.signalMembersChanged()
 	if v.Suspect {
 		h.logSilence(v.Node)
 	} else {
@@ -95,6 +96,6 @@ func (h host) Own() wire.Gossip {
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.measured(), Version: h.cfg.Version,
 		DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
-		ArchiveProblem: archiveProblem,
+		ArchiveProblem: archiveProblem, Clients: h.clientsGossip(),
 	}
 }

@@ -63,6 +63,7 @@ type Node struct {
 	moved          sync.Map
 	traffic        traffic
 	survey         survey
+	clients        clients
 	limited        limited
 	scripts        scripts
 	tracking       *tracking.Table
@@ -76,6 +77,8 @@ type Node struct {
 	subscriptionQueries subscriptionQueries
 	// newMap has a token when there is a newer map than the controller has seen.
 	newMap chan struct{}
+	// membersChanged is the channel of MembersChanged.
+	membersChanged chan struct{}
 	// tasks passes the Done functions of finished tasks to the controller's loop.
 	tasks chan func()
 
@@ -116,6 +119,8 @@ func Open(cfg Config) (*Node, error) {
 		tracking:  tracking.New(tracking.MaxKeys),
 		scripts:   scripts{reading: make(chan struct{}, maxReadingScripts)},
 		archiving: archiving{cuts: make(chan cuts.Cut)},
+
+		membersChanged: make(chan struct{}, 1),
 
 		engineFailed: make(chan struct{}),
 		router:       router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // nextBoot has yet to count this start

@@ -32,6 +32,9 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 			return
 		}
 		n.noteAddress(from, g.Peer) // the map may have an old address until there is a majority
+		if g.Clients.SentinelUsed {
+			n.clients.sentinelUsed.Store(true)
+		}
 	}
 	n.machine.Receive(from, message)
 }
@@ -95,6 +98,7 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	n.machine.SetMap(clusterMap)
 	n.machine.Follow(before.Self, clusterMap)
 	n.refreshConnections(before.Map, clusterMap)
+	n.signalMembersChanged()
 	logChanges(n.cfg.Logger, before.Map, clusterMap)
 	select {
 	case n.newMap <- struct{}{}:

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -124,6 +125,7 @@ func (n *Node) measure() {
 	ticks := clock.NewTicker(copyInterval)
 	defer ticks.Stop()
 	var meter usage.Meter
+	var load affinity.Meter
 	var sizes sizes
 	var now wire.Measured
 	for turn := 0; ; turn++ {
@@ -134,6 +136,9 @@ func (n *Node) measure() {
 				n.survey.counted.Store(&replicas)
 				now.Usages = meter.Step(replicas)
 			}
+		}
+		if turn%int(affinity.MeterInterval/copyInterval) == 0 {
+			n.measureLoad(&load)
 		}
 		now.Copies, now.CopyRate = n.copies()
 		if before := n.measured(); !slices.Equal(before.Usages, now.Usages) ||

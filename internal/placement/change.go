@@ -36,6 +36,10 @@ type Change struct {
 	SetLeader   *SetLeader   `json:"setLeader,omitempty"`
 	SetReplicas *SetReplicas `json:"setReplicas,omitempty"`
 
+	SetMaster          *SetMaster          `json:"setMaster,omitempty"`
+	SetPreferred       *SetPreferred       `json:"setPreferred,omitempty"`
+	SetLeaderPlacement *SetLeaderPlacement `json:"setLeaderPlacement,omitempty"`
+
 	RecordAudit *RecordAudit `json:"recordAudit,omitempty"`
 
 	SetHold       *SetHold       `json:"setHold,omitempty"`
@@ -120,6 +124,9 @@ func (c Change) step() (step, error) {
 	steps = appendStep(steps, c.SplitShards)
 	steps = appendStep(steps, c.SetLeader)
 	steps = appendStep(steps, c.SetReplicas)
+	steps = appendStep(steps, c.SetMaster)
+	steps = appendStep(steps, c.SetPreferred)
+	steps = appendStep(steps, c.SetLeaderPlacement)
 	steps = appendStep(steps, c.SetHold)
 	steps = appendStep(steps, c.SetDeadAfter)
 	steps = appendStep(steps, c.RecordAudit)

@@ -26,6 +26,8 @@ type Map struct {
 	Nodes    []Node   `json:"nodes"`
 	Shards   []Shard  `json:"shards"` // Shards[0] is the meta shard
 	Settings Settings `json:"settings"`
+	// Affinity names the Sentinel master and the preferred node.
+	Affinity Affinity `json:"affinity,omitzero"`
 	// Users are sorted by name. Unless one is called [katakv.DefaultUser], everybody may do everything without signing
 	// in.
 	Users []User `json:"users,omitempty"`
@@ -114,6 +116,9 @@ type Settings struct {
 
 	// MultiKeyCommands chooses whether commands such as MSET are atomic across shards.
 	MultiKeyCommands MultiKeyCommands `json:"multiKeyCommands,omitempty"`
+
+	// LeaderPlacement chooses whether leaders follow the clients.
+	LeaderPlacement LeaderPlacement `json:"leaderPlacement,omitempty"`
 
 	// Moves is how many moves may be under way at a time; zero means the controller's default.
 	Moves int `json:"moves,omitempty"`

@@ -66,6 +66,9 @@ func (s Settings) validate() error {
 	if err := errors.Join(s.PipelineOrder.Validate(), s.MultiKeyCommands.Validate()); err != nil {
 		return err
 	}
+	if err := s.LeaderPlacement.Validate(); err != nil {
+		return err
+	}
 	if s.HistoryBytes != 0 && s.HistoryBytes < MinHistoryBytes {
 		return fmt.Errorf("settings: a history of %d bytes, want %d at least", s.HistoryBytes, MinHistoryBytes)
 	}

@@ -37,4 +37,7 @@ type setup struct {
 	Replicas bool     `json:"replicas"` // reads may go to replicas
 	CA       string   `json:"ca"`       // file with the certificates of the authority; empty without TLS
 	Password string   `json:"password"`
+
+	Sentinel    bool `json:"sentinel"`    // the nodes are sentinels
+	DetectHangs bool `json:"detectHangs"` // adds the timeouts that docs/high-availability.md recommends
 }

@@ -25,6 +25,7 @@ type target struct {
 	masters int
 	redis   bool  // it is Redis
 	pids    []int // of the nodes, if this test has started them
+	nodes   []*localNode
 }
 
 // TestClientsWork runs every client against KataKV.
@@ -121,19 +122,14 @@ func startKatakv(t *testing.T, args ...string) (to target, dir string) {
 	if err != nil {
 		t.Fatalf("katakv up: %v", err)
 	}
-	var ready struct {
-		Nodes []struct {
-			PID                  int
-			Cluster, Plain, HTTP string
-		}
-	}
+	var ready struct{ Nodes []*localNode }
 	if err := json.Unmarshal(line, &ready); err != nil || len(ready.Nodes) == 0 {
 		t.Fatalf("katakv up: %v in %q", err, line)
 	}
-	to.masters = len(ready.Nodes)
+	to.masters, to.nodes = len(ready.Nodes), ready.Nodes
 	for _, node := range ready.Nodes {
 		to.cluster, to.plain, to.pids = append(to.cluster, node.Cluster), append(to.plain, node.Plain), append(to.pids, node.PID)
-		to.http = append(to.http, node.HTTP)
+		to.http, node.binary = append(to.http, node.HTTP), binary
 	}
 	return to, dir
 }

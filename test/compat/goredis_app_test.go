@@ -21,6 +21,9 @@ func newGoRedisApp(ctx context.Context, s setup) (app, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Sentinel {
+		return goRedisApp{redis.NewFailoverClient(&redis.FailoverOptions{MasterName: masterName, SentinelAddrs: s.Nodes, TLSConfig: trusted, Password: s.Password}), ctx}, nil
+	}
 	if s.Cluster {
 		return goRedisApp{redis.NewClusterClient(&redis.ClusterOptions{
 			Addrs: s.Nodes, Protocol: s.Protocol, ReadOnly: s.Replicas, ClientName: s.Name,

@@ -22,6 +22,9 @@ type queue struct {
 	place  place
 	id     string // the name of the queue
 	client *redis.Client
+	// sentinels, if set, are all that workers know of the cluster. detectHangs is as in setup.
+	sentinels   []place
+	detectHangs bool
 
 	mu struct {
 		sync.Mutex
@@ -184,9 +187,11 @@ func (q *queue) start(t *testing.T, inFlight int) *workers {
 	t.Helper()
 	setup, err := json.Marshal(struct {
 		place
-		Queue    string `json:"queue"`
-		InFlight int    `json:"inFlight"`
-	}{q.place, q.id, inFlight})
+		Queue       string  `json:"queue"`
+		InFlight    int     `json:"inFlight"`
+		Sentinels   []place `json:"sentinels"`
+		DetectHangs bool    `json:"detectHangs"`
+	}{q.place, q.id, inFlight, q.sentinels, q.detectHangs})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package compat
 import (
 	"context"
 	"crypto/rand"
+	"net"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -18,6 +19,12 @@ func newRueidisApp(ctx context.Context, s setup) (app, error) {
 	option := rueidis.ClientOption{
 		InitAddress: s.Nodes, ForceSingleClient: !s.Cluster, SelectDB: s.Database, AlwaysRESP2: s.Protocol == 2,
 		ClientName: s.Name, DisableCache: true,
+	}
+	if s.Sentinel {
+		option = rueidis.ClientOption{InitAddress: s.Nodes, Sentinel: rueidis.SentinelOption{MasterSet: masterName}}
+	}
+	if s.DetectHangs {
+		option.Sentinel.Dialer = net.Dialer{Timeout: 2 * time.Second, KeepAlive: time.Second}
 	}
 	if s.Replicas {
 		option.SendToReplicas = func(cmd rueidis.Completed) bool { return cmd.IsReadOnly() }

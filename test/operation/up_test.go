@@ -22,14 +22,15 @@ import (
 type readyLine struct {
 	Ready bool `json:"ready"`
 	Nodes []struct {
-		ID      int      `json:"id"`
-		PID     int      `json:"pid"`
-		Peer    string   `json:"peer"`
-		Cluster string   `json:"cluster"`
-		Plain   string   `json:"plain"`
-		HTTP    string   `json:"http"`
-		Data    string   `json:"data"`
-		Args    []string `json:"args"`
+		ID       int      `json:"id"`
+		PID      int      `json:"pid"`
+		Peer     string   `json:"peer"`
+		Cluster  string   `json:"cluster"`
+		Plain    string   `json:"plain"`
+		HTTP     string   `json:"http"`
+		Sentinel string   `json:"sentinel"`
+		Data     string   `json:"data"`
+		Args     []string `json:"args"`
 	} `json:"nodes"`
 }
 
@@ -147,7 +148,7 @@ func TestUpIsReady(t *testing.T) {
 func TestUpGoesOnWithoutLostData(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "cluster")
-	const firstPort = "9601" // as in TestUpIsReady
+	const firstPort = "9501" // as in TestUpIsReady
 	u := startUp(t, "--data", dir, "--shards", "2", "--first-port", firstPort)
 	harness.Do(t, harness.Dial(t, u.Nodes[0].Plain), "SET", "user:101", "Alice")
 	if r := harness.RunKatakv(t, "split", "s1", "--addr", u.Nodes[0].HTTP); r.Code != 0 {
@@ -250,7 +251,7 @@ func TestRestartBringsANodeBack(t *testing.T) {
 func TestUpWithAPassword(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	u := startUp(t, "--data", dir, "--nodes", "1", "--shards", "1", "--first-port", "9606") // as in TestUpIsReady
+	u := startUp(t, "--data", dir, "--nodes", "1", "--shards", "1", "--first-port", "9506") // as in TestUpIsReady
 	http := u.Nodes[0].HTTP
 	harness.Do(t, harness.Dial(t, u.Nodes[0].Plain), "CONFIG", "SET", "requirepass", "hush")
 	harness.WantFailure(t, 1, "--password-file", "status", "--wait", "--addr", http)

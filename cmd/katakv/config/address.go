@@ -20,7 +20,11 @@ func (c *Config) validateAddresses() []error {
 		{"cluster", c.Listen.Cluster, c.Advertise.Cluster},
 		{"plain", c.Listen.Plain, c.Advertise.Plain},
 		{"http", c.Listen.HTTP, c.Advertise.HTTP},
+		{"sentinel", c.Sentinel.Listen, c.Sentinel.Advertise},
 	} {
+		if endpoint.name == "sentinel" && endpoint.listen == "" {
+			continue // the only optional port
+		}
 		host, port, err := splitAddress(endpoint.listen)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s-listen: %w", endpoint.name, err))

@@ -35,6 +35,9 @@ const (
 
 	minRequestTimeout = 100 * time.Millisecond
 	maxRequestTimeout = 5 * time.Minute
+
+	// maxShutdownDelay is more than any load balancer needs to notice a failed health check.
+	maxShutdownDelay = 10 * time.Minute
 )
 
 // Addresses are the four ports of a node, as "host:port".
@@ -48,6 +51,8 @@ type Config struct {
 	Listen Addresses
 	// Advertise are the addresses at which others reach the node; an empty one means the same as in Listen.
 	Advertise Addresses
+	// Sentinel configures the optional Sentinel port.
+	Sentinel Sentinel
 	// Zone is the failure domain, such as a rack; empty when there is only one.
 	Zone string
 	// Join has the peer addresses of members of a cluster, separated by commas. A node with an empty data directory
@@ -82,6 +87,8 @@ type Config struct {
 	TickInterval time.Duration
 	// RequestTimeout is how long a request waits for a leader or a quorum.
 	RequestTimeout time.Duration
+	// ShutdownDelay is how long a stopping node keeps serving after /readyz has begun to fail.
+	ShutdownDelay time.Duration
 	// LogLevel is the least severe level that is logged.
 	LogLevel slog.Level
 	// LogFormat is "text" or "json".
@@ -94,6 +101,7 @@ func Default() Config {
 		Listen: Addresses{
 			Peer: "127.0.0.1:7100", Cluster: "127.0.0.1:7200", Plain: "127.0.0.1:7300", HTTP: "127.0.0.1:7400",
 		},
+		Sentinel:           Sentinel{MasterName: DefaultMasterName},
 		TickInterval:       node.DefaultTickInterval,
 		CopyBytesPerSecond: node.DefaultSnapshotBytesPerSecond,
 		RequestTimeout:     katakv.DefaultRequestTimeout,
@@ -132,6 +140,9 @@ func (c *Config) findings() []error {
 	if c.RequestTimeout < minRequestTimeout || c.RequestTimeout > maxRequestTimeout {
 		finding("request-timeout: %v is not between %v and %v", c.RequestTimeout, minRequestTimeout, maxRequestTimeout)
 	}
+	if c.ShutdownDelay < 0 || c.ShutdownDelay > maxShutdownDelay {
+		finding("shutdown-delay: %v is not between 0s and %v", c.ShutdownDelay, maxShutdownDelay)
+	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		finding("log-format: %q is neither text nor json", c.LogFormat)
 	}
@@ -143,6 +154,7 @@ func (c *Config) findings() []error {
 	if c.TLSAuthClients && !c.Secured() {
 		finding("tls-auth-clients: a node without TLS sees no certificates: add --tls-cert, --tls-key and --tls-ca")
 	}
+	errs = append(errs, c.Sentinel.findings()...)
 	return append(errs, c.validateAddresses()...)
 }
 

@@ -63,6 +63,7 @@ func TestEverySettingIsReadEverywhere(t *testing.T) {
 		"http-listen": "127.0.0.1:4", "advertise-peer": "a:1", "advertise-cluster": "b:2", "advertise-plain": "c:3",
 		"advertise-http": "d:4", "zone": "z", "join": "e:5,f:6", "cores": "3", "memory": "1GiB", "copy-rate": "8MiB", "insecure-listen": "true",
 		"tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "prefer", "tls-auth-clients": "true", "reset-password-file": "/p", "archive-key-file": "/r", "follow-password-file": "/f", "follow-ca": "/o",
+		"sentinel-listen": "127.0.0.1:5", "advertise-sentinel": "g:7", "sentinel-master-name": "shop", "sentinel-auth": "true", "shutdown-delay": "2s",
 		"tick-interval": "20ms", "request-timeout": "1s", "log-level": "debug", "log-format": "json",
 	}
 	var flags []string

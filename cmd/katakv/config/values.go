@@ -37,6 +37,14 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Advertise.Plain }),
 	text("advertise-http", "HOST:PORT", "how clients reach http-listen, when that differs",
 		func(c *Config) *string { return &c.Advertise.HTTP }),
+	text("sentinel-listen", "HOST:PORT", "where Redis Sentinel clients ask for a healthy node; closed unless set",
+		func(c *Config) *string { return &c.Sentinel.Listen }),
+	text("advertise-sentinel", "HOST:PORT", "how clients reach sentinel-listen, when that differs",
+		func(c *Config) *string { return &c.Sentinel.Advertise }),
+	text("sentinel-master-name", "NAME", "name under which Sentinel clients ask for the master, the same on all nodes",
+		func(c *Config) *string { return &c.Sentinel.MasterName }),
+	boolean("sentinel-auth", "require clients of the Sentinel port to authenticate as a user of the cluster",
+		func(c *Config) *bool { return &c.Sentinel.Auth }),
 	text("zone", "NAME", "failure domain, such as a rack: replicas of a shard are spread over zones",
 		func(c *Config) *string { return &c.Zone }),
 	text("join", "HOST:PORT,...", "peer addresses of members of a cluster: a node with an empty data directory joins "+
@@ -115,6 +123,8 @@ var settings = []setting{
 		func(c *Config) *time.Duration { return &c.TickInterval }),
 	duration("request-timeout", "how long a request waits for a leader or a quorum",
 		func(c *Config) *time.Duration { return &c.RequestTimeout }),
+	duration("shutdown-delay", "how long the node keeps serving after SIGTERM while /readyz fails, for load balancers",
+		func(c *Config) *time.Duration { return &c.ShutdownDelay }),
 	{
 		"log-level", "LEVEL", "least severe level to log: debug, info, warn or error",
 		func(c *Config) string { return strings.ToLower(c.LogLevel.String()) },

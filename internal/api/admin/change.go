@@ -96,7 +96,7 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 	}
 	switch {
 	case c.UpdateNode != nil, c.PromoteMove != nil, c.FinishMove != nil, c.FinishSplit != nil,
-		c.RecordAudit != nil, c.RaiseFeatureLevel != nil:
+		c.RecordAudit != nil, c.RaiseFeatureLevel != nil, c.SetPreferred != nil:
 		return fmt.Errorf("%v: that is for the cluster itself to do", c)
 	case c.ChangeUsers != nil: // a permission of its own, which others who may change settings need not have
 		return fmt.Errorf("%v: use ACL SETUSER on a Redis port", c)

@@ -17,13 +17,16 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	problem := health.Problem()
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
-		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m),
+		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
 		Planned: h.countPlanned(m, survey.NearlyFull), ArchiveVerified: survey.Verified,
 		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}
 	if problem != nil {
 		view.Problem = problem.Error()
+	}
+	if health.SentinelUsed {
+		view.SentinelMaster = m.Master().ID
 	}
 	place := make(map[katakv.NodeID]*adminapi.NodeRow, len(m.Nodes))
 	for i, n := range m.Nodes {
@@ -53,7 +56,7 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	}
 	for i, s := range m.Shards {
 		view.Shards[i] = adminapi.ShardRow{
-			ID: s.ID, Slots: s.Slots, Leader: t.Leaders[i], PreferredLeader: s.Leader, Replicas: s.Replicas,
+			ID: s.ID, Slots: s.Slots, Leader: t.Leaders[i], PreferredLeader: m.LeaderOf(&s), Replicas: s.Replicas,
 			Move: s.MoveStage(), Splitting: s.Splitting, Undecided: s.Undecided,
 			Down: down[s.ID], LockedSince: lockedSince[s.ID],
 		}

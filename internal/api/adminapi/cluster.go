@@ -20,6 +20,10 @@ type ClusterView struct {
 	// FeatureLevel is that of the cluster. FeatureLevelNote explains why it is lower than what some nodes support.
 	FeatureLevel     katakv.FeatureLevel `json:"featureLevel"`
 	FeatureLevelNote string              `json:"featureLevelNote,omitempty"`
+	// SentinelMaster is the node that the sentinels name; missing: no client has asked one.
+	SentinelMaster katakv.NodeID `json:"sentinelMaster,omitempty"`
+	// PreferredNode is the node on which leaders are concentrated; missing: they are spread evenly.
+	PreferredNode katakv.NodeID `json:"preferredNode,omitempty"`
 	// Moving counts the shards with a move or a split under way. Planned counts the moves that are still to begin.
 	Moving  int `json:"moving"`
 	Planned int `json:"planned"`

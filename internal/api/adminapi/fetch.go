@@ -131,9 +131,10 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 	}
 	var problem struct { // an httpapi.Problem
 		Message string `json:"message"`
+		Reason  string `json:"reason"` // of /readyz
 	}
-	if json.Unmarshal(data, &problem) == nil && problem.Message != "" {
-		return nil, &refusedError{response.StatusCode, problem.Message}
+	if json.Unmarshal(data, &problem) == nil && problem.Message+problem.Reason != "" {
+		return nil, &refusedError{response.StatusCode, problem.Message + problem.Reason}
 	}
 	return nil, &refusedError{
 		response.StatusCode, fmt.Sprintf("it answered %s: is this the HTTP port of a KataKV node?", response.Status),

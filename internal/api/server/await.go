@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -40,11 +41,23 @@ func (r *request) runBlocking() {
 		r.unwritten = replyMemory(calls)
 	}
 	r.reads.noteServed(&calls[0])
+	if r.dismissed() && tookNothing(&calls[0].Reply) {
+		r.closing = true // without a reply: the client reconnects and waits at another node
+		return
+	}
 	if withError && calls[0].Reply.NoElements() {
 		r.w.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
 	}
 	writeAnswer(r.w, r.server.config.Backend.Topology(), &calls[0], options)
+}
+
+// tookNothing reports whether a blocking command has ended without an effect, and could succeed at another node.
+func tookNothing(reply *command.Reply) bool {
+	if reply.Kind == command.ReplyError {
+		return reply.Err.Code == katakv.CodeClusterDown || reply.Err.Code == katakv.CodeTryAgain
+	}
+	return reply.NoElements()
 }
 
 // awaitElements executes the only call, which waits for elements. Meanwhile a second goroutine watches whether the
@@ -56,8 +69,10 @@ func (r *request) awaitElements(calls []router.Call, options *withOptions) (with
 	ended := make(chan struct{})
 	r.server.group.Go(func() {
 		defer close(ended)
-		if r.server.stopping.Load() || r.awaitDisconnect() || r.server.stopping.Load() {
+		if !r.dismissed() && r.awaitDisconnect() {
 			cancel(nil)
+		} else if r.dismissed() {
+			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})
 	batch := router.Batch{

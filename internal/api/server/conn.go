@@ -73,6 +73,10 @@ type conn struct {
 
 	// lastActive is when bytes last came, in Unix nanoseconds.
 	lastActive atomic.Int64
+	// closeAt is the end of the grace period of a dismissed connection; nil: it is not dismissed.
+	closeAt atomic.Pointer[time.Time]
+	// answering is set while commands run outside the fast path.
+	answering atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -121,11 +125,11 @@ func newConn(s *Server, nc net.Conn) *conn {
 func (c *conn) serve() {
 	defer c.server.remove(c)
 	defer c.close()
-	for !c.server.stopping.Load() {
+	for {
 		if !c.read() {
 			return
 		}
-		if !c.answer() {
+		if !c.answerTurn() {
 			break
 		}
 	}
@@ -158,15 +162,18 @@ func (c *conn) read() bool {
 		}
 		c.showInput()
 		c.armReadDeadline()
-		if c.server.stopping.Load() {
-			return false // checked only now: wake sets its own deadline after stopping
+		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
+			_ = c.net.SetReadDeadline(*until)
 		}
 		err := c.net.Receive(room, c.received)
 		if err == nil {
 			return true
 		}
 		c.parser.Commit(0)
-		if !isTimeout(err) || c.server.stopping.Load() || c.unfinished() {
+		if isTimeout(err) && c.dismissed() && !c.overdue() {
+			continue
+		}
+		if !isTimeout(err) || c.dismissed() || c.unfinished() {
 			return false
 		}
 		// The client was silent for IdleAfter and has no unfinished command: release the large buffer.
@@ -270,7 +277,7 @@ func (c *conn) answer() bool {
 		case err != nil:
 			c.rejectInput(w, topology, err)
 		}
-		if err != nil && !errors.Is(err, resp.ErrIncomplete) || c.closing || c.server.stopping.Load() {
+		if err != nil && !errors.Is(err, resp.ErrIncomplete) || c.closing || c.outOfTime() {
 			c.flush(w)
 			return false
 		}

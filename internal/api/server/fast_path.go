@@ -17,7 +17,7 @@ func (c *conn) received(n int) (room []byte) {
 	c.parser.Commit(n)
 	c.noteInput(n)
 	topology := c.server.config.Backend.Topology()
-	if c.subscriber != nil || c.replyMode != (replyMode{}) || !c.identityCurrent(topology) {
+	if c.subscriber != nil || c.replyMode != (replyMode{}) || !c.identityCurrent(topology) || c.dismissed() {
 		return nil
 	}
 	w := takeWorkspace(c.protocol)
@@ -26,7 +26,7 @@ func (c *conn) received(n int) (room []byte) {
 		return nil
 	}
 	w.release()
-	if c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0 || c.server.stopping.Load() {
+	if c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0 {
 		return nil
 	}
 	return c.parser.Space(readBytes)

@@ -32,9 +32,11 @@ type Server struct {
 	cancel context.CancelFunc
 	group  sync.WaitGroup
 
-	// stopping is set once, before waiting connections are woken.
+	// stopping is set once, before the connections are dismissed.
 	stopping atomic.Bool
 	stopOnce sync.Once
+	// suspended is set by Suspend to a channel that is closed when commands may run again.
+	suspended atomic.Pointer[chan struct{}]
 
 	mu struct {
 		sync.Mutex
@@ -96,18 +98,20 @@ func (s *Server) Connections() int {
 	return len(s.mu.conns)
 }
 
-// Stop closes the listener and waits up to StopGrace for running batches. It answers them and closes every connection.
-// Commands that were read but not started are dropped without a reply. If a connection hangs in a state engine that has
-// failed, Stop returns without it. Stop may be called again, and without Start.
+// ConnectionLimit returns the count of open connections and its bound, for other ports that share them.
+func (s *Server) ConnectionLimit() (open *atomic.Int64, limit int) {
+	return s.config.Open, s.config.MaxConnections
+}
+
+// Stop closes the listener, dismisses every connection, and waits up to StopGrace for them to close. If a connection
+// hangs in a state engine that has failed, Stop returns without it. Stop may be called again, and without Start.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		s.stopping.Store(true)
 		if err := s.config.Listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			s.config.Logger.Warn("close listener", "error", err)
 		}
-		for _, c := range s.connections() {
-			c.wake()
-		}
+		s.dismissAll()
 		grace, endGrace := context.WithTimeout(context.Background(), s.config.StopGrace)
 		settled := context.AfterFunc(grace, func() {
 			s.cancel()
@@ -165,47 +169,40 @@ func (s *Server) sleep(d time.Duration) {
 	<-ctx.Done()
 }
 
-// The errors for refused connections: too many clients, in Redis's words, and a server that is stopping. The latter
-// says that nothing was executed, so clients may safely try another node.
-const (
-	tooManyText  = "-ERR max number of clients reached\r\n"
-	stoppingText = "-CLUSTERDOWN this node is stopping: connect to another one\r\n"
-)
+// tooManyText is the error for a refused connection, in Redis's words.
+const tooManyText = "-ERR max number of clients reached\r\n"
 
 // accept starts serving a connection, or refuses it.
 func (s *Server) accept(nc net.Conn) {
 	c := newConn(s, nc)
-	refusal := s.add(c)
-	if refusal == "" {
+	if s.add(c) {
+		if s.stopping.Load() {
+			c.dismiss() // Stop may have missed it
+		}
 		s.stats.Load().accepted.Add(1)
 		s.group.Go(c.serve)
 		return
 	}
 	s.stats.Load().refused.Add(1)
-	if refusal == tooManyText {
-		s.logFull()
-	}
+	s.logFull()
 	// A new socket takes one line without waiting. If it does not, the client gets no reason.
 	_ = nc.SetWriteDeadline(deadline(lingerTimeout))
-	_, _ = nc.Write([]byte(refusal))
+	_, _ = nc.Write([]byte(tooManyText))
 	_ = nc.Close()
 }
 
-// add registers c. If there are too many connections, or the server is stopping, it returns the error for the client.
-func (s *Server) add(c *conn) (refusal string) {
+// add registers c. It returns false if there are too many connections.
+func (s *Server) add(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopping.Load() {
-		return stoppingText
-	}
 	if s.config.Open.Add(1) > int64(s.config.MaxConnections) {
 		s.config.Open.Add(-1)
-		return tooManyText
+		return false
 	}
 	s.mu.lastID++
 	c.id = s.mu.lastID
 	s.mu.conns[c.id] = c
-	return ""
+	return true
 }
 
 func (s *Server) remove(c *conn) {

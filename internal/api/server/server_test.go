@@ -487,8 +487,8 @@ func (l *lateListener) Close() error {
 	return l.Listener.Close()
 }
 
-// TestConnectionWhileStopping checks what a connection is told that is accepted as the server stops: not that there are
-// too many.
+// TestConnectionWhileStopping checks that a connection which is accepted as the server stops is closed without an
+// error reply, so that its client reconnects.
 func TestConnectionWhileStopping(t *testing.T) {
 	late := &lateListener{accepted: make(chan struct{}), closed: make(chan struct{})}
 	n := startNode(t, router.Forward, func(c *server.Config, _ *fakeBackend) {
@@ -499,8 +499,8 @@ func TestConnectionWhileStopping(t *testing.T) {
 	<-late.accepted
 	n.Stop()
 	refused, err := io.ReadAll(conn)
-	if want := "-CLUSTERDOWN this node is stopping: connect to another one\r\n"; err != nil || string(refused) != want {
-		t.Errorf("got %q, %v, want %q", refused, err, want)
+	if err != nil || len(refused) > 0 {
+		t.Errorf("got %q, %v, want the end of the stream", refused, err)
 	}
 }
 

@@ -109,7 +109,8 @@ func metaNodes(clusterMap *placement.Map) (nodes []katakv.NodeID) {
 func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Gossip) bool {
 	if before.GossipVersion == 0 || !slices.Equal(before.Leading, next.Leading) ||
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
-		before.DiskNearlyFull != next.DiskNearlyFull {
+		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
+		before.Clients.SentinelUsed != next.Clients.SentinelUsed {
 		return true
 	}
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {

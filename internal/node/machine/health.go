@@ -26,6 +26,10 @@ type Health struct {
 	Locked []wire.Locked
 	// Suspects are the nodes that do not answer this one.
 	Suspects []katakv.NodeID
+	// Leaving are the nodes whose graceful shutdown has begun.
+	Leaving []katakv.NodeID
+	// SentinelUsed says that the cluster has Sentinel clients.
+	SentinelUsed bool
 }
 
 // errNoCluster is the problem of a node that waits for a cluster.
@@ -47,6 +51,10 @@ func (m *Machine) Health() Health {
 	leaders, hasRoom := make(map[katakv.ShardID]katakv.NodeID, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	take := func(node katakv.NodeID, g *wire.Gossip) {
 		hasRoom[node] = !g.DiskNearlyFull
+		if g.Clients.Leaving {
+			h.Leaving = append(h.Leaving, node)
+		}
+		h.SentinelUsed = h.SentinelUsed || g.Clients.SentinelUsed
 		for _, l := range g.Leading {
 			leaders[l.Shard] = node
 		}
@@ -111,6 +119,9 @@ func (h *Health) SlotsServed() int {
 func (h *Health) NodeProblem(node katakv.NodeID) error {
 	if h.Map == nil {
 		return errNoCluster
+	}
+	if slices.Contains(h.Leaving, node) {
+		return errors.New("this node is shutting down")
 	}
 	if len(h.Leaderless) == len(h.Map.Shards) {
 		return errors.New("no shard has a leader, as far as this node knows")

@@ -21,6 +21,7 @@ func (m *Machine) Living(clusterMap *placement.Map) controller.Liveness {
 		return nil
 	})
 	l.NearlyFull = m.nearlyFull(clusterMap)
+	l.Reports = m.reports(clusterMap, &l)
 	return l
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -18,6 +19,8 @@ type Liveness struct {
 	Heard []katakv.NodeID
 	// NearlyFull are the nodes whose disks are nearly full. They get no replicas while others have room.
 	NearlyFull []katakv.NodeID
+	// Reports describe each node and its clients, in the order of the map.
+	Reports []affinity.Report
 }
 
 // Effects are what the caller must do for the controller.
@@ -46,6 +49,7 @@ type Controller struct {
 	watched        map[katakv.ShardID]*watched
 	hasQuarantined bool // some replica in the map is quarantined
 	plannedMoves   plannedMoves
+	affinity       affinity.Policy
 	proposed       bool
 	// usage is the size and load of shards. lastSplit is when this controller last saw a shard being split, or started.
 	usage     map[katakv.ShardID]placement.Usage
@@ -130,6 +134,12 @@ func (c *Controller) propose() {
 	c.updateNodeStates(d)
 	if raise := placement.PlanLevel(d.m); raise != nil {
 		d.add(placement.Change{RaiseFeatureLevel: raise})
+	}
+	if master := affinity.PlanMaster(d.m, c.liveness.Reports); master != nil {
+		d.add(placement.Change{SetMaster: master})
+	}
+	if preferred := c.affinity.Plan(c.now, d.m, c.liveness.Reports); preferred != nil {
+		d.add(placement.Change{SetPreferred: preferred})
 	}
 	if len(d.changes) == 0 && c.nothingDue() {
 		return

@@ -23,6 +23,7 @@
 //     other is being split, and no replica moves or should move.
 //   - It raises the feature level once every node of the map, dead or alive, supports a higher one and the settings
 //     allow it.
+//   - It records the Sentinel master and the preferred node that package affinity chooses.
 //   - While the settings say hold, it begins no move, splits nothing and declares no node dead. Moves and splits under
 //     way are finished.
 //

@@ -149,7 +149,7 @@ func (c *Core) locate() {
 		if s == nil {
 			continue
 		}
-		m.preferred = s.Leader
+		m.preferred = c.clusterMap.LeaderOf(s)
 		wanted := membersOf(s)
 		for _, r := range s.Replicas {
 			m.named = m.named || r.ID == m.ID() && r.Node == c.cfg.Self && r.MayLead()

@@ -1,11 +1,18 @@
 package replica
 
-import "github.com/katakv/katakv"
+import (
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/katakv/katakv"
+)
 
 // transferTicks is how many ticks a transfer may take. The shard accepts no writes meanwhile. A target that has every
 // entry needs two disk syncs to lead, which take some hundred milliseconds on a busy machine. With less time it would
 // still campaign, against the next target. Raft's own limit is a whole election timeout.
 const transferTicks = 5
+
+// maxTransferLagEntries is how far the target of a transfer may lag in a busy shard: what one or two syncs make up for.
+const maxTransferLagEntries = 32
 
 // handover is the end of this replica's leadership.
 type handover struct {
@@ -14,16 +21,29 @@ type handover struct {
 	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
 	// leader.
 	revoking katakv.Term
+	// attemptTerm and attemptIndex are the term and the last index at the previous call of TransferTo.
+	attemptTerm  katakv.Term
+	attemptIndex uint64
 }
 
-// TransferTo starts to hand the leadership to a voter that has the whole log. It returns false if this replica does not
-// lead, the target is not ready, or another transfer is under way.
+// TransferTo starts to hand the leadership to a voter that keeps up with the log. It returns false if this replica does
+// not lead, the target is not ready, or another transfer is under way.
 func (r *Replica) TransferTo(target katakv.ReplicaID) bool {
-	if !r.leads || target == r.id || !r.caughtUp(target) || r.transferring() != 0 {
+	if !r.leads || target == r.id || !r.keepsUp(target) || r.transferring() != 0 {
 		return false
 	}
 	r.transfer(target)
 	return true
+}
+
+// keepsUp reports whether a voter can take over quickly. Under constant writes no follower ever has the whole log, so
+// it is enough that it lags little and has all that was there at the previous attempt. One with a stalled disk has not.
+func (r *Replica) keepsUp(target katakv.ReplicaID) bool {
+	h, last := &r.handover, r.window.last()
+	p, voter := r.progress(target)
+	advances := h.attemptTerm == r.term && p.Match >= h.attemptIndex && p.Match+maxTransferLagEntries >= last
+	h.attemptTerm, h.attemptIndex = r.term, last
+	return r.caughtUp(target) || voter && p.RecentActive && p.State == tracker.StateReplicate && advances
 }
 
 // TransferAway starts to hand the leadership to the candidate with the longest log, the first among equals. It returns

@@ -129,6 +129,7 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard node (uvarints) for each replica that lags
 //	archived-until (uvarint) archive-problem (text) same-measured(1 B)
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
+//	clients, as in clients.go
 //
 // with what was measured as in codec_measured.go.
 func appendGossip(dst []byte, m *Gossip) []byte {
@@ -157,7 +158,7 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 		dst = binary.AppendUvarint(dst, uint64(l.Shard))
 		dst = binary.AppendUvarint(dst, l.Since)
 	}
-	return dst
+	return appendClients(dst, &m.Clients)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -191,6 +192,9 @@ func decodeGossip(d *decoder) Message {
 	m.SameMeasured = d.more() && d.bool()
 	if d.more() {
 		m.Locked = d.locked()
+	}
+	if d.more() {
+		m.Clients = d.clients()
 	}
 	return m
 }

@@ -145,6 +145,8 @@ type Gossip struct {
 	SameMeasured bool
 	// Locked are the shards, of those that the sender leads, in which a transaction has locked keys for long.
 	Locked []Locked
+	// Clients describes the sender's client ports and their traffic.
+	Clients Clients
 }
 
 // Locked says since when a transaction has locked keys of a shard.

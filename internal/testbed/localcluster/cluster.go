@@ -62,6 +62,8 @@ type Options struct {
 	// RequirePorts makes Start fail if the ports from FirstPort on are taken, or differ from those of a resumed
 	// cluster.
 	RequirePorts bool
+	// Sentinel opens a Sentinel port on every node.
+	Sentinel bool
 	// ServeArgs are appended to each node's command line.
 	ServeArgs []string
 	// TLS, if not nil, is used to ask nodes whether they are ready, whether or not they use TLS already. ServeArgs
@@ -181,6 +183,11 @@ func start(ctx context.Context, options Options, kept *layout) (*Cluster, error)
 			return nil, fmt.Errorf("plan the cluster: %w", err)
 		}
 	}
+	for i := range l.Nodes {
+		if err := l.Nodes[i].assignSentinel(&options); err != nil {
+			return nil, err
+		}
+	}
 	c := &Cluster{
 		options: options, layout: l, Resumed: kept != nil, PortTaken: taken, spawner: newSpawner(),
 		stopped: make(chan struct{}),
@@ -190,8 +197,10 @@ func start(ctx context.Context, options Options, kept *layout) (*Cluster, error)
 		c.add(n)
 	}
 	err := c.startNodes(ctx)
-	if err == nil && kept == nil {
+	if err == nil && (kept == nil || options.Sentinel) {
+		c.layoutMu.Lock()
 		err = l.write(options.Dir)
+		c.layoutMu.Unlock()
 	}
 	changed := l.changed()
 	if err == nil && !changed {

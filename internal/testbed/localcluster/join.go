@@ -26,6 +26,9 @@ func (c *Cluster) Join(ctx context.Context) (*Node, error) {
 	}
 	c.PortTaken = cmp.Or(c.PortTaken, taken)
 	place := layoutNode{ID: id, Joined: true, Addresses: addressesAt(nth(c.options.Hosts, id, loopbackHost), ports)}
+	if err := place.assignSentinel(&c.options); err != nil {
+		return nil, err
+	}
 	n := c.add(place)
 	if err := n.Start(); err != nil {
 		return nil, err
@@ -122,7 +125,7 @@ func (c *Cluster) add(place layoutNode) *Node {
 	dir := filepath.Join(c.options.Dir, fmt.Sprintf("node-%d", place.ID))
 	n := &Node{
 		ID: place.ID, Addresses: place.Addresses, cluster: c, Log: filepath.Join(dir, "log"),
-		Data: nth(c.options.DataDirs, place.ID, filepath.Join(dir, "data")),
+		Data: nth(c.options.DataDirs, place.ID, filepath.Join(dir, "data")), Sentinel: place.Sentinel,
 	}
 	if place.Joined {
 		var peers []string

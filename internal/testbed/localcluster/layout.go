@@ -37,6 +37,7 @@ type layoutNode struct {
 	// Joined means that the node joined after the cluster was created.
 	Joined bool `json:"joined,omitempty"`
 	placement.Addresses
+	Sentinel string `json:"sentinel,omitempty"`
 }
 
 // changed reports whether nodes have joined or left since the cluster was created.

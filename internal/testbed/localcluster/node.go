@@ -23,6 +23,8 @@ type Node struct {
 	// in this Cluster.
 	ID int
 	placement.Addresses
+	// Sentinel is the address of the Sentinel port; empty without Options.Sentinel.
+	Sentinel string
 	// Data is the data directory, Log the file with the output of all its processes.
 	Data, Log string
 
@@ -59,6 +61,9 @@ func (n *Node) Args() []string {
 		"serve", "--data", n.Data,
 		"--peer-listen", n.peerListen(), "--cluster-listen", n.Cluster, "--plain-listen", n.Plain, "--http-listen",
 		n.HTTP,
+	}
+	if n.Sentinel != "" {
+		args = append(args, "--sentinel-listen", n.Sentinel)
 	}
 	if !onLoopback(n.Peer) {
 		args = append(args, "--insecure-listen")
@@ -175,7 +180,7 @@ const nodesVariable = "KATAKV_LOCAL_NODES"
 // notInherited are the variables with settings that several nodes cannot share, and with the TLS settings of commands
 // such as 'katakv get'. Nodes get theirs as arguments.
 var notInherited = []string{
-	"KATAKV_JOIN",
+	"KATAKV_JOIN", "KATAKV_SENTINEL_LISTEN", "KATAKV_ADVERTISE_SENTINEL",
 	"KATAKV_ADVERTISE_PEER", "KATAKV_ADVERTISE_CLUSTER", "KATAKV_ADVERTISE_PLAIN", "KATAKV_ADVERTISE_HTTP",
 	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA",
 }

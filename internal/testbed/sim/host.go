@@ -123,7 +123,9 @@ func (n *Node) adoptLater(step func()) {
 
 // Own returns the part of the node's gossip that the machine does not know.
 func (h host) Own() wire.Gossip {
-	return wire.Gossip{Stopping: h.stopping, Measured: h.measured, DiskNearlyFull: h.disk.nearlyFull}
+	return wire.Gossip{
+		Stopping: h.stopping, Measured: h.measured, DiskNearlyFull: h.disk.nearlyFull, Clients: h.clientLoad.gossip,
+	}
 }
 
 // Put queues an event for the next pass.

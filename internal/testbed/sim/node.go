@@ -91,6 +91,8 @@ type Node struct {
 	load     map[katakv.ShardID]*replicaLoad
 	answers  uint64 // replies of all replicas to clients
 	measured wire.Measured
+
+	clientLoad clientLoad // used if Options.Affinity is set
 }
 
 func newNode(c *Cluster, id katakv.NodeID, m *placement.Map) (*Node, error) {
@@ -239,6 +241,9 @@ func (n *Node) startTimers() {
 	if n.cluster.opts.Controlled {
 		n.every(machine.ControlInterval, kindMove, n.control)
 	}
+	if n.cluster.opts.Affinity {
+		n.reportClients()
+	}
 	if n.cluster.opts.Cuts {
 		n.takeCuts()
 	}
@@ -259,6 +264,7 @@ func (n *Node) checkDeadlinesAfter(after time.Duration) {
 // Execute executes a batch of a client that is connected to this node, and calls done when it has its replies. If the
 // node crashes first, done is never called.
 func (n *Node) Execute(b *router.Batch, done func()) {
+	n.clientLoad.count(b)
 	if !n.readClientBatch(b, done) {
 		n.route(b, done)
 	}

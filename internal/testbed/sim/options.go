@@ -45,6 +45,8 @@ type Options struct {
 	MapDelay time.Duration
 	// Splits are the sizes and loads beyond which controllers split shards; the zero value disables that.
 	Splits placement.SplitLimits
+	// Affinity gives nodes a sentinel and lets them report their load, so that controllers move master and leaders.
+	Affinity bool
 	// Cuts makes nodes look for moments at which all shards can be restored together.
 	Cuts bool
 	// History makes readers follow the history of changes of every shard.

@@ -100,6 +100,7 @@ var Packages = map[string]Rule{
 	"internal/ops/archiver":   {Goroutines: true},
 	"internal/ops/backup":     {Goroutines: true},
 	"internal/ops/bootstrap":  {Pure: true},
+	"internal/ops/affinity":   {Pure: true},
 	"internal/ops/controller": {Pure: true},
 	"internal/ops/cuts":       {Pure: true},
 	"internal/ops/feed":       {Pure: true},
@@ -127,6 +128,7 @@ var Packages = map[string]Rule{
 	"internal/api/server": {Goroutines: true},
 
 	"internal/api/discovery": {Goroutines: true},
+	"internal/api/sentinel":  {Goroutines: true},
 
 	"internal/testbed/bench": {Goroutines: true},
 	"internal/testbed/chaos": {Goroutines: true},
@@ -227,7 +229,7 @@ var Owners = []Owner{
 	{"net", []string{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/testbed/localcluster", "internal/node", "cmd/katakv",
-		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link",
+		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",

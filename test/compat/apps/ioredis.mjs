@@ -2,13 +2,15 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Cluster, Redis } from "ioredis";
-import { serve, setup } from "./serve.mjs";
+import { sentinels, serve, setup } from "./serve.mjs";
 
 const { name, cluster, nodes, database, protocol, replicas, ca, password } = setup;
 const options = { protocol, connectionName: name, ...(ca && { tls: { ca: readFileSync(ca) }, password }) };
 const client = cluster
   ? new Cluster(nodes.map((node) => `redis://${node}`), { scaleReads: replicas ? "slave" : "master", enableAutoPipelining: true, redisOptions: options })
-  : new Redis(`redis://${nodes[0]}/${database}`, options);
+  : sentinels
+    ? new Redis({ sentinels, name: "mymaster", ...(setup.detectHangs && { failoverDetector: true, sentinelCommandTimeout: 2000 }) })
+    : new Redis(`redis://${nodes[0]}/${database}`, options);
 
 await serve({
   save: (key, data, lifetime) => client.set(key, data, "PX", lifetime),

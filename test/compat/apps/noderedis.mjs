@@ -1,13 +1,15 @@
 // The typical work of app_test.go with node-redis.
 import { randomBytes } from "node:crypto";
-import { createClient, createCluster, RESP_TYPES } from "@redis/client";
-import { serve, setup } from "./serve.mjs";
+import { createClient, createCluster, createSentinel, RESP_TYPES } from "@redis/client";
+import { sentinels, serve, setup } from "./serve.mjs";
 
 const { name, cluster, nodes, database, protocol, replicas } = setup;
 const options = { RESP: protocol, name, pingInterval: 1000 };
 const connection = cluster
   ? createCluster({ RESP: protocol, rootNodes: nodes.map((node) => ({ url: `redis://${node}` })), useReplicas: replicas, defaults: options })
-  : createClient({ url: `redis://${nodes[0]}/${database}`, ...options });
+  : sentinels
+    ? createSentinel({ name: "mymaster", sentinelRootNodes: sentinels, ...(setup.detectHangs && { sentinelClientOptions: { pingInterval: 1000, socket: { socketTimeout: 3000 } } }) })
+    : createClient({ url: `redis://${nodes[0]}/${database}`, ...options });
 connection.on("error", (error) => console.error(error.message));
 await connection.connect();
 const client = connection.withTypeMapping({ [RESP_TYPES.BLOB_STRING]: Buffer });

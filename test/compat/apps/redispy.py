@@ -4,7 +4,7 @@ import json
 import sys
 from uuid import uuid4
 
-from redis import Redis
+from redis import Redis, Sentinel
 from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException
 
@@ -16,6 +16,9 @@ secured = {"ssl": True, "ssl_ca_certs": setup["ca"], "password": setup["password
 
 
 def connect():
+    if setup["sentinel"]:
+        timeouts = {"socket_timeout": 2} if setup["detectHangs"] else {}
+        return Sentinel(addresses, **timeouts).master_for("mymaster")
     if not setup["cluster"]:
         return Redis(*addresses[0], **secured, db=setup["database"], client_name=setup["name"], health_check_interval=1)
     nodes = [ClusterNode(*address) for address in addresses]

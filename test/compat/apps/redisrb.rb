@@ -6,7 +6,14 @@ require_relative "serve"
 
 SETUP = JSON.parse(ARGV[0])
 URLS = SETUP["nodes"].map { |node| "redis://#{node}/#{SETUP["database"]}" }
-REDIS = SETUP["cluster"] ? Redis.new(cluster: URLS, replica: SETUP["replicas"]) : Redis.new(url: URLS[0], reconnect_attempts: 3)
+REDIS =
+  if SETUP["sentinel"]
+    Redis.new(url: "redis://mymaster", sentinels: SETUP["nodes"].map { |node| %i[host port].zip(node.split(":")).to_h })
+  elsif SETUP["cluster"]
+    Redis.new(cluster: URLS, replica: SETUP["replicas"])
+  else
+    Redis.new(url: URLS[0], reconnect_attempts: 3)
+  end
 REDIS.client(:setname, SETUP["name"])
 SCANNED = SETUP["replicas"] ? Redis.new(cluster: URLS) : REDIS # with replicas it would scan only nodes that lead nothing
 

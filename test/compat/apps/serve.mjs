@@ -3,6 +3,7 @@
 import { createInterface } from "node:readline";
 
 export const setup = JSON.parse(process.argv[2]);
+export const sentinels = setup.sentinel && setup.nodes.map((node) => ({ host: node.split(":")[0], port: Number(node.split(":")[1]) }));
 
 const encode = (reply) =>
   Buffer.isBuffer(reply) ? reply.toString("base64") : Array.isArray(reply) ? reply.map(encode) : (reply ?? null);

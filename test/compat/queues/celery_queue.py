@@ -6,6 +6,9 @@ from harness import add_one, report, setup, url
 
 app = Celery("celery_queue", broker=url)
 app.conf.task_default_queue = setup["queue"]
+if setup["sentinels"]:
+    app.conf.broker_url = ";".join(f"sentinel://{s['host']}:{s['port']}/{setup['database']}" for s in setup["sentinels"])
+    app.conf.broker_transport_options = {"master_name": "mymaster", **({"socket_timeout": 2} if setup["detectHangs"] else {})}
 
 
 @app.task(bind=True, name="send")

@@ -1,8 +1,10 @@
 // What the programs for Node.js share. See queues_test.go for what a program does.
 import { writeSync } from "node:fs";
 
-export const { host, port, database, queue: name, inFlight } = JSON.parse(process.argv[2]);
-export const connection = { host, port, db: database };
+export const { host, port, database, queue: name, inFlight, sentinels, detectHangs } = JSON.parse(process.argv[2]);
+export const connection = sentinels
+  ? { sentinels, name: "mymaster", db: database, ...(detectHangs && { failoverDetector: true, sentinelCommandTimeout: 2000 }) }
+  : { host, port, db: database };
 
 let lines = "";
 function flush() {

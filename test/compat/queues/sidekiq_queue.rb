@@ -5,7 +5,9 @@ require "sidekiq"
 Redis.silence_deprecations = true # this Sidekiq is older than that client
 
 SETUP = JSON.parse(ENV["SETUP"] || ARGV[0])
-Sidekiq.redis = { url: "redis://#{SETUP["host"]}:#{SETUP["port"]}/#{SETUP["database"]}", size: SETUP["inFlight"] + 5 }
+sentinels = SETUP["sentinels"]&.map { |s| { host: s["host"], port: s["port"] } }
+server = sentinels ? "mymaster" : "#{SETUP["host"]}:#{SETUP["port"]}"
+Sidekiq.redis = { url: "redis://#{server}/#{SETUP["database"]}", sentinels: sentinels, size: SETUP["inFlight"] + 5 }.compact
 Sidekiq.logger = Sidekiq::Logger.new($stderr, level: Logger::ERROR)
 
 def report(event, what)

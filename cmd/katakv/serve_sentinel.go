@@ -1,0 +1,47 @@
+package main
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/sentinel"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node"
+)
+
+// switchTime is how long clients get to react to +switch-master before the old master executes commands again.
+const switchTime = 200 * time.Millisecond
+
+// newSentinel builds the node's sentinel. A node without a Sentinel port has one too, because it can be the master.
+func newSentinel(
+	cfg *config.Config, ports *openPorts, n *node.Node, plain *server.Server, logger *slog.Logger,
+) *sentinel.Server {
+	open, limit := plain.ConnectionLimit()
+	return sentinel.New(sentinel.Config{
+		Listener: ports.sentinel, Backend: n, Logger: logger, MasterName: cfg.Sentinel.MasterName,
+		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
+		Open: open, MaxConnections: limit, DisconnectClients: plain.Disconnect,
+	})
+}
+
+// leave is the first step of a graceful shutdown. It sends load balancers and Sentinel clients elsewhere, and returns
+// after the shutdown delay, or when the node fails.
+func leave(n *node.Node, plain *server.Server, delay time.Duration) error {
+	if n.ServesSentinelClients() {
+		// Some clients react to +switch-master by closing their connections and repeating what had no reply. No write
+		// may be running then.
+		resume := plain.Suspend()
+		n.Leave()
+		time.Sleep(switchTime)
+		resume()
+	} else {
+		n.Leave()
+	}
+	select {
+	case <-time.After(delay):
+		return nil
+	case err := <-n.Failed():
+		return giveUp(n, err)
+	}
+}

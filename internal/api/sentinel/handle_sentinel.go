@@ -1,0 +1,149 @@
+package sentinel
+
+import (
+	"fmt"
+
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/ops/affinity"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// currentView returns a view on which the client can rely. Otherwise it returns nil and has dealt with the client.
+func (c *conn) currentView() *view {
+	switch v := c.server.view(); {
+	case v.isolated():
+		c.closing = true
+	case v.unavailable != nil:
+		c.fail("%v", v.unavailable)
+	default:
+		c.server.config.Backend.MarkSentinelUsed()
+		return v
+	}
+	return nil
+}
+
+// checkName writes an error and returns false unless name is the master's.
+func (c *conn) checkName(name string) bool {
+	if name != c.server.config.MasterName {
+		c.fail("No such master with that name")
+		return false
+	}
+	return true
+}
+
+// viewOf is currentView for a command that names the master.
+func (c *conn) viewOf(name string) *view {
+	if !c.checkName(name) {
+		return nil
+	}
+	return c.currentView()
+}
+
+func (c *conn) masterAddress(args []string) {
+	switch v := c.currentView(); {
+	case v == nil:
+	case args[0] == c.server.config.MasterName:
+		c.writeArray(v.master.host, v.master.port)
+	case c.w.Protocol() == resp.Protocol2:
+		c.w.Raw([]byte("*-1\r\n"))
+	default:
+		c.w.Null()
+	}
+}
+
+func (c *conn) master(args []string) {
+	if v := c.viewOf(args[0]); v != nil {
+		c.describeMaster(v)
+	}
+}
+
+func (c *conn) masters([]string) {
+	if v := c.currentView(); v != nil {
+		c.w.ArrayHeader(1)
+		c.describeMaster(v)
+	}
+}
+
+func (c *conn) replicas(args []string) {
+	if c.viewOf(args[0]) != nil {
+		c.writeArray()
+	}
+}
+
+func (c *conn) sentinels(args []string) {
+	if v := c.viewOf(args[0]); v != nil {
+		c.w.ArrayHeader(len(v.others))
+		for _, other := range v.others {
+			c.describeSentinel(other)
+		}
+	}
+}
+
+func (c *conn) myID([]string) { c.writeStrings(c.server.view().id) }
+
+// checkQuorum counts nodes, because those without a Sentinel port take part in a failover too.
+func (c *conn) checkQuorum(args []string) {
+	switch v := c.server.view(); {
+	case !c.checkName(args[0]):
+	case v.isolated():
+		c.w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. A failover needs %d nodes", v.reachable, v.quorum))
+	case v.unavailable != nil:
+		c.fail("%v", v.unavailable)
+	default:
+		c.w.SimpleString(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
+			v.reachable))
+	}
+}
+
+// failover moves the master to another node. Like other changes of the cluster it needs the permission for CONFIG SET.
+func (c *conn) failover(args []string) {
+	user := c.currentUser()
+	if user == nil {
+		c.w.Error(noAuthText)
+		return
+	}
+	configSet := [][]byte{[]byte("config"), []byte("set"), nil, nil}
+	if spec, _ := command.Resolve(configSet); user.Check(spec, configSet).Reason != access.Allowed {
+		c.w.Error("NOPERM User " + user.Name() + " needs the permission for 'config|set' to run 'sentinel|failover'")
+		return
+	}
+	if c.viewOf(args[0]) == nil {
+		return
+	}
+	backend := c.server.config.Backend
+	change := affinity.Failover(backend.Members())
+	if change == nil {
+		c.w.Error("NOGOODSLAVE No suitable replica to promote")
+	} else if err := backend.Change(c.server.ctx, placement.Change{SetMaster: change}); err != nil {
+		c.fail("%v", err)
+	} else {
+		c.ok()
+	}
+}
+
+// reset returns the number of masters that match a pattern. There is no state to forget: all comes from the cluster.
+func (c *conn) reset(args []string) {
+	if command.Matches([]byte(args[0]), []byte(c.server.config.MasterName)) {
+		c.w.Int(1)
+	} else {
+		c.w.Int(0)
+	}
+}
+
+func (c *conn) refuseConfiguration([]string) {
+	c.fail("this sentinel monitors its own KataKV cluster and is configured by the settings of 'katakv serve'")
+}
+
+func (c *conn) help([]string) {
+	c.writeArray(
+		"SENTINEL GET-MASTER-ADDR-BY-NAME <name>: host and port of the master",
+		"SENTINEL MASTER <name>, SENTINEL MASTERS: state of the master",
+		"SENTINEL SENTINELS <name>: the sentinels of the other nodes",
+		"SENTINEL REPLICAS <name>: always empty",
+		"SENTINEL CKQUORUM <name>: whether this node hears a majority",
+		"SENTINEL FAILOVER <name>: make another node the master",
+		"SENTINEL MYID: the id of this sentinel",
+	)
+}

@@ -1,0 +1,94 @@
+package sentinel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// monitorInterval is how often the monitor looks for changes of which the node gives no signal, such as a new sentinel.
+const monitorInterval = time.Second
+
+// event is a message on one of Sentinel's channels.
+type event struct{ channel, message string }
+
+// monitor publishes the changes of the cluster since a view, and sends clients away while this node is isolated.
+func (s *Server) monitor(published *view) {
+	ticks := clock.NewTicker(monitorInterval)
+	defer ticks.Stop()
+	hadClients, wasIsolated := false, published.isolated()
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-s.config.Backend.MembersChanged():
+		case <-ticks.C:
+		}
+		// Clients may stay with a former master for as long as it serves them.
+		hadClients = hadClients || s.config.Backend.ServesSentinelClients()
+		if !hadClients && s.config.Listener == nil {
+			continue
+		}
+		v := s.view()
+		if v.isolated() && hadClients {
+			if !wasIsolated {
+				s.config.Logger.Warn("this node does not hear a majority: it closes the connections of its plain " +
+					"port, so that Sentinel clients look for another master")
+			}
+			s.config.DisconnectClients()
+		}
+		s.publish(changes(s.config.MasterName, published, v), v.isolated())
+		published, wasIsolated = v, v.isolated()
+	}
+}
+
+// publish hands events to all subscribers. It disconnects those that do not keep up, and all if the node is isolated.
+func (s *Server) publish(events []event, isolated bool) {
+	if len(events) == 0 && !isolated {
+		return
+	}
+	for _, c := range s.connections() {
+		if c.subscribed.Load() && (isolated || !c.offer(events)) {
+			c.abort()
+		}
+	}
+}
+
+// changes returns the events that lead from one view to the next.
+func changes(name string, before, now *view) (events []event) {
+	if before.master.id == "" {
+		return nil // the node had no cluster
+	}
+	add := func(channel, format string, args ...any) {
+		events = append(events, event{channel, fmt.Sprintf(format, args...)})
+	}
+	old, master := before.master, name+" "+now.master.words()
+	switch {
+	case old.address() != now.master.address():
+		add("+new-epoch", "%d", uint64(now.epoch))
+		add("+switch-master", "%s %s %s", name, old.words(), now.master.words())
+		// The old master is not available as a replica. node-redis needs this event: it misses +switch-master.
+		add("+sdown", "slave %s %s @ %s", old.address(), old.words(), master)
+	case old.down != now.master.down:
+		add(downChannel(now.master), "master %s", master)
+	}
+	for _, other := range now.others {
+		at := slices.IndexFunc(before.others, func(i instance) bool { return i.id == other.id })
+		switch {
+		case at < 0 || before.others[at].address() != other.address():
+			add("+sentinel", "sentinel %s %s @ %s", other.id, other.words(), master)
+		case before.others[at].down != other.down:
+			add(downChannel(other), "sentinel %s %s @ %s", other.id, other.words(), master)
+		}
+	}
+	return events
+}
+
+func downChannel(i instance) string {
+	if i.down {
+		return "+sdown"
+	}
+	return "-sdown"
+}

@@ -1,0 +1,144 @@
+package sentinel
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/affinity"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// acceptRetry is the pause after a failed accept, which mostly means that the process has too many open files.
+const acceptRetry = 100 * time.Millisecond
+
+// Backend is the node as a sentinel uses it. All methods may be called from any goroutine.
+type Backend interface {
+	// Topology returns the node's view of the cluster. It is never nil.
+	Topology() *router.Topology
+	// Members returns the cluster map and a report on each of its nodes, in order; nil without a cluster.
+	Members() (*placement.Map, []affinity.Report)
+	// MembersChanged has a token after the map or the liveness of a node has changed.
+	MembersChanged() <-chan struct{}
+	// Change changes the cluster map, and returns once this node has the new one.
+	Change(ctx context.Context, change placement.Change) error
+	// MarkSentinelUsed records that a client has asked for the master.
+	MarkSentinelUsed()
+	// ServesSentinelClients reports whether this node is the master, and any sentinel was asked for it.
+	ServesSentinelClients() bool
+}
+
+// Config configures a [Server].
+type Config struct {
+	// Listener is closed by Stop. If it is nil, the server only calls DisconnectClients.
+	Listener net.Listener
+	Backend  Backend
+	Logger   *slog.Logger
+
+	MasterName string
+	// RedisVersion is the version that HELLO and INFO report.
+	RedisVersion string
+	// RequireAuth refuses clients that the Redis ports would refuse. Without it, only SENTINEL FAILOVER needs a user.
+	RequireAuth bool
+	// Protected denies users without a password to clients on other machines.
+	Protected bool
+
+	// Open counts the connections of all ports of the node, and MaxConnections bounds it.
+	Open           *atomic.Int64
+	MaxConnections int
+
+	// DisconnectClients closes the connections of the plain port. It is called while a present or former master is
+	// partitioned from the majority: many clients ask a sentinel again only after they have lost their connection.
+	DisconnectClients func()
+}
+
+// Server is the sentinel of one node.
+type Server struct {
+	config  Config
+	auth    *auth.Authenticator
+	started time.Duration
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	group  sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		conns map[*conn]struct{}
+	}
+}
+
+// New builds a server; it does nothing before [Server.Start].
+func New(config Config) *Server {
+	s := &Server{config: config, auth: auth.New(config.Logger), started: clock.Monotonic()}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.mu.conns = map[*conn]struct{}{}
+	return s
+}
+
+// Start serves clients in the background until [Server.Stop]. Call it once.
+func (s *Server) Start() {
+	first := s.view()
+	s.group.Go(func() { s.monitor(first) })
+	if l := s.config.Listener; l != nil {
+		s.config.Logger.Info("sentinel port open", "address", l.Addr().String(), "master", s.config.MasterName)
+		s.group.Go(s.accept)
+	}
+}
+
+// Stop closes the listener and all connections, and waits for their goroutines. It may be called twice.
+func (s *Server) Stop() {
+	if l := s.config.Listener; l != nil {
+		_ = l.Close() // fails only the second time
+	}
+	s.cancel()
+	s.group.Wait()
+}
+
+func (s *Server) accept() {
+	for id := int64(1); s.ctx.Err() == nil; id++ {
+		nc, err := s.config.Listener.Accept()
+		switch {
+		case err == nil:
+			s.group.Go(func() { s.serve(newConn(s, nc, id)) })
+		case errors.Is(err, net.ErrClosed):
+			return
+		default:
+			<-clock.After(acceptRetry)
+		}
+	}
+}
+
+// serve runs a connection, or refuses it if the node has too many.
+func (s *Server) serve(c *conn) {
+	defer c.close()
+	defer context.AfterFunc(s.ctx, c.close)()
+	defer s.config.Open.Add(-1)
+	if s.config.Open.Add(1) > int64(s.config.MaxConnections) {
+		c.fail("max number of clients reached")
+		c.flush()
+		return
+	}
+	s.mu.Lock()
+	s.mu.conns[c] = struct{}{}
+	s.mu.Unlock()
+	c.serve()
+	s.mu.Lock()
+	delete(s.mu.conns, c)
+	s.mu.Unlock()
+}
+
+func (s *Server) connections() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.mu.conns))
+}

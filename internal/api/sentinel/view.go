@@ -1,0 +1,78 @@
+package sentinel
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// view is the cluster in Sentinel's terms, as this node sees it at one time.
+type view struct {
+	id     string // this sentinel's run id
+	master instance
+	epoch  katakv.Epoch // of the last failover
+	// others are the sentinels of the other nodes.
+	others []instance
+	// reachable is how many nodes this one hears, itself included. A failover needs a quorum of them.
+	reachable, quorum int
+	// unavailable says why the cluster has no master at all; nil: it has one.
+	unavailable error
+}
+
+// instance is a master or a sentinel.
+type instance struct {
+	id, host, port string
+	down           bool
+}
+
+func (s *Server) view() *view {
+	m, reports := s.config.Backend.Members()
+	if m == nil {
+		return &view{id: runID(0, 0, "sentinel"), quorum: 1}
+	}
+	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
+	v := &view{
+		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch,
+		unavailable: m.RequireLevel("sentinels", placement.AffinityLevel),
+	}
+	for i := range reports {
+		r := &reports[i]
+		if r.Node == master.ID {
+			v.master = newInstance(runID(m.Cluster, r.Node, "master"), master.Addresses.Plain, r.Silent)
+		}
+		if m.Nodes[i].State == placement.NodeDead && !r.Heard {
+			continue
+		}
+		if members++; r.Heard {
+			v.reachable++
+		}
+		if r.Node != self && r.Sentinel != "" {
+			v.others = append(v.others, newInstance(runID(m.Cluster, r.Node, "sentinel"), r.Sentinel, !r.Heard))
+		}
+	}
+	v.quorum = members/2 + 1
+	return v
+}
+
+// isolated reports whether the cluster may have chosen another master without this node.
+func (v *view) isolated() bool { return v.reachable < v.quorum }
+
+func newInstance(id, address string, down bool) instance {
+	host, port, _ := net.SplitHostPort(address) // nodes validate what they advertise
+	return instance{id: id, host: host, port: port, down: down}
+}
+
+// runID returns 40 hexadecimal digits that identify a node in a role, without revealing the id of its cluster.
+func runID(cluster katakv.ClusterID, node katakv.NodeID, role string) string {
+	sum := sha256.Sum256(fmt.Append(nil, cluster, node, role))
+	return hex.EncodeToString(sum[:20])
+}
+
+func (i instance) address() string { return net.JoinHostPort(i.host, i.port) }
+
+// words returns the address as events have it.
+func (i instance) words() string { return i.host + " " + i.port }

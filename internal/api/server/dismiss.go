@@ -1,0 +1,124 @@
+package server
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// Dismissal closes a connection between commands, so that its client reconnects elsewhere. A command that was executed
+// gets its reply, and so a command without a reply can be sent again.
+//
+// A client that sends a command just as the connection closes still sees an error. To make that rare, a busy connection
+// is closed together with a reply, when its client is waiting. Only one that stays silent is closed while idle.
+
+const (
+	// dismissGrace is how long a dismissed connection may take to send one more command, or to finish its transaction.
+	dismissGrace = 100 * time.Millisecond
+
+	// suspendTimeout bounds how long Suspend waits for running commands, and suspendPoll is how often it checks.
+	suspendTimeout = 300 * time.Millisecond
+	suspendPoll    = time.Millisecond
+)
+
+// Disconnect closes every open connection at once, as the death of the node would. It is for a node that cannot finish
+// running commands: clients handle a lost connection, whereas an error reply ends some of them, such as Celery.
+func (s *Server) Disconnect() {
+	for _, c := range s.connections() {
+		go c.abort() // it may wait for the fast path, or to send a TLS alert
+	}
+}
+
+// dismissAll closes every open connection between commands. It does not wait for that.
+func (s *Server) dismissAll() {
+	for _, c := range s.connections() {
+		c.dismiss()
+	}
+}
+
+func (c *conn) dismiss() {
+	until := deadline(dismissGrace)
+	if c.closeAt.CompareAndSwap(nil, &until) {
+		c.wake()
+	}
+}
+
+func (c *conn) dismissed() bool { return c.closeAt.Load() != nil }
+
+// overdue reports whether the grace period of a dismissed connection is over.
+func (c *conn) overdue() bool {
+	until := c.closeAt.Load()
+	return until != nil && !clock.Wall().Before(*until)
+}
+
+// outOfTime reports whether a dismissed connection must drop the rest of a long pipeline, so that the replies to what
+// it has executed are sent before Stop closes the socket.
+func (c *conn) outOfTime() bool {
+	until := c.closeAt.Load()
+	return until != nil && clock.Wall().Sub(*until) > c.server.config.StopGrace/2
+}
+
+// answerTurn answers the commands that were read, once the server is not suspended. It returns false if the connection
+// must end.
+func (c *conn) answerTurn() bool {
+	defer c.answering.Store(false)
+	if !c.awaitResume() {
+		return false
+	}
+	if !c.dismissed() {
+		more := c.answer()
+		if c.overdue() && !c.outOfTime() { // the commands took the grace period; more may be on their way
+			until := deadline(dismissGrace)
+			c.closeAt.Store(&until)
+		}
+		return more
+	}
+	c.cork(1) // the last reply and the end of the stream leave in one segment
+	if !c.answer() || c.overdue() || !c.transaction.open && c.transaction.watched == nil && !c.parser.Pending() {
+		return false
+	}
+	c.cork(0)
+	return true
+}
+
+// cork sets the socket option TCP_CORK. Errors are ignored: it only affects timing.
+func (c *conn) cork(value int) {
+	socket, ok := c.socket()
+	if !ok {
+		return
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, value) })
+	}
+}
+
+// Suspend holds back new commands, except local reads, and waits briefly until the running ones are answered. Commands
+// of clients that disconnect before resume is called are never executed. Calls must not overlap.
+func (s *Server) Suspend() (resume func()) {
+	resumed := make(chan struct{})
+	s.suspended.Store(&resumed)
+	start := clock.Monotonic()
+	for _, c := range s.connections() {
+		for c.answering.Load() && c.blockingCall.Load() == nil && clock.Monotonic()-start < suspendTimeout {
+			s.sleep(suspendPoll)
+		}
+	}
+	return func() {
+		s.suspended.Store(nil)
+		close(resumed)
+	}
+}
+
+// awaitResume waits while the server is suspended. It returns false if the client has disconnected meanwhile.
+func (c *conn) awaitResume() bool {
+	c.answering.Store(true) // before the check: either Suspend sees it, or this connection sees the suspension
+	resumed := c.server.suspended.Load()
+	if resumed == nil {
+		return true
+	}
+	c.answering.Store(false)
+	<-*resumed
+	return !c.Gone() && c.awaitResume()
+}

@@ -1,0 +1,33 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/ops/affinity"
+	"github.com/katakv/katakv/internal/ops/controller"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// reports describes every node of a map, in its order, for the choice of the master and the preferred node.
+func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []affinity.Report {
+	self, own := m.host.Topology().Self, m.host.Own()
+	reports := make([]affinity.Report, len(clusterMap.Nodes))
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	own.Leading, own.Suspects = m.gossip.latest.Leading, l.Suspects
+	for i := range clusterMap.Nodes {
+		n, r := &clusterMap.Nodes[i], &reports[i]
+		r.Node, r.Active, r.Silent = n.ID, n.State == placement.NodeActive, slices.Contains(l.Silent, n.ID)
+		_, r.Heard = slices.BinarySearch(l.Heard, n.ID)
+		gossip := m.lastGossip[n.ID]
+		if n.ID == self {
+			gossip, r.Heard = &own, true
+		}
+		if gossip != nil {
+			r.Clients, r.DiskNearlyFull = gossip.Clients, gossip.DiskNearlyFull
+			r.Leaving = r.Leaving || gossip.Stopping
+			r.Leads, r.Suspects = len(gossip.Leading), len(gossip.Suspects)
+		}
+	}
+	return reports
+}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/affinity"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// leaveTimeout is how long a graceful shutdown waits for another Sentinel master. Clients may be suspended meanwhile,
+// so it is below their usual timeouts of two seconds or more.
+const leaveTimeout = 1500 * time.Millisecond
+
+// Members returns the cluster map and a report on each of its nodes, in the map's order. Both are nil while the node
+// waits for a cluster.
+func (n *Node) Members() (*placement.Map, []affinity.Report) {
+	m := n.Topology().Map
+	if m == nil {
+		return nil, nil
+	}
+	return m, n.machine.Living(m).Reports
+}
+
+// MembersChanged returns a channel, for a single receiver, that has a token after the cluster map or the liveness of a
+// node has changed.
+func (n *Node) MembersChanged() <-chan struct{} { return n.membersChanged }
+
+func (n *Node) signalMembersChanged() {
+	select {
+	case n.membersChanged <- struct{}{}:
+	default:
+	}
+}
+
+// MarkSentinelUsed records that the cluster has Sentinel clients. Gossip spreads the mark, so it outlasts rolling
+// restarts.
+func (n *Node) MarkSentinelUsed() {
+	if !n.clients.sentinelUsed.Swap(true) {
+		n.machine.GossipSoon()
+	}
+}
+
+// SentinelUsed reports whether a client has asked any sentinel of the cluster for the master.
+func (n *Node) SentinelUsed() bool { return n.clients.sentinelUsed.Load() }
+
+// ServesSentinelClients reports whether this node is the master of a cluster that has Sentinel clients.
+func (n *Node) ServesSentinelClients() bool {
+	t := n.Topology()
+	return n.SentinelUsed() && t.Map != nil && t.Map.Master().ID == t.Self
+}
+
+// Leave begins a graceful shutdown: the node reports that it is not ready, and gives up the roles of Sentinel master
+// and preferred node. It keeps serving. If it has Sentinel clients, Leave waits up to leaveTimeout until all sentinels
+// name another master.
+func (n *Node) Leave() {
+	wasMaster := n.ServesSentinelClients()
+	n.clients.leaving.Store(true)
+	n.machine.Gossip()
+	for start := clock.Monotonic(); wasMaster && clock.Monotonic()-start < leaveTimeout; {
+		m, reports := n.Members()
+		suspects, _ := n.machine.PeerStates()
+		moved := m.Master().ID != n.Topology().Self
+		if moved && n.allKnow(m.Affinity.MasterEpoch, suspects) || !moved && affinity.Failover(m, reports) == nil {
+			return
+		}
+		<-clock.After(learnInterval)
+	}
+}

@@ -1,0 +1,68 @@
+package affinity
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// Report is what the deciding node knows about one node of the cluster map.
+type Report struct {
+	Node katakv.NodeID
+	// Clients is from the node's latest gossip.
+	wire.Clients
+	// Active is false for a draining or dead node.
+	Active bool
+	// Heard says that the deciding node hears the node. Silent says that a majority does not.
+	Heard, Silent  bool
+	DiskNearlyFull bool
+	// Leads is the number of shards that the node leads. Suspects is the number of nodes that it does not hear.
+	Leads, Suspects int
+}
+
+// lost reports whether a node must give up its role. One node's suspicion is not enough for that.
+func (r *Report) lost() bool { return !r.Active || r.Silent || r.Leaving }
+
+// eligible reports whether a node may be given a role.
+func (r *Report) eligible() bool { return r.Heard && !r.lost() }
+
+// find returns the report of a node, or an empty report, which counts as lost.
+func find(reports []Report, id katakv.NodeID) *Report {
+	for i := range reports {
+		if reports[i].Node == id {
+			return &reports[i]
+		}
+	}
+	return &Report{}
+}
+
+// PlanMaster returns the change that replaces a lost master, or nil. A cluster without sentinels needs no master.
+func PlanMaster(m *placement.Map, reports []Report) *placement.SetMaster {
+	if !find(reports, m.Master().ID).lost() ||
+		!slices.ContainsFunc(reports, func(r Report) bool { return r.Sentinel != "" }) {
+		return nil
+	}
+	return Failover(m, reports)
+}
+
+// Failover returns the change that makes the best other node the master, or nil if there is none. Among the nodes that
+// hear the most others, that is the one with the most leaders, because it forwards the fewest requests.
+func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
+	var best *Report
+	master := m.Master().ID
+	for i := range reports {
+		r := &reports[i]
+		if r.Node == master || !r.eligible() {
+			continue
+		}
+		if best == nil || r.Suspects < best.Suspects || r.Suspects == best.Suspects && r.Leads > best.Leads {
+			best = r
+		}
+	}
+	if best == nil || m.FeatureLevel < placement.AffinityLevel {
+		return nil
+	}
+	return &placement.SetMaster{Node: best.Node}
+}

@@ -1,0 +1,145 @@
+package compat
+
+import (
+	"bufio"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBenchmark")
+
+// startRedisSentinel starts a sentinel for a master, and returns its address.
+func startRedisSentinel(t *testing.T, master string, downAfter time.Duration) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address, dir := listener.Addr().String(), t.TempDir()
+	config := fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %s\nsentinel monitor mymaster 127.0.0.1 %d 2\nsentinel down-after-milliseconds mymaster %d\n"+
+		"sentinel failover-timeout mymaster 5000\n", split(t, address).Port, dir, split(t, master).Port, downAfter.Milliseconds())
+	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_ = listener.Close()
+	startProcess(t, exec.Command(tool(t, "redis-sentinel"), filepath.Join(dir, "conf")))
+	return address
+}
+
+// converse sends inline commands and returns the bytes of all replies; "" if the server cannot be reached.
+func converse(address, commands string) string {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = conn.Close() }()
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	_, _ = io.WriteString(conn, strings.ReplaceAll(commands, "; ", "\r\n")+"\r\nPING end\r\n")
+	var replies strings.Builder
+	for lines := bufio.NewScanner(conn); lines.Scan() && lines.Text() != "end"; {
+		replies.WriteString(lines.Text() + "\r\n")
+	}
+	return replies.String()
+}
+
+// variable matches what differs between two servers: ids, ports, times and versions.
+var variable = regexp.MustCompile(`\$\d+\r\n([\d.]+|[0-9a-f]{40})\r\n|id\r\n:\d+|1:\d+,|[$=]\d{3}`)
+
+// TestSentinelRepliesAsRedis compares the bytes of replies with those of redis-sentinel.
+func TestSentinelRepliesAsRedis(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	t.Parallel()
+	master := startRedis(t, tool(t, "redis-server"))
+	theirs := startRedisSentinel(t, master, time.Hour)
+	startRedisSentinel(t, master, time.Hour)
+	to, _ := startKatakv(t, "--nodes", "2", "--shards", "1", "--replicas", "1")
+	for _, commands := range []string{
+		"SENTINEL SENTINELS mymaster", "SENTINEL MASTERS", "sentinel master mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster",
+		"SENTINEL REPLICAS mymaster; SENTINEL SLAVES mymaster; SENTINEL CKQUORUM mymaster; SENTINEL MYID; SENTINEL FLUSHCONFIG",
+		"SENTINEL GET-MASTER-ADDR-BY-NAME x; SENTINEL MASTER x; SENTINEL REPLICAS x; SENTINEL SENTINELS x; SENTINEL FAILOVER x; SENTINEL RESET x",
+		"SENTINEL; SENTINEL MASTER; SENTINEL nothing; GET key; SELECT 0; PING a b; HELLO 4; HELLO x; HELLO 2 x; CLIENT nothing",
+		"ROLE; PING; PING hello; INFO sentinel; INFO nothing; AUTH x; AUTH default x; ACL WHOAMI",
+		"CLIENT GETNAME; CLIENT SETNAME app; CLIENT GETNAME; CLIENT TRACKING ON OPTIN",
+		"UNSUBSCRIBE; SUBSCRIBE a b a; PSUBSCRIBE x*; PING; ROLE; UNSUBSCRIBE a c; UNSUBSCRIBE; PUNSUBSCRIBE; PING",
+	} {
+		for _, hello := range []string{"HELLO 2; ", "HELLO 3; "} {
+			ask := func(address string) string { return variable.ReplaceAllString(converse(address, hello+commands), "~") }
+			for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // until the sentinels have found each other
+				got, want := ask(to.nodes[0].Sentinel), ask(theirs)
+				if got == want && want != "" {
+					break
+				}
+				if time.Since(began) > time.Minute {
+					t.Fatalf("%s:\n got %q\nwant %q", hello+commands, got, want)
+				}
+			}
+		}
+	}
+}
+
+// redisWithSentinels starts a primary with two replicas, and three sentinels with the timeout of KataKV's failure detector.
+func redisWithSentinels(t *testing.T) (nodes []*localNode) {
+	args := []string{"--repl-diskless-sync-delay", "0"}
+	for i := range 3 {
+		n := &localNode{Plain: startRedis(t, tool(t, "redis-server"), args...)}
+		waitFor(t, n.Plain, func(c *redis.Client) bool {
+			info := c.InfoMap(t.Context())
+			n.PID, _ = strconv.Atoi(info.Item("Server", "process_id"))
+			return n.PID > 0 && (i == 0 || info.Item("Replication", "master_link_status") == "up")
+		})
+		nodes = append(nodes, n)
+		args = []string{"--replicaof", "127.0.0.1", fmt.Sprint(split(t, nodes[0].Plain).Port)}
+	}
+	for _, n := range nodes {
+		n.Sentinel = startRedisSentinel(t, nodes[0].Plain, 900*time.Millisecond)
+	}
+	for _, n := range nodes {
+		waitUntil(t, "Redis's sentinels", func() bool { return strings.Contains(converse(n.Sentinel, "INFO"), "slaves=2,sentinels=3") })
+	}
+	return nodes
+}
+
+// TestSentinelBenchmark measures the time from the loss of the master until the sentinels of the other nodes name a new one.
+func TestSentinelBenchmark(t *testing.T) {
+	if *sentinelRounds == 0 {
+		t.Skip("run make bench-sentinel")
+	}
+	for fault, s := range map[string]syscall.Signal{"kill": syscall.SIGKILL, "hang": syscall.SIGSTOP} {
+		for system, start := range map[string]func(*testing.T) []*localNode{
+			"Redis":  redisWithSentinels,
+			"KataKV": func(t *testing.T) []*localNode { to, _ := startKatakv(t); return to.nodes },
+		} {
+			var seconds []float64
+			for range *sentinelRounds {
+				t.Run(system, func(t *testing.T) {
+					nodes := start(t)
+					master, began := awaitMaster(t, nodes, nil), time.Now()
+					signal(t, master.PID, s)
+					if s == syscall.SIGSTOP {
+						defer signal(t, master.PID, syscall.SIGKILL)
+					}
+					awaitMaster(t, nodes, master)
+					seconds = append(seconds, time.Since(began).Seconds())
+				})
+			}
+			if slices.Sort(seconds); len(seconds) > 0 {
+				t.Logf("%s, %s: median %.2f s (%.2f to %.2f)", system, fault, seconds[len(seconds)/2], seconds[0], seconds[len(seconds)-1])
+			}
+		}
+	}
+}
