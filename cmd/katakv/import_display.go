@@ -98,6 +98,15 @@ func surveyText(s *importer.Survey, rate int64) string {
 	if !s.Follows {
 		b.WriteString("It does not know PSYNC: set notify-keyspace-events to KA, and import with --events.\n")
 	}
+	if s.CommandsUnknown {
+		b.WriteString("It does not report INFO commandstats, so the commands in use were not checked.\n")
+	}
+	if len(s.MissingCommands) > 0 {
+		b.WriteString("Commands in use that KataKV lacks:\n")
+	}
+	for _, c := range s.MissingCommands {
+		_, _ = fmt.Fprintf(&b, "  %s (calls: %d): %s\n", c.Name, c.Calls, c.Reason)
+	}
 	for _, text := range s.Obstacles {
 		_, _ = fmt.Fprintf(&b, "Problem: %s\n", text)
 	}

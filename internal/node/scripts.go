@@ -138,6 +138,10 @@ func (n *Node) followScripts(calls []router.Call) {
 			if n.scripts.source(op.Args[1]) != nil {
 				reply.Int = 1
 			}
+		case "get":
+			if source := n.scripts.source(op.Args[1]); source != nil {
+				*reply = command.BulkReply(source)
+			}
 		case "flushdb":
 			n.scripts.forget()
 		}

@@ -14,6 +14,9 @@ import (
 // may have been deleted, or set back.
 const regroupInterval = 5 * time.Second
 
+// claimInterval takes its place with CLAIM: entries become idle, or are released, without ending the wait for new ones.
+const claimInterval = 200 * time.Millisecond
+
 // readsSpreadStreams reports whether a batch is one XREAD or XREADGROUP of streams in several slots.
 func readsSpreadStreams(batch *router.Batch) bool {
 	if len(batch.Calls) != 1 || batch.Atomic != nil || batch.Mode != router.Forward {
@@ -42,6 +45,9 @@ func (n *Node) readSpreadStreams(ctx context.Context, batch *router.Batch) {
 			return
 		}
 		timeout := regroupInterval
+		if wait.Claims {
+			timeout = claimInterval
+		}
 		if wait.Timeout > 0 {
 			left := begun + wait.Timeout - clock.Monotonic()
 			if left <= 0 {

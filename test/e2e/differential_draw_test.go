@@ -20,7 +20,7 @@ var values = slices.Concat(numbers, []string{"a", "größe", "\x00\r\n\xff", str
 // positions lie in short strings and lists, around the ends of the long value, and where KataKV divides strings.
 var positions = slices.Concat(integers, []string{"-2", "-3", "9998", "-9999", "9999", "10000", "-10001", "32768", "70000", "1.5", ""})
 
-// scores have few digits, since Redis before 7.2 writes up to 17. Which of 0 and -0 stays depends there on how a set came about.
+// scores lack -0: in Redis, which of 0 and -0 stays depends on how a set came about.
 var scores = []string{"0", "1", "1", "2", "-1", "1.5", "1e3", "-2.25", "inf", "-inf", "nan", "x", ""}
 
 var lengths = []string{"0", "1", "200", "200000", "3000000", "1e8", "-1", "x"}
@@ -50,18 +50,20 @@ var payloads = []string{
 // of values. To add a name here is worth it where those would hardly ever do.
 var argumentWords = map[string][]string{
 	"increment": numbers, "decrement": numbers,
-	"offset": positions, "start": positions, "stop": positions, "end": positions, "index": positions,
-	"min": limits, "max": limits, "score": scores, "weight": {"1", "2", "1.5", "inf", "x"},
+	"offset": positions, "start": positions, "stop": positions, "end": positions,
+	"index": {"0", "1", "2", "-1", "-2", "10", "-10001", "1.5", ""}, // LSET of Redis 8.8 truncates an index to 32 bits
+	"min":   limits, "max": limits, "score": scores, "weight": {"1", "2", "1.5", "inf", "x"},
 	"count":   {"0", "1", "2", "10", "-1", "-10", "+1", "x"}, // Redis never ends to draw -2^62 random members
 	"numkeys": {"1", "1", "1", "2", "0", "-1", "x"},
 	"seconds": spans, "milliseconds": spans,
 	"unix-time-seconds": moments, "unix-time-milliseconds": {"33000000000000", "0", "-1", "x"},
 	"timeout":  {"0.01", "0.001", "-1", "x"}, // 0 would wait for ever
-	"encoding": {"u8", "i64", "u1", "x"}, "bit": {"0", "1", "1", "2"}, "operation": {"AND", "OR", "XOR", "NOT"},
+	"encoding": {"u8", "i64", "u1", "x"}, "bit": {"0", "1", "1", "2"}, "bound": numbers,
+	"numfields": {"1", "1", "1", "2", "0", "x"}, "digest": {"65cd25028f98f158", "0000000000000000", "x"},
 	"destination-db": {"0", "0", "1", "16", "x", "2147483648"}, "min-match-len": integers,
 	"longitude": {"13.361389", "15.087269", "15", "179.9", "-180", "181", "x"}, "latitude": {"38.115556", "37.502669", "37", "80", "-85", "86"},
 	"radius": lengths, "width": lengths, "height": lengths, "member1": members, "member2": members,
-	"cursor": {"0", "x", " 1", ""}, "type": {"string", "STRING", "hash", "x"},
+	"cursor": {"0", "0", "x"}, "type": {"string", "STRING", "hash", "x"},
 	"pattern": {
 		"*", "", "**", "*a*", "?????*", "[^a]*", "[a-s]*", "[s-a]*", "*[\x00-\xff]*", "*{1}", `*\{1}`, "*[{1]", "*[^1", "*[", `*[\1]}`, `*\`, "*1*1*",
 		"string{1}", "[a-\xff]*",
@@ -148,12 +150,18 @@ func (d *drawer) step(r *row) step {
 	}
 	if r.CountAt > 0 {
 		n, _ := strconv.Atoi(args[r.CountAt])
-		for i := r.CountAt + 1; i <= min(r.CountAt+n, len(args)-1); i++ {
+		for i := r.CountAt + 1; i <= min(r.CountAt+n*r.CountStep(), len(args)-1); i += r.CountStep() {
 			args[i] = d.key(r)
 		}
 	}
 	if r.Group == command.GroupSortedSet {
 		args = d.scored(r, args)
+	}
+	if c := (call{r, args}); r.Name == "set" && (c.has("nx") || c.has("xx")) && slices.ContainsFunc([]string{"ifeq", "ifne", "ifdeq", "ifdne"}, c.has) {
+		return d.step(r) // these exclude each other, but Redis 8.8 only notices if NX or XX comes first
+	}
+	if r.Name == "sort" && (call{r, args}).has("store") { // see call.same
+		args = append(args, "ALPHA")
 	}
 	switch d.IntN(16) {
 	case 0: // too few
@@ -240,13 +248,10 @@ func (d *drawer) word(r *row, name string) string {
 	return pick(d, values)
 }
 
-// key draws one of a few keys, mostly one that commands of r's group have written, whose type then fits. A command whose keys
-// must lie in one slot gets those with a hash tag.
+// key draws one of a few keys, mostly one that commands of r's group have written, whose type then fits. Half of them have no
+// hash tag.
 func (d *drawer) key(r *row) string {
 	names := []string{"{1}", "{1}:\x00\r\n\xff", "", ":1"}
-	if r.Join == command.JoinNone && (r.FirstKey != r.LastKey || r.Movable()) {
-		names = names[:2]
-	}
 	if r.Group == command.GroupKeyspace || r.Group == command.GroupServer || d.IntN(8) == 0 {
 		r = pick(d, d.rows)
 	}

@@ -28,21 +28,19 @@ type difference struct {
 	seldom  bool // random calls need not lead there
 }
 
-// later is syntax of the table that came with later versions of Redis than those to compare with.
-var later = map[string]string{
-	"set":   " | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest", // 8.4
-	"zrank": " [WITHSCORE]", "zrevrank": " [WITHSCORE]",                 // 7.2
-	"hscan": " [NOVALUES]",                                                         // 7.4
-	"xadd":  " [KEEPREF | DELREF | ACKED]", "xtrim": " [KEEPREF | DELREF | ACKED]", // 8.2
-}
+// valkeySyntax is syntax of the table that Redis does not have. TestSameAsValkey compares it.
+var valkeySyntax = strings.NewReplacer(
+	" [NOSCORES]", "", "[NX | XX] [FNX", "[FNX", " | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]", "",
+)
 
 var differences = []difference{
 	{
 		command: "setrange", answer: "string exceeds maximum allowed size",
 		why: "the limit is that of the cluster, max-value-bytes, not Redis's proto-max-bulk-len, which Redis names",
 	},
-	{command: "bitcount", answer: "-ERR", why: "of an absent key, Redis before 7.2 says 0 whatever the arguments"},
-	{command: "bitpos", answer: "-ERR", why: "of an absent key, Redis before 7.2 says 0 or -1 whatever the arguments"},
+	{command: "set", answer: "hexadecimal", seldom: true, why: "with GET, Redis 8.8 sends two replies: the value and this error"},
+	{command: "move", answer: "not allowed", seldom: true, why: "not in transactions and scripts: the databases are in different shards"},
+	{command: "copy", answer: "another database", seldom: true, why: "the same"},
 	{command: "pfcount", why: "Redis writes the estimate into the string, so that GET differs; TestHyperLogLogsAsInRedis compares estimates"},
 	{command: "memory|usage", answer: ":", why: "a key costs what is stored, not what Redis would allocate"},
 	{command: "lcs", answer: "too long for LCS", seldom: true, why: "the limit is the same, but Redis names its own"},
@@ -51,33 +49,18 @@ var differences = []difference{
 	{command: "dump", answer: "\x09\x00", seldom: true, why: "a stream is in the oldest form that keeps all of it, here that of Redis 5.0"},
 	{command: "dump", answer: "\x0a\x00", seldom: true, why: "the same of 7.0, uncompressed"},
 	{command: "dump", answer: "\x0b\x00", seldom: true, why: "the same of 7.2"},
+	{command: "dump", answer: "\x0c\x00", seldom: true, why: "the same of 7.4, for a hash"},
+	{command: "dump", answer: "\x0d\x00", seldom: true, why: "the same of 8.6"},
+	{command: "dump", answer: "\x0e\x00", seldom: true, why: "the same of 8.8"},
 	{command: "dump", answer: "\x08\x00", why: "the payload is of the version of Redis 4.0, which newer ones read"},
-	{command: "object|encoding", answer: "listpack", why: "Redis before 7.2 says so of fewer lists and sets"},
 	{command: "object|idletime", answer: "the use of keys", why: "it is recorded only in databases with a limit"},
 	{command: "object|freq", answer: "the use of keys", why: "the same; Redis refuses it without an LFU policy"},
-	{command: "sort", answer: "keys of the pattern", why: "they may lie in other shards"},
-	{command: "sort_ro", answer: "keys of the pattern", why: "the same"},
 	{command: "object|encoding", answer: "embstr", why: "Redis says raw of what APPEND or SETRANGE made, and nobody remembers that here"},
 	{command: "object|encoding", answer: "int", why: "the same"},
-	{command: "lpos", answer: "value must between", seldom: true, why: "Redis before 7.2 takes that"},
-	{command: "lrem", answer: "value must between", seldom: true, why: "the same"},
-	{command: "zrank", answer: "syntax error", seldom: true, why: "Redis before 7.2 has no option there, and counts arguments"},
-	{command: "zrevrank", answer: "syntax error", seldom: true, why: "the same"},
-	{command: "zunion", answer: "CROSSSLOT", seldom: true, why: "an option is taken for a key if numkeys is too high, and lies in another slot"},
-	{command: "zdiff", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zdiffstore", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zinter", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zinterstore", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zintercard", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zunionstore", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "zmpop", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "sintercard", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "lmpop", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "xreadgroup", answer: "CROSSSLOT", seldom: true, why: "an id is taken for a key if there are too many arguments"},
-	{command: "xread", answer: "CROSSSLOT", seldom: true, why: "the same"},
-	{command: "xsetid", answer: "current max_deleted_entry_id", seldom: true, why: "Redis 7.0 does not compare with deleted ids; later ones do"},
 	{command: "fcall", answer: "umber of keys", seldom: true, why: "Redis looks for the function first"},
 	{command: "fcall_ro", answer: "umber of keys", seldom: true, why: "the same"},
+	{command: "fcall", answer: "not an integer", seldom: true, why: "the same, in a transaction"},
+	{command: "fcall_ro", answer: "not an integer", seldom: true, why: "the same"},
 	{command: "function|dump", answer: "$", why: "Redis compresses the libraries"},
 	{command: "cluster|countkeysinslot", why: "a single Redis refuses it; the plain port counts keys as the cluster port does"},
 }
@@ -86,22 +69,26 @@ var differences = []difference{
 // compared for every key in the end.
 var wholeReads = []string{"get", "lrange 0 -1", "smembers", "hgetall", "zrange 0 -1 WITHSCORES", "xrange - +"}
 
-// TestSameAsRedis sends random commands for every row of the command table that works on data to KataKV and to Redis, and
-// compares each answer byte for byte, and in the end all keys and values. A new row takes part by itself.
+// TestSameAsRedis sends random commands for every row of the command table that works on data to KataKV and to Redis 8.8, in
+// every mode. It compares each answer byte for byte, the events of each key, and in the end all keys and values. The keys are
+// in several shards of database 0. A new row takes part by itself.
 func TestSameAsRedis(t *testing.T) {
 	t.Parallel()
-	seeds, rounds := 1, 80 // enough to call every command rightly, whatever the seed
+	seeds := 1
 	if require.Full() {
 		seeds = 20
 	}
-	redis := require.Redis(t)
-	c := harness.Start(t, localcluster.Options{Nodes: 1})
+	redis := require.LatestRedis(t)
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4})
 	d := newDifferential(t, command.All(), c.Nodes[0].Plain, redis)
+	d.watchEvents(t)
 	for _, seed := range require.Seeds(t, seeds) {
-		for _, protocol := range []int{resp.Protocol2, resp.Protocol3} {
-			d.protocol = protocol
-			if found := d.compareSeed(t, seed, rounds); found != "" {
-				t.Fatalf("seed %d, RESP%d: %s", seed, protocol, found)
+		for _, d.mode = range []mode{pipelined, singly, inMulti, inScript} {
+			rounds := map[mode]int{pipelined: 20, singly: 5, inMulti: 30, inScript: 30}[d.mode] // the first two wait for more syncs
+			for _, d.protocol = range []int{resp.Protocol2, resp.Protocol3} {
+				if found := d.compareSeed(t, seed, rounds); found != "" {
+					t.Fatalf("seed %d, RESP%d, %s: %s", seed, d.protocol, d.mode, found)
+				}
 			}
 		}
 	}
@@ -168,7 +155,10 @@ type differential struct {
 	rows         []*row
 	store, redis string // addresses
 	protocol     int
-	met          map[difference]bool
+	mode         mode
+	// events returns the next keyspace event of a server, by its address; nil: events are not compared.
+	events map[string]func() string
+	met    map[difference]bool
 }
 
 // row is a command that both have.
@@ -193,7 +183,7 @@ type step []call
 // newDifferential takes part in what specs have of commands on data.
 func newDifferential(t *testing.T, specs []*command.Spec, store, redis string) *differential {
 	t.Helper()
-	d := &differential{store: store, redis: redis, protocol: resp.Protocol2, met: map[difference]bool{}}
+	d := &differential{store: store, redis: redis, protocol: resp.Protocol2, mode: pipelined, met: map[difference]bool{}}
 	for _, s := range specs {
 		d.add(t, s)
 		for _, sub := range s.Subcommands {
@@ -216,7 +206,7 @@ func (d *differential) add(t *testing.T, s *command.Spec) {
 		t.Logf("%s is not compared: this Redis does not have it", s.FullName())
 		return
 	}
-	syntax := strings.Replace(s.Syntax, later[s.FullName()], "", 1)
+	syntax := valkeySyntax.Replace(s.Syntax)
 	d.rows = append(d.rows, &row{
 		Spec: s, syntax: parseSyntax(syntax),
 		random:    strings.Contains(about, "nondeterministic_output\r\n") && s.Group != command.GroupStream,
@@ -246,6 +236,9 @@ func (d *differential) compareSeed(t *testing.T, seed uint64, rounds int) string
 			if r.CountAt > 0 && r.TimeoutAt != 0 || r.differs() {
 				times = 4 // few arguments are right, or lead to the difference
 			}
+			if !d.mode.allows(r) {
+				continue
+			}
 			for range times {
 				steps = append(steps, draw.step(r))
 			}
@@ -269,26 +262,33 @@ func (d *differential) compareSeed(t *testing.T, seed uint64, rounds int) string
 // compare sends the steps to both, reads every key and deletes it. It returns the first difference, if any.
 func (d *differential) compare(t *testing.T, steps []step) string {
 	t.Helper()
-	drawn := slices.Concat(steps...)
-	all := slices.Concat(drawn, d.ending(drawn))
-	var calls []call // those that Redis is sent, too
-	var answers []string
-	changing := 0 // how many of these come from the steps: the others only read, and delete
-	for i, answer := range d.talk(t, d.store, all) {
-		if d.onPurpose(all[i], answer) {
-			continue
+	batches, ending := batchesOf(steps), d.ending(slices.Concat(steps...))
+	sent := slices.Concat(d.send(t, d.store, batches), d.talk(t, d.store, ending))
+	var answers []string // of the calls that Redis is sent, too
+	shared := func(calls []call) (kept []call) {
+		for _, c := range calls {
+			if !d.onPurpose(c, sent[0]) {
+				kept, answers = append(kept, c), append(answers, sent[0])
+			}
+			sent = sent[1:]
 		}
-		calls, answers = append(calls, all[i]), append(answers, answer)
-		if i < len(drawn) {
-			changing = len(calls)
-		}
+		return kept
 	}
-	for i, want := range d.talk(t, d.redis, calls) {
-		if c := calls[i]; !c.same(answers[i], want) {
-			return fmt.Sprintf("the last of these commands answers %.200q, on Redis %.200q\n%s", answers[i], want,
-				forRedisCLI(append(slices.Clone(calls[:min(i, changing)]), c)))
+	for i := range batches {
+		batches[i] = shared(batches[i])
+	}
+	drawn, ending := slices.Concat(batches...), shared(ending)
+	wanted := slices.Concat(d.send(t, d.redis, batches), d.talk(t, d.redis, ending))
+	events := d.eventDifference(t)
+	for i, c := range slices.Concat(drawn, ending) {
+		if !c.same(answers[i], wanted[i]) {
+			return fmt.Sprintf("the last of these commands answers %.400q, on Redis %.400q\n%s", answers[i], wanted[i],
+				forRedisCLI(append(slices.Clone(drawn[:min(i, len(drawn))]), c)))
 		}
-		calls[i].answered = calls[i].answered || want[0] != '-'
+		c.answered = c.answered || wanted[i][0] != '-'
+	}
+	if events != "" {
+		return events + "\n" + forRedisCLI(drawn)
 	}
 	return ""
 }
@@ -344,9 +344,10 @@ func (d *differential) onPurpose(c call, answer string) bool {
 // sorted by nothing has no order, and a part of it may be any one; what is stored has one. Lists keep theirs, but the call does not tell what
 // its key holds.
 func (c call) same(got, want string) bool {
-	has := func(option string) bool {
-		return slices.ContainsFunc(c.args, func(arg string) bool { return strings.EqualFold(arg, option) })
+	if strings.HasPrefix(c.Name, "sort") && strings.Contains(want, "converted into double") && got[0] == '*' {
+		return true // "" and " 1" stay numbers here, as in Redis 7
 	}
+	has := c.has
 	r := *c.row
 	if strings.HasPrefix(c.Name, "sort") && has("by") && !has("store") {
 		r.unordered, r.random = true, has("limit")
@@ -355,10 +356,19 @@ func (c call) same(got, want string) bool {
 	return r.same(got, want)
 }
 
+func (c call) has(option string) bool {
+	return slices.ContainsFunc(c.args, func(arg string) bool { return strings.EqualFold(arg, option) })
+}
+
+// maxComparedError is the length of an error that is compared: KataKV shortens the arguments that it repeats.
+const maxComparedError = 140
+
 // same compares two answers as far as Redis promises the same ones.
 func (r *row) same(got, want string) bool {
 	got, want = r.mask(got), r.mask(want)
 	switch {
+	case want[0] == '-' && strings.Contains(want, "long long") && len(got) > maxComparedError:
+		return strings.HasPrefix(want, got[:maxComparedError])
 	case r.random:
 		return got[0] == want[0]
 	case r.unordered:
@@ -372,7 +382,7 @@ func sortedLines(text string) []string { return slices.Sorted(strings.SplitAfter
 // unanswered is how many calls are shown where no answer came: a server sends several together.
 const unanswered = 20
 
-// talk sends the calls as one pipeline, and returns the answers byte for byte.
+// talk sends the calls as one pipeline or singly, and returns the answers byte for byte.
 func (d *differential) talk(t *testing.T, addr string, calls []call) []string {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -381,14 +391,22 @@ func (d *differential) talk(t *testing.T, addr string, calls []call) []string {
 	}
 	defer func() { _ = conn.Close() }()
 	calls = slices.Insert(slices.Clone(calls), 0, call{args: []string{"HELLO", strconv.Itoa(d.protocol)}})
-	var pipeline []byte
-	for _, c := range calls {
-		pipeline = resp.AppendCommandStrings(pipeline, c.args...)
+	write := func(calls ...call) {
+		var pipeline []byte
+		for _, c := range calls {
+			pipeline = resp.AppendCommandStrings(pipeline, c.args...)
+		}
+		_, _ = conn.Write(pipeline) // if it fails, so does reading
 	}
-	go func() { _, _ = conn.Write(pipeline) }() // if it fails, so does reading
+	if d.mode != singly {
+		go write(calls...)
+	}
 	in := bufio.NewReader(conn)
 	answers := make([]string, len(calls))
 	for i := range calls {
+		if d.mode == singly {
+			write(calls[i])
+		}
 		_ = conn.SetReadDeadline(time.Now().Add(harness.Patience))
 		if answers[i], err = readAnswer(in); err != nil {
 			t.Fatalf("no answer from %s: %v; one of these waits or has no end, so give its argument words in argumentWords\n%s",

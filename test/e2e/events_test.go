@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
@@ -39,7 +40,7 @@ func TestMissesAsInRedis(t *testing.T) {
 
 func compareAllEvents(t *testing.T, classes string, of command.SpecFlags, fewest int) {
 	t.Helper()
-	redis := require.Redis(t)
+	redis := require.LatestRedis(t)
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1}) // events of one shard come in order
 	d := newDifferential(t, command.All(), c.Nodes[0].Plain, redis)
 	for _, at := range []string{d.store, d.redis} {
@@ -112,6 +113,10 @@ func (d *differential) compareEvents(t *testing.T, steps []step, told map[string
 				told[name] = true
 			}
 		}
+		if keys := keysOf(calls[i].row, calls[i].args); slices.ContainsFunc(keys, func(key string) bool { return slot.Of([]byte(key)) != slot.Of([]byte(keys[0])) }) {
+			slices.Sort(got[i]) // events of different slots have no order; TestSameAsRedis compares that of each key
+			slices.Sort(want[i])
+		}
 		if !slices.Equal(got[i], want[i]) {
 			return fmt.Sprintf("the last of these commands tells %q, on Redis %q\n%s", got[i], want[i], forRedisCLI(calls[:i+1]))
 		}
@@ -176,7 +181,7 @@ func listen(t *testing.T, addr string, database int) (next func() string) {
 func TestEventsOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
-	d := newDifferential(t, command.All(), c.Nodes[0].Plain, require.Redis(t))
+	d := newDifferential(t, command.All(), c.Nodes[0].Plain, require.LatestRedis(t))
 	var told [2][]string
 	for i, addr := range []string{d.store, d.redis} {
 		d.must(t, addr, "CONFIG", "SET", "notify-keyspace-events", "KEAn")

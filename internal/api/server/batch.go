@@ -224,7 +224,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 			return false
 		}
 		c.unwritten -= w.calls[i].Reply.Bytes()
-		writeAnswer(w.writer, topology, &w.calls[i], w.callOptions[i])
+		c.writeCall(w, topology, i)
 		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
 		if w.writer.Len() >= flushBytes {
 			if !c.flush(w) {

@@ -96,7 +96,7 @@ const (
 )
 
 // RedisVersion is the version that HELLO and INFO report: clients may expect the behaviour of this Redis version.
-const RedisVersion = "7.4.0"
+const RedisVersion = "8.8.0"
 
 // Config configures a [Server]. Listener, Backend and Logger are required.
 type Config struct {

@@ -71,7 +71,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	}
 	c.countBatch(w.calls)
 	w.executed = true
-	if replyMemory(w.calls) > flushBytes || !w.writeSmall() {
+	if replyMemory(w.calls) > flushBytes || !c.writeSmall(w) {
 		return false
 	}
 	written := w.writer.Bytes()
@@ -81,14 +81,14 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 }
 
 // writeSmall writes the replies while they fit into one send. It returns false if calls are left.
-func (w *workspace) writeSmall() bool {
+func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
 		if w.calls[i].Postponed() || w.writer.Len() >= flushBytes {
 			clear(w.calls[:i])
 			w.calls, w.callOptions = w.calls[i:], w.callOptions[i:]
 			return false
 		}
-		writeAnswer(w.writer, w.topology, &w.calls[i], w.callOptions[i])
+		c.writeCall(w, w.topology, i)
 	}
 	clear(w.calls)
 	w.calls, w.callOptions = w.calls[:0], w.callOptions[:0]

@@ -159,7 +159,10 @@ func (r *request) writeKeys(total int64, lists ...command.KeyList) {
 	for _, list := range lists {
 		for key := range list.All() {
 			r.w.Bulk(key)
-			if r.w.Len() >= flushBytes && !r.flush(&workspace{writer: r.w}) {
+			if r.w.Len() < flushBytes {
+				continue
+			}
+			if r.flushed += r.w.Len(); !r.flush(&workspace{writer: r.w}) {
 				r.closing = true
 				return
 			}

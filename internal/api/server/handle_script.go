@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -70,6 +72,22 @@ func (r *request) scriptExists() {
 	r.w.ArrayHeader(len(calls))
 	for i := range calls {
 		r.w.Int(calls[i].Reply.Int)
+	}
+}
+
+// scriptShow is SCRIPT SHOW sha1.
+func (r *request) scriptShow() {
+	hash := r.args[2]
+	if len(hash) > katakv.MaxKeyBytes {
+		hash = nil
+	}
+	calls, ok := r.forwardScripts(command.StoredScripts("get", bytes.ToLower(hash)))
+	switch {
+	case !ok:
+	case calls[0].Reply.Kind == command.ReplyBulk:
+		r.w.Bulk(calls[0].Reply.Bulk)
+	default:
+		r.w.Error("NOSCRIPT No matching script.")
 	}
 }
 

@@ -18,6 +18,7 @@ type request struct {
 	args     [][]byte
 	w        *resp.Writer
 	topology *router.Topology
+	flushed  int // bytes that the handler has sent and removed from w
 }
 
 // handlerNames has a handler for each command that the server answers itself, by full name.
@@ -161,7 +162,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		c.endCachingChoice()
 	}
 	c.showTransaction()
-	c.countControl(w.control, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
+	c.countControl(w.control, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):], r.flushed)
 }
 
 func (r *request) ok() { r.w.SimpleString("OK") }

@@ -2,6 +2,7 @@ package server
 
 // toolHandlers are those [handlerNames] that tools use more than applications.
 var toolHandlers = map[string]func(*request){
+	"client|capa":         (*request).ok,
 	"client|kill":         (*request).clientKill,
 	"client|pause":        (*request).clientPause,
 	"client|unpause":      (*request).clientUnpause,
@@ -28,9 +29,14 @@ var toolHandlers = map[string]func(*request){
 	"config|set":       (*request).configSet,
 	"config|resetstat": (*request).configResetStat,
 
-	"slowlog|get":   (*request).slowlogGet,
-	"slowlog|len":   (*request).slowlogLen,
-	"slowlog|reset": (*request).slowlogReset,
+	"commandlog|get":   onNamedLog((*request).logGet),
+	"commandlog|len":   onNamedLog((*request).logLen),
+	"commandlog|reset": onNamedLog((*request).logReset),
+	"commandlog|help":  (*request).help,
+
+	"slowlog|get":   onSlowLog((*request).logGet),
+	"slowlog|len":   onSlowLog((*request).logLen),
+	"slowlog|reset": onSlowLog((*request).logReset),
 	"slowlog|help":  (*request).help,
 
 	"latency|histogram": (*request).latencyHistogram,
@@ -53,6 +59,8 @@ var toolHandlers = map[string]func(*request){
 	"debug|quicklist-packed-threshold": (*request).ok,
 	"debug|help":                       (*request).help,
 
+	"script|show": (*request).scriptShow,
+
 	"module|list": (*request).emptyList,
 	"module|help": (*request).help,
 
@@ -69,6 +77,7 @@ var toolHandlers = map[string]func(*request){
 	"cluster|myshardid":             onClusterPort((*request).clusterMyShardID),
 	"cluster|replicas":              onClusterPort((*request).clusterReplicas),
 	"cluster|slaves":                onClusterPort((*request).clusterReplicas),
+	"cluster|slot-stats":            onClusterPort((*request).clusterSlotStats),
 	"cluster|links":                 onClusterPort((*request).clusterLinks),
 	"cluster|count-failure-reports": onClusterPort((*request).clusterFailureReports),
 }

@@ -71,13 +71,13 @@ func writeMovableKeySpecs(w *resp.Writer, s *command.Spec, first, others []strin
 	}
 	if s.FirstKey == 0 {
 		w.SetHeader(1)
-		writeCountedKeySpec(w, first, s.CountAt)
+		writeCountedKeySpec(w, first, s.CountAt, s.CountStep())
 		return
 	}
 	if s.CountAt > 0 {
 		w.SetHeader(2)
 		writeKeySpec(w, first, s.FirstKey, 0, 1)
-		writeCountedKeySpec(w, others, s.CountAt)
+		writeCountedKeySpec(w, others, s.CountAt, s.CountStep())
 		return
 	}
 	if s.StoreAt > 0 {
@@ -110,7 +110,7 @@ func writeMovableKeySpecs(w *resp.Writer, s *command.Spec, first, others []strin
 }
 
 // writeCountedKeySpec writes that the argument at this position is the number of keys, which follow it.
-func writeCountedKeySpec(w *resp.Writer, access []string, at int) {
+func writeCountedKeySpec(w *resp.Writer, access []string, at, step int) {
 	beginKeySpec(w, access)
 	writeIndex(w, at)
 	w.BulkString("keynum")
@@ -121,7 +121,7 @@ func writeCountedKeySpec(w *resp.Writer, access []string, at int) {
 	w.BulkString("firstkey")
 	w.Int(1)
 	w.BulkString("keystep")
-	w.Int(1)
+	w.Int(int64(step))
 }
 
 // writeKeywordSpec writes that keys follow the given word, which is searched from an argument on. The range of the keys

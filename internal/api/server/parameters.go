@@ -17,8 +17,7 @@ import (
 
 // tuning holds the parameters that CONFIG SET changes on this port, until the node stops.
 type tuning struct {
-	slowerThan   atomic.Int64 // microseconds; -1: the slow log is off
-	slowRequests atomic.Int64
+	logs         [logKinds]logLimits
 	spikeMillis  atomic.Int64 // zero: latency spikes are not recorded
 	trackLatency atomic.Bool
 	percentiles  atomic.Pointer[[]float64]
@@ -28,8 +27,10 @@ type tuning struct {
 
 // setDefaults sets Redis's defaults.
 func (t *tuning) setDefaults() {
-	t.slowerThan.Store(10_000)
-	t.slowRequests.Store(128)
+	for kind, threshold := range [logKinds]int64{slowLog: 10_000, largeRequestLog: 1 << 20, largeReplyLog: 1 << 20} {
+		t.logs[kind].threshold.Store(threshold)
+		t.logs[kind].entries.Store(128)
+	}
 	t.trackLatency.Store(true)
 	t.trackedKeys.Store(tracking.MaxKeys)
 	t.percentiles.Store(&[]float64{50, 99, 99.9})
@@ -60,8 +61,14 @@ var parameters = slices.SortedFunc(
 
 // portParameters can be changed for this port.
 var portParameters = []parameter{
-	number("slowlog-log-slower-than", -1, 1<<53, func(t *tuning) *atomic.Int64 { return &t.slowerThan }),
-	number("slowlog-max-len", 0, maxSlowEntries, func(t *tuning) *atomic.Int64 { return &t.slowRequests }),
+	logThreshold("slowlog-log-slower-than", slowLog),
+	logThreshold("commandlog-execution-slower-than", slowLog),
+	logThreshold("commandlog-request-larger-than", largeRequestLog),
+	logThreshold("commandlog-reply-larger-than", largeReplyLog),
+	logLength("slowlog-max-len", slowLog),
+	logLength("commandlog-slow-execution-max-len", slowLog),
+	logLength("commandlog-large-request-max-len", largeRequestLog),
+	logLength("commandlog-large-reply-max-len", largeReplyLog),
 	number("latency-monitor-threshold", 0, maxPause.Milliseconds(),
 		func(t *tuning) *atomic.Int64 { return &t.spikeMillis }),
 	{
@@ -101,6 +108,14 @@ var portParameters = []parameter{
 			}, ""
 		},
 	},
+}
+
+func logThreshold(name string, kind int) parameter {
+	return number(name, -1, 1<<53, func(t *tuning) *atomic.Int64 { return &t.logs[kind].threshold })
+}
+
+func logLength(name string, kind int) parameter {
+	return number(name, 0, maxSlowEntries, func(t *tuning) *atomic.Int64 { return &t.logs[kind].entries })
 }
 
 // maxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 200 bytes a key.
@@ -322,9 +337,9 @@ func (r *request) configSet() {
 	for _, apply := range changes {
 		apply()
 	}
-	r.server.slow.Lock()
-	r.server.slow.trim(int(r.server.tuning.slowRequests.Load()))
-	r.server.slow.Unlock()
+	for kind := range logKinds {
+		r.server.logs[kind].trim(r.server.tuning.logs[kind].entries.Load())
+	}
 	r.ok()
 }
 

@@ -51,7 +51,7 @@ type Server struct {
 	runID  string
 	stats  atomic.Pointer[statistics]
 	tuning tuning
-	slow   slowLog
+	logs   [logKinds]commandLog
 	spikes spikes
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.

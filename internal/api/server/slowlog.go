@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -17,20 +19,36 @@ const (
 	maxSlowEntries = 10_000
 )
 
-// slowRequest is an entry of the slow log.
-type slowRequest struct {
+// The command logs of a port. SLOWLOG and COMMANDLOG share the first.
+const (
+	slowLog = iota
+	largeRequestLog
+	largeReplyLog
+	logKinds
+)
+
+var logNames = [logKinds]string{"slow", "large-request", "large-reply"}
+
+// logLimits are the parameters of a command log.
+type logLimits struct {
+	threshold atomic.Int64 // in microseconds or bytes; -1: the log is off
+	entries   atomic.Int64
+}
+
+// loggedRequest is an entry of a command log.
+type loggedRequest struct {
 	id      int64
 	at      time.Time
-	took    time.Duration
+	amount  int64 // microseconds or bytes
 	args    []string
 	address string
 	name    string // of the connection
 }
 
-// slowLog holds the newest slow requests, the oldest first.
-type slowLog struct {
+// commandLog holds the newest requests that have reached a threshold, the oldest first.
+type commandLog struct {
 	sync.Mutex
-	requests []slowRequest
+	requests []loggedRequest
 	nextID   int64
 }
 
@@ -38,30 +56,59 @@ type slowLog struct {
 // batch.
 func (s *Server) noteSlow(c *conn, args [][]byte, others int, took time.Duration) {
 	s.spikes.add(s, took)
-	limit := s.tuning.slowerThan.Load()
-	if limit < 0 || took < time.Duration(limit)*time.Microsecond {
+	c.logCommand(slowLog, took.Microseconds(), args, others)
+}
+
+// noteSizes logs a command if it or its reply is large.
+func (c *conn) noteSizes(args [][]byte, replyBytes int) {
+	size := headerBytes(len(args))
+	for _, arg := range args {
+		size += headerBytes(len(arg)) + len(arg) + len("\r\n")
+	}
+	c.logCommand(largeRequestLog, int64(size), args, 0)
+	c.logCommand(largeReplyLog, int64(replyBytes), args, 0)
+}
+
+// headerBytes returns the length of the RESP line that announces n elements or bytes.
+func headerBytes(n int) int {
+	size := len("$0\r\n")
+	for ; n >= 10; n /= 10 {
+		size++
+	}
+	return size
+}
+
+// writeCall writes the reply to the i-th call of the batch.
+func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
+	before := w.writer.Len()
+	writeAnswer(w.writer, topology, &w.calls[i], w.callOptions[i])
+	c.noteSizes(w.calls[i].Operation.Args, w.writer.Len()-before)
+}
+
+// logCommand adds a command to a log if the amount reaches the log's threshold.
+func (c *conn) logCommand(kind int, amount int64, args [][]byte, others int) {
+	limits, log := &c.server.tuning.logs[kind], &c.server.logs[kind]
+	if threshold := limits.threshold.Load(); amount < threshold || threshold < 0 || limits.entries.Load() == 0 {
 		return
 	}
-	most := int(s.tuning.slowRequests.Load())
-	if most == 0 {
-		return
-	}
-	r := slowRequest{
-		at: s.config.Now(), took: took, args: truncateArgs(redactArgs(args), others),
+	r := loggedRequest{
+		at: c.server.config.Now(), amount: amount, args: truncateArgs(redactArgs(args), others),
 		address: c.net.RemoteAddr().String(),
 	}
 	c.withInfo(func(s *connInfo) { r.name = s.name })
-	s.slow.Lock()
-	defer s.slow.Unlock()
-	r.id = s.slow.nextID
-	s.slow.nextID++
-	s.slow.requests = append(s.slow.requests, r)
-	s.slow.trim(most)
+	log.Lock()
+	r.id = log.nextID
+	log.nextID++
+	log.requests = append(log.requests, r)
+	log.Unlock()
+	log.trim(limits.entries.Load())
 }
 
-// trim removes the oldest requests. The caller holds the lock.
-func (l *slowLog) trim(most int) {
-	if n := len(l.requests) - most; n > 0 {
+// trim removes the oldest requests.
+func (l *commandLog) trim(most int64) {
+	l.Lock()
+	defer l.Unlock()
+	if n := len(l.requests) - int(most); n > 0 {
 		clear(l.requests[:n])
 		l.requests = l.requests[n:]
 	}
@@ -90,8 +137,29 @@ func truncateArgs(args [][]byte, others int) []string {
 	return words
 }
 
-// slowlogGet is SLOWLOG GET [count].
-func (r *request) slowlogGet() {
+// onSlowLog returns the handler of a subcommand of SLOWLOG.
+func onSlowLog(handle func(*request, *commandLog)) func(*request) {
+	return func(r *request) { handle(r, &r.server.logs[slowLog]) }
+}
+
+// onNamedLog returns the handler of a subcommand of COMMANDLOG, whose last argument names the log.
+func onNamedLog(handle func(*request, *commandLog)) func(*request) {
+	return func(r *request) {
+		last := len(r.args) - 1
+		for kind, name := range logNames {
+			if equalFold(r.args[last], name) {
+				unnamed := *r
+				unnamed.args = r.args[:last]
+				handle(&unnamed, &r.server.logs[kind])
+				return
+			}
+		}
+		r.fail("type should be one of the following: slow, large-request, large-reply")
+	}
+}
+
+// logGet is the subcommand GET [count].
+func (r *request) logGet(log *commandLog) {
 	count := int64(10)
 	if len(r.args) > 3 {
 		r.fail("wrong number of arguments for 'slowlog|get' command")
@@ -105,7 +173,6 @@ func (r *request) slowlogGet() {
 		}
 		count = n
 	}
-	log := &r.server.slow
 	log.Lock()
 	defer log.Unlock()
 	if count < 0 || count > int64(len(log.requests)) {
@@ -118,11 +185,11 @@ func (r *request) slowlogGet() {
 }
 
 // write writes the entry in SLOWLOG GET's reply.
-func (s *slowRequest) write(r *request) {
+func (s *loggedRequest) write(r *request) {
 	r.w.ArrayHeader(6)
 	r.w.Int(s.id)
 	r.w.Int(s.at.Unix())
-	r.w.Int(s.took.Microseconds())
+	r.w.Int(s.amount)
 	r.w.ArrayHeader(len(s.args))
 	for _, arg := range s.args {
 		r.w.BulkString(arg)
@@ -131,15 +198,13 @@ func (s *slowRequest) write(r *request) {
 	r.w.BulkString(s.name)
 }
 
-func (r *request) slowlogLen() {
-	r.server.slow.Lock()
-	defer r.server.slow.Unlock()
-	r.w.Int(int64(len(r.server.slow.requests)))
+func (r *request) logLen(log *commandLog) {
+	log.Lock()
+	defer log.Unlock()
+	r.w.Int(int64(len(log.requests)))
 }
 
-func (r *request) slowlogReset() {
-	r.server.slow.Lock()
-	r.server.slow.requests = nil
-	r.server.slow.Unlock()
+func (r *request) logReset(log *commandLog) {
+	log.trim(0)
 	r.ok()
 }

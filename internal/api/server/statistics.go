@@ -191,8 +191,8 @@ func countHits(reply *command.Reply) (hits, misses int) {
 	return hits, misses
 }
 
-// countControl records a command that the server answered itself.
-func (c *conn) countControl(spec *command.Spec, args [][]byte, reply []byte) {
+// countControl records a command that the server answered itself. flushed bytes of the reply were sent before.
+func (c *conn) countControl(spec *command.Spec, args [][]byte, reply []byte, flushed int) {
 	now, took := c.lap()
 	stats, failed := c.server.stats.Load(), 0
 	stats.rate.add(now, 1)
@@ -203,6 +203,7 @@ func (c *conn) countControl(spec *command.Spec, args [][]byte, reply []byte) {
 	}
 	stats.commands[spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
 	c.server.noteSlow(c, args, 0, took)
+	c.noteSizes(args, flushed+len(reply))
 }
 
 const (

@@ -55,7 +55,7 @@ func BenchmarkExecuted(b *testing.B) {
 	}
 	defer func() { _ = l.Close() }()
 	s := New(Config{Listener: l, Backend: noBackend{}, Logger: slog.New(slog.DiscardHandler)})
-	s.tuning.slowerThan.Store(-1)
+	s.tuning.logs[slowLog].threshold.Store(-1)
 	c := &conn{server: s}
 	calls := []router.Call{{Operation: command.New("get", []byte("k")), Reply: command.BulkReply([]byte("v"))}}
 	b.ReportAllocs()

@@ -51,7 +51,7 @@ func TestInfoCountsWhatClientsDo(t *testing.T) {
 	infoHas(t, c, "keyspace", "db0:keys=2,expires=0,avg_ttl=0")
 	infoHas(t, c, "memory", "used_memory:[1-9].*", "used_memory_peak:[1-9].*", "maxmemory_policy:noeviction")
 	infoHas(t, c, "cpu", `used_cpu_user:\d+\.\d{6}`)
-	infoHas(t, c, "server", "run_id:[0-9a-f]{40}", "process_id:[1-9].*", "redis_version:7.4.0")
+	infoHas(t, c, "server", "run_id:[0-9a-f]{40}", "process_id:[1-9].*", "redis_version:8.8.0")
 	for _, want := range []string{"# Commandstats", "# Latencystats"} {
 		if strings.Contains(c.do("INFO"), want) || !strings.Contains(c.do("INFO", "everything"), want) {
 			t.Errorf("%s belongs to INFO everything, and not to INFO", want)

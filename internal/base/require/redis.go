@@ -20,14 +20,29 @@ func Redis(t testing.TB, args ...string) (addr string) {
 	return redis(t, server, func(port string) []string { return append([]string{"--port", port}, args...) })
 }
 
-// LatestRedis is [Redis] with the newer version that CI installs, if that is there. It is for packages in test/.
-func LatestRedis(t testing.TB) (addr string) {
+// LatestRedis is [Redis] with Redis 8.8, the reference for KataKV's commands.
+func LatestRedis(t testing.TB, args ...string) (addr string) {
 	t.Helper()
-	server, err := exec.LookPath("../../.bin/servers/redis/bin/redis-server")
-	if err != nil {
-		return Redis(t)
+	return installed(t, "redis", args)
+}
+
+// Valkey is [Redis] with Valkey 9.
+func Valkey(t testing.TB, args ...string) (addr string) {
+	t.Helper()
+	return installed(t, "valkey", args)
+}
+
+// installed starts a server that .ci/run has installed in .bin/servers, above the test's directory.
+func installed(t testing.TB, name string, args []string) (addr string) {
+	t.Helper()
+	server := filepath.Join(".bin", "servers", name, "bin", name+"-server")
+	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if path, err := exec.LookPath(filepath.Join(dir, server)); err == nil {
+			return redis(t, path, func(port string) []string { return append([]string{"--port", port}, args...) })
+		}
 	}
-	return redis(t, server, func(port string) []string { return []string{"--port", port} })
+	missing(t, server+" is not installed: see other_servers in .ci/run")
+	return ""
 }
 
 // RedisTLS is [Redis] with TLS only. The server uses a certificate in PEM files, and asks clients for none.
@@ -41,16 +56,23 @@ func RedisTLS(t testing.TB, cert, key, ca string, args ...string) (addr string) 
 	})
 }
 
-// redis starts the program server with the arguments that args returns for a port.
-func redis(t testing.TB, server string, args func(port string) []string) (addr string) {
+// FreePort returns a port of the loopback interface on which nothing listens.
+func FreePort(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr = l.Addr().String()
-	_ = l.Close()
-	host, port, _ := net.SplitHostPort(addr)
+	defer func() { _ = l.Close() }()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	return port
+}
+
+// redis starts the program server with the arguments that args returns for a port.
+func redis(t testing.TB, server string, args func(port string) []string) (addr string) {
+	t.Helper()
+	host, port := "127.0.0.1", FreePort(t)
+	addr = net.JoinHostPort(host, port)
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")
 	cmd := exec.Command(server, append([]string{

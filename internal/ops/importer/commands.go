@@ -141,7 +141,7 @@ func effectOf(selected int, args [][]byte) effect {
 	e := effect{selected: selected}
 	name := string(bytes.ToLower(args[0]))
 	switch {
-	case silent[name], name == "xadd" && isRepeated(args):
+	case silent[name], name == "xadd" && len(command.Replayed(args)) == 0:
 	case name == "select" && len(args) == 2:
 		if n, ok := command.ParseInt(args[1]); ok {
 			e.selected = int(n)
@@ -218,54 +218,6 @@ func isExecutable(args [][]byte) bool {
 		return false
 	}
 	return !slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) == maxKeptBytes })
-}
-
-// xaddOptions tells how many words each option of XADD has, without the = or ~ of a limit.
-var xaddOptions = map[string]int{
-	"nomkstream": 1, "keepref": 1, "delref": 1, "acked": 1,
-	"maxlen": 2, "minid": 2, "limit": 2, "idmpauto": 2, "idmp": 3,
-}
-
-// splitXADD returns the options of an XADD, and what follows them: the entry's id and its fields.
-func splitXADD(args [][]byte) (options [][][]byte, entry [][]byte) {
-	for entry = args[min(2, len(args)):]; len(entry) > 1; {
-		name := string(bytes.ToLower(entry[0]))
-		words := xaddOptions[name]
-		if words == 0 {
-			break
-		}
-		if sign := string(entry[1]); (name == "maxlen" || name == "minid") && (sign == "=" || sign == "~") {
-			words++
-		}
-		words = min(words, len(entry))
-		options, entry = append(options, entry[:words]), entry[words:]
-	}
-	return options, entry
-}
-
-// isProducer reports whether an option of XADD has the ids by which its producer may repeat it.
-func isProducer(option [][]byte) bool {
-	return bytes.HasPrefix(bytes.ToLower(option[0]), []byte("idmp"))
-}
-
-// isRepeated reports whether an XADD has changed nothing, since its producer had sent the message before. Redis 8
-// replicates it all the same, with * where others have the id of the new entry.
-func isRepeated(args [][]byte) bool {
-	options, entry := splitXADD(args)
-	return slices.ContainsFunc(options, isProducer) && len(entry) > 0 && string(entry[0]) == "*"
-}
-
-// withoutProducer returns an XADD without the ids of its producer, which KataKV does not know: the source has decided
-// already. Other commands are returned as they are.
-func withoutProducer(args [][]byte) [][]byte {
-	if !bytes.EqualFold(args[0], []byte("xadd")) {
-		return args
-	}
-	options, entry := splitXADD(args)
-	if !slices.ContainsFunc(options, isProducer) {
-		return args
-	}
-	return slices.Concat(args[:2], slices.Concat(slices.DeleteFunc(options, isProducer)...), entry)
 }
 
 // copyTarget returns the database that the options of COPY name.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
+
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 func TestEffects(t *testing.T) {
@@ -109,17 +111,19 @@ func TestExecutableCommands(t *testing.T) {
 	}
 }
 
-func TestIDsOfProducersAreLeftOut(t *testing.T) {
-	tests := map[string]string{
-		"xadd a IDMP p-1 i 5-1 f v":            "xadd a 5-1 f v",
-		"XADD a MAXLEN = 9 idmpauto p 5-1 f v": "XADD a MAXLEN = 9 5-1 f v",
-		"XADD a 5-1 idmp v idmpauto w":         "XADD a 5-1 idmp v idmpauto w",
-		"HSET a idmp v":                        "HSET a idmp v",
-		"XADD a IDMP p":                        "XADD a",
-	}
-	for text, want := range tests {
-		if got := bytes.Join(withoutProducer(bytes.Fields([]byte(text))), []byte(" ")); string(got) != want {
-			t.Errorf("%s: got %s, want %s", text, got, want)
+func TestIdempotentAddsAreReplayed(t *testing.T) {
+	for text, want := range map[string]string{
+		"xadd a IDMP p-1 i 5-1 f v": "[[xadd a 5-1 f v] [XIDMPRECORD a p-1 i 5-1]]",
+		// The id is from a DUMP of Redis 8.8.
+		"XADD a MAXLEN = 9 idmpauto p 5-1 f v gg www": "[[XADD a MAXLEN = 9 5-1 f v gg www] " +
+			"[XIDMPRECORD a p |\xc2\xabSq0\xc9w\t\xb3\xab\xb8\xb4\xb2\x9b\xcc 5-1]]",
+		"XADD a IDMP p i * f v":        "[]",
+		"XADD a 5-1 idmp v idmpauto w": "[[XADD a 5-1 idmp v idmpauto w]]",
+		"HSET a idmp v":                "[[HSET a idmp v]]",
+		"XADD a IDMP p":                "[[XADD a IDMP p]]",
+	} {
+		if got := fmt.Sprintf("%s", command.Replayed(bytes.Fields([]byte(text)))); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 }

@@ -150,6 +150,7 @@ func expiresSoon(at int64) bool {
 // replacing are commands on one key that also change or remove its expiry.
 var replacing = map[string]bool{
 	"set": true, "setex": true, "psetex": true, "getset": true, "getex": true, "mset": true, "getdel": true,
+	"msetex": true, "increx": true, "delex": true, "delifeq": true,
 }
 
 // expiryAfter returns when a key expires after a command, in Unix milliseconds, or 0. It returns false if only the

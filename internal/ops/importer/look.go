@@ -31,6 +31,9 @@ type Survey struct {
 	Follows bool `json:"follows"`
 	// Obstacles say what cannot be imported, and what to do. Those about keys cover the sampled ones.
 	Obstacles []string `json:"obstacles,omitempty"`
+	// MissingCommands are sorted by name. CommandsUnknown is set if a server has not reported the commands in use.
+	MissingCommands []MissingCommand `json:"missingCommands,omitempty"`
+	CommandsUnknown bool             `json:"commandsUnknown,omitempty"`
 }
 
 // TypeShare is an estimate of the keys of one type.
@@ -95,6 +98,9 @@ func (s *Survey) addServer(ctx context.Context, m *master, types map[string]Type
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+	if err := s.addCommands(ctx, conn.Conn); err != nil {
+		return err
+	}
 	follows, err := knowsPSYNC(ctx, conn.Conn)
 	if err != nil {
 		return err

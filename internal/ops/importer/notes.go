@@ -98,7 +98,7 @@ func (r *run) loses(key Key, what string) {
 	r.mu.losses[what] = true
 	r.mu.Unlock()
 	if !known {
-		r.config.OnNote(fmt.Sprintf("streams are kept without %s, which KataKV does not have: %.60q in database %d, "+
+		r.config.OnNote(fmt.Sprintf("streams are kept without %s, which the target lacks: %.60q in database %d, "+
 			"and perhaps others", what, key.Name, key.Database))
 	}
 }

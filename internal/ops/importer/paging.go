@@ -146,7 +146,25 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (valu
 	if err != nil {
 		return value{}, followed{}, err
 	}
-	return p.collect(ctx, changed)
+	v, at, err := p.collect(ctx, changed)
+	if s, ok := p.collector.(*streamCollector); ok && err == nil && s.needsDump {
+		return w.withIdempotencyIDs(ctx, c, v, at)
+	}
+	return v, at, err
+}
+
+// withIdempotencyIDs replaces a stream that was read in pages by its DUMP, unless that is too large.
+func (w *worker) withIdempotencyIDs(
+	ctx context.Context, c *keyConn, paged value, at followed,
+) (value, followed, error) {
+	if c.bytes <= maxDumpBytes {
+		if v, at, err := c.dump(ctx); !isRefusal(err) {
+			return v, at, err
+		}
+	}
+	w.noteOnce(c.key, "is too large for DUMP, so its current idempotency ids are not copied: "+
+		"let its IDMP-DURATION pass before the cutover")
+	return paged, at, nil
 }
 
 // readUndivided reads a large key that has no pages. A string that no cluster takes is refused without being read.

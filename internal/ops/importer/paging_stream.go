@@ -18,6 +18,8 @@ type streamCollector struct {
 	asked   int // entries in the page that is being read
 	// described is the COUNT of XINFO, which must cover the pending entries of each consumer; 0 until the last page.
 	described int
+	// needsDump is set if the stream has idempotency ids, which no other command returns.
+	needsDump bool
 	finishing int // steps since the last page
 }
 
@@ -98,9 +100,22 @@ func (s *streamCollector) takeGroups(groups []client.Value) (most int) {
 			most = max(most, int(field(consumer, "pel-count").Int))
 			g.Consumers = append(g.Consumers, c)
 		}
+		if field(group, "nacked-count").Int > 0 {
+			most, g.Released = max(most, int(field(group, "pel-count").Int)), releasedOf(group)
+		}
 		s.stream.Groups = append(s.stream.Groups, g)
 	}
 	return most
+}
+
+// releasedOf returns the pending entries without a consumer. XINFO has them by id, not in the order of their release.
+func releasedOf(group client.Value) (released []rdb.Pending) {
+	for _, p := range field(group, "pending").Elems {
+		if len(p.Elems) == 4 && p.Elems[1].Text() == "" && p.Elems[2].Int == 0 {
+			released = append(released, rdb.Pending{ID: parseID(p.Elems[0].Text()), Deliveries: uint64(p.Elems[3].Int)})
+		}
+	}
+	return released
 }
 
 // finish keeps the entries that the stream has according to XINFO. It returns errChanged if they do not match that.
@@ -109,6 +124,13 @@ func (s *streamCollector) finish(info client.Value) error {
 	stream.LastID = parseID(field(info, "last-generated-id").Text())
 	stream.MaxDeletedID = parseID(field(info, "max-deleted-entry-id").Text())
 	stream.Added = uint64(intField(info, "entries-added", length))
+	if count := func(name string) uint64 { return uint64(field(info, name).Int) }; count("idmp-duration") > 0 {
+		s.needsDump = count("iids-tracked") > 0
+		stream.Idempotency = (&rdb.Idempotency{
+			Duration: count("idmp-duration"), MaxSize: count("idmp-maxsize"),
+			Added: count("iids-added"), Duplicates: count("iids-duplicates"),
+		}).OrNil()
+	}
 	oldest := field(info, "entries").Elems
 	if len(oldest) == 0 || len(oldest[0].Elems) == 0 {
 		stream.Entries = nil

@@ -39,19 +39,27 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	if parsed.Lost != "" {
 		r.loses(v.entry.key, parsed.Lost)
 	}
-	err := (&replacement{
-		key: v.entry.key.Name, value: &parsed, expires: v.value.expires, parallel: piecesAtOnce,
-		execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
-			return r.writePiece(ctx, database, commands, repeatable)
-		},
-	}).write(ctx)
-	if parsed.Type == rdb.StreamType && isRefusal(err) && parsed.Lost == "" {
-		older, err := rdb.OlderStream(v.value.payload) // Redis before 7.2 may not take the first piece
-		if err != nil {
-			return err
-		}
-		v.value.payload = older
-		return r.config.Target.do(ctx, database, v.restore())
+	write := func() error {
+		return (&replacement{
+			key: v.entry.key.Name, value: &parsed, expires: v.value.expires, parallel: piecesAtOnce,
+			execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
+				return r.writePiece(ctx, database, commands, repeatable)
+			},
+		}).write(ctx)
+	}
+	err := write()
+	if parsed.Type != rdb.StreamType || !isRefusal(err) {
+		return err
+	}
+	// An older target may not take the first piece.
+	idempotent := parsed.Stream.Idempotency != nil
+	parsed.Stream = parsed.Stream.Older()
+	if err = write(); isRefusal(err) {
+		v.value.payload = payloadOf(&parsed)
+		err = r.config.Target.do(ctx, database, v.restore())
+	}
+	if err == nil && idempotent {
+		r.loses(v.entry.key, "idempotency ids")
 	}
 	return err
 }

@@ -14,9 +14,12 @@ func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
 	begin := *s
 	begin.Entries, begin.LastID = nil, rdb.ID{}
 	begin.Added -= min(begin.Added, uint64(len(s.Entries))) // XADD counts them
-	claims := func(func([]any) bool) {}
+	var later [][]any                                       // commands that need the entries
 	if countPending(s) > maxPieceWords {
-		begin.Groups, claims = withoutPending(s), claimsOf(key, s)
+		begin.Groups, later = withoutPending(s), slices.AppendSeq(releasesOf(key, s), claimsOf(key, s))
+	}
+	if rest, records := idempotencyRecords(key, s); len(records) > maxPieceWords {
+		begin.Idempotency, later = rest, append(later, records...)
 	}
 	return func(yield func([][]any) bool) {
 		if !yield([][]any{{"RESTORE", key, "0", rdb.NewStream(&begin).Payload(), "REPLACE"}}) {
@@ -29,7 +32,7 @@ func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
 				}
 			}
 			if yield([]any{"XSETID", key, idText(s.LastID)}) { // the last entries may have been deleted
-				claims(yield)
+				slices.Values(later)(yield)
 			}
 		})(yield)
 	}
@@ -67,6 +70,7 @@ func idText(id rdb.ID) string {
 
 func countPending(s *rdb.Stream) (n int) {
 	for _, g := range s.Groups {
+		n += len(g.Released)
 		for _, c := range g.Consumers {
 			n += len(c.Pending)
 		}
@@ -74,9 +78,9 @@ func countPending(s *rdb.Stream) (n int) {
 	return n
 }
 
-// has reports whether a stream has the entry that is pending.
-func has(s *rdb.Stream, p rdb.Pending) bool {
-	_, found := slices.BinarySearchFunc(s.Entries, p.ID, func(e rdb.Entry, id rdb.ID) int { return e.ID.Compare(id) })
+// has reports whether a stream has an entry.
+func has(s *rdb.Stream, id rdb.ID) bool {
+	_, found := slices.BinarySearchFunc(s.Entries, id, func(e rdb.Entry, id rdb.ID) int { return e.ID.Compare(id) })
 	return found
 }
 
@@ -87,9 +91,11 @@ func withoutPending(s *rdb.Stream) []rdb.Group {
 		consumers := slices.Clone(groups[i].Consumers)
 		for j := range consumers {
 			consumers[j].Pending = slices.DeleteFunc(slices.Clone(consumers[j].Pending),
-				func(p rdb.Pending) bool { return has(s, p) })
+				func(p rdb.Pending) bool { return has(s, p.ID) })
 		}
 		groups[i].Consumers = consumers
+		groups[i].Released = slices.DeleteFunc(slices.Clone(groups[i].Released),
+			func(p rdb.Pending) bool { return has(s, p.ID) })
 	}
 	return groups
 }
@@ -100,7 +106,7 @@ func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		for _, g := range s.Groups {
 			for _, c := range g.Consumers {
-				pending := slices.DeleteFunc(slices.Clone(c.Pending), func(p rdb.Pending) bool { return !has(s, p) })
+				pending := slices.DeleteFunc(slices.Clone(c.Pending), func(p rdb.Pending) bool { return !has(s, p.ID) })
 				for len(pending) > 0 {
 					first, n := pending[0], 0
 					command := []any{"XCLAIM", key, g.Name, c.Name, "0"}
@@ -117,4 +123,60 @@ func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
 			}
 		}
 	}
+}
+
+// releasesOf returns the commands that make the released entries that the stream has, in their order.
+func releasesOf(key string, s *rdb.Stream) (commands [][]any) {
+	for _, g := range s.Groups {
+		for _, p := range g.Released {
+			if has(s, p.ID) {
+				commands = append(commands, []any{
+					"XNACK", key, g.Name, "FAIL", "IDS", "1", idText(p.ID),
+					"RETRYCOUNT", strconv.FormatUint(p.Deliveries, 10), "FORCE",
+				})
+			}
+		}
+	}
+	return commands
+}
+
+// idempotencyRecords returns the commands that record the idempotency ids of the entries that the stream has, and the
+// rest, which only RESTORE can write.
+func idempotencyRecords(key string, s *rdb.Stream) (rest *rdb.Idempotency, commands [][]any) {
+	if s.Idempotency == nil {
+		return nil, nil
+	}
+	rest = new(*s.Idempotency)
+	rest.Producers = nil
+	for _, p := range s.Idempotency.Producers {
+		deleted := rdb.Producer{Name: p.Name}
+		for _, m := range p.Messages {
+			if has(s, m.Entry) {
+				commands = append(commands, []any{"XIDMPRECORD", key, p.Name, m.IID, idText(m.Entry)})
+			} else {
+				deleted.Messages = append(deleted.Messages, m)
+			}
+		}
+		if len(deleted.Messages) > 0 {
+			rest.Producers = append(rest.Producers, deleted)
+		}
+	}
+	rest.Added -= min(rest.Added, uint64(len(commands))) // XIDMPRECORD counts them
+	return rest, commands
+}
+
+// forOlderStreams translates a command of the change feed or of streamPieces for a server without XNACK and
+// XIDMPRECORD. The result matches [rdb.Stream.Older].
+func forOlderStreams(args []any) []any {
+	name, _ := args[0].(string)
+	if word, ok := args[0].([]byte); ok {
+		name = string(word)
+	}
+	switch {
+	case name == "XIDMPRECORD", name == "XCFGSET":
+		return []any{"XLEN", args[1]} // callers expect one reply for each command
+	case name == "XNACK" && len(args) == 10: // XNACK key group FAIL IDS 1 id RETRYCOUNT count FORCE
+		return []any{"XCLAIM", args[1], args[2], "", 0, args[6], "TIME", 0, "RETRYCOUNT", args[8], "FORCE", "JUSTID"}
+	}
+	return args
 }

@@ -20,12 +20,12 @@ func streamDifference(source, here *rdb.Stream) string {
 }
 
 // essence returns a stream without what replicas do not learn, or older versions do not know: counts, when consumers
-// were seen, and consumers without pending entries.
+// were seen, consumers without pending entries, and idempotency ids, which each side expires by itself.
 func essence(s *rdb.Stream) *rdb.Stream {
 	reduced := &rdb.Stream{Entries: s.Entries, LastID: s.LastID}
 	for _, g := range s.Groups {
 		group := rdb.Group{Name: g.Name, LastID: g.LastID, Read: rdb.UnknownRead}
-		for _, c := range g.Consumers {
+		for _, c := range g.Owners() {
 			if len(c.Pending) > 0 {
 				group.Consumers = append(group.Consumers,
 					rdb.Consumer{Name: c.Name, ActiveAt: rdb.NeverActive, Pending: c.Pending})
@@ -142,7 +142,7 @@ func (p *streamPages) samePending(ctx context.Context, g *rdb.Group) (bool, erro
 		consumer []byte
 	}
 	var all []pending
-	for _, c := range g.Consumers {
+	for _, c := range g.Owners() {
 		for _, one := range c.Pending {
 			all = append(all, pending{one, c.Name})
 		}

@@ -102,7 +102,9 @@ func (c cluster) count(ctx context.Context, database int) (int64, error) {
 type server struct {
 	source Source // says how to connect
 	exact  bool
-	idle   chan *sourceConn
+	// lacksNack is set for Valkey and Redis before 8.8: see forOlderStreams.
+	lacksNack bool
+	idle      chan *sourceConn
 }
 
 // ToRedis writes to a Redis or Valkey server of version 5.0 or later.
@@ -125,7 +127,9 @@ func ToRedis(ctx context.Context, s Source) (Target, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	t := &server{source: s, exact: info.atLeast(7, 0), idle: make(chan *sourceConn, workers)}
+	t := &server{
+		source: s, exact: info.atLeast(7, 0), lacksNack: !info.atLeast(8, 8), idle: make(chan *sourceConn, workers),
+	}
 	t.idle <- conn
 	return t, nil
 }
@@ -164,6 +168,9 @@ func (s *server) run(ctx context.Context, database int, commands [][]any) []resu
 	results := make([]result, len(commands))
 	err := s.with(ctx, database, func(conn *client.Conn) error {
 		for _, args := range commands {
+			if s.lacksNack {
+				args = forOlderStreams(args)
+			}
 			if err := conn.Send(args...); err != nil {
 				return err
 			}

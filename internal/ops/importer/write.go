@@ -86,6 +86,16 @@ func (r *run) changesSilently(v value) bool {
 	return r.config.Method == MethodEvents && rdb.HoldsStream(v.payload)
 }
 
+// mayBeReconfigured reports whether a stream may have had an XCFGSET that no event has reported. Comparisons ignore
+// its settings.
+func (r *run) mayBeReconfigured(v value) bool {
+	if !r.changesSilently(v) {
+		return false
+	}
+	parsed, err := parseValue(v.payload)
+	return err == nil && parsed.Stream.Idempotency.Configured()
+}
+
 // remove deletes the earlier values of refused keys.
 func (r *run) remove(ctx context.Context, database int, commands [][]any) error {
 	if len(commands) == 0 {
@@ -143,7 +153,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		if err != nil {
 			return nil, err
 		}
-		if text != "" && !r.awaitsChange() {
+		if text != "" && !r.awaitsChange() || r.mayBeReconfigured(v.value) {
 			left = append(left, v)
 		}
 		if r.changesSilently(v.value) {

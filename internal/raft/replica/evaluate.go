@@ -66,10 +66,10 @@ func (r *Replica) endEvaluating() {
 }
 
 // propose evaluates the queued requests and proposes their effects, until Raft accepts no more. If there are none, it
-// may propose the deletion of expired keys.
+// may propose what is due by time: the deletion of expired keys, and claims of idle stream entries.
 func (r *Replica) propose() error {
-	p, expires := &r.proposals, r.expires()
-	if len(p.queue) == 0 && !expires || !r.mayEvaluate() {
+	p, due := &r.proposals, r.expires() || r.claimsDue()
+	if len(p.queue) == 0 && !due || !r.mayEvaluate() {
 		return nil
 	}
 	r.refuseMisplaced()
@@ -84,8 +84,8 @@ func (r *Replica) propose() error {
 	if r.wantsSplit() {
 		r.evaluator.SplitAt = r.members.target.Split.At
 	}
-	for (len(p.queue) > 0 || expires) && !r.proposals.stalled && r.mayEvaluate() {
-		expires = false
+	for (len(p.queue) > 0 || due) && !r.proposals.stalled && r.mayEvaluate() {
+		due = false
 		index := r.nextIndex()
 		requests, taken, data, err := r.evaluate(index)
 		switch {
@@ -156,6 +156,9 @@ func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int,
 		if requests, err = r.serveWaiting(append(requests, done), index); err != nil {
 			return nil, 0, nil, err
 		}
+	}
+	if requests, err = r.serveClaims(requests); err != nil {
+		return nil, 0, nil, err
 	}
 	data, err = e.Entry()
 	r.waits.expired = e.Changed()

@@ -259,7 +259,7 @@ func (r *Replica) HasWork() bool {
 		return len(r.answered) > 0
 	}
 	return r.committed.due || r.mayChange() || r.maySplit() || r.mayChangeHistory() ||
-		(len(r.proposals.queue) > 0 && !r.proposals.stalled && r.mayEvaluate()) || r.expires() ||
+		(len(r.proposals.queue) > 0 && !r.proposals.stalled && r.mayEvaluate()) || r.expires() || r.claimsDue() ||
 		(r.reads.startable() && r.mayAsk()) ||
 		len(r.answered) > 0 || len(r.replies) > 0 ||
 		(len(r.followed.withheld) > 0 && !r.WithholdsVote()) || r.raft.HasReady() ||

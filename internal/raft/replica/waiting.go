@@ -39,6 +39,10 @@ type waits struct {
 	unserved []*line
 	// woken lists the reads that may find something once an entry is applied.
 	woken []woken
+	// claiming are the lines that wait for pending entries to become idle. Each tick sets claimsDue, and the next
+	// evaluation serves them.
+	claiming  []*line
+	claimsDue bool
 }
 
 // line holds the waits for one key that compete for the same elements: once one of them finds nothing, those behind it
@@ -47,7 +51,10 @@ type line struct {
 	of    command.Type
 	takes bool
 	group string
-	waits []*wait
+	// claims and minIdle are those of command.Wait.
+	claims  bool
+	minIdle int64
+	waits   []*wait
 }
 
 // wait is a request that waits for elements, until it is over.
@@ -95,11 +102,15 @@ func (w *waits) add(req *Request) *wait {
 // line returns the line for a key that operations with this description join.
 func (w *waits) line(key string, d *command.Wait) *line {
 	for _, l := range w.byKey[key] {
-		if l.of == d.Type && l.takes == d.Takes && l.group == d.Group {
+		if l.of == d.Type && l.takes == d.Takes && l.group == d.Group &&
+			l.claims == d.Claims && l.minIdle == d.MinIdle {
 			return l
 		}
 	}
-	l := &line{of: d.Type, takes: d.Takes, group: d.Group}
+	l := &line{of: d.Type, takes: d.Takes, group: d.Group, claims: d.Claims, minIdle: d.MinIdle}
+	if l.claims {
+		w.claiming = append(w.claiming, l)
+	}
 	w.byKey[key] = append(w.byKey[key], l)
 	return l
 }
@@ -192,6 +203,7 @@ func (w *waits) compact() {
 		w.byKey[key] = lines
 		return len(lines) == 0
 	})
+	w.claiming = slices.DeleteFunc(w.claiming, func(l *line) bool { return len(l.waits) == 0 })
 }
 
 // remove ends the waits that pick chooses, for good, and returns their requests in order.
@@ -305,6 +317,26 @@ func (r *Replica) serveWaiting(requests []evaluated, index katakv.Index) ([]eval
 		again := slices.DeleteFunc(r.evaluator.Changed(), func(c kv.Changed) bool { return c.Key == now.Key })
 		changed = append(changed[1:], again...)
 	}
+	return requests, nil
+}
+
+// claimsDue reports whether an evaluation is needed for the requests that wait for idle entries.
+func (r *Replica) claimsDue() bool {
+	return r.waits.claimsDue && r.waits.left > 0 && !r.proposals.stalled && r.mayEvaluate()
+}
+
+// serveClaims gives pending entries that have become idle to the requests that wait for them, once for each tick.
+func (r *Replica) serveClaims(requests []evaluated) (_ []evaluated, err error) {
+	if !r.waits.claimsDue {
+		return requests, nil
+	}
+	r.waits.claimsDue = false
+	for _, l := range r.waits.claiming {
+		if requests, err = r.serve(l, requests); err != nil {
+			return nil, err
+		}
+	}
+	r.evaluator.Changed() // a claim leaves nothing new for others
 	return requests, nil
 }
 

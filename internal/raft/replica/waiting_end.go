@@ -19,6 +19,7 @@ func (r *Replica) endWaits() {
 	if r.waits.left == 0 {
 		return
 	}
+	r.waits.claimsDue = len(r.waits.claiming) > 0
 	if r.members.target.Closed { // they came before, and would take what the cluster itself writes
 		takes := func(req *Request) bool { return req.Operations[0].Wait.Takes }
 		for _, req := range r.waits.remove(takes) {

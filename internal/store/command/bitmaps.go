@@ -3,6 +3,8 @@ package command
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
@@ -263,30 +265,55 @@ func bitInBytes(data []byte, other byte) int {
 	return -1
 }
 
-// bitOperations are the operations of BITOP on two words. NOT has only one operand.
-var bitOperations = map[string]func(a, b uint64) uint64{
-	"and": func(a, b uint64) uint64 { return a & b },
-	"or":  func(a, b uint64) uint64 { return a | b },
-	"xor": func(a, b uint64) uint64 { return a ^ b },
-	"not": nil,
+// bitOperation describes how BITOP combines words.
+type bitOperation struct {
+	// fold combines the sources after the first one. result then combines the first source with that.
+	fold, result func(a, b uint64) uint64
+	// exclusive clears the bits that are set in more than one source.
+	exclusive  bool
+	minSources int
+	level      katakv.FeatureLevel
+}
+
+func andBits(a, b uint64) uint64 { return a & b }
+func orBits(a, b uint64) uint64  { return a | b }
+func xorBits(a, b uint64) uint64 { return a ^ b }
+func onlyInA(a, b uint64) uint64 { return a &^ b }
+func onlyInB(a, b uint64) uint64 { return b &^ a }
+
+var bitOperations = map[string]bitOperation{
+	"and":   {fold: andBits, result: andBits},
+	"or":    {fold: orBits, result: orBits},
+	"xor":   {fold: xorBits, result: xorBits},
+	"not":   {},
+	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: Redis8Level},
+	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: Redis8Level},
+	"andor": {fold: orBits, result: andBits, minSources: 2, level: Redis8Level},
+	"one":   {fold: orBits, result: xorBits, exclusive: true, level: Redis8Level},
 }
 
 func checkBitOp(args [][]byte) *katakv.Error {
 	name := string(lower(nil, args[1]))
-	if _, ok := bitOperations[name]; !ok {
+	switch operation, ok := bitOperations[name]; {
+	case !ok:
 		return errSyntax
-	}
-	if name == "not" && len(args) != 4 {
+	case name == "not" && len(args) != 4:
 		return errBitNot
+	case len(args[3:]) < operation.minSources:
+		return invalidf("BITOP %s must be called with at least two source keys.", strings.ToUpper(name))
 	}
 	return nil
 }
 
 var _ = register(&Spec{
-	Name: "bitop", Syntax: "operation destkey key [key ...]", Arity: -4, FirstKey: 2, LastKey: -1, Step: 1,
+	Name: "bitop", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]", Arity: -4,
+	FirstKey: 2, LastKey: -1, Step: 1,
 	Flags: SpecWrite | SpecDenyOOM, Group: GroupBitmap, Since: "2.6.0", Complexity: "O(N) for N bytes of all values",
 	Exec: bitOp, Options: checkBitOp,
-	Summary: "Sets a key to the AND, OR, XOR or NOT of the bits of others, and returns its length",
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		return bitOperations[string(lower(nil, args[1]))].level
+	},
+	Summary: "Combines the bits of keys, stores the result and returns its length",
 })
 
 func bitOp(tx Tx, args [][]byte) Reply {
@@ -305,21 +332,10 @@ func bitOp(tx Tx, args [][]byte) Reply {
 		}
 		return IntReply(0)
 	}
-	operation, result := bitOperations["or"], make([]byte, size) // of the first one, with zeros
-	name, used := string(lower(nil, args[1])), size              // behind used there are zeros, whatever comes
-	for i, key := range sources {
-		length := tx.Find(key).Size
-		if name == "and" && i > 0 && length < used {
-			clear(result[length:used])
-			used = length
-		}
-		for at := 0; at < min(length, used); at += chunkBytes {
-			part := result[at:min(at+chunkBytes, length, used)]
-			combine(part, readPadded(tx, key, length, at, len(part)), operation)
-		}
-		operation = bitOperations[name]
-	}
-	if operation == nil {
+	name := string(lower(nil, args[1]))
+	operation, result := bitOperations[name], make([]byte, size)
+	operation.apply(tx, result, sources)
+	if name == "not" {
 		for i := range result {
 			result[i] = ^result[i]
 		}
@@ -327,6 +343,41 @@ func bitOp(tx Tx, args [][]byte) Reply {
 	tx.Set(target, result, 0)
 	notifySet(tx, target, false, 0)
 	return IntReply(int64(size))
+}
+
+// apply combines the sources in result, which has the length of the longest and is zero. Its cost depends on the
+// sum of their lengths.
+func (o *bitOperation) apply(tx Tx, result []byte, sources [][]byte) {
+	var repeated []byte // the bits that are set in more than one source
+	if o.exclusive {
+		repeated = make([]byte, len(result))
+	}
+	used := 0 // result is zero from here on
+	for i, key := range slices.Backward(sources) {
+		step := o.fold
+		switch i {
+		case len(sources) - 1:
+			step = orBits
+		case 0:
+			step = func(others, first uint64) uint64 { return o.result(first, others) }
+		}
+		length := tx.Find(key).Size
+		for at := 0; at < length; at += chunkBytes {
+			part := result[at:min(at+chunkBytes, length)]
+			source := readPadded(tx, key, length, at, len(part))
+			for j := 0; o.exclusive && j < len(part); j++ {
+				repeated[at+j] |= part[j] & source[j]
+			}
+			combine(part, source, step)
+		}
+		if used = max(used, length); step(1, 0) == 0 { // the zeros after a short source clear the result
+			clear(result[length:used])
+			used = length
+		}
+	}
+	if o.exclusive {
+		combine(result, repeated, onlyInA)
+	}
 }
 
 // combine stores the result of the operation on a and b in a. Both must have the same length.

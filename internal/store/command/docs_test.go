@@ -70,6 +70,9 @@ func documentation() string {
 	for _, answer := range answers {
 		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(names[answer], ", "), answer)
 	}
+	for _, u := range command.UnsupportedCommands {
+		fmt.Fprintf(&b, "| `%s` | unknown command: %s |\n", strings.ReplaceAll(strings.ToUpper(u.Names), " ", "`, `"), u.Reason)
+	}
 	b.WriteByte('\n')
 	return b.String()
 }

@@ -15,8 +15,7 @@ const MaxValueOverhead = rdb.MaxOverhead
 var _ = register(&Spec{
 	Name: "dump", Syntax: "key", Arity: 2, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.6.0",
 	Complexity: "O(N) for a value of N bytes", Exec: dump,
-	Summary: "Returns a value in the form in which Redis RESTOREs it: 4.0 and later; for streams 5.0, 7.0 or 7.2 " +
-		"and later, the first that keeps all of it; 7.4 and later for a hash with fields that expire",
+	Summary: "Returns a value for RESTORE, in the oldest format of Redis that keeps all of it",
 })
 
 func dump(tx Tx, args [][]byte) Reply {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/stream"
@@ -10,6 +12,7 @@ func dumpStream(store collection.Store) *rdb.Encoder {
 	s := stream.Open(store)
 	out := &rdb.Stream{
 		LastID: rdb.ID(s.LastID()), MaxDeletedID: rdb.ID(s.MaxDeletedID()), Added: s.EntriesAdded(),
+		Idempotency: dumpIdempotency(s.Idempotency()),
 	}
 	s.Ascend(stream.ID{}, stream.MaxID, func(e stream.Entry) bool {
 		out.Entries = append(out.Entries, rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
@@ -37,7 +40,35 @@ func dumpGroup(g *stream.Group) rdb.Group {
 		out.Consumers = append(out.Consumers, consumer)
 		return true
 	})
+	g.EachReleased(func(p stream.Pending) {
+		out.Released = append(out.Released, rdb.Pending{ID: rdb.ID(p.ID), Deliveries: p.Deliveries})
+	})
 	return out
+}
+
+func dumpIdempotency(ids *stream.Idempotency) *rdb.Idempotency {
+	w := ids.Window()
+	out := &rdb.Idempotency{Duration: w.Duration, MaxSize: w.MaxSize, Added: ids.Added, Duplicates: ids.Duplicates}
+	ids.Each(func(producer, iid []byte, entry stream.ID) {
+		if n := len(out.Producers); n == 0 || !bytes.Equal(out.Producers[n-1].Name, producer) {
+			out.Producers = append(out.Producers, rdb.Producer{Name: producer})
+		}
+		last := &out.Producers[len(out.Producers)-1]
+		last.Messages = append(last.Messages, rdb.Message{IID: iid, Entry: rdb.ID(entry)})
+	})
+	return out.OrNil()
+}
+
+func restoreIdempotency(ids *stream.Idempotency, from *rdb.Idempotency) {
+	ids.SetWindow(stream.Window{Duration: from.Duration, MaxSize: from.MaxSize})
+	for _, p := range from.Producers {
+		for _, m := range p.Messages {
+			if _, known := ids.Find(p.Name, m.IID); !known {
+				ids.Record(p.Name, m.IID, stream.ID(m.Entry))
+			}
+		}
+	}
+	ids.Added, ids.Duplicates = from.Added, from.Duplicates
 }
 
 func restoreStream(store collection.Store, v *rdb.Value) {
@@ -60,6 +91,12 @@ func restoreStream(store collection.Store, v *rdb.Value) {
 				})
 			}
 		}
+		for _, p := range group.Released {
+			g.Nack(stream.ID(p.ID), p.Deliveries)
+		}
+	}
+	if v.Stream.Idempotency != nil {
+		restoreIdempotency(s.Idempotency(), v.Stream.Idempotency)
 	}
 	s.Save()
 }

@@ -81,6 +81,9 @@ var examples = map[string][]string{
 	"xack": {"a 1-0 1-1", "a 1-2 1-3 1-4"}, "xpending": {"a", "a - + 9", "a IDLE 1 1-0 (1-3 9 or"},
 	"xclaim": {"a or 0 1-0 1-1 FORCE", "a 1 0 1-2 1-3 FORCE JUSTID", "a or 5 1-0 IDLE 9 RETRYCOUNT 3 LASTID 2"},
 	"xdelex": {"IDS 2 1-0 1-9", "ACKED IDS 1 1-3", "DELREF IDS 1 1-5"}, "xackdel": {"a IDS 2 1-0 1-1", "a ACKED IDS 1 1-2", "or DELREF IDS 1 1-1"},
+	"xnack":   {"a FAIL IDS 2 1-0 1-1 FORCE", "a SILENT IDS 1 1-2", "or FATAL IDS 1 1-1 RETRYCOUNT 2 FORCE"},
+	"xcfgset": {"IDMP-DURATION 9", "IDMP-MAXSIZE 1"}, "xidmprecord": {"a or 1-1", "a 1 1-2", "or a 1-0"},
+	"increx":     {"", "BYFLOAT 1.5 UBOUND 2 SATURATE", "BYINT -3 LBOUND 0 PERSIST", "EX 9 ENX"},
 	"xautoclaim": {"a 1 0 -", "a or 1 1-1 COUNT 1 JUSTID"},
 
 	"xreadgroup": {"GROUP a or STREAMS stream >", "GROUP a 1 COUNT 2 STREAMS stream >", "GROUP or 1 NOACK STREAMS stream k > 0", "GROUP a or STREAMS stream 0"},

@@ -2,7 +2,6 @@ package command
 
 import (
 	"math"
-	"math/big"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -170,6 +169,6 @@ func eachPosition(tx Tx, args [][]byte, replyFor func(geo.Position) Reply, absen
 }
 
 func positionReply(p geo.Position) Reply {
-	degrees := func(x float64) Reply { return Reply{Kind: ReplyDouble, Bulk: formatLongDouble(big.NewFloat(x))} }
+	degrees := func(x float64) Reply { return Reply{Kind: ReplyDouble, Bulk: FormatScore(x)} }
 	return Reply{Kind: ReplyArray, Array: []Reply{degrees(p.Longitude), degrees(p.Latitude)}}
 }

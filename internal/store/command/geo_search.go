@@ -43,6 +43,7 @@ type geoSearch struct {
 	count                                int64
 	any                                  bool // COUNT ... ANY: stop at the first count members
 	order                                int  // 1: the nearest first, -1: last, 0: it does not matter
+	edgeTests                            int  // made so far; see maxEdgeTests
 	target                               []byte
 	byDistance                           bool // STOREDIST: store members with their distance, not their position
 }
@@ -57,8 +58,8 @@ var (
 const (
 	geoOrder     = "[COUNT count [ANY]] [ASC | DESC]"
 	geoWith      = "[WITHCOORD] [WITHDIST] [WITHHASH] "
-	geoArguments = " <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | MI> | BYBOX " +
-		"width height <M | KM | FT | MI>> "
+	geoArguments = " <<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | MI> | " +
+		"BYBOX width height <M | KM | FT | MI>> | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> "
 	geoStore       = " [STORE destination | STOREDIST destination]"
 	aroundPosition = " longitude latitude radius <M | KM | FT | MI> "
 	aroundMember   = " member radius <M | KM | FT | MI> "
@@ -66,9 +67,9 @@ const (
 
 var _ = register(
 	geoSearchSpec("geosearch", -7, "key"+geoArguments+geoOrder+" "+geoWith, "6.2.0",
-		"Returns the members in a circle or a box", SpecReadOnly, geoCommand{}),
+		"Returns the members in a circle, a box or a polygon", SpecReadOnly, geoCommand{}),
 	geoSearchSpec("geosearchstore", -8, "destination source"+geoArguments+geoOrder+" [STOREDIST]", "6.2.0",
-		"Makes a sorted set of the members in a circle or a box, and returns how many there are",
+		"Makes a sorted set of the members in a circle, a box or a polygon, and returns how many there are",
 		SpecWrite|SpecDenyOOM, geoCommand{destinations: 1}),
 	geoSearchSpec("georadius", -6, "key"+aroundPosition+geoWith+geoOrder+geoStore, "3.2.0",
 		"Does what GEOSEARCH does with a circle around a position, or GEOSEARCHSTORE",
@@ -108,6 +109,9 @@ func (g geoCommand) exec(tx Tx, args [][]byte) Reply {
 		return ErrorReply(err)
 	}
 	found := s.search()
+	if s.edgeTests > maxEdgeTests {
+		return ErrorReply(errPolygonCost)
+	}
 	if s.target == nil {
 		return s.reply(found)
 	}
@@ -179,7 +183,7 @@ func (s *geoSearch) check(g geoCommand, name []byte) *katakv.Error {
 
 // option parses one option from the start of args, and returns its number of arguments.
 func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.Error) {
-	optionsGiveArea, more := g.circleArgs == 0, len(args)-1
+	optionsGiveArea, more := g.circleArgs == 0 && s.area.Vertices == nil, len(args)-1
 	switch word := args[0]; {
 	case equalFold(word, "withdist"):
 		s.withDistance = true
@@ -215,6 +219,10 @@ func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.
 	case equalFold(word, "bybox") && more >= 3 && optionsGiveArea && (s.area.Box || !s.hasShape):
 		s.hasShape = true
 		return 4, s.parseBox(args[1:])
+	case equalFold(word, "bypolygon") && more >= 2 && optionsGiveArea && !s.hasCenter && !s.hasShape:
+		s.hasCenter, s.hasShape = true, true
+		err = s.parsePolygon(args[1:])
+		return 2 + 2*len(s.area.Vertices), err
 	default:
 		return 0, errSyntax
 	}
@@ -279,6 +287,31 @@ func (s *geoSearch) parseBox(args [][]byte) (err *katakv.Error) {
 	return err
 }
 
+// parsePolygon parses the number of vertices and their positions.
+func (s *geoSearch) parsePolygon(args [][]byte) (err *katakv.Error) {
+	n, ok := ParseInt(args[0])
+	switch {
+	case !ok:
+		return invalidf("invalid number of vertices")
+	case n < 3 || n > int64(len(args)-1)/2:
+		return invalidf("GEOSEARCH BYPOLYGON must have at least 3 vertices")
+	}
+	vertices := make([]geo.Position, n)
+	for i := range vertices {
+		if vertices[i], err = parsePosition(args[1+2*i:]); err != nil {
+			return err
+		}
+	}
+	s.area = geo.Polygon(vertices)
+	return nil
+}
+
+// maxEdgeTests bounds the vertices of a polygon times the members around it, to some tenths of a second of CPU time.
+const maxEdgeTests = 200_000_000
+
+var errPolygonCost = katakv.Errorf(katakv.CodeTooLarge,
+	"the vertices times the members around the polygon exceed %d: simplify or divide the polygon", maxEdgeTests)
+
 // geoMatch is a member in the area and its distance from the centre.
 type geoMatch struct {
 	collection.Scored
@@ -291,7 +324,7 @@ func (s *geoSearch) search() []geoMatch {
 	if s.set == nil {
 		return nil
 	}
-	enough := func() bool { return s.any && int64(len(found)) >= s.count }
+	enough := func() bool { return s.any && int64(len(found)) >= s.count || s.edgeTests > maxEdgeTests }
 	for _, scores := range s.area.ScoreRanges() {
 		if enough() {
 			break
@@ -304,6 +337,7 @@ func (s *geoSearch) search() []geoMatch {
 					metres,
 				})
 			}
+			s.edgeTests += len(s.area.Vertices)
 			return !enough()
 		})
 	}

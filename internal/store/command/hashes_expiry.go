@@ -19,14 +19,14 @@ var (
 	errExpirySign  = katakv.Errorf(katakv.CodeInvalid, "invalid expire time, must be >= 0")
 )
 
-// parseFieldList parses FIELDS numfields field [field ...]. errCount is returned if numfields is less than one.
-func parseFieldList(args [][]byte, errCount *katakv.Error) ([][]byte, *katakv.Error) {
+// parseFieldList parses FIELDS numfields field [field ...].
+func parseFieldList(args [][]byte) ([][]byte, *katakv.Error) {
 	if len(args) < 2 || !equalFold(args[0], "fields") {
 		return nil, errNoFields
 	}
 	switch n, ok := ParseInt(args[1]); {
 	case !ok || n < 1:
-		return nil, errCount
+		return nil, errFieldsCount
 	case n != int64(len(args)-2):
 		return nil, errFieldsMatch
 	}
@@ -108,13 +108,7 @@ func hashExpire(tx Tx, args [][]byte, unit int64, absolute bool) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
-	rest, condition := args[3:], ""
-	for _, word := range []string{"nx", "xx", "gt", "lt"} {
-		if condition == "" && equalFold(rest[0], word) {
-			rest, condition = rest[1:], word
-		}
-	}
-	fields, err := parseFieldList(rest, errFieldsZero)
+	condition, fields, err := parseExpireFields(args[3:])
 	if err != nil {
 		return ErrorReply(err)
 	}
@@ -164,7 +158,7 @@ func openFields(tx Tx, args [][]byte) (*collection.Map, [][]byte, *katakv.Error)
 	if err != nil {
 		return nil, nil, err
 	}
-	fields, err := parseFieldList(args[2:], errFieldsCount)
+	fields, err := parseFieldList(args[2:])
 	return h, fields, err
 }
 

@@ -1,9 +1,6 @@
 package command
 
 import (
-	"bytes"
-	"math"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
@@ -47,23 +44,13 @@ func hashGetExpire(tx Tx, args [][]byte) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
-	rest, at := args[2:], int64(0)
-	option, persist := expiryOptionOf(rest[0]), equalFold(rest[0], "persist")
-	switch {
-	case persist:
-		rest = rest[1:]
-	case option != nil:
-		if at, err = fieldExpiry(tx, args[0], rest[1], option.unit, !option.relative); err != nil {
-			return ErrorReply(err)
-		}
-		rest = rest[2:]
-	}
-	fields, err := parseFieldList(rest, errFieldsCount)
+	o, err := parseFieldOptions(tx, args, false)
 	if err != nil {
 		return ErrorReply(err)
 	}
+	fields, persist, at := o.fields, o.persist, o.at
 	reply := hashValues(h, fields)
-	if !persist && option == nil {
+	if !persist && !o.expires {
 		return reply
 	}
 	changed := false
@@ -91,86 +78,25 @@ func hashGetExpire(tx Tx, args [][]byte) Reply {
 	return reply
 }
 
-var (
-	errFieldsNumber    = katakv.Errorf(katakv.CodeInvalid, "invalid number of fields")
-	errFieldConditions = katakv.Errorf(katakv.CodeInvalid, "Only one of FXX or FNX arguments can be specified")
-	errFieldExpiries   = katakv.Errorf(katakv.CodeInvalid,
-		"Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
-)
-
-// hashSetOptions are the arguments of HSETEX after the key.
-type hashSetOptions struct {
-	absent, present bool // FNX, FXX: only if none of the fields exists, or all do
-	keepTTL         bool // KEEPTTL: fields keep their expiry
-	expires         bool // the fields expire at the time at
-	at              int64
-	pairs           [][]byte // fields and values in turn
-}
-
-// parseHashSet parses the arguments of HSETEX. With a nil tx it only checks them. The arity ensures that a number
-// follows each expiry option.
-func parseHashSet(tx Tx, args [][]byte) (o hashSetOptions, err *katakv.Error) {
-	for i := 2; i < len(args); i++ {
-		option := expiryOptionOf(args[i])
-		absent, present, keep := equalFold(args[i], "fnx"), equalFold(args[i], "fxx"), equalFold(args[i], "keepttl")
-		switch {
-		case equalFold(args[i], "fields"):
-			o.pairs, err = parsePairList(args[0], args[i:])
-			return o, err
-		case (absent || present) && (o.absent || o.present):
-			return o, errFieldConditions
-		case absent || present:
-			o.absent, o.present = absent, present
-		case (keep || option != nil) && (o.keepTTL || o.expires):
-			return o, errFieldExpiries
-		case keep:
-			o.keepTTL = true
-		case option != nil:
-			i++
-			if o.at, err = fieldExpiry(tx, args[0], args[i], option.unit, !option.relative); err != nil {
-				return o, err
-			}
-			o.expires = true
-		default:
-			text, _, _ := bytes.Cut(args[i], []byte{0}) // as Redis shows it
-			return o, katakv.Errorf(katakv.CodeInvalid, "unknown argument: %s", printable(text))
-		}
-	}
-	return o, errSyntax
-}
-
-// parsePairList parses FIELDS numfields field value [field value ...]. Errors name the command.
-func parsePairList(command []byte, args [][]byte) ([][]byte, *katakv.Error) {
-	if len(args) < 4 {
-		return nil, errArguments(command)
-	}
-	n, ok := ParseInt(args[1])
-	switch pairs := args[2:]; {
-	case !ok || n < 1 || n > math.MaxInt32:
-		return nil, errFieldsNumber
-	case 2*n != int64(len(pairs)):
-		return nil, errArguments(command)
-	default:
-		return pairs, nil
-	}
-}
-
 func checkHashSetExpire(args [][]byte) *katakv.Error {
-	_, err := parseHashSet(nil, args)
+	_, err := parseFieldOptions(nil, args, true)
 	return err
 }
 
 var _ = register(&Spec{
 	Name: "hsetex", Arity: -6, Flags: SpecWrite | SpecDenyOOM | SpecFast, Group: GroupHash, Since: "8.0.0",
 	FeatureLevel: 7, Complexity: "O(N) for N fields", Exec: hashSetExpire, Options: checkHashSetExpire,
-	Syntax: "key [FNX | FXX] [" + expirySyntax + " | KEEPTTL] FIELDS numfields field value [field value " +
-		"...]",
+	Syntax: "key [NX | XX] [FNX | FXX] [" + expirySyntax + " | KEEPTTL] FIELDS numfields field value [field value ...]",
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parseFieldOptions(nil, args, true)
+		return redis8LevelIf(o.trailing || o.key.by != compareNone)
+	},
 	Summary: "Sets fields of a hash and when they expire, if wanted only when none of them is there (FNX), or all " +
-		"are (FXX): 1, or 0 if that does not hold",
+		"are (FXX): 1, or 0 if that does not hold. NX and XX apply to the key",
 })
 
 func hashSetExpire(tx Tx, args [][]byte) Reply {
-	o, err := parseHashSet(tx, args)
+	o, err := parseFieldOptions(tx, args, true)
 	if err != nil {
 		return ErrorReply(err)
 	}
@@ -178,15 +104,21 @@ func hashSetExpire(tx Tx, args [][]byte) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
+	if o.key.by != compareNone && (h.Len() > 0) != (o.key.by == comparePresent) {
+		return IntReply(0)
+	}
 	if o.absent || o.present {
-		for i := 0; i < len(o.pairs); i += 2 {
-			if h.Has(o.pairs[i]) != o.present {
+		for i := 0; i < len(o.fields); i += 2 {
+			if h.Has(o.fields[i]) != o.present {
 				return IntReply(0)
 			}
 		}
 	}
-	for i := 0; i < len(o.pairs); i += 2 {
-		field, value := o.pairs[i], o.pairs[i+1]
+	if h.Len() == 0 && o.expires && o.at <= tx.Now() { // Redis creates the key, and then deletes it
+		tx.Event(keyevent.New, "new", args[1])
+	}
+	for i := 0; i < len(o.fields); i += 2 {
+		field, value := o.fields[i], o.fields[i+1]
 		switch {
 		case o.keepTTL:
 			h.Replace(field, value)

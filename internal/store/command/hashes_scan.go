@@ -98,16 +98,16 @@ func hashScan(tx Tx, args [][]byte) Reply {
 	case h.Len() == 0:
 		return scanReply(0, nil)
 	}
-	args, names := cutNoValues(args)
+	args, names := cutScanFlag(args, "novalues")
 	return scanElements(h, args, !names)
 }
 
-// cutNoValues removes NOVALUES from the arguments of HSCAN, and reports whether it was there.
-func cutNoValues(args [][]byte) (rest [][]byte, found bool) {
+// cutScanFlag removes NOVALUES or NOSCORES from the arguments of a scan, and reports whether it was there.
+func cutScanFlag(args [][]byte, flag string) (rest [][]byte, found bool) {
 	rest = args[:3:3]
 	for args = args[3:]; len(args) > 0; {
 		n := min(2, len(args))
-		if equalFold(args[0], "novalues") {
+		if equalFold(args[0], flag) {
 			n, found = 1, true
 		} else {
 			rest = append(rest, args[:n]...)

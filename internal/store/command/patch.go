@@ -62,6 +62,8 @@ const (
 	PatchRename
 	// PatchFlush deletes all keys of a database in a range of slots.
 	PatchFlush
+	// PatchNotify only publishes events, such as that of an LTRIM that removes nothing.
+	PatchNotify
 )
 
 // PartChange is one change of the parts of a collection or long string.

@@ -97,14 +97,14 @@ func ParsePatch(data []byte) (Patch, error) {
 // takeBody decodes the body of a patch whose database and key are set, and reports whether it is valid.
 func (p *Patch) takeBody(body []byte) bool {
 	d := patchDecoder{data: body}
-	p.Kind = PatchKind(d.number(uint64(PatchFlush)))
+	p.Kind = PatchKind(d.number(uint64(PatchNotify)))
 	for events := d.number(uint64(len(body))); events > 0 && !d.failed; events-- {
 		class := keyevent.Classes(d.number(math.MaxUint16))
 		p.Events = append(p.Events, PatchEvent{Class: class, Name: string(d.bytes(katakv.MaxKeyBytes))})
 	}
 	valid := false
 	switch p.Kind {
-	case PatchDelete:
+	case PatchDelete, PatchNotify:
 		valid = true
 	case PatchReplace, PatchUpdate:
 		valid = p.takeValue(&d)

@@ -42,8 +42,10 @@ func scriptSubcommands() []*Spec {
 	}
 	help := row("help", 2, "", "O(1)", "Lists the subcommands")
 	help.Flags, help.Since, help.FeatureLevel = SpecLoading|SpecStale, "5.0.0", 0
+	show := row("show", 3, "sha1", "O(N) for N bytes", "Returns the source of a script that EVALSHA would find")
+	show.Since = "8.0.0"
 	return []*Spec{
-		help,
+		help, show,
 		row("load", 3, "script", "O(N) for N bytes",
 			"Keeps a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1"),
 		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",

@@ -226,9 +226,6 @@ func (r *scriptRun) call(args [][]byte) Reply {
 	if !spec.AllowedInTransaction() || spec.Flags.Has(SpecScript) {
 		return ErrorReply(errScriptNever)
 	}
-	if err := checkNoBlock(spec, args); err != nil {
-		return ErrorReply(err)
-	}
 	if spec.Name == "scan" {
 		args = r.widenScan(args)
 	}
@@ -272,6 +269,9 @@ func (r *scriptRun) callShard(spec *Spec, database uint8, args [][]byte) Reply {
 func scriptCommand(args [][]byte) (*Spec, *katakv.Error) {
 	spec, ok := Lookup(args[0])
 	if !ok {
+		if why, known := unsupportedReason(args[0]); known {
+			return nil, invalidf("%s: %s", errScriptUnknown.Message, why)
+		}
 		return nil, errScriptUnknown
 	}
 	if spec.CheckArity(args) != nil {

@@ -21,6 +21,15 @@ func clientSpecs() []*Spec {
 			Summary: "Says which client library is at the other end",
 		},
 		{
+			Name: "capa", Arity: -3, Flags: SpecLoading | SpecStale, Group: GroupConnection,
+			Syntax: "capability [capability ...]", Since: "8.0.0", Complexity: "O(1)",
+			Summary: "Declares what the client can handle. REDIRECT has no effect: the plain port forwards commands",
+		},
+		{
+			Name: "import-source", Arity: 3, Group: GroupConnection,
+			Refusal: "there is no import mode that suspends expiry; use `katakv import`",
+		},
+		{
 			Name: "info", Arity: 2, Flags: SpecLoading | SpecStale, Group: GroupConnection,
 			Since: "6.2.0", Complexity: "O(1)", Summary: "Describes the connection",
 		},
@@ -41,8 +50,8 @@ func clientControlSpecs() []*Spec {
 	return []*Spec{
 		{
 			Name: "kill", Arity: -3, Flags: SpecLoading | SpecStale | SpecAdmin, Group: GroupConnection,
-			Syntax: "ip:port | [ID client-id] [TYPE type] [USER username] [ADDR ip:port] [LADDR ip:port] " +
-				"[MAXAGE seconds] [SKIPME <YES | NO>]",
+			Syntax: "ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] " +
+				"[USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME <YES | NO>]",
 			Since: "2.4.0", Complexity: "O(N) for N connections", Summary: "Closes connections of this port",
 		},
 		{

@@ -85,13 +85,27 @@ func clusterSubcommands() []*Spec {
 			Summary: "Returns keys of a slot, wherever it is led",
 		},
 		{
+			Name: "slot-stats", Arity: -4, Flags: SpecStale, Group: GroupCluster, FeatureLevel: Redis8Level,
+			Syntax: "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>", Since: "8.2.0",
+			Complexity: "O(N) for N keys in the slots", Summary: "Counts the keys of each slot that this node leads",
+		},
+		{
+			Name: "flushslot", Arity: -3, Group: GroupCluster,
+			Refusal: "list the keys with CLUSTER GETKEYSINSLOT and delete them with UNLINK",
+		},
+		{
 			Name: "help", Arity: 2, Flags: SpecLoading | SpecStale, Group: GroupCluster,
 			Since: "5.0.0", Complexity: "O(1)", Summary: "Lists the subcommands",
 		},
 	}
+	return append(specs, refusedClusterSubcommands()...)
+}
+
+func refusedClusterSubcommands() (specs []*Spec) {
 	for _, name := range []string{
 		"addslots", "addslotsrange", "bumpepoch", "delslots", "delslotsrange", "failover", "flushslots", "forget",
 		"meet", "replicate", "reset", "saveconfig", "set-config-epoch", "setslot",
+		"cancelslotmigrations", "getslotmigrations", "migrateslots", "migration", "syncslots",
 	} {
 		specs = append(specs, &Spec{
 			Name: name, Arity: -2, Group: GroupCluster, Refusal: "the cluster manages itself; use `katakv cluster`",

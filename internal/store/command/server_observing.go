@@ -12,6 +12,12 @@ func observingSpecs() []*Spec {
 			Summary: "Holds commands about slow requests", Subcommands: slowlogSpecs(),
 		},
 		{
+			Name: "commandlog", Arity: -2, Flags: observing, Group: GroupServer,
+			Syntax: "subcommand [argument ...]", Since: "8.1.0", Complexity: "depends on the subcommand",
+			Summary:     "Holds commands about slow requests, large requests and large replies",
+			Subcommands: commandLogSpecs(),
+		},
+		{
 			Name: "latency", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "2.8.13", Complexity: "depends on the subcommand",
 			Summary: "Holds commands about how long requests took", Subcommands: latencySpecs(),
@@ -168,4 +174,21 @@ func debugSpecs() []*Spec {
 		})
 	}
 	return specs
+}
+
+// commandLogSpecs are the subcommands of COMMANDLOG.
+func commandLogSpecs() []*Spec {
+	const logs = "<SLOW | LARGE-REQUEST | LARGE-REPLY>"
+	row := func(name string, arity int, syntax, complexity, summary string) *Spec {
+		return &Spec{
+			Name: name, Arity: arity, Flags: observing, Group: GroupServer, Syntax: syntax, Since: "8.1.0",
+			Complexity: complexity, Summary: summary,
+		}
+	}
+	return []*Spec{
+		row("get", 4, "count "+logs, "O(N) for N entries", "Returns the newest entries of a log of this port; -1: all"),
+		row("len", 3, logs, "O(1)", "Returns the number of entries in a log"),
+		row("reset", 3, logs, "O(1)", "Empties a log"),
+		helpSpec(GroupServer),
+	}
 }

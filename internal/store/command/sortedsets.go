@@ -158,7 +158,7 @@ func sortedRank(tx Tx, args [][]byte, reverse bool) Reply {
 }
 
 var _ = register(&Spec{
-	Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: SpecReadOnly,
+	Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", Arity: -3, Flags: SpecReadOnly,
 	Group: GroupSortedSet, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members",
 	Exec: sortedScan, Options: checkCursor,
 	Summary: "Returns some members with their scores, and a cursor for the next call; 0: that was all",
@@ -172,6 +172,7 @@ func sortedScan(tx Tx, args [][]byte) Reply {
 	if s.Len() == 0 {
 		return scanReply(0, nil)
 	}
+	args, noScores := cutScanFlag(args, "noscores")
 	o, err := ParseScan(args[1:])
 	if err == nil && o.Type != nil {
 		err = errSyntax
@@ -182,7 +183,9 @@ func sortedScan(tx Tx, args [][]byte) Reply {
 	var array []Reply
 	next := s.Scan(o.Cursor, o.Count, func(e collection.Scored) {
 		if o.Pattern == nil || Matches(o.Pattern, e.Member) {
-			array = append(array, BulkReply(slices.Clone(e.Member)), BulkReply(FormatScore(e.Score)))
+			if array = append(array, BulkReply(slices.Clone(e.Member))); !noScores {
+				array = append(array, BulkReply(FormatScore(e.Score)))
+			}
 		}
 	})
 	return scanReply(next, array)

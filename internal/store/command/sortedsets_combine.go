@@ -19,7 +19,7 @@ const (
 	difference
 )
 
-const aggregateSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]"
+const aggregateSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]"
 
 var (
 	_ = register(sortedAlgebraSpecs("zunion",
@@ -127,8 +127,12 @@ func (c *combination) parseOptions(options [][]byte, stored bool) *katakv.Error 
 			}
 			options = options[1+len(c.inputs):]
 		case c.algebra != difference && equalFold(options[0], "aggregate") && len(options) > 1:
+			counts := equalFold(options[1], "count")
+			for i := range c.inputs {
+				c.inputs[i].counts = counts
+			}
 			switch {
-			case equalFold(options[1], "sum"):
+			case counts, equalFold(options[1], "sum"):
 				c.aggregate = sum
 			case equalFold(options[1], "min"):
 				c.aggregate = lesser

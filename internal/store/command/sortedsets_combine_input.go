@@ -12,6 +12,7 @@ type input struct {
 	sorted *collection.SortedSet
 	set    *collection.Map
 	weight float64
+	counts bool // AGGREGATE COUNT: every score counts as 1
 	// scores caches the scores of all members. It is nil if so few are needed that looking up each is faster.
 	scores map[string]float64
 }
@@ -39,13 +40,13 @@ func (in *input) size() int {
 func (in *input) score(member []byte) (score float64, found bool) {
 	if in.scores != nil {
 		score, found = in.scores[string(member)]
-		return score * in.weight, found
+		return in.times(score), found
 	}
 	if in.set != nil {
 		return in.weight, in.set.Has(member)
 	}
 	score, found = in.sorted.Score(member)
-	return score * in.weight, found
+	return in.times(score), found
 }
 
 // preloadScores reads all scores in advance if that is faster than to look up the given number of members.
@@ -67,7 +68,14 @@ func (in *input) preloadScores(members int) {
 	})
 }
 
-func (in *input) weighted(score float64) float64 { return orZero(score * in.weight) }
+func (in *input) weighted(score float64) float64 { return orZero(in.times(score)) }
+
+func (in *input) times(score float64) float64 {
+	if in.counts {
+		return in.weight
+	}
+	return score * in.weight
+}
 
 // orZero returns 0 for NaN, as Redis does for sums and products of infinities that are undefined.
 func orZero(score float64) float64 {

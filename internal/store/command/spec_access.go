@@ -9,8 +9,8 @@ import "strings"
 var keyAccess = byCommand(map[string]string{
 	"RO": "zcard llen hexists hlen hstrlen scard sismember xlen exists memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount strlen touch type watch",
-	"RM delete": "del unlink",
-	"OW update": "mset psetex restore restore-asking setex kata|set",
+	"RM delete": "del delifeq unlink",
+	"OW update": "mset msetex psetex restore restore-asking setex kata|set",
 	"OW insert": "msetnx setnx",
 	"RW insert": "append hsetnx pfadd sadd linsert lpush lpushx rpush rpushx " +
 		"xgroup|create xgroup|createconsumer",
@@ -19,7 +19,8 @@ var keyAccess = byCommand(map[string]string{
 	"RW update;RO access":        "sinterstore",
 	"RW access delete;RW insert": "lmove rpoplpush blmove brpoplpush smove",
 	"RW update": "zadd geoadd hmset hset hsetex hexpire hexpireat hpexpire hpexpireat " +
-		"hpersist lset expire expireat persist pexpire pexpireat setrange xack xadd xclaim xsetid xgroup|setid",
+		"hpersist lset expire expireat persist pexpire pexpireat setrange xack xadd xclaim xsetid xgroup|setid " +
+		"xcfgset xidmprecord xnack",
 	"RO access":        "xreadgroup",
 	"RW update delete": "xackdel",
 	"RW access":        "pfcount",

@@ -7,7 +7,7 @@ import "strings"
 var specialCategories = byCommand(map[string]string{
 	"@slow":                             "cluster|countkeysinslot object",
 	"@fast @connection":                 "asking readonly readwrite",
-	"@slow @connection":                 "client|getname client|id client|setinfo client|setname wait",
+	"@slow @connection":                 "client|capa client|getname client|id client|setinfo client|setname wait",
 	"@read @fast":                       "lolwut",
 	"@keyspace @read @fast":             "dbsize",
 	"@keyspace @write @dangerous @slow": "flushall flushdb restore restore-asking",
@@ -18,7 +18,8 @@ var specialCategories = byCommand(map[string]string{
 	"@write @set @sortedset @list @slow @dangerous": "sort",
 	"@read @set @sortedset @list @slow @dangerous":  "sort_ro",
 	"@slow @scripting": "eval eval_ro evalsha evalsha_ro fcall fcall_ro function|dump function|help function|kill " +
-		"function|list function|stats script|debug script|exists script|flush script|help script|kill script|load",
+		"function|list function|stats script|debug script|exists script|flush script|help script|kill " +
+		"script|load script|show",
 	"@dangerous @slow":        "info",
 	"@admin @dangerous @slow": "debug",
 })

@@ -53,10 +53,18 @@ func (p *keyPositions) contains(arg int) bool {
 // countedKeys returns the positions of the keys of a command with a CountAt. There are none if the number is invalid.
 func (s *Spec) countedKeys(args [][]byte) keyPositions {
 	n, ok := ParseInt(args[s.CountAt])
-	if !ok || n < 1 || n > int64(len(args)-s.CountAt-1) {
+	if !ok || n < 1 || n > int64((len(args)-s.CountAt-1)/s.CountStep()) {
 		return keyPositions{}
 	}
-	return keyPositions{separate: s.FirstKey, first: s.CountAt + 1, n: int(n), step: 1}
+	return keyPositions{separate: s.FirstKey, first: s.CountAt + 1, n: int(n), step: s.CountStep()}
+}
+
+// CountStep returns the distance between the keys that follow the argument at CountAt.
+func (s *Spec) CountStep() int {
+	if s.countsPairs {
+		return 2
+	}
+	return 1
 }
 
 var (

@@ -28,6 +28,17 @@ var registered, registeredForNodes []*Spec
 // StreamsLevel is the feature level that introduced streams.
 const StreamsLevel = 8
 
+// Redis8Level is the feature level that introduced the commands and options of Redis 8.8 and Valkey 9.
+const Redis8Level katakv.FeatureLevel = 11
+
+// redis8LevelIf returns the feature level of a call that may use such options.
+func redis8LevelIf(used bool) katakv.FeatureLevel {
+	if used {
+		return Redis8Level
+	}
+	return 0
+}
+
 // groupLevels are the feature levels that introduced whole groups of commands.
 var groupLevels = map[Group]katakv.FeatureLevel{
 	GroupHash: 4, GroupList: 4, GroupSet: 4, GroupSortedSet: 4, GroupGeo: 6,

@@ -15,6 +15,11 @@ var (
 		"The stream has exhausted the last possible ID, unable to add more items")
 )
 
+// StreamLevel returns the feature level that is needed to store a stream with a head.
+func StreamLevel(head []byte) katakv.FeatureLevel {
+	return max(StreamsLevel, redis8LevelIf(stream.IsExtended(head)))
+}
+
 // openStream returns the stream under the key. It does not exist if the key is absent.
 func openStream(tx Tx, key []byte) (*stream.Stream, *katakv.Error) {
 	elements, err := open(tx, key, TypeStream)
@@ -52,14 +57,21 @@ func entryReply(e stream.Entry) Reply {
 }
 
 func checkStreamAdd(args [][]byte) *katakv.Error {
-	_, err := parseStreamAdd(args)
+	o, err := parseStreamAdd(args)
+	if o.producer != nil && o.idAt > 0 && !o.anyID {
+		return errIdempotentID
+	}
 	return err
 }
 
 var _ = register(&Spec{
 	Name: "xadd", Arity: -5, Flags: SpecWrite | SpecDenyOOM | SpecFast, Group: GroupStream, Since: "5.0.0",
 	Syntax: "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] " +
-		"[KEEPREF | DELREF | ACKED] <* | id> field value [field value ...]",
+		"[KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] <* | id> field value [field value ...]",
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parseStreamAdd(args)
+		return redis8LevelIf(o.producer != nil)
+	},
 	Complexity: "O(1), and O(N) for N entries that are removed", Exec: streamAdd, Options: checkStreamAdd,
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",
 })
@@ -72,7 +84,16 @@ func streamAdd(tx Tx, args [][]byte) Reply {
 		return ErrorReply(err)
 	case !s.Exists() && o.keepAbsent:
 		return Reply{}
-	case s.LastID() == stream.MaxID:
+	}
+	iid := o.idempotencyID()
+	if iid != nil {
+		if id, repeated := s.Idempotency().Find(o.producer, iid); repeated {
+			s.Idempotency().Duplicates++
+			s.Save()
+			return idReply(id)
+		}
+	}
+	if s.LastID() == stream.MaxID {
 		return ErrorReply(errLastID)
 	}
 	id, ok := o.newID(s.LastID(), tx.Now())
@@ -80,6 +101,9 @@ func streamAdd(tx Tx, args [][]byte) Reply {
 		return ErrorReply(errLowID)
 	}
 	s.Add(id, o.fields)
+	if iid != nil {
+		s.Idempotency().Record(o.producer, iid, id)
+	}
 	removed := 0
 	if o.trims {
 		removed = s.Trim(o.trimming)

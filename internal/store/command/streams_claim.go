@@ -150,7 +150,7 @@ func claim(tx Tx, args [][]byte) Reply {
 			continue
 		}
 		p, found := g.Pending(id)
-		if !found && !o.force || found && o.minIdle > 0 && c.now-p.DeliveredAt < o.minIdle {
+		if !found && !o.force || found && !p.IdleFor(o.minIdle, c.now) {
 			continue
 		}
 		if !found {
@@ -160,7 +160,7 @@ func claim(tx Tx, args [][]byte) Reply {
 		if o.deliveries >= 0 {
 			p.Deliveries = uint64(o.deliveries)
 		} else if !o.justID {
-			p.Deliveries++
+			p.CountDelivery()
 		}
 		c.take(p, entry)
 	}
@@ -247,7 +247,7 @@ func claimFrom(tx Tx, args [][]byte) Reply {
 		switch {
 		case !exists:
 			gone, deleted = append(gone, p.ID), append(deleted, idReply(p.ID))
-		case o.minIdle <= 0 || c.now-p.DeliveredAt >= o.minIdle:
+		case p.IdleFor(o.minIdle, c.now):
 			claimed, entries = append(claimed, p), append(entries, entry)
 		}
 		return true
@@ -257,7 +257,7 @@ func claimFrom(tx Tx, args [][]byte) Reply {
 	}
 	for i, p := range claimed {
 		if p.DeliveredAt = c.now; !o.justID {
-			p.Deliveries++
+			p.CountDelivery()
 		}
 		c.take(p, entries[i])
 	}

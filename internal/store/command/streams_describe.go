@@ -67,6 +67,7 @@ func describeStream(tx Tx, args [][]byte) Reply {
 		named("entries-added", IntReply(int64(s.EntriesAdded()))),
 		named("recorded-first-entry-id", idReply(s.FirstID())),
 	}
+	fields = append(fields, idempotencyFields(s.Idempotency())...)
 	if full {
 		return mapReply(append(fields,
 			named("entries", entriesReply(s.Ascend, stream.ID{}, stream.MaxID, count)),

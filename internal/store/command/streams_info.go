@@ -122,6 +122,7 @@ func groupsInFull(s *stream.Stream, count int64) Reply {
 			named("entries-read", countReply(g.EntriesRead)),
 			named("lag", countReply(g.Lag())),
 			named("pel-count", IntReply(int64(g.PendingCount()))),
+			named("nacked-count", IntReply(int64(g.Released()))),
 			named("pending", pendingInFull(g, nil, count)),
 			named("consumers", consumers),
 		))
@@ -135,7 +136,7 @@ func pendingInFull(g *stream.Group, of *stream.Consumer, count int64) Reply {
 	g.EachPending(stream.ID{}, of, func(p stream.Pending) bool {
 		entry := []Reply{idReply(p.ID)}
 		if of == nil {
-			entry = append(entry, BulkReply(bytes.Clone(p.Consumer.Name)))
+			entry = append(entry, BulkReply(p.Owner()))
 		}
 		reply.Array = append(reply.Array, Reply{Kind: ReplyArray, Array: append(entry,
 			IntReply(p.DeliveredAt), IntReply(int64(p.Deliveries)))})

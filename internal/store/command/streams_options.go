@@ -16,6 +16,11 @@ type streamAddOptions struct {
 	anyID, anySeq bool // the id or its second number is to be chosen
 	id            stream.ID
 	fields        [][]byte
+
+	// producer is set by IDMP and IDMPAUTO, iid only by IDMP.
+	producer, iid []byte
+	// producerAt is the position of that option, and idAt the position of a valid id other than *.
+	producerAt, idAt int
 }
 
 // maxTrimmedRoughly is how many entries an approximate trimming removes if there is no LIMIT.
@@ -71,9 +76,11 @@ func (o *streamAddOptions) parse(args [][]byte, adds bool) (at int, err *katakv.
 			o.trimming.References, referenced = references(arg)
 		case adds && equalFold(arg, "nomkstream"):
 			o.keepAbsent = true
+		case adds && (more && equalFold(arg, "idmpauto") || at+2 < len(args) && equalFold(arg, "idmp")):
+			at, err = o.parseProducer(args, at)
 		case adds:
 			if err = o.parseID(arg); err == nil {
-				err = o.check(limited, adds)
+				o.idAt, err = at, o.check(limited, adds)
 			}
 			return at, err
 		default:

@@ -140,10 +140,13 @@ func showPending(tx Tx, args [][]byte) Reply {
 		if o.to.Less(p.ID) {
 			return false
 		}
-		if idle := now - p.DeliveredAt; o.minIdle == 0 || idle >= o.minIdle {
+		if p.IdleFor(o.minIdle, now) {
+			idle := max(now-p.DeliveredAt, 0)
+			if p.Consumer == nil {
+				idle = -1
+			}
 			reply.Array = append(reply.Array, Reply{Kind: ReplyArray, Array: []Reply{
-				idReply(p.ID), BulkReply(bytes.Clone(p.Consumer.Name)), IntReply(max(idle, 0)),
-				IntReply(int64(p.Deliveries)),
+				idReply(p.ID), BulkReply(p.Owner()), IntReply(idle), IntReply(int64(p.Deliveries)),
 			}})
 		}
 		return int64(len(reply.Array)) < o.count

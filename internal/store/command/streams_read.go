@@ -10,6 +10,9 @@ type streamReadOptions struct {
 	group, consumer []byte // nil for XREAD
 	noAck           bool
 	count           int64 // 0 means all
+	// claims is set by CLAIM: entries that were pending for minIdle milliseconds come before new ones.
+	claims  bool
+	minIdle int64
 	// blockAt is the position of the milliseconds after BLOCK; 0 if the command does not wait. block is their number; 0
 	// means without limit.
 	blockAt int
@@ -25,8 +28,6 @@ var (
 		"The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
 	errUnexpectedNoAck = katakv.Errorf(katakv.CodeInvalid,
 		"The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
-	errUnbalanced = katakv.Errorf(katakv.CodeInvalid,
-		"Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
 	errMissingGroup = katakv.Errorf(katakv.CodeInvalid, "Missing GROUP option for XREADGROUP")
 )
 
@@ -35,8 +36,7 @@ func checkStreamRead(args [][]byte) *katakv.Error {
 	return err
 }
 
-// parseStreamRead parses XREAD or XREADGROUP. With an error, it also returns the options before the mistake:
-// checkNoBlock needs them.
+// parseStreamRead parses XREAD or XREADGROUP.
 func parseStreamRead(args [][]byte) (o streamReadOptions, err *katakv.Error) {
 	inGroup := !equalFold(args[0], "xread")
 	for at := 1; at < len(args) && o.keysAt == 0 && err == nil; at++ {
@@ -46,6 +46,9 @@ func parseStreamRead(args [][]byte) (o streamReadOptions, err *katakv.Error) {
 			at++
 			o.blockAt = at
 			o.block, err = parseMilliseconds(args[at])
+		case more > 0 && equalFold(arg, "claim"):
+			at++
+			err = o.parseClaim(args[at], inGroup)
 		case more > 0 && equalFold(arg, "count"):
 			at++
 			if o.count, ok = ParseInt(args[at]); !ok {
@@ -54,7 +57,7 @@ func parseStreamRead(args [][]byte) (o streamReadOptions, err *katakv.Error) {
 			o.count = max(o.count, 0)
 		case more > 0 && equalFold(arg, "streams"):
 			if o.keysAt, o.keys = at+1, more/2; more%2 != 0 {
-				return o, errUnbalanced
+				return o, errUnbalanced(inGroup)
 			}
 		case more > 1 && equalFold(arg, "group"):
 			if !inGroup {
@@ -93,16 +96,24 @@ func parseMilliseconds(arg []byte) (int64, *katakv.Error) {
 	return n, nil
 }
 
-// checkNoBlock returns an error if a command that a script calls has the option BLOCK, as Redis does.
-func checkNoBlock(s *Spec, args [][]byte) *katakv.Error {
-	if s.StreamsAt == 0 {
-		return nil
+func (o *streamReadOptions) parseClaim(minIdle []byte, inGroup bool) *katakv.Error {
+	switch o.minIdle, o.claims = ParseInt(minIdle); {
+	case !inGroup:
+		return invalidf("The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
+	case !o.claims:
+		return invalidf("min-idle-time is not an integer or out of range")
+	case o.minIdle < 0:
+		return invalidf("min-idle-time must be a positive integer")
 	}
-	if o, _ := parseStreamRead(args); o.blockAt == 0 {
-		return nil
+	return nil
+}
+
+func errUnbalanced(inGroup bool) *katakv.Error {
+	name, ids := "xread", "an ID, '+', or '$'"
+	if inGroup {
+		name, ids = "xreadgroup", "an ID or '>'"
 	}
-	return katakv.Errorf(katakv.CodeInvalid, "%s command is not allowed with BLOCK option from scripts",
-		printable(args[0]))
+	return invalidf("Unbalanced '%s' list of streams: for each stream key %s must be specified.", name, ids)
 }
 
 // streamReadKeys finds the keys of XREAD and XREADGROUP.

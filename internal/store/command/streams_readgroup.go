@@ -1,8 +1,6 @@
 package command
 
 import (
-	"math"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/stream"
 )
@@ -11,9 +9,11 @@ import (
 // gets nothing. A consumer that asks again and again then causes few entries in the log.
 const seenPrecision = 1000
 
-var errLastForGroup = katakv.Errorf(katakv.CodeInvalid, "The $ ID is meaningless in the context of XREADGROUP: "+
-	"you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. "+
-	"The $ ID would just return an empty result set.")
+func errLastForGroup(id []byte) *katakv.Error {
+	return invalidf("The %s ID is meaningless in the context of XREADGROUP: you want to read the history of this "+
+		"consumer by specifying a proper ID, or use the > ID to get new messages. "+
+		"The %[1]s ID would just return an empty result set.", id)
+}
 
 // groupRead is what XREADGROUP reads of one stream.
 type groupRead struct {
@@ -30,12 +30,16 @@ type groupRead struct {
 const maxDeliveredBytes = 16 << 20
 
 var _ = register(&Spec{
-	Name: "xreadgroup", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] " +
-		"STREAMS key [key ...] id [id ...]",
+	Name: "xreadgroup", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] " +
+		"[NOACK] STREAMS key [key ...] id [id ...]",
 	Arity: -7, Flags: SpecWrite, Group: GroupStream, Since: "5.0.0", StreamsAt: 4,
 	Complexity: "O(N) for N entries returned", Exec: readGroups, Options: checkStreamRead,
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parseStreamRead(args)
+		return redis8LevelIf(o.claims)
+	},
 	Summary: "Delivers new entries of streams, for the id >, to a consumer of a group, or returns its pending " +
-		"entries after an id",
+		"entries after an id. With CLAIM, idle pending entries come before new ones",
 })
 
 func readGroups(tx Tx, args [][]byte) Reply {
@@ -76,8 +80,8 @@ func (r *groupRead) check(tx Tx, id []byte) *katakv.Error {
 			"No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", echoed(r.key), echoed(r.group))
 	}
 	switch string(id) {
-	case "$":
-		return errLastForGroup
+	case "$", "+":
+		return errLastForGroup(id)
 	case ">":
 		r.after = stream.MaxID
 		return nil
@@ -101,7 +105,11 @@ func (r *groupRead) read(tx Tx) (entries Reply, found bool) {
 	c.SeenAt = now
 	entries.Kind = ReplyArray
 	if r.after == stream.MaxID {
-		entries.Array = r.deliver(s, g, c, now)
+		if r.claims {
+			stale = g.PrepareClaims() || stale
+			entries.Array = r.claimIdle(g, c, now)
+		}
+		entries.Array = r.deliver(entries.Array, g, c, now)
 		found = len(entries.Array) > 0
 	} else {
 		entries.Array = r.pending(s, g, c, now)
@@ -113,17 +121,53 @@ func (r *groupRead) read(tx Tx) (entries Reply, found bool) {
 	return entries, found
 }
 
-// deliver returns the entries that no consumer of the group has got yet. Without NOACK they become pending.
-func (r *groupRead) deliver(s *stream.Stream, g *stream.Group, c *stream.Consumer, now int64) (entries []Reply) {
-	from, ok := g.LastID.Next()
-	if !ok {
+// add appends an entry to those that are delivered. With CLAIM it is followed by its idle time and its earlier
+// deliveries.
+func (r *groupRead) add(entries []Reply, e stream.Entry, idle int64, deliveries uint64) []Reply {
+	entry := entryReply(e)
+	if r.claims {
+		entry.Array = append(entry.Array, IntReply(idle), IntReply(int64(deliveries)))
+	}
+	r.delivered += entry.Bytes()
+	return append(entries, entry)
+}
+
+// wantsMore reports whether another entry may follow these.
+func (r *groupRead) wantsMore(entries []Reply) bool {
+	return len(entries) == 0 || int64(len(entries)) != r.count && r.delivered < maxDeliveredBytes
+}
+
+// claimIdle gives idle pending entries to the consumer, and returns them. It skips those that were deleted.
+func (r *groupRead) claimIdle(g *stream.Group, c *stream.Consumer, now int64) (entries []Reply) {
+	if r.minIdle > now { // Redis counts released entries as idle since 1970
 		return nil
 	}
+	var claimed []stream.Pending
+	g.EachIdle(now-r.minIdle, func(p stream.Pending) bool {
+		r.stream.Ascend(p.ID, p.ID, func(e stream.Entry) bool {
+			claimed, entries = append(claimed, p), r.add(entries, e, now-p.DeliveredAt, p.Deliveries)
+			return false
+		})
+		return r.wantsMore(entries)
+	})
+	for _, p := range claimed {
+		p.Consumer, p.DeliveredAt, c.ActiveAt = c, now, now
+		p.CountDelivery()
+		g.SetPending(p)
+	}
+	return entries
+}
+
+// deliver appends the entries that no consumer of the group has got yet. Without NOACK they become pending.
+func (r *groupRead) deliver(entries []Reply, g *stream.Group, c *stream.Consumer, now int64) []Reply {
+	from, ok := g.LastID.Next()
+	if !ok || !r.wantsMore(entries) {
+		return entries
+	}
 	var ids []stream.ID
-	s.Ascend(from, stream.MaxID, func(e stream.Entry) bool {
-		ids, entries = append(ids, e.ID), append(entries, entryReply(e))
-		r.delivered += entries[len(entries)-1].Bytes()
-		return int64(len(ids)) != r.count && r.delivered < maxDeliveredBytes
+	r.stream.Ascend(from, stream.MaxID, func(e stream.Entry) bool {
+		ids, entries = append(ids, e.ID), r.add(entries, e, 0, 0)
+		return r.wantsMore(entries)
 	})
 	for _, id := range ids {
 		g.Deliver(id)
@@ -155,9 +199,7 @@ func (r *groupRead) pending(s *stream.Stream, g *stream.Group, c *stream.Consume
 	})
 	for _, p := range again {
 		p.DeliveredAt = now
-		if p.Deliveries < math.MaxInt64 {
-			p.Deliveries++
-		}
+		p.CountDelivery()
 		g.SetPending(p)
 	}
 	return entries

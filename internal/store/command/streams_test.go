@@ -93,7 +93,7 @@ func TestReadOfLastEntry(t *testing.T) {
 	})
 }
 
-// TestNoBlockInScripts has the error of Redis for a script that would wait.
+// TestNoBlockInScripts returns at once from a script that would wait.
 func TestNoBlockInScripts(t *testing.T) {
 	s := newStore(t)
 	run := func(source string) string {
@@ -104,8 +104,8 @@ func TestNoBlockInScripts(t *testing.T) {
 		reply := s.execute(&op)
 		return show(&reply)
 	}
-	got := run("return redis.pcall('xread', 'BLOCK', '0', 'STREAMS', KEYS[1], '0').err")
-	if want := `"ERR xread command is not allowed with BLOCK option from scripts"`; got != want {
+	got := run("return redis.pcall('xread', 'BLOCK', '0', 'STREAMS', KEYS[1], '0')")
+	if want := "nil"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if got := run("return redis.call('xread', 'STREAMS', KEYS[1], '0')"); got != "nil" {

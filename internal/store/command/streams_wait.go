@@ -20,6 +20,7 @@ func streamWait(args [][]byte) *Wait {
 		Type: TypeStream, Keys: o.keys, TimeoutAt: o.blockAt, inMilliseconds: true,
 		Timeout: time.Duration(min(o.block, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
 		Takes:   o.group != nil, Group: string(o.group), AfterLastID: slices.ContainsFunc(o.ids(args), isLastID),
+		Claims: o.claims, MinIdle: o.minIdle,
 	}
 }
 

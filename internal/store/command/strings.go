@@ -90,6 +90,11 @@ func checkPairs(args [][]byte) *katakv.Error {
 	return nil
 }
 
+// invalidf returns an error for invalid arguments.
+func invalidf(format string, args ...any) *katakv.Error {
+	return katakv.Errorf(katakv.CodeInvalid, format, args...)
+}
+
 // errArguments returns Redis's error for a wrong number of arguments.
 func errArguments(name []byte) *katakv.Error {
 	return katakv.Errorf(katakv.CodeInvalid, "wrong number of arguments for '%s' command", lower(nil, name))

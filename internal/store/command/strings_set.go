@@ -33,7 +33,11 @@ func (op *Operation) OnlyOverwrites() bool {
 }
 
 func parseSet(args [][]byte) (o setOptions, err *katakv.Error) {
-	for i := 3; i < len(args); i++ {
+	return parseSetOptions(args[3:])
+}
+
+func parseSetOptions(args [][]byte) (o setOptions, err *katakv.Error) {
+	for i := 0; i < len(args); i++ {
 		switch rest := args[i:]; {
 		case o.comparison.takeExistence(rest[0]):
 		case o.comparison.take(rest):
@@ -100,6 +104,10 @@ func set(tx Tx, args [][]byte) Reply {
 		if o.keepTTL {
 			expireAt = v.ExpireAt
 		}
+	}
+	if o.expiry.option != nil && expireAt <= tx.Now() {
+		del(tx, args[:2])
+		return ifSet
 	}
 	tx.Set(key, value, expireAt)
 	notifySet(tx, key, o.expiry.option != nil, expireAt)
@@ -207,25 +215,19 @@ func getEx(tx Tx, args [][]byte) Reply {
 	return reply
 }
 
-func parseDelEx(args [][]byte) (c comparison, err *katakv.Error) {
-	switch {
-	case len(args) == 2:
-	case len(args) != 4:
-		err = katakv.Errorf(katakv.CodeInvalid, "wrong number of arguments for '%s' command", lower(nil, args[0]))
-	case !c.take(args[2:]):
-		err = errSyntax
-	}
-	return c, err
-}
-
 func checkDelEx(args [][]byte) *katakv.Error {
-	_, err := parseDelEx(args)
-	return err
+	if len(args) != 2 && len(args) != 4 {
+		return errArguments(args[0])
+	}
+	return nil
 }
 
 var _ = register(&Spec{
 	Name: "delex", Syntax: "key [" + comparisonSyntax + "]", Arity: -2, Flags: SpecWrite | SpecFast, Group: GroupString,
 	Since: "8.4.0", Complexity: "O(1); O(N) to compare a value of N bytes", Exec: delEx, Options: checkDelEx,
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { // older nodes cannot decode an unknown condition
+		return redis8LevelIf(len(args) > 2 && !new(comparison).take(args[2:]))
+	},
 	Summary: "Deletes a key only when its value compares so",
 })
 
@@ -233,18 +235,37 @@ func delEx(tx Tx, args [][]byte) Reply {
 	if len(args) == 2 {
 		return del(tx, args)
 	}
-	c, _ := parseDelEx(args)
-	v := tx.Find(args[1])
+	var c comparison
+	switch v := tx.Find(args[1]); {
+	case v.Type > TypeString:
+		return ErrorReply(invalidf("Key should be of string type if conditions are specified"))
+	case v.Found() && !c.take(args[2:]):
+		return ErrorReply(invalidf("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"))
+	}
+	return deleteIf(tx, args[1], c)
+}
+
+var _ = register(&Spec{
+	Name: "delifeq", Syntax: "key value", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupString, Since: "9.0.0",
+	FeatureLevel: Redis8Level, Complexity: "O(N) for a value of N bytes",
+	Exec: func(tx Tx, args [][]byte) Reply {
+		return deleteIf(tx, args[1], comparison{by: compareEqual, operand: args[2]})
+	},
+	Summary: "Deletes a key if it has this value",
+})
+
+func deleteIf(tx Tx, key []byte, c comparison) Reply {
+	v := tx.Find(key)
 	if !v.Found() {
 		return IntReply(0)
 	}
-	holds, err := c.holds(tx, args[1], v, nil)
+	holds, err := c.holds(tx, key, v, nil)
 	if err != nil {
 		return ErrorReply(err)
 	}
 	if holds {
-		tx.Delete(args[1])
-		notifyDeleted(tx, args[1])
+		tx.Delete(key)
+		notifyDeleted(tx, key)
 	}
 	return yesNo(holds)
 }

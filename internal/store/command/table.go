@@ -26,6 +26,8 @@ type Spec struct {
 	// CountAt is the position of an argument, such as numkeys, that gives the number of keys that follow it; 0 if there
 	// is none.
 	CountAt int
+	// countsPairs is set if a value follows each of those keys.
+	countsPairs bool
 	// TimeoutAt is the position of the argument that says for how many seconds a blocking command such as BLPOP waits
 	// for elements. A negative one counts from the end; 0 means that there is none.
 	TimeoutAt int
@@ -320,6 +322,9 @@ const maxEchoBytes = 128
 
 // unknownCommand returns the error for a command that does not exist, in Redis's words because clients match on them.
 func unknownCommand(args [][]byte) *katakv.Error {
+	if why, known := unsupportedReason(args[0]); known {
+		return invalidf("unknown command '%s': %s", printable(args[0]), why)
+	}
 	var rest strings.Builder
 	for _, arg := range args[1:] {
 		if rest.Len() >= maxEchoBytes {

@@ -31,6 +31,10 @@ type Wait struct {
 	// different groups do not compete. An operation with a group ends with an error once the key holds no stream any
 	// more, or the stream has no such group.
 	Group string
+	// Claims is set if the operation also takes entries that were pending for MinIdle milliseconds. These become
+	// available as time passes, without a write.
+	Claims  bool
+	MinIdle int64
 	// AfterLastID is set if an id of XREAD is $: the operation waits for what is added after it begins. Before it
 	// waits, the ids at that time must be put in place of $: see [Operation.AskLastIDs].
 	AfterLastID bool

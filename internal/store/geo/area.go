@@ -2,13 +2,14 @@ package geo
 
 import "math"
 
-// Area is a circle, or a box with two sides that point north.
+// Area is a circle, a box with two sides that point north, or a [Polygon].
 type Area struct {
 	Center Position
 	Radius float64 // in metres, of a circle
 	// Width and Height are those of a box, in metres.
 	Width, Height float64
 	Box           bool
+	Vertices      []Position // of a polygon
 }
 
 // ScoreRange is a range of scores, without To.
@@ -27,6 +28,9 @@ func (a *Area) ScoreRanges() []ScoreRange {
 
 // Contains reports whether the position is within the area, and returns its distance from the centre.
 func (a *Area) Contains(p Position) (metres float64, within bool) {
+	if a.Vertices != nil {
+		return Distance(a.Center, p), a.encloses(p)
+	}
 	if a.Box && (Distance(p, Position{a.Center.Longitude, p.Latitude}) > a.Width/2 ||
 		Distance(p, Position{p.Longitude, a.Center.Latitude}) > a.Height/2) {
 		return 0, false
@@ -75,6 +79,9 @@ func (a *Area) cuts() int {
 
 // cells returns the cells to search, in order: the one with the centre, then its neighbours that overlap with the area.
 func (a *Area) cells() []cell {
+	if a.Vertices != nil {
+		return a.polygonCells()
+	}
 	west, south, east, north := a.bounds()
 	cuts := a.cuts()
 	middle := cellOf(a.Center, cuts, MaxLatitude)

@@ -204,7 +204,7 @@ func (c *elements) Set(size int, head []byte) {
 		r.creation = t.creation()
 	}
 	r.kind, r.revision, r.expireAt, r.size, r.payload = c.kind, t.writer.revision(), expireAt, size, head
-	if !t.needs(r.kind) {
+	if !t.needs(&r) {
 		return
 	}
 	t.writer.draft.put(write{

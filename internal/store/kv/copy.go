@@ -71,7 +71,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 
 // copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
 func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
-	if t.refusal != nil || !t.needs(r.kind) {
+	if t.refusal != nil || !t.needs(&r) {
 		return
 	}
 	t.addNewEvent(to)

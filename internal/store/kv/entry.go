@@ -35,10 +35,9 @@ const (
 	entryVersion = 3
 
 	// entryLevel is the feature level that introduced this format. Entries may write collections from collectionLevel
-	// on, streams from streamLevel on, and flag 16 from level 9 on.
+	// on, streams from command.StreamLevel on, and flag 16 from level 9 on.
 	entryLevel      = 1
 	collectionLevel = 4
-	streamLevel     = 8
 
 	entrySlots   = 1
 	entryMemory  = 2

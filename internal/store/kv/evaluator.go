@@ -94,15 +94,15 @@ type draft struct {
 	trial *trial
 }
 
-// needs raises the entry's feature level to that of a kind of collection, and refuses the command if the cluster has
+// needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
-func (t *tx) needs(kind byte) (ok bool) {
+func (t *tx) needs(r *record) (ok bool) {
 	level := katakv.FeatureLevel(collectionLevel)
-	if kind == kindStream {
-		level = streamLevel
+	if r.kind == kindStream {
+		level = command.StreamLevel(r.payload)
 	}
 	if level > t.writer.FeatureLevel {
-		t.refuse(command.FeatureLevelError("a "+types[kind].String(), level, t.writer.FeatureLevel))
+		t.refuse(command.FeatureLevelError("this "+types[r.kind].String(), level, t.writer.FeatureLevel))
 		return false
 	}
 	t.writer.draft.level = max(t.writer.draft.level, byte(level))

@@ -27,3 +27,17 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 		t.Errorf("a set: got %s and no entry", replies)
 	}
 }
+
+// Scripts must not give a stream state that older nodes cannot read.
+func TestNoExtendedStreamsBelowTheirFeatureLevel(t *testing.T) {
+	l := newLeader(t)
+	l.evaluator.FeatureLevel = command.Redis8Level - 1
+	data, _ := l.propose(t, noon, do("xadd", "s", "1-0", "a", "b"), do("xgroup|create", "s", "g", "0"))
+	l.apply(t, data)
+	for _, call := range []string{"xadd s IDMP p i * a b", "xcfgset s IDMP-MAXSIZE 5", "xnack s g FAIL IDS 1 1-0 FORCE"} {
+		args := append([]string{"return redis.pcall(unpack(ARGV))", "1", "s"}, strings.Fields(call)...)
+		if data, replies := l.propose(t, noon, do("eval", args...)); data != nil || !strings.Contains(replies, "needs feature level 11") {
+			t.Errorf("%s: got %s and an entry of %d bytes", call, replies, len(data))
+		}
+	}
+}

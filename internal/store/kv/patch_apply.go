@@ -17,11 +17,15 @@ func (t *tx) ApplyPatch(p *command.Patch) (revision katakv.Revision) {
 		if t.ownsSlot(p.Slots.Last) {
 			t.Flush(command.Walk{First: p.Slots.First, Last: p.Slots.Last}, false)
 		}
-	case !t.mayWrite(p.Key):
+	case !t.mayWrite(p.Key), p.Kind == command.PatchNotify:
 	case p.Kind == command.PatchRename:
 		revision = t.renameAll(p.Renames)
 	case p.Kind == command.PatchDelete:
-		t.forgetFields(p.Key, &t.lookupEvenDamaged(p.Key).record)
+		old := *t.lookupEvenDamaged(p.Key)
+		if !old.present && len(p.Events) > 0 && p.Events[0].Name == "set" { // overwritten unread, then deleted
+			t.Event(keyevent.New, "new", p.Key)
+		}
+		t.forgetFields(p.Key, &old.record)
 		t.Delete(p.Key)
 	default:
 		revision = t.patchValue(p)
@@ -41,7 +45,7 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 // patchValue applies a PatchReplace or PatchUpdate.
 func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.isCollection() && !t.needs(r.kind) {
+	if r.isCollection() && !t.needs(&r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
@@ -76,15 +80,15 @@ func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 	return r.revision
 }
 
-// lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
+// lacksNewEvent reports whether a patch has events that do not start with "new". A [Workspace] overwrites a
 // key without reading it, so only the shard knows whether the key is new.
 func lacksNewEvent(events []command.PatchEvent) bool {
 	for _, e := range events {
-		if e.Class == keyevent.New {
-			return false
+		if e.Class != keyevent.Expired && e.Class != keyevent.Miss {
+			return e.Class != keyevent.New
 		}
 	}
-	return len(events) > 0
+	return false
 }
 
 // recordOfPatch returns the record that a patch describes, without its revisions.

@@ -40,7 +40,7 @@ func (t *tx) AddPiece(key []byte, p *command.Piece, expireAt int64) {
 		r.written = min(r.written+1, manyParts)
 	})
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
-	if !t.needs(r.kind) {
+	if !t.needs(&r) {
 		return
 	}
 	if p.Last {

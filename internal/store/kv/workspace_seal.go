@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -88,12 +89,26 @@ func (w *Workspace) patches() ([]command.Patch, []writtenRecord, error) {
 	for i := len(patches) - len(records); i < len(patches); i++ {
 		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]
 	}
+	var notices []*command.Patch
 	for _, e := range d.events {
-		if p := byKey[UsedKey{e.Database, string(e.Key)}]; p != nil {
+		key := UsedKey{e.Database, string(e.Key)}
+		p := byKey[key]
+		if p == nil && e.Class&(keyevent.Expired|keyevent.Miss) == 0 { // a read must not become a write
+			p = &command.Patch{Kind: command.PatchNotify, DB: e.Database, Key: e.Key}
+			byKey[key], notices = p, append(notices, p)
+		}
+		if p != nil {
 			p.Events = append(p.Events, command.PatchEvent{Class: e.Class, Name: e.Name})
 		}
 	}
-	return patches, records, nil
+	if len(notices) == 0 {
+		return patches, records, nil
+	}
+	all := make([]command.Patch, 0, len(notices)+len(patches))
+	for _, p := range notices {
+		all = append(all, *p)
+	}
+	return append(all, patches...), records, nil
 }
 
 // stateAfter returns the pending state of a key after a patch, which writes the record r.

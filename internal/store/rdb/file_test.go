@@ -59,8 +59,6 @@ func file(head string, records ...string) []byte {
 	return binary.LittleEndian.AppendUint64(data, rdb.Checksum(data))
 }
 
-const lostIDs = "ids of messages by which producers may repeat them"
-
 func TestRecords(t *testing.T) {
 	module := "\x81" + "\x0a\x26\x31\x6c\xf0\x42\x0c\x03" + "\x01\x05" + "\x02\x81\xff\xff\xff\xff\xff\xff\xff\xff" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02xy" + "\x00"
 	long := "\x80\x00\x10\x00\x01" + strings.Repeat("x", maxBytes+1)
@@ -90,12 +88,6 @@ func TestRecords(t *testing.T) {
 0 empty: a collection without elements
 0 k = "v"
 EOF`,
-		},
-		{
-			"a part of a value",
-			file("REDIS0013", "\x1a\x01s\x00\x00\x05\x01\x00\x00\x00\x00\x01\x00"+"\x0a\x0a\x01\x01p\x01\x02id\x05\x00\x01\x00", "\x00\x01k\x01v"),
-			"0 s = " + lostIDs + "{Entries:[] LastID:{Ms:5 Seq:1} MaxDeletedID:{Ms:0 Seq:0} Added:1 Groups:[]}\n" +
-				"0 : the file holds a stream with " + lostIDs + ", which is not supported: key \"s\" of database 0 is kept without them\n0 k = \"v\"\nEOF",
 		},
 		{"of Valkey", file("VALKEY080", "\x16\x01h\x01\x01f\x01v"+strings.Repeat("\xff", 8)), "0 h = [\"f\" \"v\"]\nEOF"},
 		{

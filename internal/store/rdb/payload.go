@@ -28,9 +28,11 @@ const (
 	MaxOverhead = 1 + 9 + trailerBytes
 )
 
-// laterVersions are those of the first Redis that reads a form: 5.0, 7.0, 7.2 and 7.4. Redis refuses versions above its
-// own.
-var laterVersions = map[byte]uint16{formStream: 9, formStream2: 10, formStream3: 11, formExpiringHash: 12}
+// laterVersions are those of the first Redis that reads a form: 5.0, 7.0, 7.2, 7.4, 8.6 and 8.8. Redis refuses versions
+// above its own.
+var laterVersions = map[byte]uint16{
+	formStream: 9, formStream2: 10, formStream3: 11, formExpiringHash: 12, formStream4: 13, formStream5: 14,
+}
 
 var (
 	errPayload = katakv.Errorf(katakv.CodeInvalid, "DUMP payload version or checksum are wrong")

@@ -14,6 +14,8 @@ type Stream struct {
 	// Added is how many entries were ever added.
 	Added  uint64
 	Groups []Group
+	// Idempotency is nil if the stream has never used it.
+	Idempotency *Idempotency
 }
 
 // Entry is an entry of a stream: names and values of fields in turn.
@@ -30,6 +32,24 @@ type Group struct {
 	// that is not known.
 	Read      int64
 	Consumers []Consumer
+	// Released are the pending entries without a consumer, in the order in which XNACK has released them.
+	Released []Pending
+}
+
+// Owners returns the consumers, with the released entries given to the consumer with the empty name. XPENDING shows
+// them that way, and a server without XNACK can store them that way.
+func (g *Group) Owners() []Consumer {
+	owners := slices.Clone(g.Consumers)
+	if len(g.Released) == 0 {
+		return owners
+	}
+	at := slices.IndexFunc(owners, func(c Consumer) bool { return len(c.Name) == 0 })
+	if at < 0 {
+		at, owners = len(owners), append(owners, Consumer{Name: []byte{}})
+	}
+	owners[at].Pending = slices.Concat(owners[at].Pending, g.Released)
+	slices.SortFunc(owners[at].Pending, func(a, b Pending) int { return a.ID.Compare(b.ID) })
+	return owners
 }
 
 // NeverActive is the ActiveAt of a consumer that has got nothing.
@@ -63,7 +83,7 @@ type Pending struct {
 //	             consumers  { name  seen at       [3] active at
 //	                          pending { id } }
 //	                                              [5] released entries { id } }
-//	                                              [4] what producers have sent: see skipProducers
+//	                                              [4] idempotency ids: see Idempotency
 //
 // Redis 7.0 added what is marked 2, 7.2 added 3, 8.6 added 4 and 8.8 added 5. A listpack begins with its number of
 // entries, that of deleted ones, and field names that its entries may share:
@@ -135,8 +155,8 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 		names[string(group.Name)] = true
 		s.Groups = append(s.Groups, group)
 	}
-	if version >= 4 && d.skipProducers() {
-		losses = append(losses, "ids of messages by which producers may repeat them")
+	if version >= 4 {
+		s.Idempotency = d.idempotency()
 	}
 	if n := len(s.Entries); !d.tooLong {
 		d.failed = d.failed || entries != uint64(n) || n > 0 && s.Entries[n-1].ID.Compare(s.LastID) > 0
@@ -192,12 +212,8 @@ func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
 	return ok
 }
 
-const (
-	// lostReleased are entries that are pending for no consumer: XNACK of Redis 8.8 makes them.
-	lostReleased = "entries that XNACK has released"
-	// lostPending cannot be stored, since no entry of a stream has this id.
-	lostPending = "pending entries whose id is 0-0"
-)
+// lostPending cannot be stored, since no entry of a stream has this id.
+const lostPending = "pending entries whose id is 0-0"
 
 // group takes a group. losses names what it holds that a Group does not.
 func (d *decoder) group(version int) (g Group, losses []string) {
@@ -215,6 +231,9 @@ func (d *decoder) group(version int) (g Group, losses []string) {
 		pending[p.ID] = p
 	}
 	d.failed = d.failed || uint64(len(pending)) != count
+	if _, found := pending[ID{}]; found {
+		losses = append(losses, lostPending)
+	}
 	names := map[string]bool{}
 	for range d.count() {
 		c := Consumer{Name: d.text(), SeenAt: d.time()}
@@ -222,18 +241,7 @@ func (d *decoder) group(version int) (g Group, losses []string) {
 		if version >= 3 {
 			c.ActiveAt = d.time()
 		}
-		for range d.count() {
-			p, ok := pending[d.rawID()]
-			if d.failed = d.failed || !ok; d.failed {
-				return g, nil
-			}
-			delete(pending, p.ID)
-			if p.ID == (ID{}) {
-				losses = append(losses, lostPending)
-				continue
-			}
-			c.Pending = append(c.Pending, p)
-		}
+		c.Pending = d.takePending(pending)
 		if d.failed = d.failed || names[string(c.Name)]; d.failed {
 			return g, nil
 		}
@@ -241,43 +249,24 @@ func (d *decoder) group(version int) (g Group, losses []string) {
 		g.Consumers = append(g.Consumers, c)
 	}
 	if version >= 5 {
-		released := false
-		for range d.count() {
-			id := d.rawID()
-			if d.failed {
-				return g, nil
-			}
-			delete(pending, id)
-			released = true
-		}
-		if released {
-			losses = append(losses, lostReleased)
-		}
+		g.Released = d.takePending(pending)
 	}
 	d.failed = d.failed || len(pending) > 0
 	return g, losses
 }
 
-// skipProducers skips the ids by which Redis 8.6 recognises messages that producers send again. It reports whether
-// there are any.
-func (d *decoder) skipProducers() (found bool) {
-	_, _ = d.integer(), d.integer() // for how long, and how many of each producer, the stream remembers ids
+// takePending reads a list of ids, and moves their entries out of the group's pending entries.
+func (d *decoder) takePending(pending map[ID]Pending) (taken []Pending) {
 	for range d.count() {
-		d.text()
-		for range d.count() {
-			d.text()
-			d.id()
-			if d.failed {
-				return false
-			}
-			found = true
+		p, ok := pending[d.rawID()]
+		if d.failed = d.failed || !ok; d.failed {
+			return nil
 		}
-		if d.failed {
-			return false
+		if delete(pending, p.ID); p.ID != (ID{}) {
+			taken = append(taken, p)
 		}
 	}
-	_, _ = d.integer(), d.integer() // how many ids there were, and how many of them came again
-	return found
+	return taken
 }
 
 // read returns how many entries a group has read whose last one has this id, as Redis works it out where that was not

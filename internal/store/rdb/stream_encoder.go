@@ -15,20 +15,8 @@ const (
 // NewStream returns the Encoder of a stream, which is complete. It has the oldest form that keeps everything: that of
 // Redis 5.0 if what later forms add is what Redis works out itself.
 func NewStream(s *Stream) *Encoder {
-	form, version := byte(formStream), 1
-	if s.Added != uint64(len(s.Entries)) || s.MaxDeletedID != (ID{}) {
-		form, version = formStream2, 2
-	}
-	for i := range s.Groups {
-		g := &s.Groups[i]
-		if version == 1 && g.Read != s.read(g.LastID) {
-			form, version = formStream2, 2
-		}
-		if slices.ContainsFunc(g.Consumers, func(c Consumer) bool { return c.ActiveAt != c.SeenAt }) {
-			form, version = formStream3, 3
-			break
-		}
-	}
+	form := s.form()
+	version := streamVersions[form]
 	e := &Encoder{data: []byte{form}}
 	e.entries(s.Entries)
 	e.length(uint64(len(s.Entries)))
@@ -46,7 +34,28 @@ func NewStream(s *Stream) *Encoder {
 	for i := range s.Groups {
 		e.group(&s.Groups[i], version)
 	}
+	if version >= 4 {
+		e.idempotency(s.Idempotency)
+	}
 	return e
+}
+
+// form returns the oldest form that keeps all of the stream. Later forms have higher numbers.
+func (s *Stream) form() byte {
+	form := byte(formStream)
+	need := func(later byte, needed bool) {
+		if needed {
+			form = max(form, later)
+		}
+	}
+	need(formStream2, s.Added != uint64(len(s.Entries)) || s.MaxDeletedID != ID{})
+	need(formStream4, s.Idempotency != nil)
+	for _, g := range s.Groups {
+		need(formStream2, g.Read != s.read(g.LastID))
+		need(formStream3, slices.ContainsFunc(g.Consumers, func(c Consumer) bool { return c.ActiveAt != c.SeenAt }))
+		need(formStream5, len(g.Released) > 0)
+	}
+	return form
 }
 
 func (e *Encoder) length(n uint64) { e.data = appendLength(e.data, n) }
@@ -129,7 +138,7 @@ func (e *Encoder) group(g *Group, version int) {
 	if version >= 2 {
 		e.length(uint64(g.Read))
 	}
-	var pending []Pending
+	pending := slices.Clone(g.Released)
 	for i := range g.Consumers {
 		pending = append(pending, g.Consumers[i].Pending...)
 	}
@@ -148,9 +157,16 @@ func (e *Encoder) group(g *Group, version int) {
 		if version >= 3 {
 			e.time(c.ActiveAt)
 		}
-		e.length(uint64(len(c.Pending)))
-		for _, p := range c.Pending {
-			e.data = p.ID.Append(e.data)
-		}
+		e.pendingIDs(c.Pending)
+	}
+	if version >= 5 {
+		e.pendingIDs(g.Released)
+	}
+}
+
+func (e *Encoder) pendingIDs(pending []Pending) {
+	e.length(uint64(len(pending)))
+	for _, p := range pending {
+		e.data = p.ID.Append(e.data)
 	}
 }

@@ -87,20 +87,27 @@ func TestLaterStreams(t *testing.T) {
 	s.Groups = s.Groups[1:]
 	body := rdb.NewStream(s).Payload()
 	body = body[1 : len(body)-10]
-	const none, some = "\x0a\x0a\x00\x00\x00", "\x0a\x0a\x01\x01p\x01\x02id\x05\x00\x01\x00"
-	for _, tt := range []struct{ body, want string }{
-		{"\x1a" + string(body) + none, ""},
-		{"\x1a" + string(body) + some, "the payload holds a stream with ids of messages by which producers may repeat them, which is not supported"},
-		{"\x1b" + string(body) + "\x00" + none, ""},
-		{
-			"\x1b" + strings.TrimSuffix(string(body), "\x00\x00") + "\x01" + strings.Repeat("\x00", 16+8) + "\x01" + "\x00" + "\x01" + strings.Repeat("\x00", 16) + none,
-			"the payload holds a stream with entries that XNACK has released, which is not supported",
-		},
+	const none, some = "\x40\x64\x40\x64\x00\x00\x00", "\x0a\x0a\x01\x01p\x01\x02id\x05\x00\x01\x00"
+	idempotent, released, id := *s, *s, strings.Repeat("\x00", 15)+"\x01"
+	idempotent.Idempotency = &rdb.Idempotency{Duration: 10, MaxSize: 10, Added: 1, Producers: []rdb.Producer{
+		{Name: []byte("p"), Messages: []rdb.Message{{IID: []byte("id"), Entry: rdb.ID{Ms: 5}}}},
+	}}
+	released.Groups = []rdb.Group{s.Groups[0]}
+	released.Groups[0].Released = []rdb.Pending{{ID: rdb.ID{Seq: 1}, Deliveries: 1}}
+	for body, want := range map[string]*rdb.Stream{
+		"\x1a" + string(body) + none:          s,
+		"\x1a" + string(body) + some:          &idempotent,
+		"\x1b" + string(body) + "\x00" + none: s,
+		"\x1b" + strings.TrimSuffix(string(body), "\x00\x00") + "\x01" + id + strings.Repeat("\x00", 8) + "\x01\x00\x01" + id + none: &released,
 	} {
-		got, err := rdb.Parse(rdb.Seal([]byte(tt.body), 14), maxBytes)
-		if tt.want == "" && (err != nil || !reflect.DeepEqual(got.Stream, s)) || tt.want != "" && (err == nil || err.Error() != "ERR "+tt.want) {
-			t.Errorf("form %d: got %v, want %s", tt.body[0], err, tt.want)
+		for _, payload := range [][]byte{rdb.Seal([]byte(body), 14), rdb.NewStream(want).Payload()} {
+			if got, err := rdb.Parse(payload, maxBytes); err != nil || !reflect.DeepEqual(got.Stream, want) {
+				t.Errorf("form %d: got %+v, %v, want %+v", payload[0], got.Stream, err, want)
+			}
 		}
+	}
+	if _, err := rdb.Parse(rdb.Seal([]byte("\x1a"+string(body)+"\x0a\x00\x00\x00\x00"), 14), maxBytes); err == nil {
+		t.Error("a stream that keeps no ids of any producer is accepted")
 	}
 }
 

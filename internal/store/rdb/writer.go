@@ -32,10 +32,11 @@ func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 		return errors.New("what DUMP returned is too short")
 	}
 	if payload[0] == formStream3 {
-		var err error
-		if payload, err = OlderStream(payload); err != nil {
+		v, err := Parse(payload, math.MaxInt32)
+		if err != nil {
 			return err
 		}
+		payload = NewStream(v.Stream.Older()).Payload()
 	}
 	var head []byte
 	if database != w.database {
@@ -58,19 +59,19 @@ func (w *Writer) AddFunctions(payload []byte) error {
 	return w.write(records)
 }
 
-// OlderStream returns the payload of a stream in a form that Redis 7.0 reads, which does not know when consumers last
-// got an entry.
-func OlderStream(payload []byte) ([]byte, error) {
-	v, refused := Parse(payload, math.MaxInt32)
-	if refused != nil {
-		return nil, refused
-	}
-	for _, g := range v.Stream.Groups {
+// Older returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which consumers
+// last got an entry, and with the consumers of [Group.Owners].
+func (s *Stream) Older() *Stream {
+	older := *s
+	older.Groups, older.Idempotency = nil, nil
+	for _, g := range s.Groups {
+		g.Consumers, g.Released = g.Owners(), nil
 		for i := range g.Consumers {
 			g.Consumers[i].ActiveAt = g.Consumers[i].SeenAt
 		}
+		older.Groups = append(older.Groups, g)
 	}
-	return NewStream(v.Stream).Payload(), nil
+	return &older
 }
 
 // Close writes the end of the file. It does not close out.

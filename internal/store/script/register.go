@@ -48,7 +48,7 @@ func newLibraryGlobals() *lua.Table {
 // AddConstants adds the constants that both scripts and libraries find in the table redis.
 func AddConstants(redis *lua.Table) {
 	for name, n := range map[string]int{
-		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3, "REDIS_VERSION_NUM": 0x00070400,
+		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3, "REDIS_VERSION_NUM": 0x00080800,
 	} {
 		redis.SetField(name, lua.Int(n))
 	}
@@ -184,4 +184,4 @@ func readFlags(t *lua.Table) (flags []string, ok bool) {
 }
 
 // RedisVersion is the version of Redis that scripts see.
-const RedisVersion = "7.4.0"
+const RedisVersion = "8.8.0"

@@ -38,6 +38,7 @@ type Group struct {
 	number    uint64
 	consumers consumers
 	pending   pending
+	claims    claims
 	stored    []byte // the value of the group's part
 	journaled groupPosition
 }
@@ -50,9 +51,11 @@ const (
 	consumerNamesPrefix  = 'n'
 	pendingPrefix        = 'p'
 	pendingByOwnerPrefix = 'q'
+	claimIndexPrefix     = 't'
 
 	flagConsumersInParts = 1 << 0
 	flagPendingInParts   = 1 << 1
+	flagClaims           = 1 << 2 // the value ends with two uvarints: released entries, and releases
 
 	// maxShortName is the longest name that is part of a part's name in full: engines keep those names in their
 	// indexes. A longer one is shortened to its first bytes and its SHA-256.
@@ -187,6 +190,9 @@ func (s *Stream) readGroup(value []byte) *Group {
 	g.journaled = groupPosition{g.LastID, g.EntriesRead}
 	g.consumers.read(&r, flags&flagConsumersInParts != 0)
 	g.pending.read(&r, flags&flagPendingInParts != 0)
+	if flags&flagClaims != 0 {
+		g.claims = claims{enabled: true, released: r.count(), releases: r.uvarint()}
+	}
 	if r.damaged || len(r.rest) > 0 {
 		s.damaged("a consumer group does not decode")
 		return nil
@@ -213,6 +219,10 @@ func (g *Group) save() {
 		value = binary.AppendUvarint(value, n)
 	}
 	value = g.pending.append(g.consumers.append(value))
+	if g.claims.enabled {
+		value[0] |= flagClaims
+		value = binary.AppendUvarint(binary.AppendUvarint(value, uint64(g.claims.released)), g.claims.releases)
+	}
 	if !bytes.Equal(value, g.stored) {
 		g.stored = value
 		g.stream.store.SetPart(groupPart(g.Name), value)

@@ -3,17 +3,35 @@ package stream
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
 // Pending is an entry that was delivered to a consumer of a group, which has not acknowledged it.
 type Pending struct {
-	ID       ID
+	ID ID
+	// Consumer is nil, and DeliveredAt zero, if [Group.Nack] has released the entry.
 	Consumer *Consumer
 	// DeliveredAt is when it was last delivered, in milliseconds since 1970.
 	DeliveredAt int64
 	// Deliveries is how often it was delivered.
 	Deliveries uint64
+}
+
+// IdleFor reports whether the entry was released, or last delivered at least minIdle milliseconds before now.
+func (p *Pending) IdleFor(minIdle, now int64) bool {
+	return p.Consumer == nil || minIdle <= 0 || now-p.DeliveredAt >= minIdle
+}
+
+// CountDelivery increments the number of deliveries, up to the highest that a reply can hold.
+func (p *Pending) CountDelivery() { p.Deliveries = min(p.Deliveries+1, math.MaxInt64) }
+
+// Owner returns a copy of the consumer's name, which is empty for a released entry.
+func (p *Pending) Owner() []byte {
+	if p.Consumer == nil {
+		return []byte{}
+	}
+	return slices.Clone(p.Consumer.Name)
 }
 
 // pending are the pending entries of one group. The group's part holds how many there are, and up to maxPackedPending
@@ -62,6 +80,9 @@ func (p *pending) append(dst []byte) []byte {
 func (g *Group) listed() *pendingList {
 	if g.pending.all == nil {
 		g.pending.all = &pendingList{stream: g.stream, prefix: g.part(pendingPrefix)}
+		if g.claims.enabled {
+			g.pending.all.index = g.part(claimIndexPrefix)
+		}
 	}
 	return g.pending.all
 }
@@ -113,19 +134,33 @@ func (g *Group) owned(id ID) (o owned, found bool) {
 }
 
 func (g *Group) resolve(o *owned) Pending {
+	if o.owner == noOwner {
+		return Pending{ID: o.id, Deliveries: o.deliveries}
+	}
 	return Pending{ID: o.id, Consumer: g.consumer(o.owner), DeliveredAt: o.at, Deliveries: o.deliveries}
 }
 
 // SetPending adds a pending entry, or replaces the one with its id.
 func (g *Group) SetPending(p Pending) {
 	g.stream.journal.delivered(g, p)
-	old, found := g.owned(p.ID)
-	next := owned{p.ID, p.Consumer.number, p.DeliveredAt, p.Deliveries}
+	g.setOwned(owned{p.ID, p.Consumer.number, p.DeliveredAt, p.Deliveries})
+}
+
+// countOf returns the counter of an owner's pending entries.
+func (g *Group) countOf(owner uint64) *int {
+	if owner == noOwner {
+		return &g.claims.released
+	}
+	return &g.consumer(owner).pending
+}
+
+func (g *Group) setOwned(next owned) {
+	old, found := g.owned(next.id)
 	if !found {
 		g.pending.count++
 	}
 	if !found || old.owner != next.owner {
-		p.Consumer.pending++
+		*g.countOf(next.owner)++
 		if found {
 			g.release(&old)
 		}
@@ -135,7 +170,7 @@ func (g *Group) SetPending(p Pending) {
 		g.listedOf(next.owner).set(next)
 		return
 	}
-	at, _ := findOwned(g.pending.packed, p.ID)
+	at, _ := findOwned(g.pending.packed, next.id)
 	if found {
 		g.pending.packed[at] = next
 		return
@@ -162,8 +197,8 @@ func (g *Group) unpackPending() {
 
 // release removes an entry from the count and the list of its consumer, but not from those of the group.
 func (g *Group) release(o *owned) {
-	c := g.consumer(o.owner)
-	if c.pending--; c.pending < 0 {
+	count := g.countOf(o.owner)
+	if *count--; *count < 0 {
 		g.stream.damaged("a consumer has more pending entries than it says")
 	}
 	if g.pending.inParts {

@@ -11,6 +11,8 @@ import (
 type pendingList struct {
 	stream *Stream
 	prefix []byte
+	// index is the prefix of the list's index in claim order, or nil; indexed is the open part's name there.
+	index, indexed []byte
 
 	// entries are those of the part that was used last, if opened is set. from is the id in its name, and all ids up to
 	// upTo are known to belong there.
@@ -105,6 +107,7 @@ func (l *pendingList) openPart(id ID) {
 		l.from, l.entries = l.read(name, value)
 		return false
 	})
+	l.indexed = l.indexName(l.entries)
 	if n := len(l.entries); n > 0 && id.Less(l.entries[n-1].id) {
 		l.upTo = l.entries[n-1].id
 	}
@@ -128,6 +131,7 @@ func (l *pendingList) save() {
 		return
 	}
 	l.changed = false
+	l.updateIndex()
 	if len(l.entries) == 0 {
 		l.stream.store.DeletePart(l.part(l.from))
 		return
@@ -165,7 +169,7 @@ func (l *pendingList) set(o owned) {
 	l.changed = l.changed || middle < len(l.entries)
 	l.entries = rest[:middle:middle]
 	l.save()
-	l.from, l.entries, l.changed = rest[middle].id, rest[middle:], true
+	l.from, l.entries, l.changed, l.indexed = rest[middle].id, rest[middle:], true, nil
 }
 
 func (l *pendingList) delete(id ID) {

@@ -114,3 +114,12 @@ func (s *Stream) each(block []byte, visit func(Entry) bool) bool {
 	}
 	return ok
 }
+
+// Has reports whether the stream has the entry with an id.
+func (s *Stream) Has(id ID) (found bool) {
+	s.Ascend(id, id, func(Entry) bool {
+		found = true
+		return false
+	})
+	return found
+}

@@ -27,9 +27,9 @@ func (s *Stream) Bytes(samples int) int {
 	return len(s.store.Head()) + blocks + s.groupBytes(samples)
 }
 
-// groupBytes returns about how many bytes the parts of groups take.
+// groupBytes returns about how many bytes the parts of groups and idempotency ids take.
 func (s *Stream) groupBytes(samples int) int {
-	if s.groups == 0 {
+	if s.groups == 0 && !s.extended {
 		return 0
 	}
 	parts, bytes, read := 0, 0, 0

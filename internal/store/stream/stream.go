@@ -12,7 +12,7 @@ import (
 //
 //	+--------+---------------+------------------+----------------+---------------+----------------+-----------+
 //	| format | last id       | highest id that  | first id       | uvarint       | uvarint number | last      |
-//	| 1 B: 0 | uvarint ms,   | XDEL has deleted | as the last id | entries ever  | of consumer    | block, or |
+//	| 1 B    | uvarint ms,   | XDEL has deleted | as the last id | entries ever  | of consumer    | block, or |
 //	|        | uvarint seq   | as the last id   |                | added         | groups         | nothing   |
 //	+--------+---------------+------------------+----------------+---------------+----------------+-----------+
 //
@@ -30,6 +30,9 @@ type Stream struct {
 	journal journal
 	exists  bool
 	size    int
+	// extended is set once the stream has idempotency ids or a group with claim order.
+	extended    bool
+	idempotency *Idempotency // nil until it is read
 
 	last, maxDeleted, first ID
 	added, groups           uint64
@@ -42,6 +45,8 @@ type Stream struct {
 
 const (
 	headFormat = 0
+	// extendedFormat has the same fields. It marks a stream with parts that older releases cannot read.
+	extendedFormat = 1
 	// maxHeadNumbers is the longest that the head can be without the last block.
 	maxHeadNumbers = 1 + 8*binary.MaxVarintLen64
 
@@ -67,15 +72,18 @@ func Open(store collection.Store) *Stream {
 		return s
 	}
 	r := reader{rest: head[1:]}
-	s.exists, s.journal = true, journal{collection.JournalOf(store)}
+	s.exists, s.extended, s.journal = true, IsExtended(head), journal{collection.JournalOf(store)}
 	s.last, s.maxDeleted, s.first = ID{r.uvarint(), r.uvarint()}, ID{r.uvarint(), r.uvarint()},
 		ID{r.uvarint(), r.uvarint()}
 	s.added, s.groups, s.tail = r.uvarint(), r.uvarint(), r.rest
-	if head[0] != headFormat || r.damaged || s.last.Less(s.first) {
+	if head[0] > extendedFormat || r.damaged || s.last.Less(s.first) {
 		s.damaged("its head is not that of a stream")
 	}
 	return s
 }
+
+// IsExtended reports whether the stream with a head has used idempotency ids or claim order.
+func IsExtended(head []byte) bool { return len(head) > 0 && head[0] == extendedFormat }
 
 // LastIDOf returns the last id of the stream with a head.
 func LastIDOf(head []byte) ID {
@@ -162,7 +170,13 @@ func (s *Stream) makeRoom(bytes int) {
 // Save writes the head to the store. It must end each change.
 func (s *Stream) Save() {
 	s.saveGroups()
+	if s.idempotency != nil {
+		s.idempotency.save()
+	}
 	head := append(make([]byte, 0, maxHeadNumbers+len(s.tail)), headFormat)
+	if s.extended {
+		head[0] = extendedFormat
+	}
 	for _, n := range [...]uint64{
 		s.last.Ms, s.last.Seq, s.maxDeleted.Ms, s.maxDeleted.Seq, s.first.Ms, s.first.Seq, s.added, s.groups,
 	} {

@@ -1,0 +1,101 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// slotQuery holds the arguments of CLUSTER SLOT-STATS.
+type slotQuery struct {
+	slots slot.Range
+	order int // by number of keys: 1 ascending, -1 descending; 0 by slot
+	limit int64
+}
+
+// clusterSlotStats is CLUSTER SLOT-STATS. Its only metric is key-count, as with Redis's default configuration.
+func (r *request) clusterSlotStats() {
+	if level := r.topology.Map.FeatureLevel; level < r.spec.FeatureLevel {
+		r.failed(command.FeatureLevelError(r.spec.FullName(), r.spec.FeatureLevel, level))
+		return
+	}
+	q := slotQuery{slots: slot.All, limit: katakv.SlotCount}
+	if refusal := q.parse(r.args[2:]); refusal != "" {
+		r.fail(refusal)
+		return
+	}
+	parts, keys := r.shardRanges(q.slots, true), map[katakv.Slot]int64{}
+	var slots []katakv.Slot
+	for _, part := range parts {
+		for s := part.First; s <= part.Last; s++ {
+			slots = append(slots, s)
+		}
+	}
+	_, err := r.forwardAll(parts, partsAtOnce, command.CountSlots, func(p command.KeyPage) {
+		maps.Insert(keys, p.SlotCounts())
+	})
+	if r.failed(err) {
+		return
+	}
+	slices.SortStableFunc(slots, func(a, b katakv.Slot) int { return q.order * cmp.Compare(keys[a], keys[b]) })
+	slots = slots[:min(len(slots), int(q.limit))]
+	r.w.ArrayHeader(len(slots))
+	for _, s := range slots {
+		r.w.ArrayHeader(2)
+		r.w.Int(int64(s))
+		r.w.MapHeader(1)
+		r.w.BulkString("key-count")
+		r.w.Int(keys[s])
+	}
+}
+
+func (q *slotQuery) parse(args [][]byte) (refusal string) {
+	if equalFold(args[0], "orderby") {
+		return q.parseOrder(args[1], args[2:])
+	}
+	if len(args) != 3 || !equalFold(args[0], "slotsrange") {
+		return "unknown subcommand or wrong number of arguments for 'SLOT-STATS'. Try CLUSTER HELP."
+	}
+	first, ok1 := command.ParseInt(args[1])
+	last, ok2 := command.ParseInt(args[2])
+	switch {
+	case !ok1 || !ok2 || min(first, last) < 0 || max(first, last) >= katakv.SlotCount:
+		return "Invalid or out of range slot"
+	case first > last:
+		return fmt.Sprintf("Start slot number %d is greater than end slot number %d", first, last)
+	}
+	q.slots = slot.Range{First: katakv.Slot(first), Last: katakv.Slot(last)}
+	return ""
+}
+
+func (q *slotQuery) parseOrder(metric []byte, options [][]byte) (refusal string) {
+	if !equalFold(metric, "key-count") {
+		return "Unrecognized sort metric for ORDERBY."
+	}
+	q.order = -1
+	for limits, orders := 0, 0; len(options) > 0; options = options[1:] {
+		switch {
+		case len(options) > 1 && equalFold(options[0], "limit"):
+			options, limits = options[1:], limits+1
+			var ok bool
+			if q.limit, ok = command.ParseInt(options[0]); !ok || q.limit < 1 || q.limit > katakv.SlotCount {
+				return "Limit has to lie in between 1 and 16384 (maximum number of slots)."
+			}
+		case equalFold(options[0], "asc"):
+			q.order, orders = 1, orders+1
+		case equalFold(options[0], "desc"):
+			orders++
+		default:
+			return "syntax error"
+		}
+		if limits > 1 || orders > 1 {
+			return "Multiple filters of the same type are disallowed."
+		}
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+package command
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+)
+
+// parseMSetEx returns keys and values in turn, and the options after them.
+func parseMSetEx(args [][]byte) (pairs [][]byte, o setOptions, err *katakv.Error) {
+	n, ok := ParseInt(args[1])
+	switch {
+	case !ok || n < 1 || n > math.MaxInt32:
+		return nil, o, invalidf("invalid numkeys value")
+	case 2*n > int64(len(args)-2):
+		return nil, o, invalidf("wrong number of key-value pairs")
+	}
+	o, err = parseSetOptions(args[2+2*n:])
+	if o.returnOld || o.comparison.by > comparePresent {
+		err = errSyntax
+	}
+	return args[2 : 2+2*n], o, err
+}
+
+func checkMSetEx(args [][]byte) *katakv.Error {
+	_, o, err := parseMSetEx(args)
+	if err == nil {
+		_, err = o.expiry.at(nil, args[0])
+	}
+	return err
+}
+
+var _ = register(&Spec{
+	Name: "msetex", Syntax: "numkeys key value [key value ...] [NX | XX] [" + expirySyntax + " | KEEPTTL]", Arity: -4,
+	CountAt: 1, countsPairs: true, Flags: SpecWrite | SpecDenyOOM, Group: GroupString, Since: "8.4.0",
+	FeatureLevel: Redis8Level, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
+	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
+})
+
+func msetEx(tx Tx, args [][]byte) Reply {
+	pairs, o, _ := parseMSetEx(args)
+	expireAt, err := o.expiry.at(tx, args[0])
+	if err != nil {
+		return ErrorReply(err)
+	}
+	var old []KeyInfo
+	for i := 0; i < len(pairs) && o.needsOld(); i += 2 {
+		old = append(old, tx.Find(pairs[i]))
+		if holds, _ := o.comparison.holds(tx, pairs[i], old[i/2], nil); !holds {
+			return IntReply(0)
+		}
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		if o.keepTTL {
+			expireAt = old[i/2].ExpireAt
+		}
+		tx.Set(pairs[i], pairs[i+1], expireAt)
+		if o.expiry.option != nil { // before "set", unlike with SET
+			tx.Event(keyevent.Generic, "expire", pairs[i])
+		}
+		notifySet(tx, pairs[i], false, expireAt)
+	}
+	return IntReply(1)
+}

@@ -1,0 +1,63 @@
+package command
+
+import "strings"
+
+// Unsupported names commands of Redis, Valkey or their modules that have no row in the table. Their error starts with
+// "unknown command", by which clients detect a missing feature, and continues with the reason.
+type Unsupported struct {
+	// Names are in lower case, separated by spaces. "json.*" stands for all commands with that prefix.
+	Names, Reason string
+}
+
+// UnsupportedCommands must not be changed.
+var UnsupportedCommands = []Unsupported{
+	{
+		"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext " +
+			"arop arring arscan arseek arset",
+		"KataKV does not support the array type; use a list or a hash",
+	},
+	{
+		"vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
+		"KataKV does not support vector sets",
+	},
+	{
+		"bf.* cf.* cms.* ft.* json.* tdigest.* topk.* ts.*",
+		"KataKV does not support modules such as JSON, search, time series and probabilistic types",
+	},
+	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},
+	{"hotkeys", "KataKV measures load by shard, not by key; see /v1/load of the HTTP port"},
+	{"pfdebug pfselftest", "it tests the internals of Redis"},
+	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
+}
+
+// unsupportedReason looks up a command's name in UnsupportedCommands.
+func unsupportedReason(name []byte) (reason string, known bool) {
+	wanted := string(lower(nil, name[:min(len(name), maxNameBytes)]))
+	if module, _, found := strings.Cut(wanted, "."); found {
+		wanted = module + ".*"
+	}
+	for _, u := range UnsupportedCommands {
+		for listed := range strings.FieldsSeq(u.Names) {
+			if listed == wanted {
+				return u.Reason, true
+			}
+		}
+	}
+	return "", false
+}
+
+// Lacks reports whether KataKV cannot execute the command with a full name such as "get" or "config|get", and why.
+func Lacks(fullName string) (reason string, lacks bool) {
+	name, subcommand, divided := strings.Cut(fullName, "|")
+	s, found := Lookup([]byte(name))
+	if found && divided && s.Refusal == "" {
+		s, found = s.Subcommand([]byte(subcommand))
+	}
+	if found {
+		return s.Refusal, s.Refusal != ""
+	}
+	if reason, known := unsupportedReason([]byte(name)); known {
+		return reason, true
+	}
+	return "unknown command", true
+}

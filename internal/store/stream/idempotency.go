@@ -1,0 +1,303 @@
+package stream
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"sort"
+)
+
+// Idempotency holds the ids by which a stream recognizes messages that producers send again. Each producer has a queue
+// of at most MaxSize ids. An id expires Duration after the time in its entry's id. [Stream.Save] writes the changes.
+//
+//	part                                               value (uvarints, and texts after their length)
+//	'i'                                                the fields below
+//	'j' generation 'p' producer's name                 name, number, first and next position of its queue
+//	'j' generation 'q' producer's number, position     idempotency id, entry id
+//	'j' generation 'n' producer's number, its id       position
+//
+// Expired ids are invisible at once. They are deleted when their producer adds another id. Each new producer also
+// sweeps some others, so that producers which never return do not accumulate.
+type Idempotency struct {
+	// Added counts the ids that were ever recorded, and Duplicates the messages that were recognized.
+	Added, Duplicates uint64
+
+	stream *Stream
+	window Window
+	// generation increases when all ids are dropped. made is the highest number of a producer.
+	generation, made uint64
+	// producers and ids count what is stored, including what has expired.
+	producers, ids uint64
+	sweepFrom      []byte // the end of the part name at which the next sweep starts
+	stored         []byte
+}
+
+// Window says for how many seconds, and how many for each producer, idempotency ids are kept.
+type Window struct{ Duration, MaxSize uint64 }
+
+// DefaultWindow is Redis's default.
+var DefaultWindow = Window{Duration: 100, MaxSize: 100}
+
+const (
+	producersPrefix = 'j'
+	// These bytes follow the generation.
+	producerPrefix = 'p'
+	queuePrefix    = 'q'
+	positionPrefix = 'n'
+
+	// sweptProducers is how many producers each new one sweeps: more than one, so that the sweep catches up.
+	sweptProducers = 3
+	// maxCountedProducers bounds what Tracked reads.
+	maxCountedProducers = 1000
+)
+
+var idempotencyPart = []byte{'i'}
+
+// producer has the idempotency ids at the positions from first up to, but not including, next.
+type producer struct {
+	name                []byte
+	number, first, next uint64
+}
+
+// Idempotency returns the stream's idempotency ids.
+func (s *Stream) Idempotency() *Idempotency {
+	if s.idempotency != nil {
+		return s.idempotency
+	}
+	d := &Idempotency{stream: s, window: DefaultWindow}
+	if s.extended {
+		if value, found := s.store.Part(idempotencyPart); found {
+			r := reader{rest: value}
+			for _, n := range d.numbers() {
+				*n = r.uvarint()
+			}
+			d.sweepFrom = r.text()
+			d.check(&r)
+		}
+	}
+	d.stored, s.idempotency = d.encode(), d
+	return d
+}
+
+// Window returns how long, and how many, ids are kept.
+func (d *Idempotency) Window() Window { return d.window }
+
+// SetWindow changes the window and drops all ids.
+func (d *Idempotency) SetWindow(w Window) {
+	d.stream.journal.Record("XCFGSET",
+		[]byte("IDMP-DURATION"), decimal(int64(w.Duration)), []byte("IDMP-MAXSIZE"), decimal(int64(w.MaxSize)))
+	if d.producers > 0 {
+		prefix := []byte{producersPrefix}
+		d.stream.store.DeleteParts(appendNumber(prefix, d.generation), appendNumber(prefix, d.generation+1))
+		d.generation++
+	}
+	d.window, d.producers, d.ids, d.sweepFrom = w, 0, 0, nil
+}
+
+// Find returns the entry that a producer has added with an idempotency id.
+func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
+	p, found := d.producer(name)
+	if !found {
+		return ID{}, false
+	}
+	value, found := d.stream.store.Part(d.positionPart(&p, iid))
+	if !found {
+		return ID{}, false
+	}
+	r := reader{rest: value}
+	_, entry, found = d.at(&p, r.uvarint())
+	return entry, found && !d.expired(entry)
+}
+
+// Record adds an idempotency id that [Idempotency.Find] does not find.
+func (d *Idempotency) Record(name, iid []byte, entry ID) {
+	if j := d.stream.journal; j.Journal != nil {
+		j.Record("XIDMPRECORD", name, iid, entry.AppendText(nil))
+	}
+	d.Added++
+	if d.expired(entry) {
+		return
+	}
+	p, found := d.producer(name)
+	if !found {
+		d.sweep()
+		d.made++
+		d.producers++
+		p = producer{name: name, number: d.made}
+	}
+	d.shorten(&p, d.window.MaxSize-1)
+	store := d.stream.store
+	store.SetPart(d.queuePart(&p, p.next), appendNumbers(appendTexts(nil, [][]byte{iid}, 1), entry.Ms, entry.Seq))
+	store.SetPart(d.positionPart(&p, iid), appendNumbers(nil, p.next))
+	p.next++
+	d.ids++
+	d.saveProducer(&p)
+}
+
+// Each visits the ids that have not expired, producer by producer, oldest first. visit may keep its arguments.
+func (d *Idempotency) Each(visit func(producer, iid []byte, entry ID)) {
+	for _, p := range d.list(nil, math.MaxInt) {
+		d.stream.store.Ascend(d.queuePart(&p, p.first), d.queuePart(&p, p.next), func(_, value []byte) bool {
+			iid, entry, ok := d.readQueued(bytes.Clone(value))
+			if ok && !d.expired(entry) {
+				visit(p.name, iid, entry)
+			}
+			return ok
+		})
+	}
+}
+
+// Tracked returns the number of producers and of ids. Beyond maxCountedProducers, expired ones count until they are
+// deleted.
+func (d *Idempotency) Tracked() (producers, ids uint64) {
+	producers, ids = d.producers, d.ids
+	for _, p := range d.list(nil, maxCountedProducers) {
+		expired := uint64(sort.Search(int(p.next-p.first), func(i int) bool {
+			_, entry, _ := d.at(&p, p.first+uint64(i))
+			return !d.expired(entry)
+		}))
+		if ids -= expired; p.first+expired == p.next {
+			producers--
+		}
+	}
+	return producers, ids
+}
+
+func (d *Idempotency) expired(entry ID) bool {
+	return entry.Ms < math.MaxInt64/2 && d.stream.store.Expired(int64(entry.Ms+1000*d.window.Duration))
+}
+
+// shorten deletes the oldest ids of a producer while they have expired, or there are more than most.
+func (d *Idempotency) shorten(p *producer, most uint64) {
+	for store := d.stream.store; p.first < p.next; p.first++ {
+		iid, entry, ok := d.at(p, p.first)
+		if !ok || p.next-p.first <= most && !d.expired(entry) {
+			return
+		}
+		// An id that expired before older ones may have been recorded again.
+		position := d.positionPart(p, iid)
+		if value, _ := store.Part(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
+			store.DeletePart(position)
+		}
+		store.DeletePart(d.queuePart(p, p.first))
+		d.ids--
+	}
+}
+
+// sweep deletes the expired ids of the next few producers.
+func (d *Idempotency) sweep() {
+	next := d.list(d.sweepFrom, sweptProducers+1)
+	if d.sweepFrom = nil; len(next) > sweptProducers {
+		d.sweepFrom, next = appendName(nil, next[sweptProducers].name), next[:sweptProducers]
+	}
+	for _, p := range next {
+		first := p.first
+		if d.shorten(&p, d.window.MaxSize); p.first != first {
+			d.saveProducer(&p)
+		}
+	}
+}
+
+// list returns up to most producers, in the order of their parts.
+func (d *Idempotency) list(from []byte, most int) (producers []producer) {
+	if d.producers == 0 {
+		return nil
+	}
+	prefix := d.part(producerPrefix)
+	d.stream.store.Ascend(append(prefix, from...), after(prefix), func(_, value []byte) bool {
+		producers = append(producers, d.readProducer(bytes.Clone(value)))
+		return len(producers) < most
+	})
+	return producers
+}
+
+func (d *Idempotency) producer(name []byte) (p producer, found bool) {
+	value, found := d.stream.store.Part(appendName(d.part(producerPrefix), name))
+	if found {
+		p = d.readProducer(value)
+	}
+	return p, found
+}
+
+func (d *Idempotency) readProducer(value []byte) producer {
+	r := reader{rest: value}
+	p := producer{name: r.text(), number: r.uvarint(), first: r.uvarint(), next: r.uvarint()}
+	if p.first >= p.next {
+		r.fail()
+	}
+	if !d.check(&r) {
+		return producer{}
+	}
+	return p
+}
+
+// saveProducer writes a producer, or deletes it if it has no ids.
+func (d *Idempotency) saveProducer(p *producer) {
+	name := appendName(d.part(producerPrefix), p.name)
+	if p.first == p.next {
+		d.stream.store.DeletePart(name)
+		d.producers--
+		return
+	}
+	d.stream.store.SetPart(name, appendNumbers(appendTexts(nil, [][]byte{p.name}, 1), p.number, p.first, p.next))
+}
+
+// at returns the id at a position of a producer's queue.
+func (d *Idempotency) at(p *producer, position uint64) (iid []byte, entry ID, ok bool) {
+	value, _ := d.stream.store.Part(d.queuePart(p, position))
+	return d.readQueued(value)
+}
+
+func (d *Idempotency) readQueued(value []byte) (iid []byte, entry ID, ok bool) {
+	r := reader{rest: value}
+	iid, entry = r.text(), ID{r.uvarint(), r.uvarint()}
+	return iid, entry, d.check(&r)
+}
+
+// check reports whether a part was decoded completely, and marks the stream as damaged otherwise.
+func (d *Idempotency) check(r *reader) (ok bool) {
+	if ok = !r.damaged && len(r.rest) == 0; !ok {
+		d.stream.damaged("its idempotency ids do not decode")
+	}
+	return ok
+}
+
+func (d *Idempotency) part(prefix byte) []byte {
+	return append(appendNumber(append(make([]byte, 0, 48), producersPrefix), d.generation), prefix)
+}
+
+func (d *Idempotency) queuePart(p *producer, position uint64) []byte {
+	return appendNumber(appendNumber(d.part(queuePrefix), p.number), position)
+}
+
+func (d *Idempotency) positionPart(p *producer, iid []byte) []byte {
+	return appendName(appendNumber(d.part(positionPrefix), p.number), iid)
+}
+
+// numbers returns the numeric fields in the order in which they are stored. sweepFrom follows them.
+func (d *Idempotency) numbers() [8]*uint64 {
+	return [...]*uint64{
+		&d.window.Duration, &d.window.MaxSize, &d.Added, &d.Duplicates, &d.generation, &d.made, &d.producers, &d.ids,
+	}
+}
+
+func (d *Idempotency) encode() (value []byte) {
+	for _, n := range d.numbers() {
+		value = binary.AppendUvarint(value, *n)
+	}
+	return appendTexts(value, [][]byte{d.sweepFrom}, 1)
+}
+
+func (d *Idempotency) save() {
+	if value := d.encode(); !bytes.Equal(value, d.stored) {
+		d.stored, d.stream.extended = value, true
+		d.stream.store.SetPart(idempotencyPart, value)
+	}
+}
+
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
