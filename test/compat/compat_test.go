@@ -96,7 +96,16 @@ func katakvTarget(t *testing.T) target {
 		return target{cluster: addrs, plain: strings.Split(plain, ","), masters: len(addrs)}
 	}
 	to, _ := startKatakv(t)
+	to.spreadLeaders(t) // the tests expect every node to be a master
 	return to
+}
+
+// spreadLeaders keeps leaders from following the clients.
+func (to target) spreadLeaders(t *testing.T) {
+	t.Helper()
+	if err := works(to.nodes[0].binary, "set", "leader-placement=even", "--addr", to.http[0])(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // startKatakv starts a local cluster, and returns its directory, too.

@@ -105,6 +105,7 @@ var handledErrorCases = []string{
 func TestRefusedWritesAsInRedis(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 3})
+	harness.SpreadLeaders(t, c) // a new leader enforces limits only after it has counted its keys
 	redisAddr := require.Redis(t)
 	ours, redis := harness.Dial(t, c.Nodes[1].Plain), harness.Dial(t, redisAddr)
 	both := func(args ...any) {

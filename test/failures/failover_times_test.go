@@ -59,6 +59,7 @@ func TestFailoverTimesWhenCutOff(t *testing.T) {
 func (fault failoverFault) measure(t *testing.T, c *localcluster.Cluster) {
 	t.Helper()
 	var gaps failover.Gaps
+	harness.SpreadLeaders(t, c) // each victim must lead some shards
 	for trial := range 20 {
 		victim, other := c.Nodes[trial%len(c.Nodes)], c.Nodes[(trial+1)%len(c.Nodes)]
 		waitBalanced(t, c, victim)

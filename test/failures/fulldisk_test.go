@@ -198,6 +198,7 @@ func fullDiskOfOne(t *testing.T) {
 	home := filepath.Join(dir, "small") // the log lies elsewhere, and has room for the last words
 	harness.SmallDisk(t, 300, home)
 	c := harness.Start(t, localcluster.Options{Dir: filepath.Join(dir, "cluster"), Shards: 6, DataDirs: []string{filepath.Join(home, "data")}})
+	harness.SpreadLeaders(t, c) // the full disk must be the reason why its node loses its leaders
 	poor, rich := c.Nodes[0], c.Nodes[1]
 	free := takeSpace(t, home, 150<<20)
 	f := &filling{Bulk: &harness.Bulk{Count: 1 << 20, ValueBytes: 16 << 10, Prefix: "fill:", Seed: 4}}

@@ -23,6 +23,12 @@ func Change(t *testing.T, c *localcluster.Cluster, args ...string) string {
 	return r.Stdout
 }
 
+// SpreadLeaders keeps leaders from following the clients, for tests that load one plain port and rely on where the leaders are.
+func SpreadLeaders(t *testing.T, c *localcluster.Cluster) {
+	t.Helper()
+	Change(t, c, "set", "leader-placement=even")
+}
+
 // WantTold checks that a text has all of the words, in their order.
 func WantTold(t *testing.T, what, told string, words ...string) {
 	t.Helper()

@@ -53,6 +53,7 @@ func TestPreferredNode(t *testing.T) {
 		{"last report of a silent node", func(c *cluster) { c.reports[1].Plain, c.reports[1].Silent = 5000, true }, true, true},
 		{"little traffic", func(c *cluster) { c.reports[0].Plain = 50 }, false, true},
 		{"idle", func(c *cluster) { c.reports[0].Plain = 1 }, false, false},
+		{"idle cache", func(c *cluster) { c.reports[0].Plain, c.m.Settings.Limits[1].MaxBytes = 1, 1<<20 }, false, true},
 		{"strained", func(c *cluster) { c.reports[0].Strained = true }, false, false},
 		{"full disk", func(c *cluster) { c.reports[0].DiskNearlyFull = true }, false, false},
 		{"draining", func(c *cluster) { c.reports[0].Active = false }, false, false},

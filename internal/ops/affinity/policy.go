@@ -63,7 +63,7 @@ func (p *Policy) Plan(now time.Duration, m *placement.Map, reports []Report) *pl
 	var next katakv.NodeID
 	if m.FeatureLevel >= placement.AffinityLevel && m.Settings.LeaderPlacement != placement.LeadersEven &&
 		m.Settings.Replicas > 1 {
-		next = p.choose(now, reports, m.Settings.Hold)
+		next = p.choose(now, reports, &m.Settings)
 	} else {
 		p.dominant = streak{}
 	}
@@ -88,7 +88,7 @@ func (p *Policy) observe(now time.Duration, preferred katakv.NodeID) {
 }
 
 // choose returns the node that should be preferred, or zero.
-func (p *Policy) choose(now time.Duration, reports []Report, hold bool) katakv.NodeID {
+func (p *Policy) choose(now time.Duration, reports []Report, settings *placement.Settings) katakv.NodeID {
 	total, busiest := uint64(0), &Report{}
 	for i := range reports {
 		r := &reports[i]
@@ -104,17 +104,17 @@ func (p *Policy) choose(now time.Duration, reports []Report, hold bool) katakv.N
 	}
 	dominates := busiest.Plain >= gainRate && 100*busiest.Plain >= gainPercent*total
 	suitable := busiest.Node != p.preferred && busiest.eligible() && !busiest.DiskNearlyFull && !busiest.Strained
-	if p.dominant.lasts(now, dominates && suitable && !hold, gainAfter<<max(p.penalty-1, 0)) {
+	if p.dominant.lasts(now, dominates && suitable && !settings.Hold, gainAfter<<max(p.penalty-1, 0)) {
 		return p.candidate
 	}
-	if p.preferred != 0 && p.keeps(now, find(reports, p.preferred), total) {
+	if p.preferred != 0 && p.keeps(now, find(reports, p.preferred), total, settings) {
 		return p.preferred
 	}
 	return 0
 }
 
 // keeps reports whether the preferred node keeps its leaders.
-func (p *Policy) keeps(now time.Duration, r *Report, total uint64) bool {
+func (p *Policy) keeps(now time.Duration, r *Report, total uint64, settings *placement.Settings) bool {
 	if r.lost() || r.DiskNearlyFull {
 		if r.Leaving {
 			p.penalty = 0 // a rolling restart moves the clients several times, and leaders should keep up
@@ -125,7 +125,9 @@ func (p *Policy) keeps(now time.Duration, r *Report, total uint64) bool {
 		p.penalty, p.penaltyAt = maxPenalty, now // the strain ends with the even spread, and would return
 		return false
 	}
-	idle := p.idle.lasts(now, total < idleRate, idleAfter)
+	// Only leaders know which keys of a cache were used, and a pause in the traffic is no reason to forget that.
+	hasCache := settings.Limits != placement.DatabaseLimits{}
+	idle := p.idle.lasts(now, total < idleRate && !hasCache, idleAfter)
 	dispersed := p.dispersed.lasts(now, total >= idleRate && 100*r.Plain < keepPercent*total, loseAfter)
 	return !idle && !dispersed
 }

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/testbed/localcluster"
 )
 
@@ -183,6 +185,10 @@ func (t *tour) open(ctx context.Context) error {
 	})
 	if err == nil {
 		err = t.cluster.WaitReady(ctx)
+	}
+	if err == nil { // the steps show leaders on every node, although their client uses one
+		even := &placement.SetLeaderPlacement{Placement: placement.LeadersEven}
+		_, err = adminapi.Change(ctx, t.cluster.Nodes[0].HTTP, placement.Change{SetLeaderPlacement: even}, true)
 	}
 	if err != nil {
 		return fmt.Errorf("start the cluster: %w", err)
