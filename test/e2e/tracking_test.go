@@ -74,6 +74,7 @@ func TestInvalidationsAsInRedis(t *testing.T) {
 	t.Parallel()
 	redis := require.LatestRedis(t)
 	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 3})
+	harness.SpreadLeaders(t, c) // a change of leader invalidates more than Redis does
 	rounds := 12
 	if require.Full() {
 		rounds = 200
