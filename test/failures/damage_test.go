@@ -278,6 +278,7 @@ func TestCorruptedStateFile(t *testing.T) {
 			t.Parallel()
 			// With little memory, tables are written early.
 			c := harness.Start(t, localcluster.Options{Nodes: test.nodes, Shards: 4, ServeArgs: []string{"--memory", "384MiB", "--log-level", "debug"}})
+			harness.SpreadLeaders(t, c) // reads must reach the damaged node
 			all := &harness.Bulk{Count: 300, ValueBytes: 10_000, Prefix: "table:", Seed: 7}
 			all.Write(t, c.Nodes...)
 			victim := c.Nodes[0]
