@@ -161,7 +161,7 @@ func (d *drawer) step(r *row) step {
 		return d.step(r) // these exclude each other, but Redis 8.8 only notices if NX or XX comes first
 	}
 	if r.Name == "sort" && (call{r, args}).has("store") { // see call.same
-		args = append(args, "ALPHA")
+		args = slices.Insert(args, 2, "ALPHA")
 	}
 	switch d.IntN(16) {
 	case 0: // too few
@@ -192,6 +192,8 @@ func (d *drawer) scored(r *row, args []string) []string {
 		for i, arg := range args {
 			if name, ok := strings.CutPrefix(arg, string(r.Group)); ok {
 				args[i] = "same-scores" + name
+			} else if i == 1 || i == 2 && r.Name == "zrangestore" { // a key of another group may hold a sorted set, too
+				args[i] = "same-scores"
 			}
 		}
 	}

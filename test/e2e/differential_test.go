@@ -233,8 +233,8 @@ func (d *differential) compareSeed(t *testing.T, seed uint64, rounds int) string
 	for range rounds {
 		for _, i := range draw.Perm(len(d.rows)) {
 			r, times := d.rows[i], 1
-			if r.CountAt > 0 && r.TimeoutAt != 0 || r.differs() {
-				times = 4 // few arguments are right, or lead to the difference
+			if r.CountAt > 0 && r.TimeoutAt != 0 || r.differs() || !inScript.allows(r) {
+				times = 4 // few arguments are right or lead to the difference, or few modes allow the command
 			}
 			if !d.mode.allows(r) {
 				continue
@@ -349,6 +349,7 @@ func (c call) same(got, want string) bool {
 	}
 	has := c.has
 	r := *c.row
+	r.unordered = r.unordered || c.FullName() == "xinfo|stream" && got[0] == '%' // a script returns a map in the order of a Lua table
 	if strings.HasPrefix(c.Name, "sort") && has("by") && !has("store") {
 		r.unordered, r.random = true, has("limit")
 	}

@@ -24,8 +24,8 @@ var streamCalls = map[string][]string{
 var (
 	// nodesOfRedis are numbers that depend on how Redis packs entries.
 	nodesOfRedis = regexp.MustCompile(`"radix-tree-(keys|nodes)" \d+`)
-	// laterFields is shown by Redis 7.2 and later.
-	laterFields = regexp.MustCompile(`"(active-time|idmp-\w+|[ip]ids-\w+|nacked-count)" -?\d+ `)
+	// activeTime is shown by Redis 7.2 and later.
+	activeTime = regexp.MustCompile(`"active-time" -?\d+ `)
 )
 
 // What DUMP makes of a stream is restored here and by Redis with groups, consumers and pending entries, and what Redis
@@ -33,7 +33,7 @@ var (
 func TestDumpOfStreams(t *testing.T) {
 	full := []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"}
 	describe := func(text string) string {
-		return laterFields.ReplaceAllString(nodesOfRedis.ReplaceAllString(text, ""), "")
+		return activeTime.ReplaceAllString(nodesOfRedis.ReplaceAllString(text, ""), "")
 	}
 	for name, calls := range streamCalls {
 		s := newStore(t)

@@ -38,7 +38,7 @@ const (
 // FormatScore formats a score as Redis 7.2 does, with the fewest digits that still identify the number.
 func FormatScore(score float64) []byte {
 	switch {
-	case math.IsInf(score, 0):
+	case math.IsInf(score, 0), math.IsNaN(score): // only a script can return NaN
 		return []byte(strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(score, 'g', -1, 64), "+")))
 	case score == math.Trunc(score) && math.Abs(score) <= maxPlainInteger:
 		if score == 0 && math.Signbit(score) {

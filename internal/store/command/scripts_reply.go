@@ -78,7 +78,7 @@ func taggedReply(s *lua.State, t *lua.Table, depth int) (Reply, bool) {
 		return StatusReply(oneLine(text)), true
 	}
 	if n, ok := t.Get(nameDouble).AsNumber(); ok {
-		return Reply{Kind: ReplyDouble, Bulk: []byte(lua.FormatDigits(n, 17))}, true
+		return scoreReply(n), true
 	}
 	if inner := t.Get(nameMap).AsTable(); inner != nil {
 		return tableToReply(s, inner, ReplyMap, depth), true

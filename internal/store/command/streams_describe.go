@@ -67,7 +67,9 @@ func describeStream(tx Tx, args [][]byte) Reply {
 		named("entries-added", IntReply(int64(s.EntriesAdded()))),
 		named("recorded-first-entry-id", idReply(s.FirstID())),
 	}
-	fields = append(fields, idempotencyFields(s.Idempotency())...)
+	if s.Extended() { // older versions of go-redis fail on a field that they do not know
+		fields = append(fields, idempotencyFields(s.Idempotency())...)
+	}
 	if full {
 		return mapReply(append(fields,
 			named("entries", entriesReply(s.Ascend, stream.ID{}, stream.MaxID, count)),

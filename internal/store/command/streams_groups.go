@@ -119,7 +119,7 @@ func createGroup(tx Tx, args [][]byte) Reply {
 			return ErrorReply(err)
 		}
 	}
-	if s.CreateGroup(args[3], id, o.entriesRead) == nil {
+	if s.CreateGroup(args[3], id, min(o.entriesRead, int64(s.EntriesAdded()))) == nil {
 		return ErrorReply(errGroupExists)
 	}
 	s.Save()
@@ -151,7 +151,7 @@ func setGroupID(tx Tx, args [][]byte) Reply {
 			return ErrorReply(err)
 		}
 	}
-	g.LastID, g.EntriesRead = id, o.entriesRead
+	g.LastID, g.EntriesRead = id, min(o.entriesRead, int64(s.EntriesAdded()))
 	s.Save()
 	tx.Event(keyevent.Stream, "xgroup-setid", args[2])
 	return OKReply()

@@ -101,6 +101,10 @@ func describeConsumers(tx Tx, args [][]byte) Reply {
 func groupsInFull(s *stream.Stream, count int64) Reply {
 	reply := Reply{Kind: ReplyArray}
 	for _, g := range s.Groups() {
+		var released []Reply
+		if s.Extended() { // see describeStream
+			released = named("nacked-count", IntReply(int64(g.Released())))
+		}
 		consumers := Reply{Kind: ReplyArray}
 		g.EachConsumer(func(c *stream.Consumer) bool {
 			active := c.ActiveAt
@@ -122,7 +126,7 @@ func groupsInFull(s *stream.Stream, count int64) Reply {
 			named("entries-read", countReply(g.EntriesRead)),
 			named("lag", countReply(g.Lag())),
 			named("pel-count", IntReply(int64(g.PendingCount()))),
-			named("nacked-count", IntReply(int64(g.Released()))),
+			released,
 			named("pending", pendingInFull(g, nil, count)),
 			named("consumers", consumers),
 		))

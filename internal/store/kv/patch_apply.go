@@ -22,7 +22,7 @@ func (t *tx) ApplyPatch(p *command.Patch) (revision katakv.Revision) {
 		revision = t.renameAll(p.Renames)
 	case p.Kind == command.PatchDelete:
 		old := *t.lookupEvenDamaged(p.Key)
-		if !old.present && len(p.Events) > 0 && p.Events[0].Name == "set" { // overwritten unread, then deleted
+		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
 			t.Event(keyevent.New, "new", p.Key)
 		}
 		t.forgetFields(p.Key, &old.record)
@@ -89,6 +89,14 @@ func lacksNewEvent(events []command.PatchEvent) bool {
 		}
 	}
 	return false
+}
+
+// startsWithSet reports whether the first events are those of a string that was set. MSETEX reports its expiry first.
+func startsWithSet(events []command.PatchEvent) bool {
+	if len(events) > 0 && events[0].Name == "expire" {
+		events = events[1:]
+	}
+	return len(events) > 0 && events[0].Name == "set"
 }
 
 // recordOfPatch returns the record that a patch describes, without its revisions.

@@ -59,6 +59,9 @@ type producer struct {
 	number, first, next uint64
 }
 
+// Extended reports whether the stream has used idempotency ids or claim order.
+func (s *Stream) Extended() bool { return s.extended }
+
 // Idempotency returns the stream's idempotency ids.
 func (s *Stream) Idempotency() *Idempotency {
 	if s.idempotency != nil {
