@@ -127,7 +127,7 @@ var masked = map[string][]struct {
 	"xinfo|stream": {
 		// A stream that has used neither idempotency nor XNACK omits these defaults.
 		{regexp.MustCompile(`\$\d+\r\n(idmp-\w+\r\n:100|([ip]ids-\w+|nacked-count)\r\n:0)\r\n`), ""},
-		{regexp.MustCompile(`(%)\d+|\*\d+(\r\n\$\d\r\n(length|name)\r\n)`), "$1$2"},
+		{regexp.MustCompile(`(%)\d+|\*\d\d(\r\n\$\d\r\n(length|name)\r\n)`), "$1$2"},
 		{regexp.MustCompile(`(radix-tree-keys|radix-tree-nodes)\r\n[^\r]*\r\n`), "$1\r\n"},
 		{regexp.MustCompile(`\r\n:\d{13}\r\n`), "\r\n:time\r\n"},
 	},

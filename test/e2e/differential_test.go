@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,6 +47,8 @@ var differences = []difference{
 	{command: "lcs", answer: "too long for LCS", seldom: true, why: "the limit is the same, but Redis names its own"},
 	{command: "expiretime", answer: ":1", seldom: true, why: "both say by their own clocks when seconds from now are over; no other moment begins so"},
 	{command: "pexpiretime", answer: ":1", seldom: true, why: "the same"},
+	{command: "hexpiretime", answer: ":1", seldom: true, why: "the same"},
+	{command: "hpexpiretime", answer: ":1", seldom: true, why: "the same"},
 	{command: "dump", answer: "\x09\x00", seldom: true, why: "a stream is in the oldest form that keeps all of it, here that of Redis 5.0"},
 	{command: "dump", answer: "\x0a\x00", seldom: true, why: "the same of 7.0, uncompressed"},
 	{command: "dump", answer: "\x0b\x00", seldom: true, why: "the same of 7.2"},
@@ -74,15 +77,11 @@ var wholeReads = []string{"get", "lrange 0 -1", "smembers", "hgetall", "zrange 0
 // in several shards of database 0. A new row takes part by itself.
 func TestSameAsRedis(t *testing.T) {
 	t.Parallel()
-	seeds := 1
-	if require.Full() {
-		seeds = 20
-	}
 	redis := require.LatestRedis(t)
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4})
 	d := newDifferential(t, command.All(), c.Nodes[0].Plain, redis)
 	d.watchEvents(t)
-	for _, seed := range require.Seeds(t, seeds) {
+	for _, seed := range differentialSeeds(t, 20) {
 		for _, d.mode = range []mode{pipelined, singly, inMulti, inScript} {
 			rounds := map[mode]int{pipelined: 20, singly: 5, inMulti: 30, inScript: 30}[d.mode] // the first two wait for more syncs
 			for _, d.protocol = range []int{resp.Protocol2, resp.Protocol3} {
@@ -98,6 +97,15 @@ func TestSameAsRedis(t *testing.T) {
 			t.Errorf("%s never answers %q (%s): remove it from differences", known.command, known.answer, known.why)
 		}
 	}
+}
+
+// differentialSeeds returns a fixed seed, unless a search was asked for with require.SeedsEnv or require.FullEnv. New seeds also
+// find quirks of Redis itself, which somebody has to judge.
+func differentialSeeds(t *testing.T, full int) []uint64 {
+	if require.Full() || os.Getenv(require.SeedsEnv) != "" {
+		return require.Seeds(t, full)
+	}
+	return []uint64{1}
 }
 
 // TestSameAsRedisFindsDifferences holds Redis against itself, by commands of all its types, and then against a Redis that
@@ -353,7 +361,7 @@ func (c call) same(got, want string) bool {
 	if strings.HasPrefix(c.Name, "sort") && has("by") && !has("store") {
 		r.unordered, r.random = true, has("limit")
 	}
-	r.random = r.random || has("gt") && (c.Name == "expire" || c.Name == "pexpire")
+	r.random = r.random || has("gt") && strings.HasSuffix(c.Name, "expire")
 	return r.same(got, want)
 }
 

@@ -50,7 +50,7 @@ func compareAllEvents(t *testing.T, classes string, of command.SpecFlags, fewest
 	if require.Full() {
 		rounds = 60
 	}
-	for _, seed := range require.Seeds(t, 1) {
+	for _, seed := range differentialSeeds(t, 1) {
 		draw := &drawer{Rand: rand.New(rand.NewPCG(seed, 0)), differential: d}
 		var steps []step
 		for range rounds {
@@ -245,5 +245,28 @@ func TestEventsReachAllNodes(t *testing.T) {
 	d.must(t, c.Nodes[1].Plain, "GET", "absent") // alone, so that nothing else makes it wait for the log
 	if event := next(); !strings.HasSuffix(event, "__keyevent@0__:keymiss\r\n$6\r\nabsent\r\n") {
 		t.Errorf("a read that finds nothing tells %q", event)
+	}
+}
+
+// TestEventsOfCrossShardScripts has keys whose events do not follow from their state before and after the script.
+func TestEventsOfCrossShardScripts(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4})
+	d := newDifferential(t, command.All(), c.Nodes[0].Plain, require.LatestRedis(t))
+	d.watchEvents(t)
+	d.mode = inScript
+	for _, text := range []string{
+		"rpush a x", "ltrim a 0 -1", "rename a {a}2; rpush a y", "set d 1; del d", "set d 1; del d; set d 2", "msetex 1 e 1 ex 100; del e",
+	} {
+		batch := d.call("mget", "b", "c")
+		for line := range strings.SplitSeq(text, ";") {
+			batch = append(batch, d.call(strings.Fields(line)...)...)
+		}
+		for _, addr := range []string{d.store, d.redis} {
+			d.send(t, addr, [][]call{nil, batch}) // the second script declares no keys
+		}
+		if found := d.eventDifference(t); found != "" {
+			t.Errorf("%s: %s", text, found)
+		}
 	}
 }

@@ -80,15 +80,15 @@ func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 	return r.revision
 }
 
-// lacksNewEvent reports whether a patch has events that do not start with "new". A [Workspace] overwrites a
+// lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
 // key without reading it, so only the shard knows whether the key is new.
 func lacksNewEvent(events []command.PatchEvent) bool {
 	for _, e := range events {
-		if e.Class != keyevent.Expired && e.Class != keyevent.Miss {
-			return e.Class != keyevent.New
+		if e.Class == keyevent.New {
+			return startsWithSet(events) // then that is a second creation, after a deletion
 		}
 	}
-	return false
+	return len(events) > 0
 }
 
 // startsWithSet reports whether the first events are those of a string that was set. MSETEX reports its expiry first.
