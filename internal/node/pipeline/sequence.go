@@ -224,11 +224,13 @@ func Interrupts(err *katakv.Error) bool {
 	return false
 }
 
-// Interrupted reports whether one of the calls is a write whose error [Interrupts] its pipeline.
+// Interrupted reports whether one of the calls is a write whose error [Interrupts] its pipeline. So does a full
+// disk: Redis would then refuse all writes, but here other shards still accept theirs.
 func Interrupted(calls []router.Call) bool {
 	for i := range calls {
 		call := &calls[i]
-		if call.Reply.Kind == command.ReplyError && call.Operation.Writes() && Interrupts(call.Reply.Err) {
+		if call.Reply.Kind == command.ReplyError && call.Operation.Writes() &&
+			(Interrupts(call.Reply.Err) || call.Reply.Err.Code == katakv.CodeReadOnly) {
 			return true
 		}
 	}
