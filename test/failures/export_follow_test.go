@@ -42,6 +42,7 @@ func TestExportSendsEdits(t *testing.T) {
 			})
 		}
 	}
+	settle(1 << 32) // the first copy may include this one
 	settle(1 << 33)
 	harness.Do(t, target, "CONFIG", "RESETSTAT")
 	_, stop := startQueueLoad(t, addr)

@@ -51,7 +51,7 @@ func startQueueLoad(t *testing.T, addr string) (done *atomic.Int64, stop func())
 					args = []any{"LPUSH", "queue", queueJob(n)}
 				}
 				time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / queueRate)))
-				if _, err := conn.Do(ctx, args...); err == nil {
+				if _, err := conn.Do(t.Context(), args...); err == nil {
 					done.Add(1)
 				}
 			}
