@@ -155,7 +155,7 @@ func (l *Lane) fetch() {
 		}
 		l.send(requests, nil, func(calls []router.Call) {
 			switch err := l.workspace.Answer(repliesOf(calls)); {
-			case err == kv.ErrStale: //nolint:errorlint // errors.Is would match any error with the same code
+			case err == kv.ErrStale:
 				l.conflicted(nil)
 			case err != nil:
 				l.failed(err)

@@ -18,7 +18,7 @@ var (
 
 var _ = register(&Spec{
 	Name: "rename", Syntax: "key newkey", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1, Flags: SpecWrite,
-	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(1)", Exec: rename,
+	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(1); O(N) to another slot", Exec: rename,
 	Summary: "Renames a key, and overwrites what the new name held",
 })
 
@@ -34,7 +34,7 @@ func rename(tx Tx, args [][]byte) Reply {
 
 var _ = register(&Spec{
 	Name: "renamenx", Syntax: "key newkey", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1, Flags: SpecWrite | SpecFast,
-	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(1)", Exec: renameNX,
+	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(1); O(N) to another slot", Exec: renameNX,
 	Summary: "Renames a key only when the new name is free",
 })
 

@@ -23,6 +23,9 @@ const (
 	// ReservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
 	// its holder is lost, the writes that wait for it are still proposed before their deadline of 1.5 s.
 	ReservationLife = 750
+	// longReservationLife is that of a [command.LongReservation]. One page of a copy can take seconds on a busy
+	// machine, and losing the reservation restarts the whole copy.
+	longReservationLife = 10_000
 	// maxReservations bounds their memory in one shard. Further keys are not reserved, which only risks a retry.
 	maxReservations = 1 << 16
 )
@@ -90,6 +93,9 @@ func (t *tx) reserved(key []byte) bool {
 func (t *tx) Reserve(key []byte, wanted command.Reservation) katakv.Revision {
 	all, now := &t.writer.reservations, t.writer.draft.state.Clock
 	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
+	if wanted.Priority >= command.LongReservation {
+		r.until = now + longReservationLife
+	}
 	if held, found := all.find(id, now); found && !r.precedes(&held) {
 		t.refuseLocked(reservedLock, key)
 		return 0

@@ -54,3 +54,15 @@ func TestReservations(t *testing.T) {
 		}
 	}
 }
+
+func TestLongReservationOutlastsASlowPage(t *testing.T) {
+	p := newPlace(t)
+	evaluator, index := kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied+1
+	evaluate(t, evaluator, index, p.clock, command.Reserve(0, []byte("a"), command.Reservation{Holder: attempt(5), Priority: command.LongReservation}))
+	for _, elapsed := range []int64{5000, 10_000} {
+		evaluate(t, evaluator, index, p.clock+elapsed, set("a", "1"))
+		if got, want := evaluator.BlockedByReservation(), elapsed < 10_000; got != want {
+			t.Errorf("after %d ms: blocked is %v, want %v", elapsed, got, want)
+		}
+	}
+}

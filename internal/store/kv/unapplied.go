@@ -33,7 +33,7 @@ func isPart(key []byte) bool { return key[0] == prefixPart || key[0] == prefixPa
 // ordered returns the parts that the entry being made has written or deleted, sorted.
 func (w *writes) ordered() *unapplied {
 	if w.unapplied == nil {
-		w.unapplied, w.inOrder = newUnapplied(), 0
+		w.unapplied, w.inOrder, w.gaps = newUnapplied(), 0, gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
 		if next := &w.list[w.inOrder]; isPart(next.key) && next.effect != effectDeleteRange {
@@ -82,8 +82,18 @@ func (t *tx) merge(span engine.Span, down bool, created katakv.Index, visit func
 		}
 		return t.reader.Scan(span, visit)
 	}
-	return t.mergeAhead(span, down, created, visit,
-		newQueue(t.writer.draft.ordered(), span, down), newQueue(t.writer.overlay.ordered(), span, down))
+	drafted, known := t.writer.draft.ordered(), &t.writer.draft.gaps
+	rest, passed, found := known.trim(span, down), known.passed, false
+	if bytes.Compare(rest.Start, rest.End) >= 0 {
+		return nil
+	}
+	return t.mergeAhead(rest, down, created, func(key, value []byte) bool {
+		if !found && known.passed-passed >= minGapParts && t.refusal == nil { // a refused workspace lacks parts
+			known.add(span, down, key)
+		}
+		found = true
+		return visit(key, value)
+	}, newQueue(drafted, rest, down), newQueue(t.writer.overlay.ordered(), rest, down))
 }
 
 // mergeProposed is merge without the entry that is being made.
@@ -114,7 +124,9 @@ func (t *tx) mergeAhead(
 			}
 			if p.index == 0 { // from the entry that is being made
 				w := &t.writer.draft.list[p.at]
-				p.present, p.value = w.effect == effectPut, w.value
+				if p.present, p.value = w.effect == effectPut, w.value; !p.present {
+					t.writer.draft.gaps.passed++
+				}
 			}
 			if p.present {
 				goOn = visit(p.key, p.value)

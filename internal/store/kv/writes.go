@@ -25,6 +25,7 @@ type writes struct {
 	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
 	unapplied *unapplied
 	inOrder   int
+	gaps      gaps // valid as long as unapplied is
 	bytes     int
 	changes   int      // number of calls that wrote something, even if later ones replaced it
 	keys      []byte   // buffer for engine keys
@@ -216,6 +217,9 @@ func (w *writes) put(next write) {
 	w.bytes += next.size()
 	w.changes++
 	w.noteChanged(next.key)
+	if w.unapplied != nil && next.effect == effectPut {
+		w.gaps.fill(next.key)
+	}
 	if w.indexOf(next.key).upTo > 0 && next.effect != effectDeleteRange {
 		if at, ok := w.find(next.key); ok && (at >= w.sealed || !isRecordKey(next.key)) {
 			if at < w.kept {
