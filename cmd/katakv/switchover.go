@@ -93,6 +93,9 @@ func (s *switchover) run(ctx context.Context, stderr io.Writer) (pause time.Dura
 		if err := s.prepare(ctx, &role); err != nil {
 			return 0, fmt.Errorf("the switchover has not begun: %w", err)
 		}
+		if old.Settings.ReadOnly {
+			_, _ = fmt.Fprintln(stderr, "katakv: the primary is read-only, but the new primary will accept writes")
+		}
 		closed = clock.Monotonic()
 		if request.From, err = s.drain(ctx, old.Settings.ReadOnly); err != nil {
 			return 0, err

@@ -1,6 +1,7 @@
 package failures_test
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ func TestSwitchover(t *testing.T) {
 	wantRefused(a, "not a standby", "switchover")
 	wantRefused(a, "cannot follow itself", "demote", a.link.URL)
 	wantRefused(a, "was not promoted from this one", "demote", b.link.URL)
+	wantRefused(b, "is an HTTP port", "set", "follow=katakv://"+a.Nodes[0].HTTP)
 	b.insist(t, "set", "follow="+a.link.URL)
 	wantRefused(b, "no consistent snapshot", "promote")
 	a.insist(t, "set", "feed=true")
@@ -60,6 +62,7 @@ func TestSwitchover(t *testing.T) {
 	harness.Do(t, harness.Dial(t, a.plain()), "SET", "last", "write")
 	awaitFollowed(t, b.Cluster, time.Now())
 	harness.WantGet(t, b.plain(), "last", "write")
+	wantRefused(b, "is a standby", "export", startRedis(t).url(), "--switch", "--state", filepath.Join(t.TempDir(), "state"))
 	a.wantNoDivergence(t)
 	b.wantNoDivergence(t)
 }

@@ -3,10 +3,26 @@ package importer
 import (
 	"bytes"
 	"context"
+	"net"
 	"net/http"
 
 	"github.com/katakv/katakv/internal/placement"
 )
+
+// checkPrimary refuses a cutover from a standby cluster: it lags, and closing it stops no client.
+func (r *run) checkPrimary(ctx context.Context) error {
+	conn, err := r.masters.all[0].dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	info, err := readInfo(ctx, conn)
+	if err == nil && info["role"] == "slave" {
+		return lasting("this cluster is a standby, so a cutover would lose writes: promote it, or export its primary "+
+			"with --restart --overwrite --addr %s", net.JoinHostPort(info["master_host"], info["master_port"]))
+	}
+	return err
+}
 
 // closeCluster lets the source, a KataKV cluster, refuse writes. No write is under way any more when it returns.
 func (f *feed) closeCluster(ctx context.Context, s *Switch) error {

@@ -146,7 +146,7 @@ func (r *run) successor(ctx context.Context, m *master) string {
 // Their own word is not enough: a master believes that it is one until seconds after a failover.
 func (r *run) checkRoles(ctx context.Context) error {
 	if r.config.Source.Nodes != nil {
-		return nil
+		return r.insist(ctx, func() error { return r.checkPrimary(ctx) })
 	}
 	return r.insist(ctx, func() error {
 		if r.masters.standalone() {

@@ -2,6 +2,9 @@ package link
 
 import (
 	"context"
+	"crypto/tls"
+	"io"
+	"net"
 	"slices"
 	"time"
 
@@ -53,7 +56,36 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 		return katakv.Errorf(katakv.CodeInvalid, "a cluster cannot follow itself: name the plain ports of the "+
 			"primary cluster, and send the command to the standby")
 	}
-	return r.checkEmpty(ctx, m)
+	if err := r.checkEmpty(ctx, m); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	for _, addr := range other.Addrs {
+		if speaksHTTP(ctx, addr, r.config.Access.options(other).TLS) {
+			return invalid("%s is an HTTP port: name the plain ports of the primary (7300 by default)", addr)
+		}
+	}
+	return nil
+}
+
+// speaksHTTP reports whether a port answers PING with an HTTP status line.
+func speaksHTTP(ctx context.Context, addr string, secure *tls.Config) bool {
+	dial := (&net.Dialer{}).DialContext
+	if secure != nil {
+		dial = (&tls.Dialer{Config: secure}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var start [len("HTTP/")]byte
+	if _, err = io.WriteString(conn, "PING\r\n"); err == nil {
+		_, err = io.ReadFull(conn, start[:])
+	}
+	return err == nil && string(start[:]) == "HTTP/"
 }
 
 // checkEmpty refuses a new standby that has keys, which the base copy would delete.
