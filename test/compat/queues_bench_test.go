@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"text/tabwriter"
 	"time"
@@ -21,7 +22,7 @@ var (
 	benchLibraries = flag.String("libraries", "", "the queue libraries to run, separated by commas (default all)")
 	benchRedis     = flag.Bool("redis", true, "also measure one Redis server with appendfsync always")
 	benchKill      = flag.Bool("kill", true, "finally kill a node of each cluster, and check that no job is lost")
-	benchDuration  = flag.Duration("duration", 3*time.Second, "how long each combination is measured, in five windows")
+	benchDuration  = flag.Duration("duration", 3*time.Second, "how long each combination is measured, in seven turns")
 	benchProfiles  = flag.String("profiles", "", "a directory for the CPU and allocation profiles of each node and combination")
 	benchNodes     = numbersFlag("nodes", "cluster sizes", 3, 5)
 	benchDatabases = numbersFlag("databases", "databases", 1, 0)
@@ -84,16 +85,13 @@ func TestQueueBenchmark(t *testing.T) {
 	if *benchRedis {
 		t.Run("Redis", func(t *testing.T) {
 			address := startRedis(t, tool(t, "redis-server"), "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
-			b.run(t, target{redis: true, plain: []string{address}}, 0)
+			b.run(t, target{redis: true, plain: []string{address}}, []int{0})
 		})
 	}
 	for _, nodes := range *benchNodes {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			to, _ := startKatakv(t, "--nodes", strconv.Itoa(nodes))
-			var queues []*queue
-			for _, database := range *benchDatabases {
-				queues = b.run(t, to, database)
-			}
+			queues := b.run(t, to, *benchDatabases)
 			if *benchKill {
 				checkKill(t, to, queues, 4, 100)
 			}
@@ -102,64 +100,94 @@ func TestQueueBenchmark(t *testing.T) {
 	b.print(os.Stdout)
 }
 
-// run measures all libraries in one database, and returns their queues.
-func (b *queueBenchmark) run(t *testing.T, to target, database int) (queues []*queue) {
+// run measures all libraries, and returns their queues in the last database.
+func (b *queueBenchmark) run(t *testing.T, to target, databases []int) (last []*queue) {
 	for _, l := range b.libraries {
-		for _, waiting := range *benchWaiting {
-			queues = append(queues, newQueue(t, l, to.plain[0], database, waiting))
+		var queues []*queue
+		for _, database := range databases {
+			for _, waiting := range *benchWaiting {
+				queues = append(queues, newQueue(t, l, to.plain[0], database, waiting))
+			}
 		}
-	}
-	for i, q := range queues {
 		for _, inFlight := range *benchInFlight {
-			c := combination{q.name, len(to.pids), database, (*benchWaiting)[i%len(*benchWaiting)], inFlight}
-			b.measure(t, to, q, c)
+			b.compare(t, to, queues, inFlight)
 		}
+		last = append(last, queues[len(queues)-len(*benchWaiting):]...)
 	}
-	return queues
+	return last
 }
 
-func (b *queueBenchmark) measure(t *testing.T, to target, q *queue, c combination) {
+// turns is how often each combination is measured.
+const turns = 7
+
+// contestant is the workers of one combination, with their results so far.
+type contestant struct {
+	*workers
+	combination combination
+	rates       []float64
+	jobs        int
+	cpu         time.Duration
+}
+
+// compare measures the queues of one library in turns, so that compactions and other load affect them alike. Workers are suspended between their turns.
+func (b *queueBenchmark) compare(t *testing.T, to target, queues []*queue, inFlight int) {
 	checkReplies := watchErrorReplies(t, to)
-	w := q.start(t, c.inFlight)
-	if w.await(1, time.Minute) {
-		w.await(max(50, 4*c.inFlight), 5*time.Second) // warm-up: all workers have connected
+	var all []*contestant
+	for i, q := range queues {
+		c := combination{q.name, len(to.pids), q.place.Database, (*benchWaiting)[i%len(*benchWaiting)], inFlight}
+		all = append(all, &contestant{workers: q.start(t, inFlight), combination: c})
+	}
+	for _, c := range all {
+		if c.await(1, time.Minute) {
+			c.await(max(20, 2*inFlight), 5*time.Second) // warm-up: all workers have connected
+		}
+	}
+	for _, c := range all {
+		c.signal(syscall.SIGSTOP)
+	}
+	for range turns {
+		for _, c := range all {
+			c.takeTurn(t, to)
+		}
+	}
+	checkReplies()
+	for _, c := range all {
+		c.signal(syscall.SIGCONT)
+		c.saveProfiles(t, to)
+		c.stop()
+		slices.Sort(c.rates)
+		b.throughput[c.combination] = c.rates[turns/2]
+		line := fmt.Sprintf("%-48v %6.0f jobs/s (%4.0f to %4.0f)", c.combination, c.rates[turns/2], c.rates[0], c.rates[turns-1])
+		if !to.redis {
+			line += fmt.Sprintf(" %7d µs of CPU time per job on all nodes", c.cpu.Microseconds()/int64(max(c.jobs, 1)))
+		}
+		fmt.Println(line)
+		if problems := c.queue.takeProblems(); problems != "" || c.jobs == 0 {
+			t.Errorf("%v: %d jobs done\n%s", c.combination, c.jobs, problems)
+		}
+	}
+}
+
+func (c *contestant) takeTurn(t *testing.T, to target) {
+	c.signal(syscall.SIGCONT)
+	defer c.signal(syscall.SIGSTOP)
+	c.await(c.combination.inFlight, time.Second) // replies that arrived during the pause must not count
+	began, jobs, cpu := time.Now(), c.queue.done(), cpuTime(t, to.pids)
+	time.Sleep(*benchDuration / turns)
+	jobs = c.queue.done() - jobs
+	c.rates, c.jobs, c.cpu = append(c.rates, float64(jobs)/time.Since(began).Seconds()), c.jobs+jobs, c.cpu+cpuTime(t, to.pids)-cpu
+}
+
+func (c *contestant) saveProfiles(t *testing.T, to target) {
+	if *benchProfiles == "" {
+		return
 	}
 	var profiles sync.WaitGroup
-	if *benchProfiles != "" {
-		for i, address := range to.http {
-			profiles.Go(func() { saveProfile(t, address, "profile", fmt.Sprintf("%v-n%d.pprof", c, i+1)) })
-			profiles.Go(func() { saveProfile(t, address, "allocs", fmt.Sprintf("%v-n%d.allocs", c, i+1)) })
-		}
+	for i, address := range to.http {
+		profiles.Go(func() { saveProfile(t, address, "profile", fmt.Sprintf("%v-n%d.pprof", c.combination, i+1)) })
+		profiles.Go(func() { saveProfile(t, address, "allocs", fmt.Sprintf("%v-n%d.allocs", c.combination, i+1)) })
 	}
-	jobs, cpu := q.done(), cpuTime(t, to.pids)
-	rates := sampleRates(q)
-	jobs, cpu = q.done()-jobs, cpuTime(t, to.pids)-cpu
 	profiles.Wait()
-	checkReplies()
-	w.stop()
-
-	b.throughput[c] = rates[len(rates)/2]
-	line := fmt.Sprintf("%-48v %6.0f jobs/s (%4.0f to %4.0f)", c, b.throughput[c], rates[0], rates[len(rates)-1])
-	if !to.redis {
-		line += fmt.Sprintf(" %7d µs of CPU time per job on all nodes", cpu.Microseconds()/int64(max(jobs, 1)))
-	}
-	fmt.Println(line)
-	if problems := q.takeProblems(); problems != "" || jobs == 0 {
-		t.Errorf("%v: %d jobs done\n%s", c, jobs, problems)
-	}
-}
-
-// sampleRates returns the jobs per second in five consecutive windows, sorted.
-func sampleRates(q *queue) []float64 {
-	const windows = 5
-	rates := make([]float64, windows)
-	for i := range rates {
-		began, jobs := time.Now(), q.done()
-		time.Sleep(*benchDuration / windows)
-		rates[i] = float64(q.done()-jobs) / time.Since(began).Seconds()
-	}
-	slices.Sort(rates)
-	return rates
 }
 
 // cpuTime returns the CPU time that processes have used so far.

@@ -37,7 +37,7 @@ type queue struct {
 // newQueue creates a queue with a backlog of waiting jobs.
 func newQueue(t *testing.T, l *library, address string, database, waiting int) *queue {
 	t.Helper()
-	q := &queue{library: l, place: split(t, address), id: fmt.Sprint(strings.ToLower(l.name), "-", waiting)}
+	q := &queue{library: l, place: split(t, address), id: fmt.Sprint(strings.ToLower(l.name), "-", database, "-", waiting)}
 	q.place.Database = database
 	q.client = redis.NewClient(&redis.Options{Addr: address, DB: database, ReadTimeout: time.Minute, MaxRetries: -1, DisableIdentity: true, Protocol: 2})
 	t.Cleanup(func() { _ = q.client.Close() })
@@ -236,6 +236,9 @@ func (w *workers) running() bool {
 	}
 }
 
+// signal sends a signal to all processes of the workers.
+func (w *workers) signal(s syscall.Signal) { _ = syscall.Kill(-w.pid, s) }
+
 // stop shuts the workers down gracefully. The jobs of killed workers would run again.
 func (w *workers) stop() {
 	if !w.running() {
@@ -245,7 +248,7 @@ func (w *workers) stop() {
 	select {
 	case <-w.ended:
 	case <-time.After(time.Minute):
-		_ = syscall.Kill(-w.pid, syscall.SIGKILL)
+		w.signal(syscall.SIGKILL)
 		<-w.ended
 	}
 }
@@ -264,9 +267,9 @@ func (w *workers) await(jobs int, timeout time.Duration) bool {
 // checkNothingLost checks that every job is still stored, or runs. The workers are suspended while the queue is read.
 func (w *workers) checkNothingLost(t *testing.T) {
 	t.Helper()
-	_ = syscall.Kill(-w.pid, syscall.SIGSTOP)
+	w.signal(syscall.SIGSTOP)
 	missing := w.queue.missing(t)
-	_ = syscall.Kill(-w.pid, syscall.SIGCONT)
+	w.signal(syscall.SIGCONT)
 	for began := time.Now(); len(missing) > 0; time.Sleep(5 * time.Millisecond) {
 		if missing = w.queue.notRun(missing); len(missing) > 0 && time.Since(began) > time.Minute {
 			t.Errorf("%s: %d jobs are lost, such as %q", w.queue.id, len(missing), missing[:min(len(missing), 5)])

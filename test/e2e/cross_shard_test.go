@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/katakv/katakv/client"
@@ -19,7 +20,10 @@ func always(commands ...[]any) func(*rand.Rand) [][]any {
 	return func(*rand.Rand) [][]any { return commands }
 }
 
-func pushJob(rng *rand.Rand) [][]any { return [][]any{{"RPUSH", "a", fmt.Sprint(rng.Uint64())}} }
+// lastJob numbers the jobs. Random names would repeat, because every run of a workload has the same seeds.
+var lastJob atomic.Int64
+
+func pushJob(*rand.Rand) [][]any { return [][]any{{"RPUSH", "a", lastJob.Add(1)}} }
 
 func pushJobAtomically(rng *rand.Rand) [][]any {
 	return [][]any{{"MULTI"}, pushJob(rng)[0], {"INCR", "pushed"}, {"EXEC"}}
