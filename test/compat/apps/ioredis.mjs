@@ -9,7 +9,7 @@ const options = { protocol, connectionName: name, ...(ca && { tls: { ca: readFil
 const client = cluster
   ? new Cluster(nodes.map((node) => `redis://${node}`), { scaleReads: replicas ? "slave" : "master", enableAutoPipelining: true, redisOptions: options })
   : sentinels
-    ? new Redis({ sentinels, name: "mymaster", ...(setup.detectHangs && { failoverDetector: true, sentinelCommandTimeout: 2000 }) })
+    ? new Redis({ sentinels, name: "mymaster", ...(setup.detectHangs && { socketTimeout: 15000, sentinelCommandTimeout: 2000 }) })
     : new Redis(`redis://${nodes[0]}/${database}`, options);
 
 await serve({

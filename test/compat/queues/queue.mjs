@@ -3,7 +3,7 @@ import { writeSync } from "node:fs";
 
 export const { host, port, database, queue: name, inFlight, sentinels, detectHangs } = JSON.parse(process.argv[2]);
 export const connection = sentinels
-  ? { sentinels, name: "mymaster", db: database, ...(detectHangs && { failoverDetector: true, sentinelCommandTimeout: 2000 }) }
+  ? { sentinels, name: "mymaster", db: database, ...(detectHangs && { socketTimeout: 15000, sentinelCommandTimeout: 2000 }) }
   : { host, port, db: database };
 
 let lines = "";
