@@ -24,10 +24,15 @@ func TestQueues(t *testing.T) {
 			continue
 		}
 		q := newQueue(t, &libraries[i], to.plain[0], 0, waiting)
-		runTogether(t, []*queue{q}, inFlight, jobs, func() {})
+		w := q.start(t, inFlight)
+		if !w.await(jobs, stallTimeout) {
+			t.Errorf("%s makes no progress", q.id)
+		}
+		w.checkNothingLost(t)
 		if problems := q.takeProblems(); problems != "" {
 			t.Errorf("%s:\n%s", q.id, problems)
 		}
+		w.stop() // not judged: Celery's shutdown can stall and repeat jobs, also with Redis
 		queues = append(queues, q)
 	}
 	checkKill(t, to, queues, inFlight, jobs)

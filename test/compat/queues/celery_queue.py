@@ -1,9 +1,6 @@
 """Celery: one worker with a prefork pool of inFlight processes."""
 
-import signal
-
-from celery import Celery, signals
-from celery.worker import state
+from celery import Celery
 
 from harness import add_one, report, setup, url
 
@@ -18,12 +15,6 @@ if setup["sentinels"]:
 def send(self, to):
     report("done", self.request.id)
     add_one(lambda: send.delay(to))
-
-
-@signals.worker_ready.connect
-def stop_between_events(**_):
-    """Celery's own handler raises an exception wherever SIGTERM interrupts the worker, also halfway through a task's dispatch."""
-    signal.signal(signal.SIGTERM, lambda *_: setattr(state, "should_stop", 0))
 
 
 if setup["inFlight"] == 0:
