@@ -130,6 +130,9 @@ const (
 
 // mayReadMuch reports whether a leader may need long for the reads of a group, or has said so.
 func (g *group) mayReadMuch() bool {
+	if first := &g.request.Operations[0]; first.HoldsWrites() || first.ResumesWrites() {
+		return false // waiting for a lost answer would delay the next restore point
+	}
 	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) && !op.AsksLeader() }
 	return g.leaderBusy || replica.Long(g.request.Operations) || slices.ContainsFunc(g.request.Operations, slow)
 }
