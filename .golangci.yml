@@ -72,7 +72,7 @@ linters:
       - path: _test\.go$
         linters: [funlen, forbidigo]
       # The owners of real clocks. Real faults take real time.
-      - path: ^(internal/base/clock|internal/testbed/failover|internal/testbed/localcluster|internal/base/require|internal/testbed/faultnet|internal/testbed/faultfs|internal/testbed/powercut|cmd|client|test|bench)/
+      - path: ^(internal/base/clock|internal/lab/failover|internal/lab/localcluster|internal/base/require|internal/lab/faultnet|internal/lab/faultfs|internal/lab/powercut|cmd|client|test|bench)/
         linters: [forbidigo]
         text: clocks are read
 

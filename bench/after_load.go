@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 // worstSeconds is the length of the worst interval that is reported.

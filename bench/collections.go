@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 // Options of a comparison.

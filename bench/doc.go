@@ -9,7 +9,7 @@
 //   - Redis that syncs every second, and a Valkey like the first Redis, if there is one.
 //   - After these, if there is one, etcd, and KataKV beside it, each loaded by its own Go client.
 //
-// internal/testbed/bench loads the others over cluster-aware connections. Rounds alternate, because machines drift: figures
+// internal/lab/bench loads the others over cluster-aware connections. Rounds alternate, because machines drift: figures
 // of one round belong together, and what counts is the ratio within a round.
 //
 // Everything lives in one temporary directory and on ports that the kernel chose, listens on loopback only, and is

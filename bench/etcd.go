@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 const (

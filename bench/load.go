@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 )
 
 // serveAddresses are the default ports of 'katakv serve'.

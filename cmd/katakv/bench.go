@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/testbed/bench"
+	"github.com/katakv/katakv/internal/lab/bench"
 )
 
 type benchFlags struct {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/internal/testbed/chaos"
+	"github.com/katakv/katakv/internal/lab/chaos"
 )
 
 type chaosFlags struct {

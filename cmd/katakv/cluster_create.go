@@ -13,9 +13,9 @@ import (
 
 	"github.com/katakv/katakv"
 	users "github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 )
 
 // createTimeout bounds the creation of a cluster, for which each node writes a few small files.

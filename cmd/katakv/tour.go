@@ -10,7 +10,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/testbed/tour"
+	"github.com/katakv/katakv/internal/lab/tour"
 )
 
 type tourFlags struct {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // readyLine is the one line of `katakv up --json`. Scripts rely on its form.

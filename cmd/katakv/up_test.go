@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 )
 
 // TestPortsOfUp has the default ports for people, who may be given others, and free ones for scripts.

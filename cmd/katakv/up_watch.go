@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 const (

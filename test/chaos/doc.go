@@ -1,6 +1,6 @@
-// Package chaos holds tests that hurt the real binary's nodes under load, by package internal/testbed/chaos: a few scenarios
+// Package chaos holds tests that hurt the real binary's nodes under load, by package internal/lab/chaos: a few scenarios
 // of half a minute in a plain run, all of them at two minutes each when figures are measured. That the judge sees
-// violations is tested beside it, in internal/testbed/chaos, and here with a store written by others: Redis.
+// violations is tested beside it, in internal/lab/chaos, and here with a store written by others: Redis.
 //
 // # Concurrency
 //

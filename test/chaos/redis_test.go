@@ -15,8 +15,8 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/chaos"
-	"github.com/katakv/katakv/internal/testbed/powercut"
+	"github.com/katakv/katakv/internal/lab/chaos"
+	"github.com/katakv/katakv/internal/lab/powercut"
 )
 
 const (

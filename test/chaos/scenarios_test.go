@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/chaos"
+	"github.com/katakv/katakv/internal/lab/chaos"
 )
 
 // sample is what a plain run takes: processes, network, disks. Each line names a scenario, and one in its place for

@@ -20,8 +20,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

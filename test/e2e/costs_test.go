@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/bench"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/bench"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/testbed/manual"
 	"github.com/katakv/katakv/test/harness"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

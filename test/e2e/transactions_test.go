@@ -10,7 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

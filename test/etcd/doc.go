@@ -6,7 +6,7 @@
 //
 // Both are three processes on loopback that sync every write, with the settings that a user gets who chooses none: etcd
 // sends a heartbeat each 100 ms and elects after 1,000 ms without; KataKV's nodes are started as `katakv up` starts them.
-// The writers are those of internal/testbed/failover, each with a connection of its own to a node that survives.
+// The writers are those of internal/lab/failover, each with a connection of its own to a node that survives.
 //
 // To be fair to etcd:
 //

@@ -20,7 +20,7 @@ import (
 
 	"github.com/katakv/katakv/bench"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/failover"
+	"github.com/katakv/katakv/internal/lab/failover"
 )
 
 // etcdStore is etcd. It has one group.

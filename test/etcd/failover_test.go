@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/failover"
+	"github.com/katakv/katakv/internal/lab/failover"
 )
 
 const (

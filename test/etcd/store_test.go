@@ -3,7 +3,7 @@ package etcd
 import (
 	"testing"
 
-	"github.com/katakv/katakv/internal/testbed/failover"
+	"github.com/katakv/katakv/internal/lab/failover"
 )
 
 // writerCount is how many clients write, each its own key.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

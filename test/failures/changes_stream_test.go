@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // followStream reads the stream "changes" as a consumer of a group, from one node until the connection breaks or stop is

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

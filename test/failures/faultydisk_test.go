@@ -10,9 +10,9 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/faultfs"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
-	"github.com/katakv/katakv/internal/testbed/powercut"
+	"github.com/katakv/katakv/internal/lab/faultfs"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/bench"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/bench"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/archive"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // Change runs a command that changes the cluster, through node 1.

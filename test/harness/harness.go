@@ -13,7 +13,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // Patience bounds every wait: far longer than anything takes on a busy machine.

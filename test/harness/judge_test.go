@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/testbed/check"
+	"github.com/katakv/katakv/internal/lab/check"
 )
 
 // TestWritersAreJudged has each attempt come to its end in some way, and then finds a value.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // linkHost is a loopback address on which no node listens.

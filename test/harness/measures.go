@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // Sized returns full where a measurement runs at its full size, and otherwise the sample.

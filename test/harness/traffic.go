@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/testbed/bench"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/bench"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // trafficClients keep a small machine busy, one request at a time each.

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/testbed/check"
-	"github.com/katakv/katakv/internal/testbed/failover"
+	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/failover"
 )
 
 // writerCount is so many that each shard has several.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/internal/testbed/manual"
-	"github.com/katakv/katakv/internal/testbed/powercut"
 )
 
 // pageTimeout bounds a page, or the README with its sequel: clusters start in it, and programs are built.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/localcluster"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 

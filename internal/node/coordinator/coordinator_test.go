@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/testbed/check"
+	"github.com/katakv/katakv/internal/lab/check"
 )
 
 // TestTransactions runs clients against slots while messages get lost and nodes crash. Their transactions must take

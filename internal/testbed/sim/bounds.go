@@ -3,8 +3,8 @@ package sim
 import (
 	"errors"
 
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/raft/core"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // bounds are the memory limits of nodes.

@@ -8,9 +8,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // drawLevel draws the consistency of a client's reads. A client with a session keeps it for the whole run, whatever

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // Cluster is a simulated cluster.

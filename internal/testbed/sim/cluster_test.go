@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 

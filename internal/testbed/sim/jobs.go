@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // jobs are clients that put jobs into queues, and workers that wait for them, like libraries for background jobs.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // leaderboard is a sorted set of players. Several clients raise scores by one at a time while others read all scores.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // ledger has accounts, between which several clients transfer money, and lists, to which they append. They do so by

@@ -2,8 +2,8 @@ package sim
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // sendPipeline sends reads, appends and scripts on the lists without waiting in between. They must keep their order.

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // records are the records of registers that a client saw last. It overwrites them on condition that they are unchanged.

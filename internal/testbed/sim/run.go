@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/check"
+	"github.com/katakv/katakv/internal/lab/check"
 )
 
 // Time limits of the liveness phase, which begins when the faults end.

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // replicaSplitOff follows a new replica that a split has created.

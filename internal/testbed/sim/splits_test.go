@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/stream"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // streams are clients of one stream: producers add entries, readers read on from the last id that they have seen, and

@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // check reads the whole stream and its groups, and checks the history.

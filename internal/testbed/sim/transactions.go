@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 // asRecords in the Delta of an MGET makes it a transaction that reads records, whose revisions can be watched.

@@ -6,10 +6,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/kv"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
 func positionOf(meta *kv.Meta) check.Position {

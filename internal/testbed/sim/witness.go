@@ -9,16 +9,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
-	"github.com/katakv/katakv/internal/testbed/check"
 )
 
-// witness follows every effect of every node and passes it to the checkers of internal/testbed/check. It sees the
+// witness follows every effect of every node and passes it to the checkers of internal/lab/check. It sees the
 // inputs and outputs of the cores, and of their internal state only what they report in their status.
 type witness struct {
 	cluster *Cluster

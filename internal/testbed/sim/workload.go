@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/testbed/check"
+	"github.com/katakv/katakv/internal/lab/check"
 )
 
 // Workload configures what the clients do.

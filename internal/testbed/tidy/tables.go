@@ -18,6 +18,7 @@ var Layers = []string{
 	"internal/ops",
 	"internal/node",
 	"internal/api",
+	"internal/lab",
 	"internal/testbed",
 	"bench",
 	"cmd",
@@ -130,19 +131,20 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
-	"internal/testbed/bench": {Goroutines: true},
-	"internal/testbed/chaos": {Goroutines: true},
+	"internal/lab/bench": {Goroutines: true},
+	"internal/lab/chaos": {Goroutines: true},
 	// Linearizable can search groups in parallel
-	"internal/testbed/check":        {Goroutines: true},
-	"internal/testbed/crashfs":      {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
-	"internal/testbed/failover":     {Goroutines: true},
-	"internal/testbed/faultfs":      {Goroutines: true},
-	"internal/testbed/faultnet":     {Goroutines: true},
-	"internal/testbed/localcluster": {Goroutines: true},
-	"internal/testbed/manual":       {TestHelp: true},
-	"internal/testbed/sim":          {OnlyFrom: []string{"cmd/katasim"}},
-	"internal/testbed/tidy":         {TestHelp: true},
-	"internal/testbed/tour":         {Goroutines: true},
+	"internal/lab/check":        {Goroutines: true},
+	"internal/lab/failover":     {Goroutines: true},
+	"internal/lab/faultfs":      {Goroutines: true},
+	"internal/lab/faultnet":     {Goroutines: true},
+	"internal/lab/localcluster": {Goroutines: true},
+	"internal/lab/tour":         {Goroutines: true},
+
+	"internal/testbed/crashfs": {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
+	"internal/testbed/manual":  {TestHelp: true},
+	"internal/testbed/sim":     {OnlyFrom: []string{"cmd/katasim"}},
+	"internal/testbed/tidy":    {TestHelp: true},
 
 	"cmd/katakv":  {Goroutines: true},
 	"cmd/katasim": {Goroutines: true},
@@ -177,9 +179,9 @@ var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
 	"internal/base/secure",
 	"internal/store/engine/pebble", "internal/store/datadir",
-	"internal/testbed/localcluster", "internal/testbed/chaos", "internal/base/require", "internal/testbed/tidy",
+	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual",
-	"internal/testbed/faultnet", "internal/testbed/faultfs", "internal/testbed/powercut",
+	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
 }
 
 // kernelOwners make system calls, but use no processes or files. The clock reads CLOCK_BOOTTIME, the admin interface
@@ -220,22 +222,22 @@ var Owners = []Owner{
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
 	{"github.com/minio/minio-go", []string{"internal/ops/archive"}},
 	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
-	{"github.com/anishathalye/porcupine", []string{"internal/testbed/check"}},
-	{"github.com/hanwen/go-fuse", []string{"internal/testbed/faultfs"}},
+	{"github.com/anishathalye/porcupine", []string{"internal/lab/check"}},
+	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
 	{"github.com/zeebo/xxh3", []string{"internal/store/command", "internal/store/kv"}},
 
 	// localcluster asks its processes whether they are ready. cmd/katakv opens the listeners, and node passes one
 	// on. importer follows a Redis as its replicas do.
 	{"net", []string{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
-		"internal/api/admin", "client", "internal/testbed/localcluster", "internal/node", "cmd/katakv",
+		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
 		"internal/ops/archive",  // watches the requests of the S3 client
 		"internal/ops/importer", // reads a cluster's feed of changes
-		"internal/testbed/localcluster", "internal/ops/standby/link",
+		"internal/lab/localcluster", "internal/ops/standby/link",
 	}},
 	// disk uses a file to wait for the kernel's writes in Go's poller.
 	{"os", append([]string{"internal/store/disk"}, osOwners...)},

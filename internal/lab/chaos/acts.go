@@ -1,0 +1,177 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+)
+
+// askTimeout limits one request to a node that may have a fault.
+const askTimeout = time.Second
+
+// kill ends a node's process at once. It does nothing if the node is not running.
+func (st *environment) kill(n *localcluster.Node) error {
+	return st.endProcess(n, FaultKill, n.Kill)
+}
+
+// terminate asks a node's process to stop, and waits until it has.
+func (st *environment) terminate(n *localcluster.Node) error {
+	return st.endProcess(n, FaultTerminate, n.Terminate)
+}
+
+func (st *environment) endProcess(n *localcluster.Node, kind FaultKind, act func() error) error {
+	if !n.Running() {
+		return nil
+	}
+	end := st.faults.begin(kind, n.ID, "node %d", n.ID)
+	st.change(n.ID, func(c *condition) { c.endFault = end })
+	return unlessEnded(n, act())
+}
+
+// unlessEnded drops the error of an action on a process that has ended meanwhile: processEnded handles that.
+func unlessEnded(n *localcluster.Node, err error) error {
+	if err != nil && n.Running() {
+		return err
+	}
+	return nil
+}
+
+// start starts a node that is down and can start again. It restores the power of the node's disk first.
+func (st *environment) start(n *localcluster.Node) error {
+	if n.Running() || st.lost(n.ID) {
+		return nil
+	}
+	var dark bool
+	st.change(n.ID, func(c *condition) { dark = c.noPower })
+	if dark {
+		if err := st.disks[n.ID-1].Restore(); err != nil {
+			return fmt.Errorf("give node %d its disk back: %w", n.ID, err)
+		}
+	}
+	var end func()
+	st.change(n.ID, func(c *condition) {
+		end = c.endFault
+		*c = condition{}
+	})
+	if end != nil {
+		end()
+	}
+	return n.Start()
+}
+
+// cutPower kills a node's process and cuts the power of its disk at the same moment. The kill begins first: the kernel
+// may report success for a sync that the cut interrupts, and the process must not live to use that result.
+func (st *environment) cutPower(n *localcluster.Node) error {
+	var dark bool
+	end := st.faults.begin(FaultPowerCut, n.ID, "node %d", n.ID)
+	st.change(n.ID, func(c *condition) {
+		dark = c.noPower
+		c.mayStop, c.noPower = true, true
+		if c.endFault == nil {
+			c.endFault = end
+		}
+	})
+	if dark {
+		return nil
+	}
+	if err := unlessEnded(n, n.BeginKill()); err != nil {
+		return err
+	}
+	if err := st.disks[n.ID-1].Cut(); err != nil {
+		return fmt.Errorf("cut the power of node %d: %w", n.ID, err)
+	}
+	return unlessEnded(n, n.Kill())
+}
+
+// pause suspends a node until resume is called.
+func (st *environment) pause(n *localcluster.Node) (resume func() error, err error) {
+	if err := unlessEnded(n, n.Pause()); err != nil {
+		return nil, err
+	}
+	end := st.faults.begin(FaultPause, n.ID, "node %d", n.ID)
+	return func() error {
+		end()
+		return unlessEnded(n, n.Resume())
+	}, nil
+}
+
+// inParallel calls act for all nodes in parallel.
+func inParallel(nodes []*localcluster.Node, act func(n *localcluster.Node) error) error {
+	errs := make([]error, len(nodes))
+	var group sync.WaitGroup
+	for i, n := range nodes {
+		group.Go(func() { errs[i] = act(n) })
+	}
+	group.Wait()
+	return errors.Join(errs...)
+}
+
+// view returns the cluster as some running node sees it, but not the node except, unless that is zero.
+func (st *environment) view(ctx context.Context, except int) (*adminapi.ClusterView, error) {
+	last := errors.New("no node runs")
+	for _, n := range st.cluster.Nodes {
+		if n.ID == except || !n.Running() {
+			continue
+		}
+		ask, cancel := context.WithTimeout(ctx, askTimeout)
+		v := &adminapi.ClusterView{}
+		err := adminapi.Fetch(ask, n.HTTP, "/v1/cluster", v)
+		cancel()
+		if err == nil {
+			return v, nil
+		}
+		last = err
+	}
+	return nil, last
+}
+
+// leader returns the leader of a shard as a node other than except knows it, nil if it knows none.
+func (st *environment) leader(ctx context.Context, shard katakv.ShardID, except int) *localcluster.Node {
+	v, err := st.view(ctx, except)
+	if err != nil {
+		return nil
+	}
+	for _, row := range v.Shards {
+		if row.ID != shard {
+			continue
+		}
+		for _, n := range st.cluster.Nodes {
+			if katakv.NodeID(n.ID) == row.Leader && n.Running() {
+				return n
+			}
+		}
+	}
+	return nil
+}
+
+// shards returns the shards that hold data.
+func (st *environment) shards(ctx context.Context) ([]shardSlots, error) {
+	v, err := st.view(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	var shards []shardSlots
+	for _, row := range v.Shards {
+		if row.Slots != nil {
+			shards = append(shards, shardSlots{id: row.ID, slots: *row.Slots})
+		}
+	}
+	return shards, nil
+}
+
+// running returns the nodes whose processes are running.
+func (st *environment) running() []*localcluster.Node {
+	var nodes []*localcluster.Node
+	for _, n := range st.cluster.Nodes {
+		if n.Running() {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,194 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/lab/check"
+)
+
+// call is one operation with its result.
+type call struct {
+	op    check.Operation
+	id    string // the request id of a write that may be sent again
+	words []any  // a command that is sent instead of op
+	value client.Value
+	err   error
+}
+
+// connection is how a client reaches the nodes. It belongs to one goroutine.
+type connection interface {
+	// exchange sends the calls as one pipeline and records times and replies. It returns false if no node accepted a
+	// connection; then no call was sent.
+	exchange(ctx context.Context, calls []*call) bool
+	// leave closes the connection, so that the next exchange uses another node, if there is one.
+	leave()
+	close()
+}
+
+// maxRefusals is the number of consecutive refusals after which a client tries another node, as an impatient one would.
+const maxRefusals = 3
+
+// plainConnection uses the plain port of one node at a time, and switches to the next node after errors.
+type plainConnection struct {
+	addrs    []string
+	turn     int
+	options  client.Options
+	tally    *tally
+	conn     *client.Conn
+	refusals int
+}
+
+func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
+	if d.conn == nil {
+		conn, err := client.Dial(ctx, d.addrs[d.turn%len(d.addrs)], d.options)
+		if err != nil {
+			d.tally.countError(err)
+			d.turn++
+			return false
+		}
+		d.conn = conn
+	}
+	pipeline(ctx, d.conn, calls)
+	if calls[len(calls)-1].err == nil {
+		d.refusals = 0
+	} else if d.refusals++; d.refusals == maxRefusals || d.conn.Err() != nil {
+		d.leave()
+	}
+	return true
+}
+
+func (d *plainConnection) leave() {
+	d.close()
+	d.turn++
+}
+
+func (d *plainConnection) close() {
+	if d.conn != nil {
+		_ = d.conn.Close()
+	}
+	d.conn, d.refusals = nil, 0
+}
+
+// pipeline sends all calls at once and receives their replies.
+func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
+	now := clock.Monotonic()
+	var failed error
+	for _, c := range calls {
+		c.op.Call, c.value, c.err = now, client.Value{}, nil
+		if err := conn.Send(c.arguments()...); err != nil {
+			failed = err
+		}
+	}
+	if failed == nil {
+		failed = conn.Flush(ctx)
+	}
+	for _, c := range calls {
+		if c.err = failed; c.err == nil {
+			c.value, c.err = conn.Receive(ctx)
+			if conn.Err() != nil {
+				failed = c.err
+			}
+		}
+		c.op.Return = clock.Monotonic()
+	}
+}
+
+// clusterConnection uses cluster ports and follows their redirects, with one call at a time.
+type clusterConnection struct {
+	addrs   []string // of all nodes
+	turn    int
+	options client.Options
+	tally   *tally
+	conns   map[string]*client.Conn
+	owners  map[katakv.Slot]string // target of the last redirect for each slot
+}
+
+// maxRedirects bounds how many redirects a call follows.
+const maxRedirects = 4
+
+func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
+	for i, c := range calls {
+		if !d.do(ctx, c) {
+			for _, rest := range calls[i:] {
+				now := clock.Monotonic()
+				rest.op.Call, rest.op.Return, rest.err = now, now, errNotSent
+			}
+			return i > 0
+		}
+	}
+	return true
+}
+
+// errNotSent is the error of a call for which no node accepted a connection.
+var errNotSent = &client.ConnError{Doing: "dial", Unsent: true, Err: errors.New("no node took the connection")}
+
+// do sends one call to the slot's node, and follows redirects.
+func (d *clusterConnection) do(ctx context.Context, c *call) bool {
+	s := slot.Of([]byte(c.op.Keys[0]))
+	for range maxRedirects {
+		addr, known := d.owners[s]
+		if !known {
+			addr = d.addrs[d.turn%len(d.addrs)]
+		}
+		conn, err := d.dial(ctx, addr)
+		if err != nil {
+			d.tally.countError(err)
+			delete(d.owners, s)
+			d.turn++
+			return false
+		}
+		pipeline(ctx, conn, []*call{c})
+		if conn.Err() != nil {
+			delete(d.conns, addr)
+		}
+		if c.err == nil {
+			return true
+		}
+		delete(d.owners, s)
+		var reply *client.ReplyError
+		if !errors.As(c.err, &reply) {
+			d.turn++
+			return true
+		}
+		_, to, moved := reply.Moved()
+		if !moved {
+			d.turn++
+			return true
+		}
+		d.owners[s] = to
+	}
+	return true
+}
+
+func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn, error) {
+	if conn := d.conns[addr]; conn != nil {
+		return conn, nil
+	}
+	conn, err := client.Dial(ctx, addr, d.options)
+	if err == nil {
+		d.conns[addr] = conn
+	}
+	return conn, err
+}
+
+func (d *clusterConnection) leave() {
+	d.close()
+	clear(d.owners)
+	d.turn++
+}
+
+func (d *clusterConnection) close() {
+	for _, conn := range d.conns {
+		_ = conn.Close()
+	}
+	clear(d.conns)
+}
+
+// clientTimeouts are the clients' timeouts for a reply. Some are shorter than that of the server, some longer.
+var clientTimeouts = []time.Duration{1500 * time.Millisecond, 4 * time.Second, 8 * time.Second}

@@ -1,0 +1,98 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/katakv/katakv/internal/lab/check"
+)
+
+// readFinalState reads every key through every node, adds the reads to e, and compares the replicas.
+func (st *environment) readFinalState(ctx context.Context, e *observations) {
+	keys, ofStreams := keysOf(e.history), keysOfStreams(e.streams)
+	st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
+		read, err := readThrough(ctx, addr, keys, reader)
+		if err != nil {
+			return err
+		}
+		e.history = append(e.history, read...)
+		read, err = readThrough(ctx, addr, ofStreams, reader)
+		if err == nil {
+			e.finals = append(e.finals, read)
+		}
+		for _, s := range e.shared {
+			err = errors.Join(err, s.checkFinal(ctx, addr))
+		}
+		return err
+	})
+	st.faults.logf("%d keys are read through every node", len(keys)+len(ofStreams))
+	for _, s := range e.shared {
+		if b, ok := s.(*bank); ok && b.spread {
+			st.faults.logf("%d transfers between all shards", b.transfers())
+		}
+	}
+	st.awaitEqual(ctx)
+	st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
+		read, err := readConverged(ctx, addr, keysOf(e.relaxed), reader)
+		e.converged = append(e.converged, read...)
+		return err
+	})
+}
+
+// readThroughEach calls read for every node that is not lost. A node that does not answer is a violation.
+func (st *environment) readThroughEach(
+	ctx context.Context, read func(ctx context.Context, addr string, reader int) error,
+) {
+	for _, n := range st.cluster.Nodes {
+		if st.lost(n.ID) {
+			continue
+		}
+		limit, cancel := context.WithTimeout(ctx, finalTimeout)
+		err := read(limit, n.Plain, finalClient+n.ID)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			st.tally.violate("after healing, through node %d: %v", n.ID, err)
+		}
+	}
+}
+
+// keysOf returns the different keys of a history.
+func keysOf(h check.History) []string {
+	seen := map[string]bool{}
+	var keys []string
+	for i := range h {
+		for _, key := range h[i].Keys {
+			if !seen[key] {
+				seen[key] = true
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
+}
+
+// keysOfStreams returns the streams' keys, in their order.
+func keysOfStreams(streams []*stream) []string {
+	var keys []string
+	for _, s := range streams {
+		keys = append(keys, s.key)
+	}
+	return keys
+}
+
+// searchLogs looks for alarms in the logs of the nodes, which have ended.
+func (st *environment) searchLogs() {
+	if st.cluster == nil {
+		return
+	}
+	for _, n := range st.cluster.Nodes {
+		log, err := os.ReadFile(n.Log)
+		if err != nil {
+			continue // the node was never started
+		}
+		if alarm := alarmIn(string(log)); alarm != "" {
+			st.tally.violate("node %d logged an alarm:\n%s", n.ID, alarm)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package chaos
+
+import (
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/lab/check"
+)
+
+// searchTimeout limits the linearizability check of one group of keys.
+const searchTimeout = time.Minute
+
+// observations are the histories that are checked at the end of a run.
+type observations struct {
+	// history has the operations of all clients except the streams, and the final reads.
+	history check.History
+	// relaxed is the part of it from clients that read below LevelStrong. converged are reads at the weakest level
+	// through each node, after all writes had ended.
+	relaxed, converged check.History
+	// streams have histories of their own. finals are the final reads of their keys, one history for each node.
+	streams []*stream
+	finals  []check.History
+	// shared is checked by its final contents. taskSteps is the number of steps of task clients, which check their
+	// replies at once.
+	shared    []sharedData
+	taskSteps int
+}
+
+// checkObservations runs all checkers and records violations.
+func checkObservations(r *Result, e *observations, t *tally) {
+	began := clock.Monotonic()
+	verdict := check.Linearizable(e.history, check.LinearizableOptions{
+		Timeout: searchTimeout,
+		Workers: runtime.NumCPU(),
+	})
+	r.verdict = &verdict
+	r.Checked = verdict.Operations + e.taskSteps
+	if err := verdict.Failed(); err != nil {
+		t.violate("%v", err)
+	}
+	for _, s := range e.streams {
+		r.Checked += len(s.history)
+	}
+	checkStreams(e.streams, e.finals, t)
+	r.Relaxed = checkLevels(e, t)
+	r.Checked += r.Relaxed
+	r.Judging = clock.Monotonic() - began
+}
+
+// checkLevels checks reads below LevelStrong by the promises of their levels, and returns how many there are.
+func checkLevels(e *observations, t *tally) (relaxed int) {
+	final := map[string]string{}
+	for i := range e.history {
+		if op := &e.history[i]; op.Client >= finalClient && op.Reply.Kind == check.Bulk {
+			final[op.Keys[0]] = op.Reply.Bulk
+		}
+	}
+	for _, err := range []error{
+		check.Sessions(e.relaxed), check.Bounded(e.relaxed), check.Revisions(e.relaxed),
+		check.Eventual(e.relaxed, e.converged, final),
+	} {
+		if err != nil {
+			t.violate("reads at a level: %v", err)
+		}
+	}
+	for i := range e.relaxed {
+		if e.relaxed[i].Served.Level != katakv.LevelStrong {
+			relaxed++
+		}
+	}
+	return relaxed
+}
+
+// alarms are the beginnings of log lines by which a process reports a failure of its own.
+var alarms = []string{"panic:", "BUG:", "fatal error:", "DATA RACE"}
+
+// alarmIn returns the first line of a log that begins with an alarm, and a few lines after it.
+func alarmIn(log string) string {
+	lines := strings.Split(log, "\n")
+	for i, line := range lines {
+		for _, alarm := range alarms {
+			if strings.HasPrefix(line, alarm) {
+				return strings.Join(lines[i:min(i+12, len(lines))], "\n")
+			}
+		}
+	}
+	return ""
+}
+
+// checkStreams compares the final values of the streams' keys, as read through each node, with the replies to the
+// writes.
+func checkStreams(streams []*stream, finals []check.History, t *tally) {
+	var written check.History
+	for _, s := range streams {
+		written = append(written, s.history...)
+	}
+	for _, read := range finals {
+		held := map[string]string{}
+		for _, s := range streams {
+			held[s.key] = ""
+		}
+		for _, op := range read {
+			held[op.Keys[0]] = op.Reply.Bulk
+		}
+		if err := check.ExactlyOnce(written, held); err != nil {
+			t.violate("what clients wrote one by one: %v", err)
+		}
+		written = append(written, read...)
+	}
+	if err := check.Growth(written); err != nil {
+		t.violate("what clients wrote one by one: %v", err)
+	}
+}

@@ -1,0 +1,149 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/lab/check"
+)
+
+const (
+	// streamsPerKind is the number of counters, and that of logs of appends.
+	streamsPerKind = 4
+
+	// streamPause is the mean time between two writes of a stream. It keeps the key small, which lives as long as the
+	// run.
+	streamPause = 60 * time.Millisecond
+
+	// streamTokenBytes is the length of the token that an APPEND adds: a number and a semicolon.
+	streamTokenBytes = 8
+)
+
+// stream is a client that alone writes one key for the whole run: a counter that it increments, or a log to which it
+// appends tokens. At the end each acknowledged write must be there once, and no refused one.
+type stream struct {
+	key        string
+	kind       check.Kind // IncrBy or Append
+	connection connection
+	rng        *rand.Rand
+	history    check.History // used by the stream's goroutine while it runs
+}
+
+// newStreams returns the streams: counters and logs in turn, half of each with request ids.
+func newStreams(c *workloadConfig, plain []string) []*stream {
+	var streams []*stream
+	for i := range 2 * streamsPerKind {
+		kind, name := check.IncrBy, "counter"
+		if i%2 == 1 {
+			kind, name = check.Append, "log"
+		}
+		shard := c.shards[i%len(c.shards)]
+		s := &stream{
+			key: shard.slots.Key(fmt.Sprintf("%s:%d", name, i)), kind: kind,
+			connection: &plainConnection{
+				addrs: plain, turn: i, options: client.Options{Timeout: clientTimeouts[1]},
+				tally: c.tally,
+			},
+			rng: rand.New(rand.NewPCG(c.seed, 1<<32+uint64(i))),
+		}
+		if i/2%2 == 1 && !c.otherStore { // half of each kind
+			s.connection = &retryConnection{
+				connection: s.connection, name: fmt.Sprintf("stream-%d", i), rng: s.rng,
+				tally: c.tally,
+			}
+		}
+		streams = append(streams, s)
+	}
+	return streams
+}
+
+// run writes until the workload stops.
+func (s *stream) run(w *workload) {
+	ctx := context.Background() // as in worker.run
+	defer s.connection.close()
+	for number := 1; w.wait(time.Duration(s.rng.Int64N(int64(2 * streamPause)))); {
+		op := operation(s.kind, []string{s.key}, fmt.Sprintf("%0*d;", streamTokenBytes-1, number))
+		if s.kind == check.IncrBy {
+			op = add([]string{s.key}, 1)
+		}
+		op.Client = streamClient
+		c := &call{op: op}
+		if !s.connection.exchange(ctx, []*call{c}) {
+			if !w.wait(retryPause) {
+				return
+			}
+			continue
+		}
+		settle(c, w.tally)
+		s.history = append(s.history, c.op)
+		number++
+	}
+}
+
+// Client numbers in histories, besides those of the workers.
+const (
+	streamClient = 1_000
+	finalClient  = 2_000
+)
+
+// readThrough reads keys through one node's plain port, until all have been read or ctx ends. It returns the reads in
+// the order of the keys.
+func readThrough(ctx context.Context, addr string, keys []string, clientNumber int) (check.History, error) {
+	return readAll(ctx, &plainConnection{addrs: []string{addr}, tally: newTally()}, keys, clientNumber)
+}
+
+// readConverged is readThrough at the weakest level: replicas answer from their own state.
+func readConverged(ctx context.Context, addr string, keys []string, clientNumber int) (check.History, error) {
+	return readAll(ctx, &levelConnection{
+		plainConnection: plainConnection{addrs: []string{addr}, tally: newTally()},
+		level:           katakv.Consistency{Level: katakv.LevelEventual},
+		rng:             rand.New(rand.NewPCG(0, uint64(clientNumber))),
+	}, keys, clientNumber)
+}
+
+// readAll is readThrough with any connection, which it closes.
+func readAll(ctx context.Context, d connection, keys []string, clientNumber int) (check.History, error) {
+	const depth = 64
+	defer d.close()
+	t := newTally()
+	var read check.History
+	for len(keys) > 0 {
+		part := keys[:min(depth, len(keys))]
+		calls := make([]*call, len(part))
+		for i, key := range part {
+			calls[i] = &call{op: operation(check.Get, []string{key})}
+			calls[i].op.Client = clientNumber
+		}
+		sent := d.exchange(ctx, calls)
+		var failed error
+		for _, c := range calls {
+			if failed = c.err; !sent || failed != nil {
+				break
+			}
+			settle(c, t)
+			read = append(read, c.op)
+			keys = keys[1:]
+		}
+		if sent && failed == nil {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return read, fmt.Errorf("read %s: %w", keys[0], firstError(failed, ctx.Err()))
+		case <-clock.After(retryPause):
+		}
+	}
+	return read, nil
+}
+
+func firstError(err, otherwise error) error {
+	if err != nil {
+		return err
+	}
+	return otherwise
+}
