@@ -135,6 +135,12 @@ func repeated(n int, name string, rest ...any) func(*rand.Rand) [][]any {
 	}
 }
 
+// dialPatiently connects to a plain port without the default timeout, which would assert the speed of commands on large collections.
+func dialPatiently(t *testing.T, n *localcluster.Node) *client.Conn {
+	t.Helper()
+	return harness.DialWith(t, n.Plain, client.Options{Timeout: 2 * harness.Patience})
+}
+
 // sendAll sends commands as one pipeline.
 func sendAll(ctx context.Context, conn *client.Conn, commands [][]any) error {
 	for _, command := range commands {
@@ -171,7 +177,7 @@ func (w *workload) run(t *testing.T, c *localcluster.Cluster, enough func([]int6
 	var failure atomic.Pointer[error]
 	for r, role := range w.roles {
 		for i := range role.clients {
-			conn, rng := harness.Dial(t, c.Nodes[i%len(c.Nodes)].Plain), rand.New(rand.NewPCG(uint64(r), uint64(i)))
+			conn, rng := dialPatiently(t, c.Nodes[i%len(c.Nodes)]), rand.New(rand.NewPCG(uint64(r), uint64(i)))
 			clients.Go(func() {
 				defer conn.Close()
 				for failure.Load() == nil && !enough(completed()) {

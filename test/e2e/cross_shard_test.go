@@ -70,7 +70,7 @@ func fillCollection(t *testing.T, conn *client.Conn, name, key string, n int) {
 // TestCrossShardCommands uses five nodes, so that each has replicas of only some keys.
 func TestCrossShardCommands(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{Nodes: 5, Shards: 10})
-	conn := harness.Dial(t, c.Nodes[0].Plain)
+	conn := dialPatiently(t, c.Nodes[0])
 	t.Run("undeclared keys", func(t *testing.T) { testUndeclaredKeys(t, conn) })
 
 	elements := harness.Sized(200_000, 1_000_000)

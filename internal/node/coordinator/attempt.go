@@ -290,6 +290,8 @@ const (
 	// repetition comes at once: it goes before those that have not been repeated.
 	pauseStep = 10 * time.Millisecond
 	maxPause  = 200 * time.Millisecond
+	// maxExtensions lets a transaction in a healthy cluster wait about as long as any write does for a slow disk.
+	maxExtensions = 2
 )
 
 // repeat begins another attempt, after a pause.
@@ -301,6 +303,9 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
 	c.figures.Repeated++
+	if c.Healthy && t.repeatAt >= t.RepeatUntil && t.extensions < maxExtensions && c.renew(t) {
+		t.extensions++
+	}
 	switch {
 	case t.repeatAt >= t.RepeatUntil:
 		c.fail(t, errContended)

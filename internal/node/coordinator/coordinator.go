@@ -42,6 +42,8 @@ type Transaction struct {
 	// since is when the deadlines were set, and contended is set once the transaction has waited for another.
 	since     time.Duration
 	contended bool
+	// extensions counts how often the deadlines were restarted because an attempt was slow.
+	extensions int
 	// repeatAt is when the next attempt begins.
 	repeatAt time.Duration
 	// doubtful is set once an earlier attempt may have taken effect. From then on no error may say that nothing has.
@@ -91,6 +93,8 @@ type Figures struct {
 type Coordinator struct {
 	// CountsWriters makes parts carry [command.Part.Writers].
 	CountsWriters bool
+	// Healthy is set while no node is suspected or overloaded. Slow attempts are then repeated after RepeatUntil too.
+	Healthy bool
 
 	homeOf func(katakv.Slot) katakv.Slot
 

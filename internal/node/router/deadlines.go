@@ -10,7 +10,8 @@ import (
 )
 
 // A client whose write times out sends it again. So a write without a request id must not take effect after that: it is
-// either proposed soon, or its client learns in time that it never will be.
+// either proposed soon, or its client learns in time that it never will be. It gets more time only while its client is
+// known to be waiting.
 
 // defaultProposeTimeout is how long such a write waits for a leader to propose it by default. The default timeouts of
 // clients are 2 s for Jedis, 3 s for go-redis, and a minute for Lettuce; redis-py and ioredis have none. Another leader
@@ -49,6 +50,25 @@ func (r *Router) renewDeadlines(g *group) {
 	g.postponeDeadlines(r.now + r.timeout - g.deadline)
 	at := slices.Index(r.active, g)
 	r.active = append(slices.Delete(r.active, at, at+1), g)
+}
+
+// graceTime is how long a write may still be proposed after its client was last seen connected. The first extension
+// ends before Jedis times out.
+const graceTime = 400 * time.Millisecond
+
+// healthy reports whether no node is suspected, and this one is below the overload limit.
+func (r *Router) healthy() bool { return len(r.suspects) == 0 && r.excess.clients <= fewClients }
+
+// grantGrace extends the time in which an overdue write may be proposed, and reports whether it did. In a healthy
+// cluster the write has waited for a locked key or a busy leader, and most applications do not retry an error. All
+// extensions end before the request timeout, which would leave the outcome unknown.
+func (r *Router) grantGrace(g *group) bool {
+	extra := max(r.now-g.sendBy, 0) + graceTime
+	if !r.healthy() || g.doubtful || g.waits || g.batch.Client == nil || g.sendBy+extra > g.deadline-graceTime {
+		return false
+	}
+	g.sendBy, g.request.Until = g.sendBy+extra, g.request.Until+extra
+	return true
 }
 
 func (g *group) postponeDeadlines(by time.Duration) {

@@ -289,3 +289,28 @@ func TestWritesThatWaitedThroughAStandstill(t *testing.T) {
 		t.Error("after it: want the write of the client that is still there, and no other")
 	}
 }
+
+// A lock holder on a slow disk delays the writes behind it. They wait as long as their clients do, and never until their outcome is unknown.
+func TestOverdueWritesAreSentAgain(t *testing.T) {
+	for name, tt := range map[string]struct{ gone, suspected, again bool }{
+		"healthy": {again: true}, "the client has gone": {gone: true}, "a node is suspected": {suspected: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const received = 100 * time.Second
+			h, c := newHarness(t), &client{}
+			began, b := h.now, &router.Batch{Calls: []router.Call{{Operation: set(h.key(1, 0))}}, Client: c, Received: received}
+			h.router.Start(h.now, b)
+			if c.gone = tt.gone; tt.suspected {
+				h.router.Suspect(2)
+			}
+			for fx := h.router.Effects(); len(fx.Submit) == 1; fx = h.router.Effects() {
+				h.tick(began + fx.Submit[0].Until - received - h.now)
+				h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Err: replica.Overdue(1)}})
+			}
+			wantError(t, b, 0, katakv.CodeClusterDown)
+			if waited := h.now - began; tt.again && waited < timeout-time.Second || !tt.again && waited != router.ProposeTimeout(timeout) {
+				t.Errorf("refused after %v", waited)
+			}
+		})
+	}
+}

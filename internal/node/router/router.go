@@ -446,6 +446,10 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		}
 		r.fail(g, err)
 	default:
+		if replica.IsOverdue(err) && r.grantGrace(g) {
+			r.routeAgain(g)
+			return
+		}
 		r.fail(g, err)
 	}
 }

@@ -163,6 +163,7 @@ func (r *Router) requestAnswered(b *Batch) {
 			r.recordParts(merged.Caller.(*Batch), b)
 		}
 	}
+	r.transactions.coordinator.Healthy = r.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)
 }
 

@@ -24,7 +24,7 @@ const (
 	batchBytes = 1 << 20
 
 	// lateWrite is how long a write of unknown outcome may still take effect, with some time to spare: nodes propose a
-	// write within 1.5 s or never.
+	// write within 1.5 s of last seeing its client connected, or never.
 	lateWrite = 3 * time.Second
 	// lastPause is the longest pause before something is tried again.
 	lastPause = 2 * time.Second

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -10,6 +11,16 @@ import (
 
 // The sender of a write may give it up and send it again, while a proposed write may take effect long after that. So a
 // leader proposes no write that can no longer be answered in time, or that no majority would receive.
+
+const overdueText = " did not get to the write in time; nothing was changed: try again later"
+
+// Overdue returns the refusal of a write that a shard's leader could not propose before [Request.Until].
+func Overdue(shard katakv.ShardID) *katakv.Error {
+	return katakv.Errorf(katakv.CodeClusterDown, "%v%s", shard, overdueText)
+}
+
+// IsOverdue reports whether an error, which may come from another node, was made by [Overdue].
+func IsOverdue(err *katakv.Error) bool { return strings.HasSuffix(err.Message, overdueText) }
 
 // refuseOverdue refuses the queued writes whose deadline for being proposed has passed.
 func (r *Replica) refuseOverdue() {
@@ -22,8 +33,7 @@ func (r *Replica) refuseOverdue() {
 		if over && req.reserved {
 			r.answered = append(r.answered, Completion{Request: req, Err: command.ErrReserved})
 		} else if over {
-			r.answered = append(r.answered, Completion{Request: req, Err: katakv.Errorf(katakv.CodeClusterDown,
-				"%v did not get to the write in time; nothing was changed: try again later", r.shard)})
+			r.answered = append(r.answered, Completion{Request: req, Err: Overdue(r.shard)})
 		}
 		req.reserved = req.reserved && !over
 		return over
