@@ -56,6 +56,7 @@ var contendedWorkloads = []workload{
 }
 
 var uncontendedWorkloads = []workload{
+	{"1 client: 32 MULTIs on 2 of 100 keys", []role{{"pipelines", 1, transferMany}}},
 	{"30 clients: SET", []role{{"SET", 30, repeated(1, "SET", "value")}}},
 	{"30 clients: 16 SETs", []role{{"pipelines", 30, repeated(16, "SET", "value")}}},
 	{"30 clients: GET", []role{{"GET", 30, repeated(1, "GET")}}},
@@ -112,6 +113,13 @@ func incrementHot(rng *rand.Rand) [][]any { return [][]any{{"INCR", hotKey(rng.I
 
 func transferHot(rng *rand.Rand) [][]any {
 	return [][]any{{"MULTI"}, {"DECR", hotKey(rng.IntN(hotKeys))}, {"INCR", hotKey(rng.IntN(hotKeys))}, {"EXEC"}}
+}
+
+func transferMany(rng *rand.Rand) (commands [][]any) {
+	for range 32 {
+		commands = append(commands, transferHot(rng)...)
+	}
+	return commands
 }
 
 func transferHotByScript(rng *rand.Rand) [][]any {

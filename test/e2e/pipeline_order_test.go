@@ -168,3 +168,54 @@ func TestPerShardCommands(t *testing.T) {
 	}
 	harness.WantFailure(t, 2, "multi-key-commands", "set", "multi-key-commands=fast", "--addr", c.Nodes[0].HTTP)
 }
+
+// Pipelined transactions get the same replies as those sent command by command, but share their consensus rounds.
+func TestPipelinedTransactions(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{})
+	conn := dialPatiently(t, c.Nodes[0])
+	parse := func(text string) (commands [][]any) {
+		for line := range strings.SplitSeq(strings.TrimSuffix(text, ";"), ";") {
+			var command []any
+			for word := range strings.FieldsSeq(line) {
+				command = append(command, word)
+			}
+			commands = append(commands, command)
+		}
+		return commands
+	}
+	commands := parse(`FLUSHALL; SET a 1; MULTI; INCR a; LPUSH b x y; PUBLISH news x; EXEC; GET; MULTI; INCR b; SET a 1 wrong; INCR a; EXEC;
+		MULTI; RPOPLPUSH b c; BLPOP none 0; MGET a none; EXEC; MULTI; INCR a; EXPIRE a 1000; EXEC; EVAL return(redis.call('llen','c')) 1 a;
+		MULTI; INCR a; GET; EXEC; MULTI; INCR a; DISCARD; MULTI; EXEC; MULTI; INCR a; MULTI; EXEC; WATCH a; INCR a; MULTI; INCR a; EXEC;
+		MULTI; MSETNX a 1 d 2; EXEC; MULTI; COPY a e DB 3; DEL b c; EXEC; MULTI; GET a; GET d; EXEC; MULTI; SELECT 2; INCR a; EXEC; GET a`)
+	for database := range 2 {
+		var singly, pipelined []string
+		receive := func() string {
+			value, err := conn.Receive(t.Context())
+			return fmt.Sprint(value, err)
+		}
+		commands := append([][]any{{"SELECT", database}}, commands...)
+		for i := range commands {
+			if err := sendAll(t.Context(), conn, commands[i:i+1]); err != nil {
+				t.Fatal(err)
+			}
+			singly = append(singly, receive())
+		}
+		if err := sendAll(t.Context(), conn, commands); err != nil {
+			t.Fatal(err)
+		}
+		for range commands {
+			pipelined = append(pipelined, receive())
+		}
+		if !slices.Equal(pipelined, singly) {
+			t.Errorf("database %d:\n got %q\nwant %q", database, pipelined, singly)
+		}
+	}
+
+	const transactions, committed = 500, "katakv_transactions_committed_total"
+	before := harness.Metric(t, c.Nodes[0], committed)
+	wantLast(t, conn, "[500 -500]", parse("SELECT 0;"+strings.Repeat("MULTI; INCR x; DECR y; EXEC;", transactions))...)
+	if got := harness.Metric(t, c.Nodes[0], committed) - before; got > transactions/5 {
+		t.Errorf("%d pipelined transactions took %v commits", transactions, got)
+	}
+}

@@ -23,6 +23,8 @@ type workspace struct {
 	calls []router.Call
 	// callOptions has, for each call, the options of its KATA WITH, or nil.
 	callOptions []*withOptions
+	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
+	multis [][]queuedCommand
 	// errors are the replies to commands that were refused before they became a call.
 	errors []earlyError
 	bytes  int
@@ -66,7 +68,7 @@ func (w *workspace) clear() {
 	clear(w.callOptions)
 	clear(w.errors)
 	w.calls, w.callOptions, w.errors, w.bytes = w.calls[:0], w.callOptions[:0], w.errors[:0], 0
-	w.control, w.controlArgs = nil, nil
+	w.control, w.controlArgs, w.multis = nil, nil, nil
 	w.topology, w.endReason, w.executed = nil, nil, false
 }
 
@@ -120,6 +122,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			c.rejectCommand(w, args, katakv.Errorf(katakv.CodeInvalid, "Can't execute '%s': "+
 				"only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 				"are allowed in this context", spec.FullName()))
+		case spec == multiSpec && c.addMulti(w, topology):
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
 			w.control, w.controlArgs = spec, args
 			return nil
@@ -271,9 +274,9 @@ func anyPostponed(calls []router.Call) bool {
 // several slots is a batch of its own.
 func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topology *router.Topology) router.Batch {
 	options, mode, n := callOptions[0], c.mode(&calls[0].Operation, callOptions[0], topology), 1
-	alone := isSpreadTransaction(&calls[0].Operation)
+	alone := runsApart(&calls[0])
 	for !alone && n < len(calls) && callOptions[n] == options &&
-		c.mode(&calls[n].Operation, options, topology) == mode && !isSpreadTransaction(&calls[n].Operation) {
+		c.mode(&calls[n].Operation, options, topology) == mode && !runsApart(&calls[n]) {
 		n++
 	}
 	batch := router.Batch{
@@ -289,6 +292,10 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 		batch.Read = asReadOnly(batch.Read)
 	}
 	return batch
+}
+
+func runsApart(call *router.Call) bool {
+	return call.Multi == router.NoMulti && isSpreadTransaction(&call.Operation)
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards

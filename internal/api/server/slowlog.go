@@ -81,8 +81,12 @@ func headerBytes(n int) int {
 // writeCall writes the reply to the i-th call of the batch.
 func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	before := w.writer.Len()
-	writeAnswer(w.writer, topology, &w.calls[i], w.callOptions[i])
-	c.noteSizes(w.calls[i].Operation.Args, w.writer.Len()-before)
+	if call := &w.calls[i]; call.Multi != router.NoMulti {
+		c.writeMulti(w, &call.Reply, topology)
+	} else {
+		writeAnswer(w.writer, topology, call, w.callOptions[i])
+	}
+	c.noteSizes(clientArgs(&w.calls[i]), w.writer.Len()-before)
 }
 
 // logCommand adds a command to a log if the amount reaches the log's threshold.

@@ -140,7 +140,7 @@ func (c *conn) countBatch(calls []router.Call) {
 				hits, misses = hits+h, misses+m
 			}
 		}
-		row, n := stats.commands[clientSpec(spec)], i-first
+		row, n := stats.commands[clientSpec(&calls[first])], i-first
 		if rejected > 0 {
 			row.rejected.Add(int64(rejected))
 		}
@@ -155,14 +155,18 @@ func (c *conn) countBatch(calls []router.Call) {
 	if misses > 0 {
 		stats.misses.Add(int64(misses))
 	}
-	c.lastCommand.Store(clientSpec(calls[len(calls)-1].Operation.Spec))
-	c.server.noteSlow(c, calls[0].Operation.Args, len(calls)-1, took)
+	c.lastCommand.Store(clientSpec(&calls[len(calls)-1]))
+	c.server.noteSlow(c, clientArgs(&calls[0]), len(calls)-1, took)
 }
 
 var transactionSpec = kataSpec("transaction")
 
 // clientSpec returns the command that a client sent, given that of the operation. They differ for transactions.
-func clientSpec(spec *command.Spec) *command.Spec {
+func clientSpec(call *router.Call) *command.Spec {
+	if call.Multi != router.NoMulti {
+		return execSpec
+	}
+	spec := call.Operation.Spec
 	if spec.Group == "" { // internal to the cluster: clients send KATA TRANSACTION
 		return transactionSpec
 	}

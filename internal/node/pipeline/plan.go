@@ -106,7 +106,8 @@ func (p *planner) firstStep(calls []router.Call) step {
 // isCrossShard reports whether a call needs a transaction even if it is alone.
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
-	return call.Reply.LacksSlots() || p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
+	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
+		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 
 // fitsOneEntry reports whether one shard can execute an operation on several slots, as it does one on a single slot.
@@ -147,7 +148,8 @@ func (p *planner) joinable(calls []router.Call) int {
 		} else if op.NumKeys() == 0 || op.Spec.Group == command.GroupKata {
 			return false
 		}
-		return size <= maxJoinedBytes && op.Once == nil && op.Spec.AllowedInTransaction() && op.Transaction() == nil
+		return size <= maxJoinedBytes && op.Once == nil &&
+			(isMulti(call) || op.Spec.AllowedInTransaction() && op.Transaction() == nil)
 	})
 }
 
@@ -179,7 +181,8 @@ func (p *planner) bulkRun(calls []router.Call) int {
 	}
 	n := leading(calls, func(call *router.Call) bool {
 		op := &call.Operation
-		return (sameCommand(op, first) || op.Once != nil && first.Once != nil) && !p.isCrossShard(call)
+		return (sameCommand(op, first) || op.Once != nil && first.Once != nil) &&
+			!isMulti(call) && !p.isCrossShard(call)
 	})
 	if n < minBulk && !first.PerShard {
 		return 0

@@ -25,6 +25,8 @@ type Sequence struct {
 	stage  step
 	atomic *router.Atomic
 	begun  bool
+	// flattened is set if the stage has calls of its own.
+	flattened *flattened
 
 	maxJoined  int // halved when shards refuse a joined stage
 	torn       int // stages in a row whose reads failed validation
@@ -36,8 +38,7 @@ func New(batch router.Batch) Sequence {
 	return Sequence{batch: batch, maxJoined: len(batch.Calls)}
 }
 
-// Next returns the next stage, or false once the batch has its replies. The previous stage must have its replies. The
-// calls of a stage are a slice of those of the batch.
+// Next returns the next stage, or false once the batch has its replies. The previous stage must have its replies.
 //
 // If the replies exceed [katakv.MaxReplyBytes], the remaining calls are [router.Call.Postponed]: the caller delivers
 // the replies before them, and then sends them again.
@@ -89,7 +90,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 	stage.Calls = stage.Calls[:s.stage.length]
 	for i := range stage.Calls[:min(s.sent, len(stage.Calls))] {
 		call := &stage.Calls[i]
-		*call = router.Call{Operation: call.Operation, Tracked: call.Tracked}
+		*call = router.Call{Operation: call.Operation, Tracked: call.Tracked, Multi: call.Multi}
 	}
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation
@@ -105,6 +106,9 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		first := &stage.Calls[0].Operation
 		s.atomic = &router.Atomic{Once: first.Once}
 		stage.Atomic, first.Once = s.atomic, nil
+		if s.flattened = flatten(stage.Calls); s.flattened != nil {
+			stage.Calls = s.flattened.calls
+		}
 	}
 	return stage
 }
@@ -112,6 +116,10 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 // finishStage decides which replies of the stage stand, and moves on to the first call without one.
 func (s *Sequence) finishStage() {
 	calls := s.batch.Calls[:s.stage.length]
+	if s.flattened != nil {
+		s.flattened.fold(calls, s.atomic)
+		s.flattened = nil
+	}
 	for i := range calls {
 		calls[i].Operation.AnySlot = false // the next stage may have another map
 	}

@@ -221,3 +221,37 @@ func TestLocksAtOnceUnderContention(t *testing.T) {
 		t.Errorf("of 100 reads, %d locked hot keys at once, and %d did not lock calm keys", hot, calm)
 	}
 }
+
+func TestTransactionsShareStages(t *testing.T) {
+	refuseFirst := func(n int, stage *router.Batch) {
+		if n == 0 {
+			stage.Refuse(katakv.Errorf(katakv.CodeFull, "x"))
+		}
+	}
+	for _, tt := range []struct {
+		text, want string // | separates transactions of two commands
+		spoil      fault
+	}{
+		{"incr A; incr A | incr A2; get A2", "serial 2", nil},
+		{"incr A; incr B | incr C; get C | incr A; get B", "joined 6", nil},
+		{strings.Repeat("incr A; incr A | incr B; incr B |", 4) + "incr C; incr C", "joined 18", nil},
+		{"incr A; incr B | incr A; incr C", "joined 4, joined 2, joined 2", refuseFirst},
+	} {
+		batch := router.Batch{Order: router.OrderExceptBulk}
+		for text := range strings.SplitSeq(tt.text, "|") {
+			commands := parse(t, text)
+			call, ok := pipeline.MultiCall([]command.Operation{commands[0].Operation, commands[1].Operation})
+			if batch.Calls = append(batch.Calls, call); !ok {
+				t.Fatalf("%s cannot share a stage", text)
+			}
+		}
+		if got := run(topologyAt(katakv.MaxFeatureLevel), batch, tt.spoil); got != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.text, got, tt.want)
+		}
+		for _, call := range batch.Calls {
+			if strings.HasPrefix(tt.want, "joined") && len(call.Reply.Array) != 2 {
+				t.Errorf("%s: got the reply %+v", tt.text, call.Reply)
+			}
+		}
+	}
+}

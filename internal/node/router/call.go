@@ -16,6 +16,16 @@ const (
 	Redirect
 )
 
+// Multi says whether a call stands for the commands between MULTI and EXEC in a pipeline.
+type Multi uint8
+
+// The kinds of calls.
+const (
+	NoMulti Multi = iota
+	MultiInOneSlot
+	MultiInSeveralSlots
+)
+
 // Call is one operation and, once its batch is done, the reply.
 type Call struct {
 	Operation command.Operation
@@ -33,6 +43,8 @@ type Call struct {
 	Torn bool
 	// Tracked is set by the server if CLIENT TRACKING covers the keys that the operation reads.
 	Tracked bool
+	// Multi is set and used by package pipeline.
+	Multi Multi
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
 	ScriptReads *command.ScriptReads
 }

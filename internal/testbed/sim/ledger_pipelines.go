@@ -3,10 +3,12 @@ package sim
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	stages "github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
-// sendPipeline sends reads, appends and scripts on the lists without waiting in between. They must keep their order.
+// sendPipeline sends reads, appends, scripts and transactions without waiting in between. They must keep their order.
 func (b *bookkeeper) sendPipeline() {
 	c, l := b.cluster, b.ledger
 	e := &request{cluster: c, rng: b.rng, level: l.level}
@@ -47,9 +49,25 @@ func (b *bookkeeper) drawPipeline() (ops []check.Operation, calls []router.Call)
 			calls = append(calls, router.Call{Operation: b.spreadScript(steps, "")})
 			continue
 		}
+		if call, ok := b.drawMulti(steps); ok {
+			ops, calls = append(ops, transactionOf(steps, nil)), append(calls, call)
+			continue
+		}
 		for _, step := range steps {
 			ops, calls = append(ops, step), append(calls, router.Call{Operation: b.ledger.command(&step)})
 		}
 	}
 	return ops, calls
+}
+
+// drawMulti sometimes returns steps as a pipelined MULTI ... EXEC.
+func (b *bookkeeper) drawMulti(steps []check.Operation) (router.Call, bool) {
+	if b.rng.IntN(2) == 0 || !b.ledger.inOneDatabase(steps) {
+		return router.Call{}, false
+	}
+	commands := make([]command.Operation, len(steps))
+	for i := range steps {
+		commands[i] = b.ledger.command(&steps[i])
+	}
+	return stages.MultiCall(commands)
 }

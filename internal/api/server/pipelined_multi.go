@@ -1,0 +1,97 @@
+package server
+
+import (
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Clients such as ioredis send the transactions of all their callers over one connection. If each ended the batch, they
+// would take one consensus round after another. So a transaction that has arrived completely, among other commands,
+// becomes one call of the batch. Anything unusual is left to the handlers of MULTI and EXEC.
+
+var multiSpec, _ = command.Lookup([]byte("multi"))
+
+// addMulti adds the transaction whose MULTI was just parsed to the batch. If it returns false, it has consumed nothing.
+func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
+	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.tracking != nil ||
+		c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+		return false
+	}
+	bookmark := c.parser.Bookmark()
+	queued, commands := c.lookaheadToExec(topology)
+	var call router.Call
+	if len(w.calls) > 0 || c.parser.Pending() {
+		call, added = pipeline.MultiCall(commands)
+	}
+	if !added {
+		c.parser.Rewind(bookmark)
+		return false
+	}
+	call.Operation.Untraced = c.leavesNoTraces(topology)
+	w.bytes += call.Operation.Bytes()
+	w.calls, w.callOptions, w.multis = append(w.calls, call), append(w.callOptions, nil), append(w.multis, queued)
+	return true
+}
+
+// lookaheadToExec returns the commands up to EXEC, and those of them that run on shards. It returns none if one is
+// refused, changes the connection, or has not arrived.
+func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
+	for size := 0; size < maxBatchBytes; {
+		args := c.parser.Lookahead()
+		if args == nil {
+			break
+		}
+		spec, refusal := command.Resolve(args)
+		if refusal != nil || !c.permits(spec, args) {
+			break
+		}
+		op := command.Operation{Spec: spec, DB: c.database(), Args: args}
+		switch {
+		case spec == execSpec:
+			return queued, commands
+		case spec.AllowedInTransaction() && c.checkOperation(&op, topology) == nil:
+			commands = append(commands, op)
+		case spec.Name != "publish":
+			return nil, nil
+		}
+		queued, size = append(queued, queuedCommand{spec, args}), size+op.Bytes()+argBytes*len(args)
+	}
+	return nil, nil
+}
+
+// permits is like checkAccess, but logs no denial.
+func (c *conn) permits(spec *command.Spec, args [][]byte) bool {
+	user := c.identity.user
+	return !c.identity.restricted || user != nil && user.Check(spec, args).Reason == access.Allowed
+}
+
+// writeMulti writes the replies from MULTI to EXEC for the next transaction of the batch.
+func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
+	queued, stats := w.multis[0], c.server.stats.Load()
+	w.multis = w.multis[1:]
+	r := request{conn: c, spec: execSpec, w: w.writer, topology: topology}
+	r.ok()
+	stats.rate.add(c.lapStart, 1+len(queued)) // countBatch has counted EXEC
+	stats.commands[multiSpec].calls.Add(1)
+	for _, q := range queued {
+		r.w.SimpleString("QUEUED")
+		stats.commands[q.spec].calls.Add(1)
+	}
+	if reply.Kind == command.ReplyError {
+		writeError(r.w, topology, reply.Err)
+		return
+	}
+	r.writeExecuted(queued, reply, topology)
+}
+
+var execArgs = [][]byte{[]byte("EXEC")}
+
+// clientArgs returns the arguments by which logs show a call.
+func clientArgs(call *router.Call) [][]byte {
+	if call.Multi != router.NoMulti {
+		return execArgs
+	}
+	return call.Operation.Args
+}

@@ -1,0 +1,73 @@
+package pipeline
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// MultiCall returns the commands between MULTI and EXEC as one call, which can share a stage with other calls. It
+// returns false unless they write, and use only the keys that they name. All must be in one database.
+func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
+	for i := range commands {
+		op := &commands[i]
+		if !op.Spec.AllowedInTransaction() || op.NumKeys() == 0 || op.Spec.Group == command.GroupKata ||
+			MayUseOtherKeys(op) {
+			return call, false
+		}
+		ok = ok || op.Writes()
+	}
+	if !ok {
+		return call, false
+	}
+	op, oneSlot := (&command.Transaction{DB: commands[0].DB, Commands: commands}).Operation()
+	if oneSlot {
+		return router.Call{Operation: op, Multi: router.MultiInOneSlot}, true
+	}
+	return router.Call{Operation: op, Multi: router.MultiInSeveralSlots}, true
+}
+
+func isMulti(call *router.Call) bool { return call.Multi != router.NoMulti }
+
+// flattened is a joined stage in which the commands of each [MultiCall] are calls of their own.
+type flattened struct {
+	calls []router.Call
+	// counts has the number of those calls for each original one.
+	counts []int
+}
+
+// flatten returns nil if no call is a [MultiCall].
+func flatten(calls []router.Call) *flattened {
+	if leading(calls, func(call *router.Call) bool { return !isMulti(call) }) == len(calls) {
+		return nil
+	}
+	f := &flattened{calls: make([]router.Call, 0, 2*len(calls)), counts: slices.Repeat([]int{1}, len(calls))}
+	for i := range calls {
+		if !isMulti(&calls[i]) {
+			f.calls = append(f.calls, calls[i])
+			continue
+		}
+		t := calls[i].Operation.Transaction()
+		f.counts[i] = len(t.Commands)
+		for _, op := range t.Commands {
+			op.DB = t.DB
+			f.calls = append(f.calls, router.Call{Operation: op})
+		}
+	}
+	return f
+}
+
+// fold gives the original calls their replies.
+func (f *flattened) fold(calls []router.Call, atomic *router.Atomic) {
+	rest := f.calls
+	for i, n := range f.counts {
+		if isMulti(&calls[i]) {
+			own := router.Batch{Calls: rest[:n], Atomic: atomic}
+			calls[i].Reply, calls[i].Parts = own.AtomicReply(), rest[0].Parts
+		} else {
+			calls[i] = rest[0]
+		}
+		rest = rest[n:]
+	}
+}
