@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
@@ -45,6 +46,9 @@ type Config struct {
 	// Join are peer addresses of members of a cluster. A node with an empty data directory asks them to add it. A
 	// member asks them for the addresses of others that are not where the cluster map says.
 	Join []string
+	// Formation, if not nil, lets a node with an empty data directory form a cluster with Formation.Peers, or join the
+	// one that they have. Join must list the same addresses.
+	Formation *bootstrap.Options
 
 	TickInterval           time.Duration
 	RequestTimeout         time.Duration
