@@ -4,10 +4,13 @@ import (
 	"bufio"
 	"os/exec"
 	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // TestChildProcessIsNoRest: a Redis that rewrites its file takes no processor time itself.
 func TestChildProcessIsNoRest(t *testing.T) {
+	require.Linux(t, "/proc")
 	cmd := exec.Command("sh", "-c", "sh -c 'echo begun; read line'; echo ended; read line")
 	in, _ := cmd.StdinPipe()
 	out, _ := cmd.StdoutPipe()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
 
@@ -25,15 +25,14 @@ func newBenchCommand() *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Load a cluster and measure it",
-		Long: `Load a cluster and measure throughput, latencies and, with --server-pids, the processor time that the
-servers spend on an operation. Each client sends its next operation once the last is answered. With --rate all clients
-together send so many operations a second, however fast they are answered, and a latency begins when the operation was
-due. The command writes keys from "key:000000000000" on: use it on a cluster of its own.
+		Short: "Benchmark throughput and latency",
+		Long: `Run GET and SET against KataKV or Redis, and report throughput, latency and errors.
+The benchmark overwrites the keys from "key:000000000000" on: do not run it in production.
 
-With --cluster each connection is cluster-aware, on the cluster ports; without, each goes to one of the plain ports.
-Failed operations do not end the run; they are counted. Redis can be measured in the same way, with --wait for
-writes that wait for replicas.`,
+By default each client waits for its replies before it sends more. With --rate, clients send at a fixed
+total rate, and latency is measured from the scheduled send time.
+
+Clients use the plain (standalone Redis) ports, or the cluster ports with --cluster.`,
 		Example: `  katakv bench --addrs 127.0.0.1:7301,127.0.0.1:7302
   katakv bench --rate 5000 --connections 1000
   katakv bench --addrs 127.0.0.1:7201 --cluster --fill --pipeline 16 --server-pids 4711,4712,4713 --json`,
@@ -44,25 +43,25 @@ writes that wait for replicas.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.config.Addrs, "addrs", nil, "any client ports of nodes, HOST:PORT,..."+addressDefault)
+	flags.StringSliceVar(&f.config.Addrs, "addrs", nil, "node addresses, HOST:PORT,..."+addressDefault)
 	flags.BoolVar(&f.config.Cluster, "cluster", false,
-		"be aware of the cluster: send each key to the node that leads it")
-	flags.IntVar(&f.config.Connections, "connections", 64, "clients at once")
+		"use the Redis Cluster protocol: send each key to its shard's leader")
+	flags.IntVar(&f.config.Connections, "connections", 64, "concurrent clients")
 	flags.IntVar(&f.config.Pipeline, "pipeline", 1, "operations that each client has in flight")
-	flags.Float64Var(&f.config.Rate, "rate", 0, "operations to send in a second (default as many as are answered)")
+	flags.Float64Var(&f.config.Rate, "rate", 0, "total ops/s (default unlimited)")
 	flags.IntVar(&f.config.ValueBytes, "value-bytes", 128, "size of a value")
 	flags.Int64Var(&f.config.Keys, "keys", 100_000, "number of keys, chosen uniformly")
 	flags.IntVar(&f.config.ReadPercent, "reads", 0, "percentage of GET; the rest is SET")
 	flags.BoolVar(&f.fill, "fill", false, "write every key once before measuring")
 	flags.DurationVar(&f.config.Duration, "duration", 5*time.Second, "measured time")
-	flags.Int64Var(&f.config.Operations, "operations", 0, "end after so many operations instead")
-	flags.DurationVar(&f.config.Warmup, "warmup", 2*time.Second, "time before anything is counted")
-	flags.IntVar(&f.config.WaitReplicas, "wait", 0, "follow each node's writes of a round by WAIT N 0 (Redis)")
-	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "how long to wait for an answer")
+	flags.Int64Var(&f.config.Operations, "operations", 0, "stop after this many operations, instead of --duration")
+	flags.DurationVar(&f.config.Warmup, "warmup", 2*time.Second, "warm-up time, not measured")
+	flags.IntVar(&f.config.WaitReplicas, "wait", 0, "send WAIT N 0 after each batch of writes (Redis)")
+	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "reply timeout")
 	positive(flags, "timeout")
-	flags.Uint64Var(&f.config.Seed, "seed", 1, "of keys and values")
+	flags.Uint64Var(&f.config.Seed, "seed", 1, "random seed for keys and values")
 	flags.IntSliceVar(&f.config.ServerPIDs, "server-pids", nil,
-		"processes on this machine whose processor time is counted")
+		"local server processes whose CPU time is reported (Linux)")
 	addJSONFlag(cmd, &f.asJSON)
 	addAccess(cmd)
 	return cmd
@@ -95,7 +94,10 @@ func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := f.config.Validate(); err != nil {
 		return &usageError{err}
 	}
-	f.config.Proc, f.config.Access = os.DirFS("/proc"), clientOptions(ctx, 0)
+	f.config.Proc, f.config.Access = system.Proc(), clientOptions(ctx, 0)
+	if f.config.Proc == nil && len(f.config.ServerPIDs) > 0 {
+		return usagef("--server-pids needs Linux; on this system, read the servers' CPU time with INFO cpu")
+	}
 	if f.fill {
 		if !f.asJSON {
 			_, _ = fmt.Fprintf(stderr, "Writing %d keys ...\n", f.config.Keys)
@@ -164,10 +166,13 @@ func writeBench(w io.Writer, r *bench.Result) error {
 		_, _ = fmt.Fprintf(w, "%d errors %s, such as: %s\n", r.Errors[kind], kind, r.FirstErrors[kind])
 	}
 	if len(r.Servers) > 0 {
-		_, _ = fmt.Fprintf(w, "servers: %.1f us of processor time per operation, %.2f cores, %d MiB resident in all\n",
+		_, _ = fmt.Fprintf(w, "servers: %.1f us of CPU time per operation, %.2f cores, %d MiB resident in all\n",
 			r.ServerMicrosPerOperation, r.ServerCores, r.ServerRSSBytes>>20)
 	}
-	_, err := fmt.Fprintf(w, "this client: %.2f cores; everything else on the machine: %.2f cores\n",
-		r.ClientCores, r.OtherCores)
+	others := ""
+	if system.Proc() != nil {
+		others = fmt.Sprintf("; everything else on the machine: %.2f cores", r.OtherCores)
+	}
+	_, err := fmt.Fprintf(w, "this client: %.2f cores%s\n", r.ClientCores, others)
 	return err
 }

@@ -7,8 +7,6 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -83,15 +81,4 @@ func afterCollection(f func()) {
 		runtime.SetFinalizer(m, again)
 	}
 	runtime.SetFinalizer(&mark{f}, again)
-}
-
-// growOnHugePages makes the first bytes of the heap use huge pages of 2 MiB, where Linux leaves that choice to programs
-// ("madvise"). Otherwise a growing heap causes a page fault for each 4 KiB: on virtual machines that can take a quarter
-// of the processor time of a write. The function allocates the memory, marks it and frees it untouched, since the
-// runtime reuses the same addresses when the heap grows.
-func growOnHugePages(bytes int64) {
-	heap := make([]byte, bytes)
-	_ = unix.Madvise(heap, unix.MADV_HUGEPAGE) // only an optimization
-	runtime.KeepAlive(heap)
-	debug.FreeOSMemory()
 }

@@ -37,7 +37,7 @@ func TestExitCodes(t *testing.T) {
 		{"no arguments", []string{}, exitOK, "Usage:"},
 		{"help", []string{"serve", "--help"}, exitOK, "KATAKV_PEER_LISTEN"},
 		{"group", []string{"cluster"}, exitOK, "create"},
-		{"version", []string{"version"}, exitOK, "katakv dev"},
+		{"version", []string{"version"}, exitOK, "katakv " + version},
 		{"unknown command", []string{"sevre"}, exitUsage, "Did you mean this?"},
 		{"command of Redis", []string{"hgetall", "cart"}, exitUsage, "'katakv get KEY' shows keys of any type"},
 		{"bad limit", []string{"get", "k", "--limit", "-1"}, exitUsage, "or 0 for all"},

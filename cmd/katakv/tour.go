@@ -22,22 +22,22 @@ func newTourCommand() *cobra.Command {
 	var f tourFlags
 	cmd := &cobra.Command{
 		Use:   "tour",
-		Short: "See it work: a guided tour of a throw-away cluster",
-		Long: `Start a throw-away cluster of three nodes on this machine, fill it with real keys, and walk through what
-it does. Every number is measured as you see it. No rights are needed, and nothing is left behind. The steps are:
+		Short: "Take a guided tour of a temporary cluster",
+		Long: `Start a temporary three-node cluster, load sample keys, and demonstrate its features with live measurements.
+The tour needs no privileges and deletes its data when it ends. The steps are:
 
 ` + tour.Steps() + `
-Enter goes on, a number or a name goes to that step, q leaves.`,
+Press Enter to continue, type a step's number or name to jump to it, or q to quit.`,
 		Example: `  katakv tour
   katakv tour --steps kill,join
-  katakv tour --auto --report tour.md     # for scripts: asks nothing`,
+  katakv tour --auto --report tour.md     # non-interactive`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.BoolVar(&f.options.Auto, "auto", false, "go from step to step without asking")
-	flags.StringSliceVar(&f.options.Steps, "steps", nil, "which steps, by name or number (default all)")
+	flags.BoolVar(&f.options.Auto, "auto", false, "run without prompts")
+	flags.StringSliceVar(&f.options.Steps, "steps", nil, "steps to run, by name or number (default all)")
 	flags.StringVar(&f.report, "report", "", "file for the summary, in Markdown")
 	return cmd
 }
@@ -56,7 +56,6 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	out := cmd.OutOrStdout()
 	o.In, o.Out, o.Version, o.Follow = cmd.InOrStdin(), out, versionString(), followForTour
-	o.Proc = os.DirFS("/proc")
 	o.Width = func() int { return terminalWidth(out) }
 	o.Colour = o.Width() > 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	summary, err := tour.Run(cmd.Context(), *o)

@@ -4,16 +4,13 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// version is set by the linker in releases: -ldflags "-X main.version=1.2.3".
-var version = unversioned
-
-// unversioned is the version of builds for which the linker did not set one.
-const unversioned = "dev"
+// version is the release that this source tree is, or will become. deploy/release reads this line. Packagers can
+// override it: -ldflags "-X main.version=1.2.3".
+var version = "0.4.0"
 
 // versionString returns the version, with the commit if the build recorded it.
 func versionString() string {
@@ -21,16 +18,10 @@ func versionString() string {
 	return versionOf(version, info)
 }
 
-// versionOf returns linked, the version that the linker has set, with the commit that was built. If the linker has set
-// none, it returns the module's version: the one of 'go install PATH@VERSION', or the one that go build derives from
-// the commit, such as v1.2.3 or v1.2.4-0.20260102030405-0123456789ab, with +dirty if files had changed. info may be
-// nil.
-func versionOf(linked string, info *debug.BuildInfo) string {
-	if info == nil {
-		return linked
-	}
-	if module := info.Main.Version; linked == unversioned && module != "" && module != "(devel)" {
-		return strings.TrimPrefix(module, "v")
+// versionOf appends the commit to a version number, unless the build is exactly that version's tag. info may be nil.
+func versionOf(number string, info *debug.BuildInfo) string {
+	if info == nil || info.Main.Version == "v"+number {
+		return number
 	}
 	commit, modified := "", ""
 	for _, s := range info.Settings {
@@ -42,16 +33,16 @@ func versionOf(linked string, info *debug.BuildInfo) string {
 		}
 	}
 	if commit == "" {
-		return linked
+		return number
 	}
-	return linked + commit + modified
+	return number + commit + modified
 }
 
 func newVersionCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version of this program",
+		Short:   "Print the version",
 		Args:    cobra.NoArgs,
 		Example: "  katakv version --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -16,13 +16,11 @@ func TestVersionOf(t *testing.T) {
 		info   *debug.BuildInfo
 		want   string
 	}{
-		{"dev", build("v1.2.3"), "1.2.3"},
-		{"dev", build("v0.0.0-20260102030405-0123456789ab"), "0.0.0-20260102030405-0123456789ab"},
-		{"dev", build("v1.2.4-0.20260102030405-0123456789ab+dirty", commit, modified), "1.2.4-0.20260102030405-0123456789ab+dirty"},
-		{"dev", build("(devel)", commit, modified), "dev+0123456789ab.modified"},
-		{"dev", build("(devel)"), "dev"},
-		{"dev", build(""), "dev"},
-		{"dev", nil, "dev"},
+		{"1.2.3", build("v1.2.3", commit), "1.2.3"},
+		{"1.2.3", build("v0.0.0-20260102030405-0123456789ab", commit), "1.2.3+0123456789ab"},
+		{"1.2.3", build("v1.2.3+dirty", commit, modified), "1.2.3+0123456789ab.modified"},
+		{"1.2.3", build("(devel)"), "1.2.3"},
+		{"1.2.3", nil, "1.2.3"},
 		{"1.2.3", build("v9.9.9", commit), "1.2.3+0123456789ab"},
 	} {
 		if got := versionOf(test.linked, test.info); got != test.want {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -46,6 +47,7 @@ func TestNodesThatStoodStillIgnoreClientsThatHaveGone(t *testing.T) {
 // standStill pauses a node and returns once every thread of it has stopped: until then one of them may still answer.
 func standStill(t *testing.T, n *localcluster.Node) {
 	t.Helper()
+	require.Linux(t, "/proc")
 	if err := n.Pause(); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
@@ -512,6 +513,7 @@ func TestHTTPEndlessBody(t *testing.T) {
 // peakMemory returns the most bytes that a process ever had in memory.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
+	require.Linux(t, "/proc")
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatal(err)

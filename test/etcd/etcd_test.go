@@ -20,6 +20,7 @@ import (
 
 	"github.com/katakv/katakv/bench"
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
 )
 
@@ -86,8 +87,12 @@ func (m *member) Start() error {
 	defer log.Close()
 	cmd := exec.Command(m.binary, m.Args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := spawn(cmd.Start); err != nil {
+	var release func()
+	err = spawn(func() (err error) {
+		release, err = system.StartChild(cmd)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("start %s: %w", m.Name, err)
 	}
 	done := make(chan struct{})
@@ -95,6 +100,7 @@ func (m *member) Start() error {
 	go func() {
 		defer close(done)
 		_ = cmd.Wait()
+		release()
 	}()
 	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -198,17 +196,7 @@ func readOnly(t *testing.T, path string) {
 		t.Cleanup(func() { _ = os.Chmod(path, 0o700) }) //nolint:gosec // as it was
 		return
 	}
-	if err := unix.Mount(path, path, "", unix.MS_BIND, ""); err != nil {
-		t.Skipf("no read-only directory: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := unix.Mount("", path, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
-		t.Skipf("no read-only directory: %v", err)
-	}
+	mountReadOnly(t, path)
 }
 
 // anotherCluster puts the directory of a node of another cluster in the place of one.

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -23,12 +23,13 @@ var diskFull = regexp.MustCompile(`^MISCONF the disk of node n[1-3], which leads
 // takeSpace fills part of a disk with a file of its own, and returns how to give the space back.
 func takeSpace(t *testing.T, dir string, bytes int64) (free func()) {
 	t.Helper()
+	require.Linux(t, "fallocate")
 	path := filepath.Join(dir, "ballast")
 	f, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, bytes), f.Close()); err != nil {
+	if err := errors.Join(allocate(f, bytes), f.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return func() {

@@ -1,18 +1,17 @@
 package failures
 
 import (
-	"context"
 	"fmt"
 	"os/exec"
 	"runtime"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/bench"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
@@ -72,21 +71,16 @@ func TestNoElectionUnderFullLoad(t *testing.T) {
 // burn runs processes that only compute until the end of the test.
 func burn(t *testing.T, count int) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var all []*exec.Cmd
-	t.Cleanup(func() {
-		cancel()
-		for _, cmd := range all {
-			_ = cmd.Wait() // it was killed
-		}
-	})
 	for range count {
-		cmd := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		if err := cmd.Start(); err != nil {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+		release, err := system.StartChild(cmd)
+		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, cmd)
+		t.Cleanup(func() {
+			_ = cmd.Wait() // it was killed
+			release()
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
@@ -46,6 +47,7 @@ func NewLink(t *testing.T, to *localcluster.Cluster, delay time.Duration) *Link 
 
 func (l *Link) listen(t *testing.T, target string) string {
 	t.Helper()
+	require.Linux(t, "loopback addresses other than 127.0.0.1")
 	_, port, _ := net.SplitHostPort(target)
 	listener, err := net.Listen("tcp", net.JoinHostPort(linkHost, port))
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/test/harness"
@@ -15,6 +16,7 @@ import (
 // moved returns other addresses for a node, at ports that are the node's already. Nobody listens any more where its peer port was.
 func moved(t *testing.T, a placement.Addresses) placement.Addresses {
 	t.Helper()
+	require.Linux(t, "loopback addresses other than 127.0.0.1")
 	at := func(host, address string) string {
 		_, port, err := net.SplitHostPort(address)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/test/harness"
@@ -23,6 +24,7 @@ import (
 // listen on another loopback host. peerPort is that of one node.
 func startSample(t *testing.T, sample, host, peerPort string) *localcluster.Cluster {
 	t.Helper()
+	require.Linux(t, "loopback addresses other than 127.0.0.1")
 	dir := unpack(t, sample)
 	layout := filepath.Join(dir, "cluster.json")
 	addresses, err := os.ReadFile(layout)

@@ -4,12 +4,7 @@ import (
 	"net"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
-
-// tcpEstablished is the kernel's state of a connection that neither side has closed (TCP_ESTABLISHED).
-const tcpEstablished = 1
 
 // Gone reports whether the client has closed the connection, even if unread commands from it are left. As in Redis, a
 // client that closes only its sending side counts as gone. It implements [router.Client].
@@ -26,10 +21,7 @@ func (c *conn) Gone() bool {
 		return true
 	}
 	gone := false
-	err = raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		gone = err == nil && info.State != tcpEstablished
-	})
+	err = raw.Control(func(fd uintptr) { gone = peerClosed(int(fd)) })
 	return gone || err != nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 
-	"golang.org/x/sys/unix"
+	"github.com/katakv/katakv/internal/base/system"
 )
 
 // memoryUse is the memory of the node's process in bytes; zero: not known.
@@ -36,14 +36,7 @@ func (s *Server) readMemory() memoryUse {
 	if s.config.ResidentBytes != nil {
 		m.resident = s.config.ResidentBytes()
 	}
-	var usage unix.Rusage
-	if unix.Getrusage(unix.RUSAGE_SELF, &usage) == nil {
-		m.peak = usage.Maxrss << 10
-	}
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		m.machine = int64(info.Totalram * uint64(info.Unit))
-	}
+	m.peak, m.machine = system.PeakResidentBytes(), system.MemoryBytes()
 	return m
 }
 

@@ -81,6 +81,8 @@ func (c *conn) socketHasInput() bool {
 		return false
 	}
 	waiting := 0
-	_ = raw.Control(func(fd uintptr) { waiting, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) }) // zero after an error
+	_ = raw.Control(func(fd uintptr) {
+		waiting, _, _ = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK) // never blocks; negative after an error
+	})
 	return waiting > 0
 }

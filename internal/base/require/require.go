@@ -3,6 +3,7 @@ package require
 import (
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"testing"
 )
@@ -35,9 +36,18 @@ func Tool(t testing.TB, name string) string {
 	return path
 }
 
-// Root skips the test unless it runs as the superuser. With StrictEnv the test fails instead.
+// Linux skips the test on other systems. feature names what the test needs, such as "/proc".
+func Linux(t testing.TB, feature string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux, for " + feature)
+	}
+}
+
+// Root skips the test unless it runs as the superuser on Linux. With StrictEnv, another user makes it fail instead.
 func Root(t testing.TB) {
 	t.Helper()
+	Linux(t, "mounts and namespaces")
 	if os.Geteuid() != 0 {
 		missing(t, "needs to run as the superuser")
 	}

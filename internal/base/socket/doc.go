@@ -10,7 +10,7 @@
 //	err = conn.WriteWithin(time.Second, reply)
 //
 // Package net still opens and closes connections, waits, keeps deadlines, and handles connections that are not TCP
-// sockets.
+// sockets. The portable build has the same interface, but makes ordinary system calls.
 //
 // # Concurrency
 //

@@ -1,24 +1,18 @@
 package socket
 
-import (
-	"io"
-	"syscall"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
-)
+import "io"
 
 // Receive waits for bytes as Read does, and calls use with their number. use returns the buffer for the next bytes, or
 // nil to make Receive return.
 //
-// On a plain socket, Receive stays in one call of the poller until then. This saves a system call before each wait,
-// which mostly finds nothing. Meanwhile nobody else can read the connection, and Close waits for use. So use must be
-// quick.
+// On a plain socket on Linux, Receive stays in one call of the poller until then. This saves a system call before each
+// wait, which mostly finds nothing. Meanwhile nobody else can read the connection, and Close waits for use. So use must
+// be quick.
 func (c *Conn) Receive(buffer []byte, use func(n int) (next []byte)) error {
 	for buffer != nil {
 		if w := c.transport.Load(); w != nil && w.tls == nil {
 			if c.receiver == nil {
-				c.receiver = newReceiver(w.reader.raw)
+				c.receiver = newReceiver(w.reader)
 			}
 			return c.receiver.receive(buffer, use)
 		}
@@ -36,94 +30,4 @@ func orEOF(err error) error {
 		return io.EOF
 	}
 	return err
-}
-
-// receiver reads a socket repeatedly within one [syscall.RawConn.Read]. Go's poller resets its "readable" event only at
-// the beginning of that call. So the receiver may only wait, without trying to read again, if it knows that nothing is
-// left to read. The kernel reports that with the bytes (TCP_INQ). If the other side has closed the connection, it
-// reports one more byte.
-type receiver struct {
-	raw  syscall.RawConn
-	call func(fd uintptr) (done bool) // made once, so that a call allocates nothing
-	use  func(n int) (next []byte)
-
-	header  unix.Msghdr
-	vector  unix.Iovec
-	control [controlBytes]byte
-	inqSet  bool // TCP_INQ was requested; old kernels do not have it
-	failed  error
-}
-
-// controlBytes has room for the one control message of TCP_INQ, on any architecture.
-const controlBytes = 32
-
-func newReceiver(raw syscall.RawConn) *receiver {
-	r := &receiver{raw: raw}
-	r.call = r.readLoop
-	r.header.Iov = &r.vector
-	r.header.SetIovlen(1)
-	r.header.Control = &r.control[0]
-	return r
-}
-
-// receive runs readLoop until use returns nil or the connection fails.
-func (r *receiver) receive(buffer []byte, use func(n int) (next []byte)) error {
-	r.setBuffer(buffer)
-	r.use, r.failed = use, nil
-	err := r.raw.Read(r.call)
-	r.vector.Base, r.use = nil, nil
-	if err == nil {
-		err = r.failed
-	}
-	return err
-}
-
-// setBuffer sets the memory for the next bytes.
-func (r *receiver) setBuffer(buffer []byte) {
-	r.vector.Base = unsafe.SliceData(buffer)
-	r.vector.SetLen(min(len(buffer), maxDirectBytes))
-}
-
-// readLoop reads until nothing is left, and calls use each time. It returns false if the poller has to wait.
-func (r *receiver) readLoop(fd uintptr) (done bool) {
-	if !r.inqSet {
-		r.inqSet = true
-		// An error is ignored: then each wait begins with a read that finds nothing.
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_INQ, 1)
-	}
-	for {
-		r.header.SetControllen(controlBytes)
-		n, _, errno := unix.RawSyscall(unix.SYS_RECVMSG, fd, uintptr(unsafe.Pointer(&r.header)), 0)
-		switch {
-		case errno == unix.EINTR:
-			continue
-		case errno == unix.EAGAIN:
-			return false
-		case errno != 0:
-			r.failed = errno
-			return true
-		case n == 0:
-			r.failed = io.EOF
-			return true
-		}
-		drained := r.isDrained()
-		next := r.use(int(n))
-		if next == nil {
-			return true
-		}
-		r.setBuffer(next)
-		if drained {
-			return false
-		}
-	}
-}
-
-// isDrained reports whether the kernel has said that nothing is left to read.
-func (r *receiver) isDrained() bool {
-	if int(r.header.Controllen) < unix.CmsgLen(4) {
-		return false
-	}
-	message := (*unix.Cmsghdr)(unsafe.Pointer(&r.control[0]))
-	left := *(*int32)(unsafe.Pointer(&r.control[unix.CmsgLen(0)]))
-	return message.Level == unix.IPPROTO_TCP && message.Type == unix.TCP_CM_INQ && left == 0
 }

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -136,30 +135,37 @@ func (c *Conn) WriteWithin(timeout time.Duration, data []byte) error {
 	}
 }
 
+// direction selects reading or writing.
+type direction uint8
+
+const (
+	inbound direction = iota
+	outbound
+)
+
 // direct makes one kind of system call on a socket, without notifying the scheduler. It belongs to one goroutine at a
 // time.
 type direct struct {
-	raw    syscall.RawConn
-	number uintptr
-	call   func(fd uintptr) (done bool) // made once, so that a call allocates nothing
+	raw  syscall.RawConn
+	way  direction
+	call func(fd uintptr) (done bool) // made once, so that a call allocates nothing
 
 	bytes []byte
 	moved int
 	errno unix.Errno
 }
 
-// newDirectPair returns a reader and a writer for a TCP socket, or nil for both. They use calls for sockets, which cost
-// less than read and write.
+// newDirectPair returns a reader and a writer for a TCP socket, or nil for both.
 func newDirectPair(tcp *net.TCPConn) (reader, writer *direct) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return nil, nil
 	}
-	return newDirect(raw, unix.SYS_RECVFROM), newDirect(raw, unix.SYS_SENDTO)
+	return newDirect(raw, inbound), newDirect(raw, outbound)
 }
 
-func newDirect(raw syscall.RawConn, number uintptr) *direct {
-	d := &direct{raw: raw, number: number}
+func newDirect(raw syscall.RawConn, way direction) *direct {
+	d := &direct{raw: raw, way: way}
 	d.call = d.tryCall
 	return d
 }
@@ -193,15 +199,14 @@ func (d *direct) move(wait func(func(uintptr) bool) error, bytes []byte) (int, e
 // tryCall makes the system call. It returns false if the poller has to wait.
 func (d *direct) tryCall(fd uintptr) (done bool) {
 	for {
-		n, _, errno := unix.RawSyscall6(d.number, fd,
-			uintptr(unsafe.Pointer(&d.bytes[0])), uintptr(len(d.bytes)), 0, 0, 0)
+		n, errno := transfer(d.way, fd, d.bytes)
 		switch {
 		case errno == unix.EINTR:
 			continue
-		case errno == unix.EAGAIN && d.number == unix.SYS_RECVFROM:
+		case errno == unix.EAGAIN && d.way == inbound:
 			return false
 		case errno == 0:
-			d.moved = int(n)
+			d.moved = n
 		}
 		d.errno = errno
 		return true

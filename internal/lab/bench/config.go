@@ -61,7 +61,7 @@ type Config struct {
 	// Seed determines the keys, the values and the choice between reads and writes.
 	Seed uint64
 
-	// Proc is the machine's /proc, for CPU times; nil leaves them out.
+	// Proc is the machine's /proc, for the CPU times of other processes; nil leaves them out.
 	Proc fs.FS `json:"-"`
 	// ServerPIDs are the processes whose CPU time is measured.
 	ServerPIDs []int

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"strconv"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 const (
@@ -95,9 +97,9 @@ type sample struct {
 	busy    time.Duration
 }
 
-// read returns an error if a server process has ended. Without a /proc it reads nothing.
+// read returns an error if a server process has ended. Without a /proc it measures only this process.
 func (m *meter) read() (sample, error) {
-	var r sample
+	r := sample{self: clock.CPU()}
 	if m.proc == nil {
 		return r, nil
 	}
@@ -108,19 +110,7 @@ func (m *meter) read() (sample, error) {
 		}
 		r.servers = append(r.servers, server)
 	}
-	self, err := fs.ReadFile(m.proc, "self/stat")
-	if err != nil {
-		return r, fmt.Errorf("read what the load generator used: %w", err)
-	}
-	pid, err := strconv.Atoi(string(bytes.TrimSpace(self[:max(bytes.IndexByte(self, ' '), 0)])))
-	if err != nil {
-		return r, fmt.Errorf("read what the load generator used: %w", err)
-	}
-	own, err := readUsage(m.proc, pid)
-	if err != nil {
-		return r, err
-	}
-	r.self = own.cpu
+	var err error
 	r.busy, err = readBusy(m.proc)
 	return r, err
 }
@@ -141,7 +131,9 @@ func (r *Result) addUsage(before, after sample, interval time.Duration) error {
 	}
 	r.ServerCores = servers.Seconds() / interval.Seconds()
 	r.ClientCores = (after.self - before.self).Seconds() / interval.Seconds()
-	r.OtherCores = (after.busy-before.busy).Seconds()/interval.Seconds() - r.ServerCores - r.ClientCores
+	if after.busy > 0 {
+		r.OtherCores = (after.busy-before.busy).Seconds()/interval.Seconds() - r.ServerCores - r.ClientCores
+	}
 	if r.Operations > 0 {
 		r.ServerMicrosPerOperation = r.ServerCores * r.Seconds * 1e6 / float64(r.Operations)
 	}

@@ -183,10 +183,8 @@ func TestProcessesAreMeasured(t *testing.T) {
 	config := config(c)
 	config.ServerPIDs = []int{12}
 	proc := fstest.MapFS{
-		"stat":      {Data: []byte("cpu  10 20 30 40 50 60 70 0 0 0\ncpu0 1 2 3\n")},
-		"self/stat": stat("7", "bench", "1", "1", "5", "10"),
-		"7/stat":    stat("7", "bench", "1", "1", "5", "10"),
-		"12/stat":   stat("12", "a) b (c", "3", "4", "99", "256"),
+		"stat":    {Data: []byte("cpu  10 20 30 40 50 60 70 0 0 0\ncpu0 1 2 3\n")},
+		"12/stat": stat("12", "a) b (c", "3", "4", "99", "256"),
 	}
 	config.Proc = proc
 	result := run(t, config)

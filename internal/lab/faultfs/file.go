@@ -23,7 +23,6 @@ var _ interface {
 	fs.FileFlusher
 	fs.FileReleaser
 	fs.FileGetattrer
-	fs.FileStatxer
 	fs.FileAllocater
 	fs.FileLseeker
 } = (*file)(nil)
@@ -90,7 +89,7 @@ func (f *file) sync(ctx context.Context, flags uint32) syscall.Errno {
 	}
 	return fs.ToErrno(f.node.unsynced.sync(func() error {
 		if flags&dataOnly != 0 {
-			return unix.Fdatasync(f.number)
+			return syncData(f.number)
 		}
 		return unix.Fsync(f.number)
 	}))
@@ -108,11 +107,6 @@ func (f *file) Getattr(ctx context.Context, out *fuse.AttrOut) syscall.Errno {
 	return f.inner.Getattr(ctx, out)
 }
 
-// Statx returns the attributes.
-func (f *file) Statx(ctx context.Context, flags, mask uint32, out *fuse.StatxOut) syscall.Errno {
-	return f.inner.Statx(ctx, flags, mask, out)
-}
-
 // Lseek finds data and holes.
 func (f *file) Lseek(ctx context.Context, at uint64, whence uint32) (uint64, syscall.Errno) {
 	return f.inner.Lseek(ctx, at, whence)
@@ -123,7 +117,7 @@ func (f *file) Allocate(ctx context.Context, at, size uint64, mode uint32) sysca
 	if errno := f.node.state.beforeAllocate(f.node, int64(size)); errno != 0 {
 		return errno
 	}
-	if mode&^unix.FALLOC_FL_KEEP_SIZE != 0 { // the mode changes existing data
+	if mode&^allocateKeepSize != 0 { // the mode changes existing data
 		defer f.node.unsynced.markSynced()
 	}
 	return fs.ToErrno(f.node.unsynced.grow(f.number, func() error {

@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -44,6 +45,9 @@ type FS struct {
 
 // Available returns nil if such a file system can be mounted on this machine, and otherwise the reason.
 func Available() error {
+	if runtime.GOOS != "linux" {
+		return errors.New("mounting a FUSE file system needs Linux")
+	}
 	if os.Geteuid() != 0 {
 		return errors.New("mounting needs the superuser")
 	}
@@ -93,7 +97,7 @@ func (f *FS) mount(backing string) (*fuse.Server, error) {
 		return nil, err
 	}
 	data := fmt.Sprintf("fd=%d,rootmode=%o,user_id=0,group_id=0,max_read=%d", fd, unix.S_IFDIR, maxWriteBytes)
-	if err := unix.Mount(filepath.Base(backing), f.dir, typeName, unix.MS_NOSUID|unix.MS_NODEV, data); err != nil {
+	if err := mountFUSE(filepath.Base(backing), f.dir, data); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	names, attributes := nameTimeout, time.Duration(0)
@@ -106,7 +110,7 @@ func (f *FS) mount(backing string) (*fuse.Server, error) {
 		DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_WRITEBACK_CACHE,
 	})
 	if err != nil {
-		return nil, errors.Join(err, unix.Unmount(f.dir, unix.MNT_FORCE|unix.MNT_DETACH))
+		return nil, errors.Join(err, unix.Unmount(f.dir, unix.MNT_FORCE|unmountDetach))
 	}
 	return server, nil
 }
@@ -142,7 +146,7 @@ func (f *FS) unmount() error {
 	if err != nil {
 		// MNT_FORCE ends the connection, so that no user can hang on it. MNT_DETACH removes the mount.
 		err = errors.Join(fmt.Errorf("unmount %s: %w: taken away from its users", f.dir, err),
-			unix.Unmount(f.dir, unix.MNT_FORCE|unix.MNT_DETACH))
+			unix.Unmount(f.dir, unix.MNT_FORCE|unmountDetach))
 	}
 	select {
 	case <-f.ended:
@@ -178,7 +182,7 @@ func SweepStale(dir string) error {
 		if err := unix.Statfs(at, &stat); !errors.Is(err, unix.ENOTCONN) {
 			continue
 		}
-		if err := unix.Unmount(at, unix.MNT_DETACH); err != nil {
+		if err := unix.Unmount(at, unmountDetach); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("unmount %s: %w", at, err))
 		}
 	}

@@ -61,7 +61,7 @@ func backingFlags(flags uint32) uint32 {
 	if flags&unix.O_ACCMODE == unix.O_WRONLY {
 		flags = flags&^unix.O_ACCMODE | unix.O_RDWR
 	}
-	return flags &^ unix.O_DIRECT
+	return flags &^ openDirect
 }
 
 // Open opens a file.

@@ -2,14 +2,8 @@ package faultnet
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-
-	"golang.org/x/sys/unix"
 )
 
 // Wrap changes a command, before it is started, so that its process runs in the network of a node. The process keeps
@@ -53,35 +47,4 @@ func (n *Network) In(node int, f func() error) error {
 		return err
 	}
 	return within(n.Namespace(node), f)
-}
-
-// within calls f in a namespace.
-func within(space string, f func() error) error {
-	runtime.LockOSThread() // until the thread is back in its own namespace
-	here, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		runtime.UnlockOSThread()
-		return err
-	}
-	defer here.Close()
-	if err := enter(space); err != nil {
-		runtime.UnlockOSThread()
-		return fmt.Errorf("enter network namespace %s: %w", space, err)
-	}
-	failed := f()
-	if err := unix.Setns(int(here.Fd()), unix.CLONE_NEWNET); err != nil {
-		// The thread stays locked, so it ends with its goroutine and runs no other.
-		return errors.Join(failed, fmt.Errorf("leave network namespace %s: %w", space, err))
-	}
-	runtime.UnlockOSThread()
-	return failed
-}
-
-func enter(space string) error {
-	there, err := os.Open(filepath.Join(namespaceDir, space))
-	if err != nil {
-		return err
-	}
-	defer there.Close()
-	return unix.Setns(int(there.Fd()), unix.CLONE_NEWNET)
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"sync"
 	"sync/atomic"
 )
@@ -72,6 +73,9 @@ var made atomic.Uint32
 
 // Available returns nil if networks can be created on this machine, and otherwise the reason.
 func Available(ctx context.Context) error {
+	if runtime.GOOS != "linux" {
+		return errors.New("making network namespaces needs Linux")
+	}
 	if os.Geteuid() != 0 {
 		return errors.New("making network namespaces needs the superuser")
 	}

@@ -4,13 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 )
-
-// gateHost is the address on which a node behind a gate listens, with the same port. The gate has the node's address on
-// 127.0.0.1. All of 127.0.0.0/8 is this machine.
-const gateHost = "127.0.0.2"
 
 // gateBufferBytes is how much a gate reads at a time. So much does it hold for a connection while it is shut, besides
 // the buffers of the kernel.
@@ -187,14 +184,17 @@ func (n *Node) Heal() error {
 	return nil
 }
 
-// openGates opens the gates of the nodes in Options.Gated.
+// openGates opens the gates of the nodes in Options.Gated. Each such node listens on another free port.
 func (c *Cluster) openGates() error {
 	for _, n := range c.Nodes {
-		if !n.gated() {
+		if !slices.Contains(c.options.Gated, n.ID) {
 			continue
 		}
-		var err error
-		if n.gate, err = openGate(n.Peer, n.peerListen()); err != nil {
+		ports, err := freePorts(1)
+		if err != nil {
+			return err
+		}
+		if n.gate, err = openGate(n.Peer, loopback(ports[0])); err != nil {
 			return fmt.Errorf("node %d: %w", n.ID, err)
 		}
 	}

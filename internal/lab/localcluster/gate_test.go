@@ -88,12 +88,20 @@ func TestGate(t *testing.T) {
 func TestGatedNode(t *testing.T) {
 	c := &Cluster{options: Options{Dir: t.TempDir(), Gated: []int{2}}}
 	for id := 1; id <= 2; id++ {
-		c.add(layoutNode{ID: id, Addresses: addressesAt(loopbackHost, []int{7001, 7002, 7003, 7004})})
+		ports, err := freePorts(portsPerNode)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.add(layoutNode{ID: id, Addresses: addressesAt(loopbackHost, ports)})
 	}
-	if args := c.Nodes[0].Args(); !slices.Contains(args, "127.0.0.1:7001") || slices.Contains(args, "--advertise-peer") {
+	if err := c.openGates(); err != nil {
+		t.Fatal(err)
+	}
+	defer c.closeGates()
+	if args := c.Nodes[0].Args(); !slices.Contains(args, c.Nodes[0].Peer) || slices.Contains(args, "--advertise-peer") {
 		t.Errorf("a node without a gate starts with %v", args)
 	}
-	if args := c.Nodes[1].Args(); args[4] != "127.0.0.2:7001" || args[slices.Index(args, "--advertise-peer")+1] != "127.0.0.1:7001" {
+	if args := c.Nodes[1].Args(); args[4] != c.Nodes[1].gate.target || args[slices.Index(args, "--advertise-peer")+1] != c.Nodes[1].Peer {
 		t.Errorf("a node behind a gate starts with %v", args)
 	}
 	if err := c.Nodes[0].Cut(); err == nil {

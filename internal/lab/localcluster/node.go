@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -41,6 +41,7 @@ type Node struct {
 type process struct {
 	cmd       *exec.Cmd
 	stdin     io.Closer     // closing it tells the process to stop
+	release   func()        // from system.StartChild
 	done      chan struct{} // closed when it has ended
 	err       error         // result of the process; read after done
 	requested bool          // ended by a method of Node or Cluster; protected by Node.mu
@@ -68,7 +69,7 @@ func (n *Node) Args() []string {
 	if !onLoopback(n.Peer) {
 		args = append(args, "--insecure-listen")
 	}
-	if n.gated() {
+	if n.gate != nil {
 		args = append(args, "--advertise-peer", n.Peer)
 	}
 	if n.join != "" {
@@ -77,13 +78,10 @@ func (n *Node) Args() []string {
 	return append(args, n.cluster.options.ServeArgs...)
 }
 
-// gated reports whether the other nodes connect through a gate.
-func (n *Node) gated() bool { return slices.Contains(n.cluster.options.Gated, n.ID) }
-
 // peerListen returns the address on which the node listens for its peers, or for its gate.
 func (n *Node) peerListen() string {
-	if _, port, err := net.SplitHostPort(n.Peer); err == nil && n.gated() {
-		return net.JoinHostPort(gateHost, port)
+	if n.gate != nil {
+		return n.gate.target
 	}
 	return n.Peer
 }
@@ -148,10 +146,6 @@ func (n *Node) spawn() (*process, error) {
 	cmd := exec.Command(n.cluster.options.Binary, append(n.Args(), "--stop-on-stdin-eof")...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = environment(n.cluster.options.Nodes)
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Setpgid:   true,            // so that Ctrl-C reaches only the parent, which stops its nodes in order
-		Pdeathsig: syscall.SIGKILL, // ends a paused process too
-	}
 	if wrap := n.cluster.options.Wrap; wrap != nil {
 		if err := wrap(n, cmd); err != nil {
 			return nil, err
@@ -161,11 +155,16 @@ func (n *Node) spawn() (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.cluster.spawner.run(cmd.Start); err != nil {
+	p := &process{cmd: cmd, stdin: stdin, done: make(chan struct{})}
+	err = n.cluster.spawner.run(func() (err error) {
+		p.release, err = system.StartChild(cmd)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	_ = os.WriteFile(n.pidFile(), fmt.Appendln(nil, cmd.Process.Pid), 0o600) // for people; no code reads it
-	return &process{cmd: cmd, stdin: stdin, done: make(chan struct{})}, nil
+	return p, nil
 }
 
 // pidFile returns the file that holds the process id while the process runs.
@@ -203,6 +202,7 @@ func environment(nodes int) []string {
 // wait waits for the end of a process.
 func (n *Node) wait(p *process) {
 	p.err = p.cmd.Wait()
+	p.release()
 	_ = os.Remove(n.pidFile()) // another process may get the same id
 	close(p.done)
 	n.mu.Lock()

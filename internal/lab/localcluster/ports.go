@@ -72,14 +72,16 @@ func choosePorts(options *Options, id, count int) (ports []int, taken string, er
 // process.
 var reservations struct {
 	sync.Mutex
-	held []net.Listener
+	held  []net.Listener
+	local sync.Map // the ports, where there is no abstract namespace
 }
 
 // reserve returns false if another cluster has reserved the port. A socket in Linux's abstract namespace says so, which
-// leaves no file behind. Other systems have none, and reserve nothing.
+// leaves no file behind. Other systems have none, and reserve ports only within this process.
 func reserve(port int) bool {
 	if runtime.GOOS != "linux" {
-		return true
+		_, taken := reservations.local.LoadOrStore(port, true)
+		return !taken
 	}
 	l, err := net.Listen("unix", "@katakv-port-"+strconv.Itoa(port))
 	if err != nil {

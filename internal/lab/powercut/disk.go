@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -54,6 +55,9 @@ type Disk struct {
 
 // Available returns nil if disks can be created on this machine, and otherwise the reason.
 func Available() error {
+	if runtime.GOOS != "linux" {
+		return errors.New("mounting a loop device needs Linux")
+	}
 	if os.Geteuid() != 0 {
 		return errors.New("mounting needs the superuser")
 	}
@@ -179,7 +183,7 @@ func takeSpace(fd int, bytes int64) error {
 	const block = 4096
 	at := int64(0)
 	for step := bytes; at < bytes && step >= block; step = min(step, bytes-at) {
-		err := unix.Fallocate(fd, 0, at, step)
+		err := allocate(fd, at, step)
 		switch {
 		case errors.Is(err, unix.ENOSPC): // ext4 needs some space for itself
 			step /= 2
@@ -230,7 +234,7 @@ func (d *Disk) Close() error {
 	d.mu.closed = true
 	err := d.unmountLocked()
 	if err != nil {
-		err = errors.Join(fmt.Errorf("%w: taken away from its users", err), unix.Unmount(d.dir, unix.MNT_DETACH))
+		err = errors.Join(fmt.Errorf("%w: taken away from its users", err), detach(d.dir))
 	}
 	return errors.Join(err, d.removeLocked())
 }

@@ -33,57 +33,6 @@ const (
 // takes them seconds to leave it to others: see [LeaveToOthers].
 var copiesTimeout = 30 * time.Second
 
-// mountLocked attaches the image to a loop device and mounts it.
-func (d *Disk) mountLocked() error {
-	device, f, err := attach(d.image)
-	if err != nil {
-		return fmt.Errorf("attach %s: %w", d.image, err)
-	}
-	// The kernel frees the device when nothing uses it: neither f nor the mount.
-	defer f.Close()
-	if err := unix.Mount(f.Name(), d.dir, "ext4", unix.MS_NOATIME|unix.MS_NOSUID|unix.MS_NODEV,
-		mountOptions); err != nil {
-		return fmt.Errorf("mount %s at %s: %w", f.Name(), d.dir, err)
-	}
-	d.mu.device = device
-	return nil
-}
-
-// attach attaches an image to a free loop device. The device is freed when f is closed and nothing else uses it.
-func attach(image string) (device string, f *os.File, err error) {
-	backing, err := os.OpenFile(image, os.O_RDWR, 0)
-	if err != nil {
-		return "", nil, err
-	}
-	defer backing.Close() // the device has its own reference
-	control, err := os.OpenFile(loopControl, os.O_RDWR, 0)
-	if err != nil {
-		return "", nil, err
-	}
-	defer control.Close()
-	for range attachAttempts {
-		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
-		if err != nil {
-			return "", nil, err
-		}
-		device = fmt.Sprintf("loop%d", number)
-		f, err = os.OpenFile(filepath.Join("/dev", device), os.O_RDWR, 0)
-		if err != nil {
-			return "", nil, err
-		}
-		config := unix.LoopConfig{Fd: uint32(backing.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}}
-		copy(config.Info.File_name[:len(config.Info.File_name)-1], image)
-		err = unix.IoctlLoopConfigure(int(f.Fd()), &config)
-		if err == nil {
-			return device, f, nil
-		}
-		if err := errors.Join(err, f.Close()); !errors.Is(err, unix.EBUSY) {
-			return "", nil, err
-		}
-	}
-	return "", nil, unix.EBUSY
-}
-
 // unmountLocked unmounts the disk and waits until its device is free, so that the kernel keeps nothing of it.
 func (d *Disk) unmountLocked() error {
 	if d.mu.device == "" {
@@ -186,7 +135,7 @@ func sweep(dir string) error {
 		return fmt.Errorf("lock %s: %w", image, err)
 	}
 	if mountedFrom(image, dir) {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+		if err := detach(dir); err != nil {
 			return fmt.Errorf("unmount %s: %w", dir, err)
 		}
 	}

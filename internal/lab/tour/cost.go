@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/lab/bench"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
@@ -100,14 +100,14 @@ func (t *tour) keysBetween(ctx context.Context, leader, follower *localcluster.N
 
 // measure reads at a level for a while, and records the processor time of the nodes.
 func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token string, leader *localcluster.Node) error {
-	before, err := t.processorTimes()
+	before, err := t.processorTimes(ctx)
 	if err != nil {
 		return err
 	}
 	if err := p.measure(ctx, keys, token); err != nil {
 		return err
 	}
-	after, err := t.processorTimes()
+	after, err := t.processorTimes(ctx)
 	if err != nil {
 		return err
 	}
@@ -122,15 +122,37 @@ func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token st
 }
 
 // processorTimes returns the processor time that each node has used so far.
-func (t *tour) processorTimes() ([]time.Duration, error) {
+func (t *tour) processorTimes(ctx context.Context) ([]time.Duration, error) {
 	times := make([]time.Duration, len(t.cluster.Nodes))
 	for i, n := range t.cluster.Nodes {
 		var err error
-		if times[i], err = bench.ProcessorTime(t.options.Proc, n.PID()); err != nil {
+		if times[i], err = cpuTime(ctx, n); err != nil {
 			return nil, err
 		}
 	}
 	return times, nil
+}
+
+// cpuTime asks a node for its user and system CPU time.
+func cpuTime(ctx context.Context, n *localcluster.Node) (total time.Duration, err error) {
+	conn, err := client.Dial(ctx, n.Plain, client.Options{})
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	info, err := conn.Do(ctx, "INFO", "cpu")
+	if err != nil {
+		return 0, err
+	}
+	for _, field := range []string{"used_cpu_user:", "used_cpu_sys:"} {
+		_, rest, _ := strings.Cut(info.Text(), field)
+		var seconds float64
+		if _, err := fmt.Sscan(rest, &seconds); err != nil {
+			return 0, fmt.Errorf("read the CPU time of n%d: %w", n.ID, err)
+		}
+		total += time.Duration(seconds * float64(time.Second))
+	}
+	return total, nil
 }
 
 // perRead divides a sum of times by the number of reads, in microseconds.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"runtime"
 	"strings"
 	"time"
@@ -44,8 +43,6 @@ type Options struct {
 	Out    io.Writer
 	Width  func() int
 	Colour bool
-	// Proc is the machine's /proc, for the processor times of the nodes.
-	Proc fs.FS
 	// Follow sends a command and returns its reply and its journey.
 	Follow func(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error)
 }

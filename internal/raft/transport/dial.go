@@ -5,8 +5,6 @@ import (
 	"net"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // When a peer vanishes, TCP notices that by unacknowledged data, well before the kernel's own limit of a quarter of an
@@ -16,9 +14,6 @@ const (
 	keepAliveIdle         = 5 * time.Second
 	keepAliveInterval     = 2 * time.Second
 	keepAliveCount        = 3
-	// maxRetransmitDelay is the longest time between two retransmissions, as short as Linux allows. By default the time
-	// doubles, so after a network fault of some seconds a node would be unreachable for as many more.
-	maxRetransmitDelay = time.Second
 )
 
 var keepAlive = net.KeepAliveConfig{
@@ -36,13 +31,7 @@ func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 // the network is back.
 func limitSilence(_, _ string, c syscall.RawConn) error {
 	var failed error
-	err := c.Control(func(fd uintptr) {
-		failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
-			int(unacknowledgedTimeout.Milliseconds()))
-		// Linux before 6.15 does not have this option, and works without it.
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_RTO_MAX_MS, int(maxRetransmitDelay.Milliseconds()))
-	})
-	if err != nil {
+	if err := c.Control(func(fd uintptr) { failed = setTimeouts(int(fd)) }); err != nil {
 		return err
 	}
 	return failed

@@ -105,7 +105,7 @@ func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
 // tryPageCache fills p if the kernel has the bytes in memory. Otherwise, if it may yield, it has the kernel fetch them,
 // and lets other goroutines start their reads.
 func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool {
-	n, err := unix.Preadv2(t.fd, [][]byte{p}, offset, unix.RWF_NOWAIT)
+	n, err := readCached(t.fd, p, offset)
 	switch {
 	case err == nil && n == len(p):
 		t.reads.pageCache.noteHit()
@@ -114,7 +114,7 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool
 		t.reads.pageCache.noteMiss()
 		t.reads.ahead.noteWait()
 		if mayYield {
-			_ = unix.Fadvise(t.fd, offset, int64(len(p)), unix.FADV_WILLNEED)
+			startRead(t.fd, offset, len(p))
 			runtime.Gosched()
 		}
 	}

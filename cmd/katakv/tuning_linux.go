@@ -1,8 +1,11 @@
+//go:build !portable
+
 package main
 
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -35,4 +38,15 @@ func relaxTimers() {
 		return
 	}
 	_ = syscall.Exec(path, os.Args, os.Environ())
+}
+
+// growOnHugePages makes the first bytes of the heap use huge pages of 2 MiB, where Linux leaves that choice to programs
+// ("madvise"). Otherwise a growing heap causes a page fault for each 4 KiB: on virtual machines that can take a quarter
+// of the processor time of a write. The function allocates the memory, marks it and frees it untouched, since the
+// runtime reuses the same addresses when the heap grows.
+func growOnHugePages(bytes int64) {
+	heap := make([]byte, bytes)
+	_ = unix.Madvise(heap, unix.MADV_HUGEPAGE) // only an optimization
+	runtime.KeepAlive(heap)
+	debug.FreeOSMemory()
 }

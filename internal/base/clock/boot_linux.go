@@ -1,9 +1,26 @@
+//go:build !portable
+
 package clock
 
 import (
 	"sync/atomic"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/invariant"
 )
+
+// Boot returns the time since the machine started, including suspends (CLOCK_BOOTTIME). Promises to other nodes, such
+// as leases, must be measured with it. It costs a system call.
+func Boot() time.Duration {
+	var ts unix.Timespec
+	// The call never blocks. A raw call leaves out the notice to Go's scheduler, which costs more than the call itself.
+	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, bootClock, uintptr(unsafe.Pointer(&ts)), 0)
+	invariant.Check(errno == 0, "read CLOCK_BOOTTIME: %v", errno)
+	return time.Duration(ts.Nano())
+}
 
 const (
 	// anchorLife is how long an anchor is used. Thousands of reads can happen in that time.

@@ -1,0 +1,15 @@
+package system
+
+import "golang.org/x/sys/unix"
+
+// maxRSSUnitBytes is the unit of ru_maxrss in getrusage(2).
+const maxRSSUnitBytes = 1
+
+// MemoryBytes returns the physical memory of the machine, or 0 if it is unknown.
+func MemoryBytes() int64 {
+	bytes, err := unix.SysctlUint64("hw.memsize")
+	if err != nil {
+		return 0
+	}
+	return int64(bytes)
+}
