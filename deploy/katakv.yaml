@@ -2,7 +2,7 @@
 
 data: /var/lib/katakv
 
-# Where other nodes and clients connect. On several machines, put this one's address in place of 127.0.0.1 in all four lines.
+# Listen addresses. In a cluster of several machines, replace 127.0.0.1 with this machine's address.
 peer-listen: 127.0.0.1:7100
 cluster-listen: 127.0.0.1:7200
 plain-listen: 127.0.0.1:7300
@@ -19,7 +19,7 @@ http-listen: 127.0.0.1:7400
 #tls-key: /etc/katakv/node.key
 #tls-ca: /etc/katakv/ca.crt
 
-# In a network that you trust: do without TLS, and hear other machines while the cluster has no password.
+# Only for trusted networks: allow remote connections without TLS or a password.
 #insecure-listen: true
 
 # To join a cluster that exists: peer addresses of some of its members. The line may stay.

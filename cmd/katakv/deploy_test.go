@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -80,7 +79,7 @@ func TestContainerVariables(t *testing.T) {
 			t.Errorf("%s sets nothing", file)
 		}
 		for _, name := range names {
-			if !slices.ContainsFunc(config.Names(), func(setting string) bool { return config.EnvName(setting) == name }) {
+			if config.Strays([]string{name + "=x"}, passwordFileVariable) != nil {
 				t.Errorf("%s: %s is no setting", file, name)
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
@@ -32,12 +33,14 @@ func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --data DIR",
 		Short: "Run one node",
-		Long: `Run one node of a cluster. With an empty data directory it waits until 'katakv cluster create' makes it
-part of a cluster, or, with --join, joins the cluster of the nodes that the flag names. After that it takes part as soon
-as it is started, with --join or without.
+		Long: `Run one node of a cluster. A node with an empty data directory becomes a member in one of three ways:
 
-Every setting is a flag, a variable (--peer-listen is KATAKV_PEER_LISTEN) or a line of the YAML file named by
---config ("peer-listen: 127.0.0.1:7100"). A flag wins over the environment, that over the file.
+  --peers    it forms a cluster with the listed nodes, or joins theirs if they have one
+  --join     it joins an existing cluster
+  neither    it waits for 'katakv cluster create'
+
+Each setting is a flag, an environment variable (--peer-listen is KATAKV_PEER_LISTEN) or a key in the YAML file named
+by --config ("peer-listen: 127.0.0.1:7100"), in that order of precedence.
 
 On SIGTERM or Ctrl-C the node fails /readyz, keeps serving for --shutdown-delay, closes connections between commands,
 hands leadership to other nodes, and stops. A second signal stops it at once.`,
@@ -104,6 +107,10 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	if err != nil {
 		return err
 	}
+	forming, err := formation(cfg)
+	if err != nil {
+		return &settingsError{err}
+	}
 	ports, err := listen(cfg)
 	if err != nil {
 		return err
@@ -113,7 +120,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 		ports.close()
 		return err
 	}
-	n, err := openNode(cfg, ports, dial, logger)
+	n, err := openNode(cfg, forming, ports, dial, logger)
 	if err != nil {
 		ports.closeClientPorts()
 		return err
@@ -143,7 +150,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	plainServer.Start()
 	sentinelServer.Start()
 	httpServer.Start()
-	announce(stdout, n, ports, cfg.Join)
+	announce(stdout, n, ports, cfg)
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
 	if password != "" {
@@ -185,9 +192,10 @@ func giveUp(n *node.Node, reason error) error {
 
 // openNode opens the node for the settings and the open ports.
 func openNode(
-	cfg *config.Config, ports *openPorts, dial transport.DialFunc, logger *slog.Logger,
+	cfg *config.Config, forming *bootstrap.Options, ports *openPorts, dial transport.DialFunc, logger *slog.Logger,
 ) (n *node.Node, err error) {
 	nodeConfig := nodeConfig(cfg, ports, dial, logger)
+	nodeConfig.Formation = forming
 	if nodeConfig.Follow, err = followAccess(cfg); err != nil {
 		_ = ports.peer.Close() // no connection was accepted yet
 		return nil, err
@@ -223,7 +231,7 @@ func nodeConfig(cfg *config.Config, ports *openPorts, dial transport.DialFunc, l
 }
 
 // announce writes the addresses of the node, and what it waits for.
-func announce(w io.Writer, n *node.Node, ports *openPorts, join string) {
+func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *config.Config) {
 	a := ports.advertised
 	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster, a.Plain, a.HTTP)
 	if ports.sentinel != nil {
@@ -234,8 +242,12 @@ func announce(w io.Writer, n *node.Node, ports *openPorts, join string) {
 			t.Self, t.Map.Cluster, where)
 		return
 	}
-	if join != "" {
-		_, _ = fmt.Fprintf(w, "katakv: listens: %s; joining the cluster of %s\n", where, join)
+	if peers := cfg.Formation.Peers; peers != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; forming or joining the cluster of %s\n", where, peers)
+		return
+	}
+	if cfg.Join != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; joining the cluster of %s\n", where, cfg.Join)
 		return
 	}
 	_, _ = fmt.Fprintf(w, "katakv: listens: %s; in no cluster yet: run "+

@@ -14,12 +14,12 @@ import (
 // TestSettings holds docs/settings.md to the tables of settings.
 func TestSettings(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("\n## Of a node\n\n| Setting | Default | Meaning |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Node settings\n\n| Setting | Default | Meaning |\n| --- | --- | --- |\n")
 	for _, v := range config.NewValues().All() {
 		usage, _, _ := strings.Cut(v.Usage(), " [$")
 		row(&b, v.Name(), v.Type(), v.String(), usage)
 	}
-	b.WriteString("\n## Of a new cluster\n\nFlags of `katakv cluster create`, and of `katakv up` when it creates a cluster. Only `replicas` and `max-value-bytes` can be changed later. A `--max-value-bytes` below the limit of an existing cluster is ignored.\n\n" +
+	b.WriteString("\n## Creation settings\n\nFlags of `katakv cluster create` and `katakv up`, and names in `initial-settings`. Only `replicas` and `max-value-bytes` can be changed later. A `--max-value-bytes` below the limit of an existing cluster is ignored.\n\n" +
 		"| Flag | Meaning |\n| --- | --- |\n")
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SortFlags = false
@@ -28,7 +28,7 @@ func TestSettings(t *testing.T) {
 		_, usage := pflag.UnquoteUsage(f)
 		fmt.Fprintf(&b, "| `--%s` | %s |\n", f.Name, usage)
 	})
-	b.WriteString("\n## Of a running cluster\n\n`katakv set NAME=VALUE` changes them.\n\n| Setting | At first | Meaning |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Cluster settings\n\nChange them at run time with `katakv set NAME=VALUE`.\n\n| Setting | Default | Meaning |\n| --- | --- | --- |\n")
 	for _, s := range clusterSettings {
 		row(&b, s.name, s.kind, s.initial, s.usage)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/datadir"
@@ -83,6 +84,11 @@ func (n *Node) bootstrap(req *wire.BootstrapRequest) error {
 
 // prepare writes the initial state of every replica that the map places on this node.
 func (n *Node) prepare(self katakv.NodeID, m *placement.Map) error {
+	if f := n.cfg.Formation; f != nil {
+		if err := bootstrap.CheckPeers(m, f.Peers); err != nil {
+			return err
+		}
+	}
 	id := datadir.Identity{Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true}
 	return n.found(id, m, func(e *pebble.Engine) error { return kv.WriteInitialState(e, self, m) })
 }

@@ -141,7 +141,7 @@ func (n *Node) checkJoined() {
 		ctx, cancel := context.WithTimeout(n.ctx, seekTimeout)
 		status, err := n.identify(ctx, address)
 		cancel()
-		if err == nil && status.Cluster != 0 && status.Cluster != id.Cluster {
+		if err == nil && status.Active && status.Cluster != id.Cluster {
 			n.fail(fmt.Errorf(
 				"data directory %s is that of node %v of cluster %v, and the node at %s belongs to cluster %v: join "+
 					"it with an empty directory, or leave --join out",

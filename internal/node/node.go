@@ -176,6 +176,8 @@ func (n *Node) Start() {
 	}
 	switch {
 	case len(n.cfg.Join) == 0:
+	case m == nil && n.cfg.Formation != nil:
+		n.group.Start(n.form)
 	case m == nil:
 		n.group.Start(n.join)
 	default:

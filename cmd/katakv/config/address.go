@@ -43,7 +43,7 @@ func (c *Config) validateAddresses() []error {
 		}
 	}
 	for _, address := range c.JoinPeers() {
-		if err := CheckDialled(address); err != nil {
+		if err := CheckDialled(address); err != nil && c.Join != "" {
 			errs = append(errs, fmt.Errorf("join: %w", err))
 		}
 	}

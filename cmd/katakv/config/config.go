@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -58,6 +59,8 @@ type Config struct {
 	// Join has the peer addresses of members of a cluster, separated by commas. A node with an empty data directory
 	// joins that cluster. See JoinPeers.
 	Join string
+	// Formation lets nodes form a cluster by themselves. It excludes Join.
+	Formation Formation
 	// Cores is the number of single-threaded cores; 0: as many as suit the machine.
 	Cores int
 	// MemoryBytes is the resident memory that the node aims to stay below; 0 until FitMemory has chosen the default.
@@ -101,7 +104,7 @@ func Default() Config {
 		Listen: Addresses{
 			Peer: "127.0.0.1:7100", Cluster: "127.0.0.1:7200", Plain: "127.0.0.1:7300", HTTP: "127.0.0.1:7400",
 		},
-		Sentinel:           Sentinel{MasterName: DefaultMasterName},
+		Sentinel:           Sentinel{MasterName: DefaultMasterName, Watchdog: defaultWatchdog},
 		TickInterval:       node.DefaultTickInterval,
 		CopyBytesPerSecond: node.DefaultSnapshotBytesPerSecond,
 		RequestTimeout:     katakv.DefaultRequestTimeout,
@@ -154,6 +157,10 @@ func (c *Config) findings() []error {
 	if c.TLSAuthClients && !c.Secured() {
 		finding("tls-auth-clients: a node without TLS sees no certificates: add --tls-cert, --tls-key and --tls-ca")
 	}
+	if c.Join != "" && c.Formation.Peers != "" {
+		finding("join: it cannot be combined with --peers, which also joins an existing cluster")
+	}
+	errs = append(errs, c.Formation.findings(cmp.Or(c.Advertise.Peer, c.Listen.Peer))...)
 	errs = append(errs, c.Sentinel.findings()...)
 	return append(errs, c.validateAddresses()...)
 }
@@ -176,12 +183,16 @@ func (c *Config) tlsFiles() (given, missing []string) {
 func (c *Config) Secured() bool { return c.TLS != secure.Files{} }
 
 // Protected reports whether clients of other machines are refused while the default user needs no password.
-func (c *Config) Protected() bool { return !c.InsecureListen && !c.TLSAuthClients }
+// A node with an initial password always refuses them, so it is not open before the cluster has formed.
+func (c *Config) Protected() bool {
+	return c.Formation.PasswordFile != "" || !c.InsecureListen && !c.TLSAuthClients
+}
 
-// JoinPeers returns the addresses in Join.
+// JoinPeers returns the addresses in Join or in Formation.Peers.
 func (c *Config) JoinPeers() []string {
-	if c.Join == "" {
+	list := cmp.Or(c.Join, c.Formation.Peers)
+	if list == "" {
 		return nil
 	}
-	return strings.Split(c.Join, ",")
+	return strings.Split(list, ",")
 }

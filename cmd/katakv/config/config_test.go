@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,18 +59,27 @@ func TestPrecedence(t *testing.T) {
 
 // TestEverySettingIsReadEverywhere sets each setting by flag, environment and file to its own text.
 func TestEverySettingIsReadEverywhere(t *testing.T) {
+	readEverywhere(t, "join") // it excludes peers
+	readEverywhere(t, "peers", "initial-password-file", "initial-settings")
+}
+
+func readEverywhere(t *testing.T, except ...string) {
 	other := map[string]string{
 		"data": "/x", "peer-listen": "127.0.0.1:1", "cluster-listen": "127.0.0.1:2", "plain-listen": "127.0.0.1:3",
 		"http-listen": "127.0.0.1:4", "advertise-peer": "a:1", "advertise-cluster": "b:2", "advertise-plain": "c:3",
 		"advertise-http": "d:4", "zone": "z", "join": "e:5,f:6", "cores": "3", "memory": "1GiB", "copy-rate": "8MiB", "insecure-listen": "true",
 		"tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "prefer", "tls-auth-clients": "true", "reset-password-file": "/p", "archive-key-file": "/r", "follow-password-file": "/f", "follow-ca": "/o",
-		"sentinel-listen": "127.0.0.1:5", "advertise-sentinel": "g:7", "sentinel-master-name": "shop", "sentinel-auth": "true", "shutdown-delay": "2s",
+		"sentinel-listen": "127.0.0.1:5", "advertise-sentinel": "g:7", "sentinel-master-name": "shop", "sentinel-auth": "true", "sentinel-watchdog": "5s", "shutdown-delay": "2s",
+		"peers": "a:1,e:5", "initial-password-file": "/i", "initial-settings": "shards=3",
 		"tick-interval": "20ms", "request-timeout": "1s", "log-level": "debug", "log-format": "json",
 	}
 	var flags []string
 	env := map[string]string{}
 	var file strings.Builder
 	for _, name := range config.Names() {
+		if slices.Contains(except, name) {
+			continue
+		}
 		text, ok := other[name]
 		if !ok {
 			t.Fatalf("this test has no value for %s", name)
@@ -244,5 +254,12 @@ func TestNearest(t *testing.T) {
 		if got := config.Nearest(word, names); got != want {
 			t.Errorf("Nearest(%q): got %q, want %q", word, got, want)
 		}
+	}
+}
+
+func TestInitialPasswordProtectsTheEmptyNode(t *testing.T) {
+	cfg := config.Config{InsecureListen: true, Formation: config.Formation{PasswordFile: "password"}}
+	if !cfg.Protected() {
+		t.Error("remote clients need no password before the cluster has formed")
 	}
 }

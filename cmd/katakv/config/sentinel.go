@@ -4,10 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"time"
 )
 
 // DefaultMasterName is the name that Redis's example configuration uses, and with it most applications.
 const DefaultMasterName = "mymaster"
+
+const (
+	// defaultWatchdog is far above the pauses of an overloaded node.
+	defaultWatchdog = 10 * time.Second
+	// minWatchdog leaves a margin above the second after which a healthy node resets the watchdog.
+	minWatchdog = 3 * time.Second
+)
 
 // Sentinel has the settings of the Sentinel port.
 type Sentinel struct {
@@ -18,6 +26,8 @@ type Sentinel struct {
 	MasterName string
 	// Auth requires clients to authenticate as a user of the cluster.
 	Auth bool
+	// Watchdog is how long the master may hang before the kernel kills it; zero: forever.
+	Watchdog time.Duration
 }
 
 // masterName matches names that are safe in events and in INFO, whose fields are separated by spaces and commas.
@@ -30,6 +40,10 @@ func (s *Sentinel) findings() (errs []error) {
 	}
 	if s.Listen == "" && s.Advertise != "" {
 		errs = append(errs, errors.New("advertise-sentinel: the Sentinel port is not open: add --sentinel-listen"))
+	}
+	if s.Watchdog != 0 && s.Watchdog < minWatchdog {
+		errs = append(errs, fmt.Errorf("sentinel-watchdog: %v is too short: use at least %v, or 0s to disable it",
+			s.Watchdog, minWatchdog))
 	}
 	return errs
 }

@@ -20,14 +20,14 @@ const auto = "auto"
 
 // settings is the one table of all settings, in the order of the help.
 var settings = []setting{
-	text("data", "DIR", "directory that holds this node's data; created when absent",
+	text("data", "DIR", "data directory; created if missing",
 		func(c *Config) *string { return &c.Data }),
-	text("peer-listen", "HOST:PORT", "where other nodes connect", func(c *Config) *string { return &c.Listen.Peer }),
-	text("cluster-listen", "HOST:PORT", "where Redis Cluster clients connect",
+	text("peer-listen", "HOST:PORT", "address for other nodes", func(c *Config) *string { return &c.Listen.Peer }),
+	text("cluster-listen", "HOST:PORT", "address for Redis Cluster clients",
 		func(c *Config) *string { return &c.Listen.Cluster }),
-	text("plain-listen", "HOST:PORT", "where all other Redis clients connect; every key is answered",
+	text("plain-listen", "HOST:PORT", "address for standalone Redis clients; serves every key",
 		func(c *Config) *string { return &c.Listen.Plain }),
-	text("http-listen", "HOST:PORT", "where health, metrics and status are served",
+	text("http-listen", "HOST:PORT", "address for the HTTP API, console, metrics and health checks",
 		func(c *Config) *string { return &c.Listen.HTTP }),
 	text("advertise-peer", "HOST:PORT", "how other nodes reach peer-listen, when that differs",
 		func(c *Config) *string { return &c.Advertise.Peer }),
@@ -37,7 +37,7 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Advertise.Plain }),
 	text("advertise-http", "HOST:PORT", "how clients reach http-listen, when that differs",
 		func(c *Config) *string { return &c.Advertise.HTTP }),
-	text("sentinel-listen", "HOST:PORT", "where Redis Sentinel clients ask for a healthy node; closed unless set",
+	text("sentinel-listen", "HOST:PORT", "address for Redis Sentinel clients; disabled unless set",
 		func(c *Config) *string { return &c.Sentinel.Listen }),
 	text("advertise-sentinel", "HOST:PORT", "how clients reach sentinel-listen, when that differs",
 		func(c *Config) *string { return &c.Sentinel.Advertise }),
@@ -45,14 +45,23 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Sentinel.MasterName }),
 	boolean("sentinel-auth", "require clients of the Sentinel port to authenticate as a user of the cluster",
 		func(c *Config) *bool { return &c.Sentinel.Auth }),
+	duration("sentinel-watchdog",
+		"a Sentinel master that hangs this long is killed, so its clients reconnect; 0s: never",
+		func(c *Config) *time.Duration { return &c.Sentinel.Watchdog }),
 	text("zone", "NAME", "failure domain, such as a rack: replicas of a shard are spread over zones",
 		func(c *Config) *string { return &c.Zone }),
-	text("join", "HOST:PORT,...", "peer addresses of members of a cluster: a node with an empty data directory joins "+
-		"it, and a member learns where the others are now",
+	text("join", "HOST:PORT,...", "peer addresses of cluster members, to join them or find their new addresses",
 		func(c *Config) *string { return &c.Join }),
+	text("peers", "HOST:PORT,...", "advertised peer addresses of all nodes, in the same order on each: empty nodes "+
+		"form a cluster, or join the existing one",
+		func(c *Config) *string { return &c.Formation.Peers }),
+	text("initial-password-file", "FILE", "password of the default user in a cluster formed from peers",
+		func(c *Config) *string { return &c.Formation.PasswordFile }),
+	text("initial-settings", "NAME=VALUE,...", "creation settings of a cluster formed from peers, such as shards=24",
+		func(c *Config) *string { return &c.Formation.Settings }),
 	{
 		"cores", "N",
-		"goroutines that execute writes, each for a share of the node's shards; auto: two for each five processors",
+		"write threads, each for a subset of the shards; auto: two per five CPUs",
 		func(c *Config) string {
 			if c.Cores == 0 {
 				return auto
@@ -71,8 +80,7 @@ var settings = []setting{
 	},
 	{
 		"memory", "SIZE",
-		"resident memory to stay below; caches and buffers are sized by it; auto: half of the machine's, and at most " +
-			"3/4 of a container's limit; nodes of 'katakv up' share that",
+		"resident memory target; auto: half of the machine's memory, at most 3/4 of a container's limit",
 		func(c *Config) string {
 			if c.MemoryBytes == 0 {
 				return auto
@@ -88,45 +96,41 @@ var settings = []setting{
 		},
 	},
 	{
-		"copy-rate", "SIZE", "bytes a second that the node sends at most when replicas are copied",
+		"copy-rate", "SIZE", "bandwidth limit for sending replicas, in bytes per second",
 		func(c *Config) string { return FormatBytes(c.CopyBytesPerSecond) },
 		func(c *Config, s string) (err error) { c.CopyBytesPerSecond, err = ParseBytes(s); return err },
 	},
-	boolean("insecure-listen", "listen beyond loopback without TLS, and hear other machines while no password is "+
-		"set: for a network that you trust",
+	boolean("insecure-listen", "allow remote connections without TLS or a password; only for trusted networks",
 		func(c *Config) *bool { return &c.InsecureListen }),
-	text("tls-cert", "FILE", "certificate of this node, in PEM, for all its ports; read again when it changes",
+	text("tls-cert", "FILE", "PEM certificate for all ports; reloaded when it changes",
 		func(c *Config) *string { return &c.TLS.Cert }),
 	text("tls-key", "FILE", "private key of tls-cert", func(c *Config) *string { return &c.TLS.Key }),
-	text("tls-ca", "FILE", "certificates of the authority, which the other nodes' must be of",
+	text("tls-ca", "FILE", "CA certificates that verify other nodes",
 		func(c *Config) *string { return &c.TLS.CA }),
 	{
 		"tls-mode", "MODE",
-		"require refuses connections without TLS; prefer also takes and makes them, while a cluster is changed to TLS",
+		"require: TLS only; prefer: also plaintext, while a cluster migrates to TLS",
 		func(c *Config) string { return c.TLSMode.String() },
 		func(c *Config, s string) error { return c.TLSMode.UnmarshalText([]byte(s)) },
 	},
-	boolean("tls-auth-clients", "ask clients for a certificate of the authority, too",
+	boolean("tls-auth-clients", "require a client certificate signed by the CA (mutual TLS)",
 		func(c *Config) *bool { return &c.TLSAuthClients }),
-	text("reset-password-file", "FILE", "give the default user the password in this file, and every permission: for "+
-		"who has forgotten all others",
+	text("reset-password-file", "FILE", "reset the default user to this password and all permissions",
 		func(c *Config) *string { return &c.ResetPasswordFile }),
-	text("archive-key-file", "FILE", "keys that encrypt the cluster's archive, the same on all nodes: a line with 64 "+
-		"hexadecimal digits, as openssl rand -hex 32 writes it",
+	text("archive-key-file", "FILE", "archive encryption keys, the same on all nodes: 64 hex digits per line",
 		func(c *Config) *string { return &c.ArchiveKeyFile }),
-	text("follow-password-file", "FILE", "password for the cluster that this one follows, the same on all nodes",
+	text("follow-password-file", "FILE", "password of the primary cluster, on all nodes of a standby",
 		func(c *Config) *string { return &c.FollowPasswordFile }),
-	text("follow-ca", "FILE", "certificates of that cluster's authority (default: those of this machine)",
+	text("follow-ca", "FILE", "CA certificates of the primary cluster (default: the system's)",
 		func(c *Config) *string { return &c.FollowCA }),
-	duration("tick-interval", "unit of Raft's own timers, which replace a leader after 10 to 20 of it if nothing "+
-		"faster has",
+	duration("tick-interval", "Raft tick; the election timeout is 10 to 20 ticks",
 		func(c *Config) *time.Duration { return &c.TickInterval }),
 	duration("request-timeout", "how long a request waits for a leader or a quorum",
 		func(c *Config) *time.Duration { return &c.RequestTimeout }),
 	duration("shutdown-delay", "how long the node keeps serving after SIGTERM while /readyz fails, for load balancers",
 		func(c *Config) *time.Duration { return &c.ShutdownDelay }),
 	{
-		"log-level", "LEVEL", "least severe level to log: debug, info, warn or error",
+		"log-level", "LEVEL", "minimum log level: debug, info, warn or error",
 		func(c *Config) string { return strings.ToLower(c.LogLevel.String()) },
 		func(c *Config, s string) error {
 			var level slog.Level
@@ -137,7 +141,7 @@ var settings = []setting{
 			return nil
 		},
 	},
-	text("log-format", "FORMAT", "form of log lines: text or json", func(c *Config) *string { return &c.LogFormat }),
+	text("log-format", "FORMAT", "log format: text or json", func(c *Config) *string { return &c.LogFormat }),
 }
 
 func text(name, kind, usage string, field func(*Config) *string) setting {

@@ -17,10 +17,13 @@
 // An interrupted creation is continued by repeating it, even if two run at the same time: nodes that have prepared
 // report the map of the first run. No node is changed unless all have answered and fit together.
 //
+// With a [Former], nodes that share a peer list create the cluster themselves. They never create a second one while any
+// listed node has its data, whether or not that node is reachable.
+//
 // Other packages make the connections (transport), prepare and activate a node (node), and change the cluster later
 // (controller).
 //
 // # Concurrency
 //
-// [Create] holds no state. In each step it asks all nodes at once.
+// [Create] holds no state. In each step it asks all nodes at once. A [Former] belongs to one goroutine.
 package bootstrap

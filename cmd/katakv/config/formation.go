@@ -1,0 +1,50 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+)
+
+// Formation has the settings with which nodes form a cluster by themselves.
+type Formation struct {
+	// Peers has the advertised peer addresses of all nodes, separated by commas; empty: no self-formation.
+	Peers string
+	// PasswordFile has the default user's password in the new cluster; empty: none.
+	PasswordFile string
+	// Settings has flags of `katakv cluster create` as NAME=VALUE, separated by commas.
+	Settings string
+}
+
+// findings returns the errors of the settings. self is the node's advertised peer address.
+func (f *Formation) findings(self string) (errs []error) {
+	if f.Peers == "" {
+		if f.PasswordFile != "" {
+			errs = append(errs, errors.New("initial-password-file: it requires --peers"))
+		}
+		if f.Settings != "" {
+			errs = append(errs, errors.New("initial-settings: it requires --peers"))
+		}
+		return errs
+	}
+	peers := strings.Split(f.Peers, ",")
+	if len(peers) > katakv.MaxNodes {
+		return []error{fmt.Errorf("peers: %d nodes exceed the limit of %d", len(peers), katakv.MaxNodes)}
+	}
+	for i, peer := range peers {
+		if err := CheckDialled(peer); err != nil {
+			errs = append(errs, fmt.Errorf("peers: %w", err))
+		} else if slices.Contains(peers[:i], peer) {
+			errs = append(errs, fmt.Errorf("peers: %s is listed twice", peer))
+		}
+	}
+	// If the listed nodes lost their disks, they would form a second cluster without asking an unlisted member.
+	if !slices.Contains(peers, self) {
+		errs = append(errs, fmt.Errorf("peers: this node, %s, is not listed: add it on all nodes "+
+			"(with Helm, raise the value replicas instead of using kubectl scale)", self))
+	}
+	return errs
+}

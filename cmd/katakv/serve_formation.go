@@ -1,0 +1,67 @@
+package main
+
+import (
+	"crypto/rand"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/config"
+	users "github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// formation describes the cluster that the node forms with its peers. It returns nil without --peers.
+func formation(cfg *config.Config) (*bootstrap.Options, error) {
+	if cfg.Formation.Peers == "" {
+		return nil, nil
+	}
+	options, err := parseInitialSettings(cfg.Formation.Settings)
+	if err == nil {
+		options.Peers, options.Cluster = cfg.JoinPeers(), localcluster.NewClusterID()
+		_, err = bootstrap.Plan(make([]placement.Node, len(options.Peers)), options)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("initial-settings: %s", err.Error()) // not wrapped: it is no usage error here
+	}
+	return &options, requirePassword(&options, "initial-password-file", cfg.Formation.PasswordFile)
+}
+
+// parseInitialSettings reads NAME=VALUE,... as flags of 'katakv cluster create'.
+func parseInitialSettings(text string) (bootstrap.Options, error) {
+	var settings settingsFlags
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	settings.add(flags, "")
+	for pair := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' }) {
+		name, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
+		if !ok || flags.Lookup(name) == nil {
+			var names []string
+			flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+			return bootstrap.Options{}, fmt.Errorf("%q is not NAME=VALUE with one of %s", pair,
+				strings.Join(names, ", "))
+		}
+		if err := flags.Set(name, value); err != nil {
+			return bootstrap.Options{}, err
+		}
+	}
+	return settings.check()
+}
+
+// requirePassword gives a new cluster's default user the password in the file that a flag names, if there is one.
+func requirePassword(options *bootstrap.Options, flag, file string) error {
+	password, err := readNewPassword(flag, file)
+	if password == "" || err != nil {
+		return err
+	}
+	user, err := users.New(katakv.DefaultUser).With(fullAccessRules(password))
+	if err != nil {
+		return err
+	}
+	options.User, options.TokenKey = user.Record(), make([]byte, placement.TokenKeyBytes)
+	_, _ = rand.Read(options.TokenKey) // never fails
+	return nil
+}

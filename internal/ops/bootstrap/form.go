@@ -1,0 +1,109 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// Action is what a node that forms a cluster from a peer list does next.
+type Action int
+
+// The actions.
+const (
+	// Wait means to call [Former.Step] again later.
+	Wait Action = iota
+	// Join means that a cluster exists. The node must join it as a new member.
+	Join
+	// Activate means that the node has prepared and a peer is active, which proves that all nodes have prepared.
+	Activate
+	// Done means that the node is an active member.
+	Done
+)
+
+// Former decides how one node becomes a member, given the peer addresses of all nodes.
+//
+// Only the first peer creates a cluster, and only if every peer answers and none is active. A majority is not enough:
+// the silent peers may be the ones that still have their data.
+type Former struct {
+	options Options
+	self    int // index in options.Peers
+	// sawCluster stays set once any peer was active. The node then never creates a cluster.
+	sawCluster bool
+}
+
+// NewFormer returns the Former of the node with the peer address self, which must be in options.Peers.
+func NewFormer(self string, options Options) (*Former, error) {
+	i := slices.Index(options.Peers, self)
+	if i < 0 {
+		return nil, fmt.Errorf("the peer list lacks this node, %s", self)
+	}
+	return &Former{options: options, self: i}, nil
+}
+
+// Step asks all peers for their status, and creates the cluster if that is safe. own is this node's status. With
+// [Wait], the error is the reason.
+func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Action, error) {
+	if own.Active {
+		return Done, nil
+	}
+	peers := f.options.Peers
+	answers, errs := ask(ctx, peers, slices.Repeat([]wire.Message{&wire.NodeStatusRequest{}}, len(peers)))
+	var silent error
+	for i, peer := range peers {
+		status, ok := answers[i].(*wire.NodeStatus)
+		switch {
+		case errs[i] != nil:
+			silent = errs[i]
+		case !ok:
+			silent = fmt.Errorf("node at %s answered %T instead of its status", peer, answers[i])
+		case status.Addresses.Peer != peer && !status.Active: // a stale DNS record leads to another node
+			silent = fmt.Errorf("node at %s advertises %s", peer, status.Addresses.Peer)
+		case status.Active:
+			f.sawCluster = true
+			return follow(own, candidate{peer, status})
+		}
+	}
+	switch {
+	case f.sawCluster:
+		return Wait, fmt.Errorf("a cluster exists, but none of %s answers as a member", strings.Join(peers, ","))
+	case silent != nil:
+		return Wait, fmt.Errorf("every peer must answer before a new cluster is formed: %w", silent)
+	case f.self != 0:
+		return Wait, fmt.Errorf("the first peer, %s, has not formed the cluster yet", peers[0])
+	}
+	if _, err := Create(ctx, ask, f.options); err != nil {
+		return Wait, err
+	}
+	return Done, nil
+}
+
+// follow returns the action of an inactive node that has found an active member.
+func follow(own *wire.NodeStatus, member candidate) (Action, error) {
+	switch {
+	case own.Empty:
+		return Join, nil
+	case own.Cluster == member.status.Cluster:
+		return Activate, nil
+	}
+	return Wait, fmt.Errorf("this node was prepared for cluster %v, but %s is a member of cluster %v: restart this "+
+		"node with an empty data directory; it holds no keys", own.Cluster, member.peer, member.status.Cluster)
+}
+
+// CheckPeers returns an error unless a new cluster's map has exactly the nodes of a peer list. Each node checks this
+// before it prepares, so a first peer with an outdated, shorter list cannot form a cluster.
+func CheckPeers(m *placement.Map, peers []string) error {
+	proposed := make([]string, len(m.Nodes))
+	for i := range m.Nodes {
+		proposed[i] = m.Nodes[i].Addresses.Peer
+	}
+	if !slices.Equal(proposed, peers) {
+		return fmt.Errorf("its peers are %s, not %s: give all nodes the same list",
+			strings.Join(peers, ","), strings.Join(proposed, ","))
+	}
+	return nil
+}
