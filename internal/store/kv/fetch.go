@@ -20,6 +20,10 @@ import (
 const (
 	fetchDown   = 1 // the range is read in descending order
 	fetchNeeded = 2 // its first part is returned even if it exceeds the budget
+	fetchFew    = 4 // it ends after fewParts parts
+
+	// fewParts is about how many elements a group of scripts takes from one end of a queue.
+	fewParts = 8
 
 	// maxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
 	maxFetchBytes = katakv.MaxReplyBytes / 2
@@ -68,7 +72,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 	}
 	of := creationID{t.database, slot.In(t.database, key), f.record.creation}
 	for left := maxFetchBytes; left > 0 && len(q.data) > 0 && t.refusal == nil; {
-		r := fetchRange{flags: q.uvarint(fetchDown | fetchNeeded), budget: int(q.uvarint(maxFetchBytes))}
+		r := fetchRange{flags: q.uvarint(fetchDown | fetchNeeded | fetchFew), budget: int(q.uvarint(maxFetchBytes))}
 		if r.from, r.to = q.bytes(), q.bytes(); q.failed {
 			return command.ErrorReply(errNoFetch)
 		}
@@ -94,6 +98,9 @@ func (t *tx) fetchParts(of creationID, r *fetchRange) (page []byte, cost int) {
 	t.fail(t.merge(span, r.flags&fetchDown != 0, of.creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
 		size := len(name) + len(value) + fetchPartCost
+		if r.flags&fetchFew != 0 {
+			size = max(size, r.budget/fewParts)
+		}
 		if cost+size > r.budget && (cost > 0 || r.flags&fetchNeeded == 0) {
 			page[0] = 0
 			return false

@@ -95,7 +95,9 @@ func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 // ranges returns the ranges to fetch: what is missing first, then the read-ahead.
 func (n *keyNeed) ranges() []fetchRange {
 	if n.state == nil {
-		return []fetchRange{{budget: firstReadAhead}, {flags: fetchDown, budget: firstReadAhead}}
+		return []fetchRange{
+			{flags: fetchFew, budget: firstReadAhead}, {flags: fetchFew | fetchDown, budget: firstReadAhead},
+		}
 	}
 	slices.SortFunc(n.names, bytes.Compare)
 	n.names = slices.CompactFunc(n.names, bytes.Equal)
