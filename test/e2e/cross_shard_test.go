@@ -102,6 +102,15 @@ func TestCrossShardCommands(t *testing.T) {
 		wantLast(t, conn, "[0000000000000007]", []any{"SADD", "small", "x", "0000000000000007"}, []any{"SINTER", "large", "small"})
 		wantLast(t, conn, members, []any{"RENAME", "large", "renamed"}, []any{"MOVE", "renamed", 5}, []any{"KATA", "IN", 5, "SCARD", "renamed"})
 	})
+	t.Run("random members of a large sorted set", func(t *testing.T) {
+		for range 10 {
+			wantLast(t, conn, 1, []any{"EVAL", "local n = redis.call('zcard', 'z') for i = n, n + 4999 do redis.call('zadd', 'z', i, i) end return 1", 1, "z"})
+		}
+		for _, count := range []int{20_000, -20_000, 20} {
+			wantLast(t, conn, max(count, -count), []any{"EVAL", `local drawn = redis.call('zrandmember', 'z', ARGV[1], 'withscores')
+				for i = 1, #drawn, 2 do assert(drawn[i] == drawn[i + 1]) end return #drawn / 2`, 2, "z", "small", count})
+		}
+	})
 	t.Run("SWAPDB while others add keys", func(t *testing.T) {
 		add := func(rng *rand.Rand) [][]any { return [][]any{{"KATA", "IN", 1, "SET", fmt.Sprint(rng.Uint64()), 1}} }
 		w := workload{roles: []role{{"SET", 4, add}, {"SWAPDB", 1, always([]any{"SWAPDB", 1, 2})}}}

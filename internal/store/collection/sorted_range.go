@@ -143,3 +143,31 @@ func (s *SortedSet) At(rank int) (e Scored, found bool) {
 	})
 	return e, found
 }
+
+// walkedRanks is the distance up to which walking to the next rank reads fewer parts than searching for it.
+const walkedRanks = 128
+
+// AtRanks returns the elements with some ranks, in the same order. Elements that cannot be read stay empty.
+func (s *SortedSet) AtRanks(ranks []int) []Scored {
+	elements, wanted := make([]Scored, len(ranks)), make([]int, len(ranks))
+	for i := range wanted {
+		wanted[i] = i
+	}
+	slices.SortFunc(wanted, func(a, b int) int { return ranks[a] - ranks[b] })
+	for before := -1; len(wanted) > 0 && len(wanted) != before; {
+		before = len(wanted)
+		rank := ranks[wanted[0]]
+		s.Visit(Range{Skip: rank, Limit: -1}, func(e Scored) bool {
+			for again := false; len(wanted) > 0 && ranks[wanted[0]] == rank; again, wanted = true, wanted[1:] {
+				if again && s.parts != nil && !s.store.MayRead(len(e.Member)) { // limits the size of the reply
+					wanted = nil
+					break
+				}
+				elements[wanted[0]] = Scored{slices.Clone(e.Member), e.Score}
+			}
+			rank++
+			return len(wanted) > 0 && ranks[wanted[0]]-rank < walkedRanks
+		})
+	}
+	return elements
+}

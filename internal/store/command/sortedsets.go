@@ -235,11 +235,7 @@ func sortedRandom(tx Tx, args [][]byte) Reply {
 		return ErrorReply(errManyRandom)
 	}
 	reply := elementsReply{scores: len(args) > 3}
-	for _, rank := range randomRanks(tx, s.Len(), n) {
-		e, found := s.At(rank)
-		if !found { // the command read too much, and is refused whatever it returns
-			break
-		}
+	for _, e := range s.AtRanks(randomRanks(tx, s.Len(), n)) {
 		reply.add(e)
 	}
 	return reply.reply()
