@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -117,6 +118,15 @@ func (b *queueBenchmark) run(t *testing.T, to target, databases []int) (last []*
 	return last
 }
 
+// forgetShutdown forgets the errors of workers that have stopped, and the jobs that they have run. Celery's shutdown can return such jobs to the queue, also
+// with Redis, and the next workers would report them as duplicates.
+func (q *queue) forgetShutdown() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	clear(q.mu.problems)
+	maps.DeleteFunc(q.mu.runs, func(_ string, runs int) bool { return runs > 0 })
+}
+
 // turns is how often each combination is measured.
 const turns = 7
 
@@ -154,7 +164,9 @@ func (b *queueBenchmark) compare(t *testing.T, to target, queues []*queue, inFli
 	for _, c := range all {
 		c.signal(syscall.SIGCONT)
 		c.saveProfiles(t, to)
+		problems := c.queue.takeProblems()
 		c.stop()
+		c.queue.forgetShutdown()
 		slices.Sort(c.rates)
 		b.throughput[c.combination] = c.rates[turns/2]
 		line := fmt.Sprintf("%-48v %6.0f jobs/s (%4.0f to %4.0f)", c.combination, c.rates[turns/2], c.rates[0], c.rates[turns-1])
@@ -162,7 +174,7 @@ func (b *queueBenchmark) compare(t *testing.T, to target, queues []*queue, inFli
 			line += fmt.Sprintf(" %7d µs of CPU time per job on all nodes", c.cpu.Microseconds()/int64(max(c.jobs, 1)))
 		}
 		fmt.Println(line)
-		if problems := c.queue.takeProblems(); problems != "" || c.jobs == 0 {
+		if problems != "" || c.jobs == 0 {
 			t.Errorf("%v: %d jobs done\n%s", c.combination, c.jobs, problems)
 		}
 	}

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -70,11 +71,11 @@ func runTogether(t *testing.T, queues []*queue, inFlight, jobs int, meanwhile fu
 	})
 }
 
-// checkKill kills the last node while the queues are processed through the first, and checks that no job is lost. Errors and duplicate runs are only logged.
+// checkKill kills another node while the queues are processed through the first, and checks that no job is lost. Errors and duplicate runs are only logged.
 func checkKill(t *testing.T, to target, queues []*queue, inFlight, jobs int) {
 	t.Helper()
 	runTogether(t, queues, inFlight, jobs, func() {
-		if err := syscall.Kill(to.pids[len(to.pids)-1], syscall.SIGKILL); err != nil {
+		if err := syscall.Kill(to.pids[busiestOtherNode(t, to)], syscall.SIGKILL); err != nil {
 			t.Error(err)
 		}
 	})
@@ -83,6 +84,24 @@ func checkKill(t *testing.T, to target, queues []*queue, inFlight, jobs int) {
 			t.Logf("%s, with a node killed:\n%s", q.id, problems)
 		}
 	}
+}
+
+// busiestOtherNode returns the position of the node, other than the first, that leads most slots.
+func busiestOtherNode(t *testing.T, to target) int {
+	client := redis.NewClient(&redis.Options{Addr: to.cluster[0]})
+	defer func() { _ = client.Close() }()
+	ranges, err := client.ClusterSlots(t.Context()).Result()
+	if err != nil {
+		t.Error(err)
+	}
+	led := make([]int, len(to.cluster))
+	for _, r := range ranges {
+		if at := slices.Index(to.cluster, r.Nodes[0].Addr); at >= 0 {
+			led[at] += r.End - r.Start + 1
+		}
+	}
+	t.Logf("slots that each node leads: %v", led)
+	return 1 + slices.Index(led[1:], slices.Max(led[1:]))
 }
 
 // watchErrorReplies returns a function that fails the test if the first node has sent an error reply since, even one that the library ignores. NOSCRIPT is
