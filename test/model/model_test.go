@@ -2,6 +2,7 @@ package model
 
 import (
 	"context"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,6 +34,11 @@ var (
 	errorsFound  = regexp.MustCompile(`errors: (\d+)`)
 	statesStored = regexp.MustCompile(`(?m)^\s*(\d+(?:\.\d+e\+\d+)?) states, stored`)
 )
+
+var shares = flag.Uint64("shares", 1, "divide the bounds and rules into this many shares, and check the one that the seed selects")
+
+// inShare reports whether this run checks the bound or rule at a position.
+func inShare(t *testing.T, position int) bool { return (require.Seed(t)+uint64(position))%*shares == 0 }
 
 // bound is one size at which the model is verified.
 type bound struct {
@@ -146,7 +152,10 @@ var executorRules = []rule{
 func TestRightModelHolds(t *testing.T) {
 	spin, compiler := tools(t)
 	for _, m := range models {
-		for _, b := range m.bounds {
+		for i, b := range m.bounds {
+			if !inShare(t, i) {
+				continue
+			}
 			t.Run(m.file+" "+b.name, func(t *testing.T) { b.verify(t, spin, compiler, m.file) })
 		}
 	}
@@ -180,7 +189,10 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, r := range m.rules {
+		for i, r := range m.rules {
+			if !inShare(t, i) {
+				continue
+			}
 			t.Run(r.name+" "+strings.Join(r.defines, " "), func(t *testing.T) {
 				checker := build(t, spin, compiler, m.file, append([]string{r.name}, r.defines...), []string{"-O0"})
 				if report := check(t, checker, []string{refuteDepth, "-w20"}); found(t, report) == 0 {

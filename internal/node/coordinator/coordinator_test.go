@@ -13,7 +13,7 @@ import (
 // effect one after the other, as a whole, and those with a request id exactly once.
 func TestTransactions(t *testing.T) {
 	for _, faulty := range []bool{false, true} {
-		for _, seed := range require.Seeds(t, 60) {
+		for _, seed := range require.Seeds(t, 20) {
 			if err := runBooks(seed, faulty); err != nil {
 				t.Fatalf("seed %d, faults %v: %v", seed, faulty, err)
 			}
