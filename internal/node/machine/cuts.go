@@ -33,7 +33,8 @@ func (c *Cuts) Look() {
 		return
 	}
 	c.ask(a.Hold(), func(held []cuts.Answer) {
-		c.ask(a.Resume(held, c.Machine.wall()), func(resumed []cuts.Answer) {
+		now, _ := c.Machine.ClusterTime()
+		c.ask(a.Resume(held, time.UnixMilli(now)), func(resumed []cuts.Answer) {
 			if cut, ok := a.Cut(resumed); ok {
 				c.Found(cut)
 			}
@@ -55,11 +56,4 @@ func (c *Cuts) ask(ops []command.Operation, answered func([]cuts.Answer)) {
 		answered(answers)
 	}
 	c.Machine.host.Run(&e)
-}
-
-// wall returns the time of day that a majority of nodes shows, or this node's if there is none.
-func (m *Machine) wall() time.Time {
-	m.locks.Watch.Lock()
-	defer m.locks.Watch.Unlock()
-	return time.UnixMilli(m.host.Time().Judged(m.walls.state, m.walls.ahead).Wall)
 }
