@@ -60,14 +60,16 @@ const graceTime = 400 * time.Millisecond
 func (r *Router) healthy() bool { return len(r.suspects) == 0 && r.excess.clients <= fewClients }
 
 // grantGrace extends the time in which an overdue write may be proposed, and reports whether it did. In a healthy
-// cluster the write has waited for a locked key or a busy leader, and most applications do not retry an error. All
-// extensions end before the request timeout, which would leave the outcome unknown.
+// cluster the write has waited for a locked key, a busy leader or a leader transfer, and most applications do not retry
+// an error. All extensions end before the request timeout, which would leave the outcome unknown.
 func (r *Router) grantGrace(g *group) bool {
 	extra := max(r.now-g.sendBy, 0) + graceTime
 	if !r.healthy() || g.doubtful || g.waits || g.batch.Client == nil || g.sendBy+extra > g.deadline-graceTime {
 		return false
 	}
-	g.sendBy, g.request.Until = g.sendBy+extra, g.request.Until+extra
+	if g.sendBy += extra; g.request.Until != 0 {
+		g.request.Until += extra
+	}
 	return true
 }
 

@@ -337,7 +337,7 @@ func (r *Router) retryParked(due func(*group) bool) {
 	for _, g := range parked {
 		switch {
 		case g.state != waiting:
-		case g.sendBy <= r.now:
+		case g.sendBy <= r.now && !r.grantGrace(g):
 			if !r.answerExpiredWait(g) {
 				r.fail(g, r.noLeader(g))
 			}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -21,7 +22,7 @@ func TestContentionWhileDisksStall(t *testing.T) {
 		command.New("eval", []byte("redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2])"), []byte("2"), a, b),
 	}
 	for seed := uint64(1); seed <= 6; seed++ {
-		c := newLoadedCluster(t, Options{Seed: seed, Nodes: 3})
+		c := newLoadedCluster(t, Options{Seed: seed, Nodes: 3, Timeout: katakv.DefaultRequestTimeout})
 		answered := make([]int, 3*len(operations))
 		var send func(client int)
 		send = func(client int) {
