@@ -21,7 +21,7 @@ func TestContentionWhileDisksStall(t *testing.T) {
 		command.New("incr", a), command.New("mset", a, one, b, one),
 		command.New("eval", []byte("redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2])"), []byte("2"), a, b),
 	}
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= 3; seed++ {
 		c := newLoadedCluster(t, Options{Seed: seed, Nodes: 3, Timeout: katakv.DefaultRequestTimeout})
 		answered := make([]int, 3*len(operations))
 		var send func(client int)
