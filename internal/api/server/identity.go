@@ -43,7 +43,7 @@ func (c *conn) users() *auth.Users {
 // connection must end.
 func (c *conn) refreshIdentity(m *placement.Map) bool {
 	users, user := c.server.auth.Users(m), c.identity.user
-	if user != nil && c.identity.epoch != 0 {
+	if user != nil {
 		if user = users.Current(user); user == nil {
 			return false
 		}
@@ -149,6 +149,10 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 // signIn signs the client in if the password is right. Otherwise it writes the error, after a delay if there were
 // several.
 func (r *request) signIn(name string, password []byte) bool {
+	if r.identity.epoch == 0 { // any password would do, and stay valid in a cluster that is created with one
+		writeError(r.w, r.topology, router.ErrNoCluster)
+		return false
+	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
 		r.server.denials.add(r.conn, deniedAuth, r.spec.FullName(), name)
@@ -165,5 +169,7 @@ func (r *request) signIn(name string, password []byte) bool {
 
 // signOut returns the client to the user that new connections have.
 func (c *conn) signOut() {
-	c.switchUser(c.anonymousUser(c.users()))
+	if c.identity.epoch != 0 { // without a cluster, a connection has no user
+		c.switchUser(c.anonymousUser(c.users()))
+	}
 }
