@@ -15,16 +15,29 @@ import (
 // credentialsAge is how long credentials are used before they are read again: files are replaced before keys expire.
 const credentialsAge = time.Minute
 
-// nodeCredentials reads the keys for S3's protocol from the environment of the process, or from a file. It asks no
-// server for them, and sends no request without.
+// nodeCredentials provides S3 credentials from the first source that is configured: environment variables, a shared
+// credentials file, or a role. Without any, no request is sent.
 type nodeCredentials struct {
 	readAt time.Duration
 	read   bool
+	role   roleCache
 }
 
 // RetrieveWithCredContext implements [credentials.Provider].
 func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	rejected := !c.IsExpired() // the client asks early only after the store has rejected the credentials
+	value, err := localCredentials(cc)
+	if source := configuredRole(); source != nil && errors.Is(err, errNoCredentials) {
+		value, err = c.role.get(source, clock.Wall(), rejected)
+		c.readAt, c.read = clock.Monotonic(), err == nil
+		return value, err
+	}
 	c.readAt, c.read = clock.Monotonic(), true
+	return value, err
+}
+
+// localCredentials reads credentials from the environment or from the shared credentials file.
+func localCredentials(cc *credentials.CredContext) (credentials.Value, error) {
 	value := credentials.Value{
 		AccessKeyID:     os.Getenv("AWS_ACCESS_KEY_ID"),
 		SecretAccessKey: os.Getenv("AWS_SECRET_ACCESS_KEY"),
@@ -64,8 +77,9 @@ func readCredentialsFile(path string, cc *credentials.CredContext) (credentials.
 	return file.RetrieveWithCredContext(cc)
 }
 
-var errNoCredentials = errors.New("no keys for the archive: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " +
-	"AWS_SHARED_CREDENTIALS_FILE, in the environment of each node, and of commands that read the archive")
+var errNoCredentials = errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
+	"AWS_SHARED_CREDENTIALS_FILE, " + tokenFileVariable + " or " + metadataVariable +
+	" in the environment of each node, and of commands that read the archive")
 
 // Retrieve implements [credentials.Provider].
 func (c *nodeCredentials) Retrieve() (credentials.Value, error) {

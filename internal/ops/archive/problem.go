@@ -32,6 +32,9 @@ func Cause(err error) string {
 // explain says in an error of a client for S3's protocol what is wrong at which server or bucket. The error still wraps
 // its cause.
 func (s *s3) explain(err error) error {
+	if role, ok := errors.AsType[*roleError](err); ok {
+		return role
+	}
 	code := minio.ToErrorResponse(err).Code
 	switch {
 	case err == nil || code == minio.NoSuchKey:
