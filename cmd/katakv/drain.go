@@ -5,11 +5,13 @@ import "github.com/katakv/katakv/internal/placement"
 func drainOperation() *operation {
 	return &operation{
 		use:   "drain NODE",
-		short: "Let a node give away all that it holds",
-		long: `Move everything away from a node: first the leadership of its shards, then its replicas. The node serves
-clients meanwhile, and can be stopped once 'katakv status' shows no replicas on it. Then remove it with 'katakv remove'.
+		short: "Move all leaders, replicas and clients off a node",
+		long: `Move a node's leaders, then its replicas, to other nodes. The node keeps serving clients meanwhile.
 
-Refused when the other nodes would be too few for the replicas that every shard should have.`,
+Once it has no replicas, the node fails /readyz. After its shutdown-delay, and at least 2 s, it closes the connections
+of its plain port between commands. Finish with 'katakv remove', or cancel with 'katakv undrain'.
+
+A drain is rejected if fewer nodes than the replication factor would remain.`,
 		example: `  katakv drain n4 --wait && katakv remove n4`,
 		parse:   stateParser(placement.NodeDraining),
 	}

@@ -14,6 +14,9 @@ type clients struct {
 	plain                 atomic.Uint64 // operations that arrived at the plain port
 	load                  atomic.Pointer[wire.Load]
 	sentinelUsed, leaving atomic.Bool
+	needsHandOff          atomic.Bool
+	// mapChanged wakes the goroutine of HandOffWhenDrained; nil: there is none.
+	mapChanged chan struct{}
 }
 
 // CountPlain records operations that have arrived at the plain port, so that leaders can follow them.
@@ -21,7 +24,10 @@ func (n *Node) CountPlain(operations int) { n.clients.plain.Add(uint64(operation
 
 // clientsGossip returns the current state for this node's gossip.
 func (n *Node) clientsGossip() wire.Clients {
-	c := wire.Clients{Sentinel: n.cfg.Sentinel, SentinelUsed: n.SentinelUsed(), Leaving: n.clients.leaving.Load()}
+	c := wire.Clients{
+		Sentinel: n.cfg.Sentinel, SentinelUsed: n.SentinelUsed(), Leaving: n.clients.leaving.Load(),
+		NeedsHandOff: n.clients.needsHandOff.Load(),
+	}
 	if load := n.clients.load.Load(); load != nil {
 		c.Load = *load
 	}

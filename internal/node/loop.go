@@ -92,6 +92,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.sendReports(fx.Written)
 	l.node.limited.note(fx.Sizes)
+	l.node.trackEvictionHistories(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
 }
 

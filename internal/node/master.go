@@ -1,8 +1,10 @@
 package node
 
 import (
+	"context"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
@@ -27,10 +29,25 @@ func (n *Node) Members() (*placement.Map, []affinity.Report) {
 func (n *Node) MembersChanged() <-chan struct{} { return n.membersChanged }
 
 func (n *Node) signalMembersChanged() {
-	select {
-	case n.membersChanged <- struct{}{}:
-	default:
+	for _, changed := range [...]chan struct{}{n.membersChanged, n.clients.mapChanged} {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
 	}
+}
+
+// Responds reports whether a node answers a request now. The failure detector needs about a second to notice a hang.
+func (n *Node) Responds(ctx context.Context, id katakv.NodeID) bool {
+	if id == n.Topology().Self {
+		return true
+	}
+	address, known := n.resolve(id)
+	if !known {
+		return false
+	}
+	status, err := n.identify(ctx, address)
+	return err == nil && status.Node == id
 }
 
 // MarkSentinelUsed records that the cluster has Sentinel clients. Gossip spreads the mark, so it outlasts rolling
@@ -38,6 +55,7 @@ func (n *Node) signalMembersChanged() {
 func (n *Node) MarkSentinelUsed() {
 	if !n.clients.sentinelUsed.Swap(true) {
 		n.machine.GossipSoon()
+		n.signalMembersChanged()
 	}
 }
 

@@ -23,7 +23,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 	if n.backend.Load() == nil {
 		return
 	}
-	if n.receivePublished(from, message) {
+	if n.receivePublished(from, message) || n.receiveEvictionHistory(from, message) {
 		return
 	}
 	if g, ok := message.(*wire.Gossip); ok {
@@ -33,7 +33,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		}
 		n.noteAddress(from, g.Peer) // the map may have an old address until there is a majority
 		if g.Clients.SentinelUsed {
-			n.clients.sentinelUsed.Store(true)
+			n.MarkSentinelUsed()
 		}
 	}
 	n.machine.Receive(from, message)

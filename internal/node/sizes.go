@@ -9,8 +9,9 @@ import (
 
 // limited has what the leaders on this node report of databases with a limit.
 type limited struct {
-	sizes   places[atomic.Pointer[replica.DatabaseSizes]]
-	evicted atomic.Uint64
+	sizes     places[atomic.Pointer[replica.DatabaseSizes]]
+	evicted   atomic.Uint64
+	histories evictionHistories
 }
 
 // DatabaseSize is how much a database with a limit holds, in the shards that a node leads.

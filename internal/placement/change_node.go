@@ -163,3 +163,9 @@ func (m *Map) checkEnoughNodes() error {
 	}
 	return nil
 }
+
+// Drained reports whether a node is draining and has no replicas left.
+func (m *Map) Drained(id katakv.NodeID) bool {
+	n := m.Node(id)
+	return n != nil && n.State == NodeDraining && !m.HasReplicas(id)
+}

@@ -3,6 +3,7 @@ package compat
 import (
 	"net"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,8 @@ type localNode struct {
 	Args                                 []string
 
 	binary string
+	// sentinelPID is set for Redis, whose sentinel is a separate process.
+	sentinelPID int
 	// link is locked to stop all traffic to the peer port. That works once the node has been restarted.
 	link    sync.RWMutex
 	proxied sync.Once
@@ -43,6 +46,9 @@ func signal(t *testing.T, pid int, s syscall.Signal) {
 // restart starts the node once its process has ended, with a proxy in front of its peer port, and waits until the cluster is healthy.
 func (n *localNode) restart(t *testing.T) {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs the address 127.0.0.2")
+	}
 	waitUntil(t, "the end of a node", func() bool { return syscall.Kill(n.PID, 0) != nil })
 	inner := strings.Replace(n.Peer, "127.0.0.1", "127.0.0.2", 1)
 	n.proxied.Do(func() { n.proxy(t, inner) })
@@ -203,26 +209,34 @@ func (all counters) stop() {
 // resends are the clients that by default send a write again when its connection closes. The others report a closed connection that they did not notice in time.
 var resends = []string{"go-redis", "ioredis", "redis-rb"}
 
-// checkRollingRestart restarts every node. Each write must be executed exactly once if it was acknowledged, and otherwise not at all.
+// checkRollingRestart restarts every node.
 func checkRollingRestart(t *testing.T, nodes []*localNode, all counters) {
+	t.Helper()
+	all.checkGraceful(t, "a rolling restart", func() {
+		for _, n := range nodes {
+			signal(t, n.PID, syscall.SIGTERM)
+			n.restart(t)
+			all.awaitProgress(t, "a restart")
+		}
+	})
+}
+
+// checkGraceful runs a maintenance operation. Each write must be executed exactly once if it was acknowledged, and otherwise not at all.
+func (all counters) checkGraceful(t *testing.T, what string, operation func()) {
 	t.Helper()
 	for _, c := range all { // the first write has waited for its program to start
 		c.mu.Lock()
 		c.mu.starved, c.mu.unacknowledged, c.mu.errors = false, 0, nil
 		c.mu.Unlock()
 	}
-	for _, n := range nodes {
-		signal(t, n.PID, syscall.SIGTERM)
-		n.restart(t)
-		all.awaitProgress(t, "a restart")
-	}
+	operation()
 	for _, c := range all {
 		c.mu.Lock()
 		report := t.Logf
 		if !c.mu.starved && (c.mu.unacknowledged > 0 || len(c.mu.errors) > 0 && slices.Contains(resends, c.name)) {
 			report = t.Errorf
 		}
-		report("%s in a rolling restart: %d writes acknowledged, %d more executed, errors: %q", c.name, c.mu.acknowledged, c.mu.unacknowledged, c.mu.errors)
+		report("%s in %s: %d writes acknowledged, %d more executed, errors: %q", c.name, what, c.mu.acknowledged, c.mu.unacknowledged, c.mu.errors)
 		c.mu.Unlock()
 	}
 }

@@ -92,6 +92,30 @@ func TestSentinelRepliesAsRedis(t *testing.T) {
 	}
 }
 
+// TestSentinelACLAsRedis compares which subcommands a set of rules denies.
+func TestSentinelACLAsRedis(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	t.Parallel()
+	theirs := startRedisSentinel(t, startRedis(t, tool(t, "redis-server")), time.Hour)
+	waitUntil(t, "Redis's sentinel", func() bool { return converse(theirs, "PING") != "" })
+	to, _ := startKatakv(t, "--nodes", "1", "--shards", "1", "--serve-args", "--sentinel-auth")
+	refusals := regexp.MustCompile(`'sentinel\|\w+'|Unknown command|WRONGPASS`)
+	for i, rules := range []string{
+		"", "+@all", "+sentinel", "+SENTINEL|Master", "+sentinel -sentinel|failover", "-sentinel|failover +sentinel", "+@all -sentinel",
+		"+@all -@dangerous +sentinel|myid", "+@admin", "+@slow", "+sentinel -@all", "(+sentinel|failover)", "+sentinel|nothing",
+	} {
+		refused := func(admin, sentinel string) []string {
+			return refusals.FindAllString(converse(admin, fmt.Sprintf("ACL SETUSER u%d on >secret %s +ping", i, rules))+
+				converse(sentinel, fmt.Sprintf("AUTH u%d secret; SENTINEL MASTER x; SENTINEL MYID; SENTINEL FAILOVER x", i)), -1)
+		}
+		if got, want := refused(to.plain[0], to.nodes[0].Sentinel), refused(theirs, theirs); !slices.Equal(got, want) {
+			t.Errorf("%q: got %q, want %q", rules, got, want)
+		}
+	}
+}
+
 // redisWithSentinels starts a primary with two replicas, and three sentinels with the timeout of KataKV's failure detector.
 func redisWithSentinels(t *testing.T) (nodes []*localNode) {
 	args := []string{"--repl-diskless-sync-delay", "0"}
@@ -110,6 +134,10 @@ func redisWithSentinels(t *testing.T) (nodes []*localNode) {
 	}
 	for _, n := range nodes {
 		waitUntil(t, "Redis's sentinels", func() bool { return strings.Contains(converse(n.Sentinel, "INFO"), "slaves=2,sentinels=3") })
+		_, pid, _ := strings.Cut(converse(n.Sentinel, "INFO server"), "process_id:")
+		if _, err := fmt.Sscan(pid, &n.sentinelPID); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return nodes
 }

@@ -1,8 +1,11 @@
 package compat
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -119,28 +122,102 @@ func TestSentinelClients(t *testing.T) {
 	users.awaitProgress(t, "a kill")
 }
 
-// TestSentinelClientsLeaveAHungMaster gives timeouts to the clients that have none: no server can end their wait for a stopped process.
+// masterFirst returns the nodes in the worst order for a hang: the sentinel that clients prefer is the master's.
+func masterFirst(t *testing.T, nodes []*localNode) []*localNode {
+	at := slices.Index(nodes, awaitMaster(t, nodes, nil))
+	return slices.Concat(nodes[at:], nodes[:at])
+}
+
+// hang stops processes until the returned function kills them.
+func hang(t *testing.T, pids ...int) (kill func()) {
+	var stopped []*os.Process // unlike a pid, it stays valid if a watchdog ends the process
+	for _, pid := range pids {
+		p, _ := os.FindProcess(pid) // never fails on Unix
+		stopped = append(stopped, p)
+		signal(t, pid, syscall.SIGSTOP)
+	}
+	return func() {
+		for _, p := range stopped {
+			_ = p.Kill()
+		}
+	}
+}
+
+// TestSentinelClientsLeaveAHungMaster uses the default settings of clients and nodes.
 func TestSentinelClientsLeaveAHungMaster(t *testing.T) {
 	if !*thorough {
-		t.Skip("waits for the timeouts of clients: run make sentinel")
+		t.Skip("waits for the watchdog: run make sentinel")
 	}
 	t.Parallel()
 	to, _ := startKatakv(t, "--shards", "3")
-	defaults := startCounters(t, setup{Sentinel: true, Nodes: sentinelsOf(to.nodes)}, "go-redis", "rueidis", "node-redis", "redis-rb")
-	defer defaults.stop()
-	master := awaitMaster(t, to.nodes, nil)
-	at := slices.Index(to.nodes, master)
-	to.nodes[0], to.nodes[at] = master, to.nodes[0] // the worst case: the sentinel that clients use hangs too
-	users := startSentinelUsers(t, to, 1, true)
+	to.nodes = masterFirst(t, to.nodes)
+	users := startSentinelUsers(t, to, 0, false)
 	defer users.stop()
-	signal(t, master.PID, syscall.SIGSTOP)
-	kill := sync.OnceFunc(func() { signal(t, master.PID, syscall.SIGKILL) })
-	defer kill()
-	awaitMaster(t, to.nodes, master)
-	defaults.awaitProgress(t, "a hang, with default settings")
-	// A Celery worker has no timeout for its BRPOP, so it waits until its connection ends.
-	isCelery := func(w *workers) bool { return w.queue.name == "Celery" }
-	sentinelUsers{users.counters, slices.DeleteFunc(slices.Clone(users.workers), isCelery)}.awaitProgress(t, "a hang")
-	kill()
-	users.awaitProgress(t, "the end of the hung process")
+	defer hang(t, to.nodes[0].PID)()
+	users.awaitProgress(t, "a hang")
+}
+
+// stuckAfter is more than any recommended timeout needs, and less than callTimeout.
+const stuckAfter = 50 * time.Second
+
+// stuck returns the names of those that make no progress within stuckAfter.
+func (u sentinelUsers) stuck() (names []string) {
+	var mu sync.Mutex
+	var group sync.WaitGroup
+	watch := func(name string, resumes func() bool) {
+		group.Go(func() {
+			if !resumes() {
+				mu.Lock()
+				defer mu.Unlock()
+				names = append(names, name)
+			}
+		})
+	}
+	for _, c := range u.counters {
+		watch(c.name, func() bool {
+			goal := c.acknowledged() + 3
+			for began := time.Now(); c.acknowledged() < goal && time.Since(began) < stuckAfter; {
+				time.Sleep(50 * time.Millisecond)
+			}
+			return c.acknowledged() >= goal
+		})
+	}
+	for _, w := range u.workers {
+		watch(w.queue.name, func() bool { return w.await(10, stuckAfter) })
+	}
+	group.Wait()
+	slices.Sort(names)
+	return names
+}
+
+// TestSentinelClientTimeouts hangs a master and its sentinel without a watchdog, in KataKV and in Redis. It checks the
+// recommended client options, and logs which clients are stuck without them.
+func TestSentinelClientTimeouts(t *testing.T) {
+	if !*thorough {
+		t.Skip("waits for the timeouts of clients: run make sentinel")
+	}
+	for system, start := range map[string]func(*testing.T) []*localNode{
+		"Redis": redisWithSentinels,
+		"KataKV": func(t *testing.T) []*localNode {
+			to, _ := startKatakv(t, "--shards", "3", "--serve-args", "--sentinel-watchdog 0s")
+			return to.nodes
+		},
+	} {
+		for _, options := range []bool{false, true} {
+			t.Run(fmt.Sprint(system, " options=", options), func(t *testing.T) {
+				nodes := masterFirst(t, start(t))
+				master := nodes[0]
+				users := startSentinelUsers(t, target{nodes: nodes, plain: []string{master.Plain}}, 0, options)
+				defer users.stop()
+				defer hang(t, master.PID, cmp.Or(master.sentinelPID, master.PID))()
+				awaitMaster(t, nodes, master)
+				stuck := users.stuck()
+				t.Logf("stuck: %q", stuck)
+				// A Celery worker has no timeout for its BRPOP.
+				if options && len(stuck) > 0 && !slices.Equal(stuck, []string{"Celery"}) {
+					t.Error("the recommended options do not end the wait")
+				}
+			})
+		}
+	}
 }

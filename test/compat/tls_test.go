@@ -41,16 +41,6 @@ func TestClientsWithTLS(t *testing.T) {
 	if err := admin.ConfigSet(t.Context(), "requirepass", secured.Password).Err(); err != nil {
 		t.Fatal(err)
 	}
-	t.Run("go-redis through Sentinel", func(t *testing.T) {
-		s := secured
-		s.Sentinel, s.Nodes = true, sentinelsOf(to.nodes)
-		a, err := newGoRedisApp(t.Context(), s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = a.Close() }()
-		waitUntil(t, "a write", func() bool { _, err := a.Count("counter"); return err == nil })
-	})
 	for _, c := range clients {
 		if !slices.Contains([]string{"go-redis", "redis-py", "ioredis"}, c.name) {
 			continue
@@ -71,4 +61,15 @@ func TestClientsWithTLS(t *testing.T) {
 			})
 		}
 	}
+	// Last, because from here on a failover closes connections.
+	t.Run("go-redis through Sentinel", func(t *testing.T) {
+		s := secured
+		s.Sentinel, s.Nodes = true, sentinelsOf(to.nodes)
+		a, err := newGoRedisApp(t.Context(), s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = a.Close() }()
+		waitUntil(t, "a write", func() bool { _, err := a.Count("counter"); return err == nil })
+	})
 }

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -117,13 +121,104 @@ func TestSentinelMasterMoves(t *testing.T) {
 	awaitMaster(t, allBut(c, master)...)
 }
 
+// A manual failover skips a node that has just hung, and the former master sends its clients to the new one.
+func TestSentinelFailoverSkipsAHungNode(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 3, Sentinel: true})
+	harness.Change(t, c, "set", "hold=true")
+	master := awaitMaster(t, c.Nodes...)
+	harness.WaitForLog(t, master, "sentinel-watchdog") // it knows that it has Sentinel clients
+	blocked, others := blockAt(t, master, "BLPOP", "queue", 0), allBut(c, master)
+	hung, healthy := others[1], others[0]
+	for _, s := range harness.View(t, master).Shards[1:] { // the node with the most leaders is the first choice
+		setLeader(t, master, s.ID, hung)
+	}
+	if err := hung.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = hung.Resume() }()
+	harness.Eventually(t, func() error {
+		_, err := harness.Dial(t, master.Sentinel).Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster")
+		return err
+	})
+	if got, _ := askMaster(t, master); got == hung.Plain {
+		t.Errorf("got the hung node as master, want %s", healthy.Plain)
+	}
+	wantClosed(t, "a client of the former master", blocked)
+}
+
+// setLeader moves the leader of a shard to a node, and waits until asked knows it.
+func setLeader(t *testing.T, asked *localcluster.Node, shard katakv.ShardID, to *localcluster.Node) {
+	t.Helper()
+	id := katakv.NodeID(to.ID)
+	harness.Eventually(t, func() error {
+		_, err := adminapi.Change(t.Context(), asked.HTTP, placement.Change{SetLeader: &placement.SetLeader{Shard: shard, Node: id}}, true)
+		for _, s := range harness.View(t, asked).Shards {
+			if s.ID == shard && s.Leader != id {
+				return errors.Join(err, fmt.Errorf("%v leads %v, want %v", s.Leader, shard, id))
+			}
+		}
+		return err
+	})
+}
+
+func TestEvictionHistorySurvivesALeaderMove(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 1})
+	harness.Change(t, c, "set", "hold=true")
+	conn := harness.Dial(t, c.Nodes[0].Plain)
+	harness.Do(t, conn, "CONFIG", "SET", "maxmemory", "10mb", "maxmemory-policy", "allkeys-lfu")
+	harness.Do(t, conn, "SET", "hot", "v")
+	hasFrequency := func(least int64) error {
+		got, err := conn.Do(t.Context(), "OBJECT", "FREQ", "hot")
+		if err == nil && got.Int < least {
+			err = fmt.Errorf("got frequency %d, want at least %d", got.Int, least)
+		}
+		return err
+	}
+	harness.Eventually(t, func() error {
+		_, err := conn.Do(t.Context(), append([]any{"TOUCH"}, slices.Repeat([]any{"hot"}, 1000)...)...)
+		return errors.Join(err, hasFrequency(20))
+	})
+	for _, n := range c.Nodes {
+		setLeader(t, n, 1, n)
+		harness.Eventually(t, func() error { return hasFrequency(10) }) // a key without history has 5
+	}
+}
+
+func TestDrainedNodeHandsOffClients(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Nodes: 4, Shards: 3})
+	n := c.Nodes[3]
+	awaitStatus := func(path string, want int) {
+		harness.Eventually(t, func() error {
+			got, err := harness.HTTPDo("GET", n.HTTP, path, nil)
+			if err == nil && got.Status != want {
+				err = fmt.Errorf("%s: got %d, want %d", path, got.Status, want)
+			}
+			return err
+		})
+	}
+	blocked := blockAt(t, n, "BLPOP", "queue", 0)
+	harness.Change(t, c, "drain", "n4", "--wait")
+	awaitStatus("/readyz", 503)
+	awaitStatus("/healthz", 200)
+	wantClosed(t, "a client of the drained node", blocked)
+
+	blocked = blockAt(t, n, "BLPOP", "queue", 0)
+	harness.Change(t, c, "undrain", "n4")
+	awaitStatus("/readyz", 200)
+	harness.Change(t, c, "drain", "n4", "--wait")
+	wantClosed(t, "a client after the second drain", blocked)
+}
+
 func TestSentinelAuthentication(t *testing.T) {
 	t.Parallel()
 	for required, anonymous := range map[bool]string{false: "", true: "NOAUTH"} {
 		args := []string{"--sentinel-master-name", "shop", fmt.Sprint("--sentinel-auth=", required)}
 		n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, Sentinel: true, ServeArgs: args}).Nodes[0]
 		admin, conn := harness.Dial(t, n.Plain), harness.Dial(t, n.Sentinel)
-		harness.Do(t, admin, "ACL", "SETUSER", "app", "on", ">app-secret", "+get", "~*")
+		harness.Do(t, admin, "ACL", "SETUSER", "app", "on", ">app-secret", "+sentinel|master")
 		harness.Do(t, admin, "CONFIG", "SET", "requirepass", "secret")
 		for _, step := range [][2]string{
 			{"SENTINEL MASTER shop", anonymous},
@@ -134,6 +229,7 @@ func TestSentinelAuthentication(t *testing.T) {
 			{"SENTINEL MASTER shop", ""},
 			{"SENTINEL MASTER mymaster", "ERR No such master"},
 			{"SENTINEL FAILOVER shop", "NOPERM"},
+			{"SENTINEL MASTERS", strings.Replace(anonymous, "NOAUTH", "NOPERM", 1)},
 			{"PING " + strings.Repeat("x", 20<<10), "ERR"},
 			{"SUBSCRIBE " + strings.Repeat("x", 200), "ERR a client of the Sentinel port may have"},
 			{"AUTH secret", ""},

@@ -96,6 +96,9 @@ func (c *commands) apply(rule string) error {
 
 // setNamed allows or forbids the command with this name, or allows it with a first argument, as in "select|1".
 func (c *commands) setNamed(name string, allow bool) error {
+	if isSentinel(name) {
+		return nil // see allowsSentinel
+	}
 	last := strings.LastIndexByte(name, '|')
 	if spec := lookup(name); spec != nil && (last < 0 || !allow) {
 		c.set(spec, allow)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
@@ -20,6 +21,7 @@ type flags uint8
 const (
 	noAuth          flags = 1 << iota // allowed before authentication
 	whileSubscribed                   // allowed for RESP2 subscribers
+	privileged                        // needs a user with permission even without Config.RequireAuth
 )
 
 // containers are the commands that have subcommands.
@@ -57,7 +59,7 @@ var handlers = map[string]handler{
 	"sentinel|sentinels":               {1, 1, 0, (*conn).sentinels},
 	"sentinel|myid":                    {0, 0, 0, (*conn).myID},
 	"sentinel|ckquorum":                {1, 1, 0, (*conn).checkQuorum},
-	"sentinel|failover":                {1, 1, 0, (*conn).failover},
+	"sentinel|failover":                {1, 1, privileged, (*conn).failover},
 	"sentinel|reset":                   {1, 1, 0, (*conn).reset},
 	"sentinel|flushconfig":             {0, 0, 0, (*conn).acknowledge}, // the cluster map is always on disk
 	"sentinel|help":                    {0, 0, 0, (*conn).help},
@@ -88,12 +90,30 @@ func (c *conn) execute(words []string) {
 		c.fail("wrong number of arguments for '%s' command", name)
 	case h.flags&noAuth == 0 && !c.admitted():
 		c.w.Error(noAuthText)
+	case first == "sentinel" && !c.authorize(name, h): // authorize has written the error
 	case h.flags&whileSubscribed == 0 && c.onlySubscribes():
 		c.fail("Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 			"are allowed in this context", name)
 	default:
 		h.run(c, args)
 	}
+}
+
+// authorize checks the ACL rules for a subcommand of SENTINEL. If they deny it, it writes the error and returns false.
+func (c *conn) authorize(name string, h handler) bool {
+	if !c.server.config.RequireAuth && h.flags&privileged == 0 {
+		return true
+	}
+	user := c.currentUser()
+	if user == nil {
+		c.w.Error(noAuthText)
+		return false
+	}
+	decision := user.CheckSentinel(name)
+	if decision.Reason != access.Allowed {
+		c.w.Error("NOPERM " + decision.Explain(user))
+	}
+	return decision.Reason == access.Allowed
 }
 
 // onlySubscribes reports whether replies could be mistaken for messages.

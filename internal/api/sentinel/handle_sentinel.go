@@ -1,9 +1,12 @@
 package sentinel
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
-	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
@@ -97,23 +100,34 @@ func (c *conn) checkQuorum(args []string) {
 	}
 }
 
-// failover moves the master to another node. Like other changes of the cluster it needs the permission for CONFIG SET.
+// probeTimeout is how long a candidate for a manual failover may take to answer.
+const probeTimeout = time.Second
+
+// planFailover returns the change that promotes the best node that answers now, or nil.
+func (s *Server) planFailover() *placement.SetMaster {
+	m, reports := s.config.Backend.Members()
+	for {
+		change := affinity.Failover(m, reports)
+		if change == nil || s.responds(change.Node) {
+			return change
+		}
+		reports = slices.DeleteFunc(reports, func(r affinity.Report) bool { return r.Node == change.Node })
+	}
+}
+
+func (s *Server) responds(node katakv.NodeID) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
+	defer cancel()
+	return s.config.Backend.Responds(ctx, node)
+}
+
+// failover moves the master to another node.
 func (c *conn) failover(args []string) {
-	user := c.currentUser()
-	if user == nil {
-		c.w.Error(noAuthText)
-		return
-	}
-	configSet := [][]byte{[]byte("config"), []byte("set"), nil, nil}
-	if spec, _ := command.Resolve(configSet); user.Check(spec, configSet).Reason != access.Allowed {
-		c.w.Error("NOPERM User " + user.Name() + " needs the permission for 'config|set' to run 'sentinel|failover'")
-		return
-	}
 	if c.viewOf(args[0]) == nil {
 		return
 	}
 	backend := c.server.config.Backend
-	change := affinity.Failover(backend.Members())
+	change := c.server.planFailover()
 	if change == nil {
 		c.w.Error("NOGOODSLAVE No suitable replica to promote")
 	} else if err := backend.Change(c.server.ctx, placement.Change{SetMaster: change}); err != nil {

@@ -11,27 +11,43 @@ import (
 // monitorInterval is how often the monitor looks for changes of which the node gives no signal, such as a new sentinel.
 const monitorInterval = time.Second
 
+// dismissDelay is how long a former master keeps its clients, so that all sentinels know the new one when they ask.
+const dismissDelay = 500 * time.Millisecond
+
 // event is a message on one of Sentinel's channels.
 type event struct{ channel, message string }
 
-// monitor publishes the changes of the cluster since a view, and sends clients away while this node is isolated.
+// monitor publishes the changes of the cluster since a view, and makes clients leave this node when it is isolated,
+// hangs, or is no longer the master.
 func (s *Server) monitor(published *view) {
 	ticks := clock.NewTicker(monitorInterval)
 	defer ticks.Stop()
-	hadClients, wasIsolated := false, published.isolated()
+	dog := watchdog{timeout: s.config.Watchdog, logger: s.config.Logger}
+	defer dog.reset(false)
+	var demoted <-chan time.Time
+	hadClients, wasMaster, wasIsolated := false, false, published.isolated()
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-s.config.Backend.MembersChanged():
 		case <-ticks.C:
+		case <-demoted:
+			if !wasMaster && !published.leaving { // a shutdown dismisses clients after its own delay
+				s.group.Go(s.config.DismissClients)
+			}
 		}
-		// Clients may stay with a former master for as long as it serves them.
-		hadClients = hadClients || s.config.Backend.ServesSentinelClients()
+		isMaster := s.config.Backend.ServesSentinelClients()
+		if wasMaster && !isMaster {
+			demoted = clock.After(dismissDelay)
+		}
+		// Clients may return to a former master without asking a sentinel.
+		hadClients, wasMaster = hadClients || isMaster, isMaster
 		if !hadClients && s.config.Listener == nil {
 			continue
 		}
 		v := s.view()
+		dog.reset(isMaster && v.dispensable())
 		if v.isolated() && hadClients {
 			if !wasIsolated {
 				s.config.Logger.Warn("this node does not hear a majority: it closes the connections of its plain " +

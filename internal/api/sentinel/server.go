@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
@@ -29,6 +30,8 @@ type Backend interface {
 	Members() (*placement.Map, []affinity.Report)
 	// MembersChanged has a token after the map or the liveness of a node has changed.
 	MembersChanged() <-chan struct{}
+	// Responds reports whether a node answers a request before ctx ends.
+	Responds(ctx context.Context, node katakv.NodeID) bool
 	// Change changes the cluster map, and returns once this node has the new one.
 	Change(ctx context.Context, change placement.Change) error
 	// MarkSentinelUsed records that a client has asked for the master.
@@ -39,7 +42,7 @@ type Backend interface {
 
 // Config configures a [Server].
 type Config struct {
-	// Listener is closed by Stop. If it is nil, the server only calls DisconnectClients.
+	// Listener is closed by Stop. If it is nil, the server only looks after the clients of the plain port.
 	Listener net.Listener
 	Backend  Backend
 	Logger   *slog.Logger
@@ -59,6 +62,11 @@ type Config struct {
 	// DisconnectClients closes the connections of the plain port. It is called while a present or former master is
 	// partitioned from the majority: many clients ask a sentinel again only after they have lost their connection.
 	DisconnectClients func()
+	// DismissClients closes the connections of the plain port between commands. It is called after the master has
+	// moved from this node to another.
+	DismissClients func()
+	// Watchdog is how long the master may hang before the kernel kills its process; zero: forever.
+	Watchdog time.Duration
 }
 
 // Server is the sentinel of one node.

@@ -19,6 +19,10 @@ type view struct {
 	others []instance
 	// reachable is how many nodes this one hears, itself included. A failover needs a quorum of them.
 	reachable, quorum int
+	// replicas is the replication factor.
+	replicas int
+	// leaving says that this node is shutting down.
+	leaving bool
 	// unavailable says why the cluster has no master at all; nil: it has one.
 	unavailable error
 }
@@ -36,11 +40,12 @@ func (s *Server) view() *view {
 	}
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
 	v := &view{
-		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch,
+		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, replicas: m.Settings.Replicas,
 		unavailable: m.RequireLevel("sentinels", placement.AffinityLevel),
 	}
 	for i := range reports {
 		r := &reports[i]
+		v.leaving = v.leaving || r.Node == self && r.Leaving
 		if r.Node == master.ID {
 			v.master = newInstance(runID(m.Cluster, r.Node, "master"), master.Addresses.Plain, r.Silent)
 		}
@@ -60,6 +65,9 @@ func (s *Server) view() *view {
 
 // isolated reports whether the cluster may have chosen another master without this node.
 func (v *view) isolated() bool { return v.reachable < v.quorum }
+
+// dispensable reports whether the cluster can fail over without this node.
+func (v *view) dispensable() bool { return v.reachable > v.quorum && v.replicas > 2 }
 
 func newInstance(id, address string, down bool) instance {
 	host, port, _ := net.SplitHostPort(address) // nodes validate what they advertise

@@ -1,9 +1,8 @@
 package server
 
 import (
+	"slices"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv/internal/base/clock"
 )
@@ -28,6 +27,18 @@ const (
 func (s *Server) Disconnect() {
 	for _, c := range s.connections() {
 		go c.abort() // it may wait for the fast path, or to send a TLS alert
+	}
+}
+
+// Dismiss closes every open connection between commands, and waits up to StopGrace for that. New connections are
+// served as usual.
+func (s *Server) Dismiss() {
+	s.dismissAll()
+	for start := clock.Monotonic(); clock.Monotonic()-start < s.config.StopGrace && s.ctx.Err() == nil; {
+		if !slices.ContainsFunc(s.connections(), (*conn).dismissed) {
+			return
+		}
+		s.sleep(dismissGrace)
 	}
 }
 
@@ -90,7 +101,7 @@ func (c *conn) cork(value int) {
 		return
 	}
 	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, value) })
+		_ = raw.Control(func(fd uintptr) { setCork(int(fd), value) })
 	}
 }
 

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -46,7 +48,7 @@ func (n *Node) checkIdentity(answer wire.Message) error {
 // WaitReady waits until the node's replicas have leaders and the latest writes. It fails if the process ends.
 func (n *Node) WaitReady(ctx context.Context) error { return n.poll(ctx, n.Ready) }
 
-// Ready asks the node once whether it is ready, and returns the reason if it is not.
+// Ready asks the node once whether it is ready, and returns the reason if it is not. A drained node counts as ready.
 func (n *Node) Ready(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/readyz", http.NoBody)
 	if err != nil {
@@ -58,7 +60,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 	defer response.Body.Close()
 	reason, err := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK && !strings.Contains(string(reason), machine.ErrDrained.Error()) {
 		return fmt.Errorf("node %d is not ready: %s", n.ID, reason)
 	}
 	return err

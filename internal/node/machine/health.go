@@ -35,6 +35,9 @@ type Health struct {
 // errNoCluster is the problem of a node that waits for a cluster.
 var errNoCluster = errors.New("not part of a cluster yet: run katakv cluster create")
 
+// ErrDrained is the problem of a healthy node that should get no new clients, because it is about to be removed.
+var ErrDrained = errors.New("this node is drained: remove it, or run katakv undrain")
+
 // maxNamedShards is how many shards a message names.
 const maxNamedShards = 5
 
@@ -126,6 +129,12 @@ func (h *Health) NodeProblem(node katakv.NodeID) error {
 	if len(h.Leaderless) == len(h.Map.Shards) {
 		return errors.New("no shard has a leader, as far as this node knows")
 	}
+	if h.Map.Drained(node) {
+		return ErrDrained
+	}
+	if old := h.predecessor(node); old != 0 {
+		return fmt.Errorf("this node replaces %v, whose replicas are not rebuilt yet", old)
+	}
 	leaderless, lags := make(map[katakv.ShardID]bool, len(h.Leaderless)), map[katakv.ShardID]bool{}
 	for _, id := range h.Leaderless {
 		leaderless[id] = true
@@ -155,6 +164,25 @@ func (h *Health) NodeProblem(node katakv.NodeID) error {
 		return fmt.Errorf("%d replicas of this node lack the latest writes: %s", len(lagging), nameShards(lagging))
 	}
 	return nil
+}
+
+// predecessor returns a dead node that had the peer address of node and still votes in a shard with a leader, or zero.
+func (h *Health) predecessor(node katakv.NodeID) katakv.NodeID {
+	self := h.Map.Node(node)
+	for i := range h.Map.Nodes {
+		old := &h.Map.Nodes[i]
+		if self == nil || old.ID >= node || old.State != placement.NodeDead ||
+			old.Addresses.Peer != self.Addresses.Peer {
+			continue
+		}
+		for j := range h.Map.Shards {
+			s := &h.Map.Shards[j]
+			if r, ok := s.ReplicaOn(old.ID); ok && r.Votes() && !slices.Contains(h.Leaderless, s.ID) {
+				return old.ID
+			}
+		}
+	}
+	return 0
 }
 
 // lost reports whether so many nodes with voters of a shard are silent that it cannot have a leader.

@@ -58,3 +58,18 @@ func TestReadiness(t *testing.T) {
 		check("node 1", c.health.NodeProblem(1), c.node)
 	}
 }
+
+// A node that has lost its disk joins without replicas. Its readiness must not allow the next node to be stopped.
+func TestReplacementIsNotReadyUntilRebuilt(t *testing.T) {
+	m, err := placement.Bootstrap(1, make([]placement.Node, 3), 3, placement.Settings{Replicas: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Nodes[2].State, m.Nodes[2].Addresses.Peer = placement.NodeDead, "same:1"
+	for peer, ready := range map[string]bool{"same:1": false, "other:1": true} {
+		m.Nodes = append(m.Nodes[:3], placement.Node{ID: 4, Addresses: placement.Addresses{Peer: peer}})
+		if err := (&machine.Health{Map: m}).NodeProblem(4); (err == nil) != ready {
+			t.Errorf("a new node at %s: got %v, want ready: %v", peer, err, ready)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/traces"
 )
 
 // DatabaseSizes says how large the databases with a limit are in a shard. A leader reports them after each change, and
@@ -14,22 +15,25 @@ type DatabaseSizes struct {
 	Databases []kv.DatabaseSize
 	// Evicted is how many keys were evicted since the last report.
 	Evicted uint64
+	// Traces is the leader's eviction history. It is nil until the first count has determined its size.
+	Traces *traces.Table
 }
 
 // limits records what a leader has reported of the databases with a limit.
 type limits struct {
 	reported []kv.DatabaseSize
 	evicted  uint64 // by the present evaluator
+	traces   *traces.Table
 }
 
 // followLimits passes the limits on databases to the evaluator, and asks for a count of what they hold if it needs one.
 // The engine must hold exactly what is applied.
 func (r *Replica) followLimits(out *Output) {
 	if r.evaluator != nil {
-		traces := r.state.Traces()
+		before := r.state.Traces()
 		r.evaluator.SetLimits(r.members.target.Limits)
 		r.evaluator.GrowTraces()
-		if r.state.Traces() != traces {
+		if r.state.Traces() != before {
 			r.RenewTicket() // readers leave their traces where the ticket says
 		}
 		if m := r.evaluator.BeginMeasure(r.cfg.Engine.NewSnapshot); m != nil {
@@ -47,11 +51,16 @@ func (r *Replica) reportSizes(out *Output) {
 	if r.evaluator != nil {
 		sizes, evicted = r.evaluator.Sizes()
 	}
-	if slices.Equal(sizes, l.reported) && evicted == l.evicted {
+	var table *traces.Table
+	if t := r.state.Traces(); t != nil && (len(sizes) > 0 || l.traces != nil) {
+		table = t.Table
+	}
+	if slices.Equal(sizes, l.reported) && table == l.traces && evicted == l.evicted {
 		return
 	}
-	out.Sizes = append(out.Sizes, DatabaseSizes{Shard: r.shard, Databases: sizes, Evicted: evicted - l.evicted})
-	l.reported, l.evicted = sizes, evicted
+	out.Sizes = append(out.Sizes,
+		DatabaseSizes{Shard: r.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table})
+	l.reported, l.evicted, l.traces = sizes, evicted, table
 }
 
 // Measured takes the count that Output.Measures asked for.

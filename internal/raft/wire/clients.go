@@ -10,6 +10,8 @@ type Clients struct {
 	SentinelUsed bool
 	// Leaving says that a graceful shutdown has begun. The node still serves until [Gossip.Stopping].
 	Leaving bool
+	// NeedsHandOff says that removing the node would disturb clients. A drained node clears it after dismissing them.
+	NeedsHandOff bool
 	Load
 }
 
@@ -23,15 +25,16 @@ type Load struct {
 
 // appendClients encodes Clients:
 //
-//	sentinel(text) sentinel-used(1 B) leaving(1 B) plain other (uvarints) strained(1 B)
+//	sentinel(text) sentinel-used(1 B) leaving(1 B) needs-hand-off(1 B) plain other (uvarints) strained(1 B)
 func appendClients(dst []byte, c *Clients) []byte {
 	dst = appendBool(appendBool(appendText(dst, c.Sentinel), c.SentinelUsed), c.Leaving)
+	dst = appendBool(dst, c.NeedsHandOff)
 	return appendBool(binary.AppendUvarint(binary.AppendUvarint(dst, c.Plain), c.Other), c.Strained)
 }
 
 func (d *decoder) clients() Clients {
 	return Clients{
-		Sentinel: d.text(), SentinelUsed: d.bool(), Leaving: d.bool(),
+		Sentinel: d.text(), SentinelUsed: d.bool(), Leaving: d.bool(), NeedsHandOff: d.bool(),
 		Load: Load{Plain: d.uvarint(), Other: d.uvarint(), Strained: d.bool()},
 	}
 }

@@ -29,6 +29,8 @@ const (
 	kindSubscriptions     kind = 14
 	kindWrittenRequest    kind = 15
 	kindWrittenReports    kind = 16
+	kindTracesRequest     kind = 17
+	kindTracesPage        kind = 18
 	kindNodeStatusRequest kind = 32
 	kindNodeStatus        kind = 33
 	kindBootstrapRequest  kind = 34
@@ -58,6 +60,10 @@ func Append(dst []byte, m Message) []byte {
 		return appendBool(append(dst, byte(kindWrittenRequest)), m.Now)
 	case *WrittenReports:
 		return appendWrittenReports(dst, m)
+	case *TracesRequest:
+		return appendTracesRequest(dst, m)
+	case *TracesPage:
+		return appendTracesPage(dst, m)
 	case *MapRequest:
 		return appendBool(binary.AppendUvarint(append(dst, byte(kindMapRequest)), uint64(m.Epoch)), m.Differences)
 	case *MapReply:
@@ -161,6 +167,8 @@ var decoders = [256]func(*decoder) Message{
 	kindSubscriptions:     decodeSubscriptions,
 	kindWrittenRequest:    func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
 	kindWrittenReports:    decodeWrittenReports,
+	kindTracesRequest:     decodeTracesRequest,
+	kindTracesPage:        decodeTracesPage,
 	kindNodeStatusRequest: func(*decoder) Message { return &NodeStatusRequest{} },
 	kindNodeStatus:        decodeNodeStatus,
 	kindBootstrapRequest: func(d *decoder) Message {

@@ -36,7 +36,7 @@ const (
 // Table has the traces of keys.
 type Table struct {
 	cells []atomic.Uint64
-	began uint32 // the tick at which the table was made
+	began atomic.Uint32 // the tick since which uses are recorded
 }
 
 // Use is how a key was used.
@@ -61,7 +61,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // New returns a table with room for so many keys. now is the time in milliseconds.
 func New(keys int, now int64) *Table {
-	return &Table{cells: make([]atomic.Uint64, cellsFor(keys)), began: tickOf(now)}
+	t := &Table{cells: make([]atomic.Uint64, cellsFor(keys))}
+	t.began.Store(tickOf(now))
+	return t
 }
 
 // cellsFor returns how many cells a table for so many keys has. Half of them are for keys that are gone, so that a key
@@ -81,7 +83,8 @@ func (t *Table) Grown(keys int) *Table {
 	if wanted <= len(t.cells) {
 		return t
 	}
-	next := &Table{cells: make([]atomic.Uint64, wanted), began: t.began}
+	next := &Table{cells: make([]atomic.Uint64, wanted)}
+	next.began.Store(t.began.Load())
 	for i := range t.cells {
 		cell := t.cells[i].Load()
 		if cell == 0 {
@@ -146,7 +149,8 @@ func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 			return Use{Idle: millis(uint32(cell), tick), Frequency: frequencyAt(cell, tick)}, true
 		}
 	}
-	return Use{Idle: millis(t.began, tick), Frequency: fallen(firstFrequency, t.began, tick)}, false
+	began := t.began.Load()
+	return Use{Idle: millis(began, tick), Frequency: fallen(firstFrequency, began, tick)}, false
 }
 
 // millis returns the time between two ticks; zero if the second is the earlier one, since clocks of nodes differ.

@@ -1,0 +1,50 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/traces"
+)
+
+// TracesLevel is the feature level from which a new leader asks for its predecessor's eviction history.
+const TracesLevel katakv.FeatureLevel = 11
+
+// TracesRequest asks for a page of a shard's eviction history. A node that has none does not answer.
+type TracesRequest struct {
+	Shard  katakv.ShardID
+	Cursor uint64
+}
+
+// Class returns ClassBulk.
+func (*TracesRequest) Class() Class { return ClassBulk }
+
+// TracesPage answers a TracesRequest with the results of [traces.Table.Page].
+type TracesPage struct {
+	Shard katakv.ShardID
+	Next  uint64
+	Page  []byte
+}
+
+// Class returns ClassBulk.
+func (*TracesPage) Class() Class { return ClassBulk }
+
+// appendTracesRequest encodes: shard cursor (uvarints).
+func appendTracesRequest(dst []byte, m *TracesRequest) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(kindTracesRequest)), uint64(m.Shard))
+	return binary.AppendUvarint(dst, m.Cursor)
+}
+
+func decodeTracesRequest(d *decoder) Message {
+	return &TracesRequest{Shard: katakv.ShardID(d.uvarint()), Cursor: d.uvarint()}
+}
+
+// appendTracesPage encodes: shard next (uvarints) page(uvarint + bytes).
+func appendTracesPage(dst []byte, m *TracesPage) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(kindTracesPage)), uint64(m.Shard))
+	return appendBytes(binary.AppendUvarint(dst, m.Next), m.Page)
+}
+
+func decodeTracesPage(d *decoder) Message {
+	return &TracesPage{Shard: katakv.ShardID(d.uvarint()), Next: d.uvarint(), Page: d.bytes(traces.MaxPageBytes)}
+}
