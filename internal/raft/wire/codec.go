@@ -31,6 +31,7 @@ const (
 	kindWrittenReports    kind = 16
 	kindTracesRequest     kind = 17
 	kindTracesPage        kind = 18
+	kindActivity          kind = 20
 	kindNodeStatusRequest kind = 32
 	kindNodeStatus        kind = 33
 	kindBootstrapRequest  kind = 34
@@ -76,6 +77,8 @@ func Append(dst []byte, m Message) []byte {
 		return appendProbe(dst, m)
 	case *ProbeAnswer:
 		return appendProbeAnswer(dst, m)
+	case *Activity:
+		return appendActivity(dst, m)
 	case *Publication:
 		return appendPublication(dst, m)
 	case *SubscriptionsRequest:
@@ -162,6 +165,7 @@ var decoders = [256]func(*decoder) Message{
 	kindSnapshotAck:       decodeSnapshotAck,
 	kindProbe:             decodeProbe,
 	kindProbeAnswer:       decodeProbeAnswer,
+	kindActivity:          decodeActivity,
 	kindPublication:       decodePublication,
 	kindSubscriptionsAsk:  decodeSubscriptionsRequest,
 	kindSubscriptions:     decodeSubscriptions,

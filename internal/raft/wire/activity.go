@@ -1,0 +1,33 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/katakv/katakv"
+)
+
+// ActivityLevel is the feature level from which nodes send [Activity].
+const ActivityLevel katakv.FeatureLevel = 11
+
+// Activity is a query about a node's client activity, or the response with the same ID. Package activity defines the
+// body.
+type Activity struct {
+	ID       uint64
+	Response bool
+	Body     []byte
+}
+
+// Class returns ClassBulk.
+func (*Activity) Class() Class { return ClassBulk }
+
+// An Activity is
+//
+//	id(uvarint) response(1 B) body(uvarint + bytes)
+func appendActivity(dst []byte, m *Activity) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(kindActivity)), m.ID)
+	return appendBytes(appendBool(dst, m.Response), m.Body)
+}
+
+func decodeActivity(d *decoder) Message {
+	return &Activity{ID: d.uvarint(), Response: d.bool(), Body: d.bytes(MaxPayloadBytes)}
+}
