@@ -68,6 +68,7 @@ func (r *Router) beginTransaction(b *Batch) {
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil, Barrier: b.Atomic.Barrier,
 		RepeatUntil: r.now + r.timeout, Deadline: r.now + r.timeout, Reserved: b.Atomic.Reserved,
 	}
+	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
 		op := b.Calls[i].Operation
 		op.AllowOOM = op.AllowOOM && r.topology.Map.FeatureLevel >= command.AllowOOMLevel

@@ -194,6 +194,7 @@ func ParsePart(args [][]byte) (*Part, *katakv.Error) {
 	if !ok || watched > len(rest)/3 || !p.takeHead(args[partHead]) {
 		return nil, errNoPart
 	}
+	p.Watched = slices.Grow(p.Watched, watched)
 	for ; watched > 0; watched-- {
 		w, ok := parseWatched(rest[0], rest[1], rest[2])
 		if !ok {

@@ -139,7 +139,7 @@ func NewWorkspace(seed uint64, limits WorkspaceLimits) *Workspace {
 
 // Reset forgets all keys and the open group. Call it after a commit that has failed or whose result is unknown.
 func (w *Workspace) Reset() {
-	w.cache.keys, w.needs, w.sealed = make(map[UsedKey]*cachedKey), needs{}, nil
+	w.cache.keys, w.cache.sweepAt, w.needs, w.sealed = make(map[UsedKey]*cachedKey), 0, needs{}, nil
 	w.beginGroup()
 }
 

@@ -18,6 +18,8 @@ type keyCache struct {
 	// owners has the key of each collection and long string that the open group has read.
 	owners map[creationID]*cachedKey
 	runs   uint64 // calls of Execute
+	// sweepAt is the number of keys at which old ones are dropped next.
+	sweepAt int
 }
 
 // cachedKey is one state of a key: its record, and what is known of its parts.
@@ -52,6 +54,8 @@ const (
 	// keptFor is for how long, in milliseconds, a workspace keeps a key that no group uses. Replicas have applied its
 	// writes by then, and other clients may have changed the key.
 	keptFor = 500
+	// fewCachedKeys is up to how many keys the whole cache is swept after each group. A busy queue has thousands.
+	fewCachedKeys = 128
 	// maxKeptParts and maxKeptPartBytes limit the parts of one key that are kept for the next group. A busy queue would
 	// otherwise collect deleted parts without end.
 	maxKeptParts, maxKeptPartBytes = 2048, 4 << 20

@@ -32,6 +32,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	d, g := &w.evaluator.draft, &w.group
 	o := Outcome{Demands: g.demands, Time: d.state.Time, UsedTime: g.usedTime}
 	o.Demands.DenyOOM = o.Demands.DenyOOM && !w.limits.Full // otherwise those commands were refused already
+	o.Watched = slices.Grow(o.Watched, len(g.reads))
 	for _, r := range g.reads {
 		o.Watched, r.key.keptAt = append(o.Watched, r.watched()), o.Time
 	}
@@ -44,6 +45,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	if w.limits.FeatureLevel < command.PatchLevel {
 		return w.rewrites(o, patches[len(patches)-len(records):])
 	}
+	o.Writes = slices.Grow(o.Writes, len(patches))
 	for i := range patches {
 		patches[i].Key, patches[i].AllowOOM = bytes.Clone(patches[i].Key), !o.Demands.DenyOOM
 		o.Writes = append(o.Writes, patches[i].Operation())
@@ -157,10 +159,21 @@ func (w *Workspace) updateCache(now int64) {
 			w.cache.keys[k.id] = k
 		}
 	}
+	for _, r := range w.group.reads {
+		if r.key.replica = nil; r.key.local && w.cache.keys[r.key.id] == r.key {
+			delete(w.cache.keys, r.key.id)
+		}
+	}
+	if len(w.cache.keys) < w.cache.sweepAt {
+		return
+	}
 	maps.DeleteFunc(w.cache.keys, func(_ UsedKey, k *cachedKey) bool {
 		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
 		return k.local || now-k.keptAt > keptFor
 	})
+	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptPartBytes {
+		w.cache.sweepAt = len(w.cache.keys) * 5 / 4
+	}
 }
 
 // Committed takes the replies to the writes of the sealed group, which has taken effect.
