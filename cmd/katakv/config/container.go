@@ -5,6 +5,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/katakv/katakv/internal/base/system"
 )
 
 // cgroupControllers are the places of memory limits in version 2 and version 1 of Linux control groups.
@@ -74,7 +76,7 @@ func readLimit(root fs.FS, name string) int64 {
 func machineMemory(root fs.FS) int64 {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
-		return 0 // not Linux
+		return system.MemoryBytes() // not Linux
 	}
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "MemTotal:" {
