@@ -86,6 +86,13 @@ func TestContainerVariables(t *testing.T) {
 	}
 }
 
+func TestChartVersion(t *testing.T) {
+	chart, err := os.ReadFile("../../deploy/helm/katakv/Chart.yaml")
+	if want := "\nversion: " + version + "\nappVersion: " + version + "\n"; err != nil || !strings.Contains(string(chart), want) {
+		t.Errorf("Chart.yaml lacks %q (%v)", want, err)
+	}
+}
+
 func TestNotify(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})

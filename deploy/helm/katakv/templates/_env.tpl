@@ -1,0 +1,67 @@
+{{/* The environment of a node. The image sets the data directory and the four listen addresses. */}}
+{{- define "katakv.env" -}}
+{{- $name := include "katakv.name" . -}}
+{{- $host := printf "$(NAME).%s-nodes.$(NAMESPACE).svc" $name -}}
+{{- $settings := dict
+  "advertise-peer" (printf "$(NAME).%s-nodes:7100" $name)
+  "advertise-cluster" (printf "%s:7200" $host)
+  "advertise-plain" (printf "%s:7300" $host)
+  "advertise-http" (printf "%s:7400" $host)
+  "initial-password-file" "/secrets/auth/password"
+  "shutdown-delay" (printf "%ds" (int .Values.shutdownDelaySeconds)) -}}
+{{- if .Values.tls.enabled -}}
+  {{- $_ := merge $settings (dict "tls-mode" .Values.tls.mode
+    "tls-cert" "/secrets/tls/tls.crt" "tls-key" "/secrets/tls/tls.key" "tls-ca" "/secrets/tls/ca.crt") -}}
+{{- end -}}
+{{- if or (not .Values.tls.enabled) (eq .Values.tls.mode "prefer") -}}
+  {{- $_ := set $settings "insecure-listen" "true" -}}
+{{- end -}}
+{{- if .Values.sentinel.enabled -}}
+  {{- $_ := merge $settings (dict "sentinel-listen" "0.0.0.0:7500" "advertise-sentinel" (printf "%s:7500" $host)
+    "sentinel-master-name" .Values.sentinel.masterName "sentinel-auth" (toString .Values.sentinel.auth)) -}}
+{{- end -}}
+{{- if .Values.archive.encryptionSecret -}}
+  {{- $_ := set $settings "archive-key-file" "/secrets/archive/keys" -}}
+{{- end -}}
+{{- $initial := list -}}
+{{- range $key, $value := .Values.initialSettings -}}
+  {{- $initial = append $initial (printf "%s=%s" $key (include "katakv.text" $value)) -}}
+  {{- $_ := set $settings "initial-settings" (join "," $initial) -}}
+{{- end -}}
+{{- range $key, $value := .Values.nodeSettings -}}
+  {{- if or (hasKey $settings $key) (regexMatch "^(peers|join|zone|data|tls-.*|.*-listen)$" $key) -}}
+    {{- fail (printf "nodeSettings.%s is managed by the chart: see values.yaml" $key) -}}
+  {{- end -}}
+  {{- $_ := set $settings $key (include "katakv.text" $value) -}}
+{{- end -}}
+- name: NAME
+  valueFrom: { fieldRef: { fieldPath: metadata.name } }
+- name: NAMESPACE
+  valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+- name: KATAKV_PEERS
+  valueFrom: { configMapKeyRef: { name: {{ $name }}, key: peers } }
+{{- if .Values.zones.enabled }}
+- name: KATAKV_ZONE # empty before Kubernetes 1.35
+  valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+{{- end }}
+{{- range $key, $value := $settings }}
+- { name: KATAKV_{{ $key | upper | replace "-" "_" }}, value: {{ quote $value }} }
+{{- end }}
+- { name: KATAKV_PASSWORD_FILE, value: /secrets/auth/password } # for commands run by kubectl exec
+{{- with .Values.archive.webIdentity }}
+{{- if .roleArn }}
+- { name: AWS_ROLE_ARN, value: {{ quote .roleArn }} }
+- { name: AWS_ROLE_SESSION_NAME, value: "$(NAME)" }
+- { name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /secrets/identity/token }
+{{- end }}
+{{- with .stsEndpoint }}
+- { name: AWS_ENDPOINT_URL_STS, value: {{ quote . }} }
+{{- end }}
+{{- end }}
+{{- with .Values.archive.instanceRole.endpoint }}
+- { name: AWS_EC2_METADATA_SERVICE_ENDPOINT, value: {{ quote . }} }
+{{- end }}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

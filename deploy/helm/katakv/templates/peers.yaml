@@ -1,0 +1,13 @@
+{{- $name := include "katakv.name" . }}
+{{- $peers := list }}
+{{- range until (int .Values.replicas) }}
+  {{- $peers = append $peers (printf "%s-%d.%s-nodes:7100" $name . $name) }}
+{{- end -}}
+# The peer list is outside the pod template, so scaling restarts no pod. Each container reads it when it starts.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "katakv.labels" . | nindent 4 }}
+data:
+  peers: {{ join "," $peers | quote }}

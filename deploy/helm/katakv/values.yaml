@@ -1,0 +1,105 @@
+# See docs/kubernetes.md.
+
+image:
+  # No image is published: run `make image` and push the result to your registry.
+  repository: katakv
+  tag: "" # empty: the version of the chart
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # such as [{name: registry}]
+
+# Number of nodes. Drain a node before you lower it.
+replicas: 3
+
+auth:
+  # Password of the default user when the cluster forms. Empty: a random one.
+  password: ""
+  # A Secret with the key `password`, used instead. Required if you deploy the output of `helm template`.
+  existingSecret: ""
+
+tls:
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart generates one, valid for ten years.
+  existingSecret: ""
+  # `prefer` also accepts plaintext, while a running cluster migrates to TLS.
+  mode: require
+
+zones:
+  # Spread pods over zones. From Kubernetes 1.35, also spread the replicas of each shard.
+  enabled: true
+  # DoNotSchedule makes the spread of pods mandatory.
+  whenUnsatisfiable: ScheduleAnyway
+
+# One pod per host: `required`, or `preferred` for a test cluster with fewer hosts than pods.
+antiAffinity: required
+
+resources:
+  requests: { cpu: "1", memory: 1Gi }
+  limits: { memory: 1Gi } # a node uses up to three quarters of the limit
+
+# Kubernetes does not allow changing these after the installation.
+storage:
+  size: 20Gi
+  className: "" # empty: the default class
+
+sentinel:
+  enabled: false
+  masterName: mymaster
+  # Require the password on the Sentinel port too.
+  auth: false
+
+archive:
+  # s3://BUCKET/PREFIX?region=REGION, or `none` to stop archiving. Empty leaves the cluster's setting unchanged.
+  url: ""
+  # Retention, such as 30d.
+  keep: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+  # Assume this role with the token of the service account (IRSA).
+  webIdentity:
+    roleArn: ""
+    audience: sts.amazonaws.com
+    stsEndpoint: "" # empty: AWS
+  # Use the role of the host. Disabled unless you set the URL of its metadata service.
+  instanceRole:
+    endpoint: ""
+  # A Secret whose key `keys` has the encryption keys.
+  encryptionSecret: ""
+
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+  # A Secret with `username` and `password` of a user that may run INFO. Empty: the default user.
+  existingSecret: ""
+
+networkPolicy:
+  # Without TLS, only this policy protects the peer port.
+  enabled: true
+  # NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
+  extraClients: []
+
+serviceAccount:
+  annotations: {}
+
+# The three groups of docs/settings.md.
+nodeSettings: {} # such as {log-format: json}
+initialSettings: {} # used once, such as {strong-reads: read-index}
+clusterSettings: {} # applied after each install and upgrade, such as {dead-after: 10m}
+
+# How long a stopping pod keeps serving, until Services no longer route to it.
+shutdownDelaySeconds: 5
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

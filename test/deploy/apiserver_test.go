@@ -1,0 +1,122 @@
+package deploy
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var slow = flag.Bool("kubernetes", false, "also run the slow tests of the chart, one of which needs kube-apiserver")
+
+// apiServer is a kube-apiserver with its etcd on loopback. It has no controllers and no nodes.
+type apiServer struct {
+	t          *testing.T
+	kubeconfig string
+}
+
+func freePort(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
+}
+
+func startAPIServer(t *testing.T) *apiServer {
+	dir, token, port := t.TempDir(), rand.Text(), freePort(t)
+	write := func(name, text string) string {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		return filepath.Join(dir, name)
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	der, err := x509.MarshalECPrivateKey(key)
+	must(t, err)
+	keyFile := write("accounts.key", string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
+	etcd, peer := "http://127.0.0.1:"+freePort(t), "http://127.0.0.1:"+freePort(t)
+	startProcess(t, "etcd", kubernetesTool(t, "etcd", "--data-dir="+dir+"/etcd", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd,
+		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer))
+	startProcess(t, "kube-apiserver", kubernetesTool(t, "kube-apiserver", "--etcd-servers="+etcd, "--cert-dir="+dir,
+		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port="+port, "--endpoint-reconciler-type=none",
+		"--service-cluster-ip-range=10.0.0.0/24", "--authorization-mode=RBAC", "--token-auth-file="+write("tokens", token+",test,1,system:masters"),
+		"--feature-gates=PodTopologyLabelsAdmission=true", // the default from Kubernetes 1.35
+		"--service-account-issuer=https://127.0.0.1:"+port, "--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile))
+	s := &apiServer{t, write("kubeconfig", fmt.Sprintf(`
+apiVersion: v1
+kind: Config
+current-context: test
+contexts: [{name: test, context: {cluster: test, user: test, namespace: %s}}]
+clusters: [{name: test, cluster: {server: "https://127.0.0.1:%s", certificate-authority: apiserver.crt}}]
+users: [{name: test, user: {token: %q}}]`, namespace, port, token))}
+	eventually(t, "the API server", func() error { return s.command("kubectl", "get", "--raw=/readyz").Run() })
+	return s
+}
+
+func (s *apiServer) command(tool string, args ...string) *exec.Cmd {
+	return kubernetesTool(s.t, tool, append(args, "--kubeconfig="+s.kubeconfig)...)
+}
+
+func (s *apiServer) helm(args ...string) string {
+	s.t.Helper()
+	return run(s.t, s.command("helm", args...))
+}
+
+// kubectl fails on warnings too, such as those of Pod Security admission.
+func (s *apiServer) kubectl(input string, args ...string) string {
+	s.t.Helper()
+	cmd := s.command("kubectl", append(args, "--warnings-as-errors")...)
+	cmd.Stdin = strings.NewReader(input)
+	return run(s.t, cmd)
+}
+
+func TestAPIServer(t *testing.T) {
+	if !*slow {
+		t.Skip("run by make kubernetes")
+	}
+	s := startAPIServer(t)
+	s.kubectl("", "create", "namespace", namespace)
+	s.kubectl("", "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted")
+	earlier := run(t, exec.Command("git", "show", "e2608343:deploy/container/kubernetes.yaml")) // the last release without a chart
+	s.kubectl(earlier, "apply", "--server-side", "-f-")
+	s.kubectl("", "apply", "--server-side", "-f", root+"/deploy/container/kubernetes.yaml")
+	s.kubectl(s.helm("template", strings.Repeat("x", 45), chart, allValues, "--set=serviceMonitor.enabled=false"), "apply", "--server-side", "-f-")
+
+	// Generated secrets survive an upgrade, and the password also a reinstallation.
+	secret := func(name string) string { return s.kubectl("", "get", "secret", name, "-o=jsonpath={.data}") }
+	s.helm("install", "db", chart, "--set=tls.enabled=true")
+	password, certificate := secret("db-katakv"), secret("db-katakv-tls")
+	s.helm("upgrade", "db", chart, "--reuse-values", "--set=replicas=5,sentinel.enabled=true")
+	if secret("db-katakv") != password || secret("db-katakv-tls") != certificate {
+		t.Error("an upgrade has replaced a secret")
+	}
+	if out, err := s.command("helm", "upgrade", "db", chart, "--set=replicas=3").CombinedOutput(); err == nil || !strings.Contains(string(out), "one node at a time") {
+		t.Errorf("removing two nodes at once: got %v, %s", err, out)
+	}
+	s.helm("upgrade", "db", chart, "--reuse-values", "--set=replicas=4")
+	s.helm("uninstall", "db")
+	s.helm("install", "db", chart)
+	if secret("db-katakv") != password {
+		t.Error("a reinstallation has replaced the password")
+	}
+
+	// A pod with all options is admitted, and gets the zone of the host to which it is bound.
+	spec, err := json.Marshal(render(t, allValues, "--set=extraVolumes[1].name=data").nodes.Spec.Template.Spec)
+	must(t, err)
+	s.kubectl(`{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "host", "labels": {"topology.kubernetes.io/zone": "north"}}}`, "create", "-f-")
+	s.kubectl(`{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": `+string(spec)+`}`, "create", "-f-")
+	s.kubectl(`{"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "pod"}, "target": {"kind": "Node", "name": "host"}}`,
+		"create", "--raw=/api/v1/namespaces/"+namespace+"/pods/pod/binding", "-f-")
+	if got := s.kubectl("", "get", "pod", "pod", "--show-labels"); !strings.Contains(got, "topology.kubernetes.io/zone=north") {
+		t.Errorf("the pod has no zone: %s", got)
+	}
+}

@@ -1,0 +1,153 @@
+package deploy
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	operator "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	policy "k8s.io/api/policy/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/yaml"
+
+	"github.com/katakv/katakv/internal/base/require"
+)
+
+const (
+	chart     = root + "/deploy/helm/katakv"
+	allValues = "--values=testdata/all-values.yaml"
+	namespace = "shop"
+)
+
+// kubernetesTool returns a command from .bin or PATH. Its environment names no Kubernetes cluster of the user.
+func kubernetesTool(t *testing.T, name string, args ...string) *exec.Cmd {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join(root, ".bin/kubernetes/bin", name))
+	must(t, err)
+	if _, err := os.Stat(path); err != nil {
+		path = require.Tool(t, name)
+	}
+	cmd := exec.Command(path, args...)
+	cmd.Env = []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH")}
+	return cmd
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// release has the objects of the rendered chart.
+type release struct {
+	nodes    apps.StatefulSet
+	peers    core.ConfigMap
+	budget   policy.PodDisruptionBudget
+	policy   networking.NetworkPolicy
+	job      batch.Job
+	monitor  operator.ServiceMonitor
+	services map[string]*core.Service
+	secrets  map[string]*core.Secret
+}
+
+// render renders the chart as the release "db". A field that Kubernetes does not know is an error.
+func render(t *testing.T, args ...string) *release {
+	t.Helper()
+	text := run(t, kubernetesTool(t, "helm", append([]string{"template", "db", chart, "-n", namespace}, args...)...))
+	r := &release{services: map[string]*core.Service{}, secrets: map[string]*core.Secret{}}
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		var head meta.PartialObjectMetadata
+		must(t, yaml.Unmarshal([]byte(document), &head))
+		into := map[string]any{
+			"StatefulSet": &r.nodes, "ConfigMap": &r.peers, "PodDisruptionBudget": &r.budget, "NetworkPolicy": &r.policy, "Job": &r.job,
+			"ServiceMonitor": &r.monitor, "Service": &core.Service{}, "Secret": &core.Secret{}, "ServiceAccount": &core.ServiceAccount{},
+		}[head.Kind]
+		switch object := into.(type) {
+		case nil:
+			t.Fatalf("unknown kind in:\n%s", document)
+		case *core.Service:
+			r.services[head.Name] = object
+		case *core.Secret:
+			r.secrets[head.Name] = object
+		}
+		must(t, yaml.UnmarshalStrict([]byte(document), into))
+	}
+	return r
+}
+
+func selects(selector, set map[string]string) bool {
+	return len(selector) > 0 && labels.SelectorFromSet(selector).Matches(labels.Set(set))
+}
+
+func TestChartObjectsFitTogether(t *testing.T) {
+	run(t, kubernetesTool(t, "helm", "lint", "--strict", chart, allValues))
+	r := render(t, allValues)
+	pod, headless := r.nodes.Spec.Template, r.services[r.nodes.Spec.ServiceName]
+	selectors := []map[string]string{r.nodes.Spec.Selector.MatchLabels, r.budget.Spec.Selector.MatchLabels, r.policy.Spec.PodSelector.MatchLabels}
+	for name, service := range r.services {
+		selectors = append(selectors, service.Spec.Selector)
+		if selects(r.monitor.Spec.Selector.MatchLabels, service.Labels) != (service == headless) {
+			t.Errorf("service %s: Prometheus must scrape the headless service and no other", name)
+		}
+		for _, port := range service.Spec.Ports {
+			if !slices.ContainsFunc(pod.Spec.Containers[0].Ports, func(p core.ContainerPort) bool {
+				return p.Name == port.TargetPort.StrVal || port.TargetPort.StrVal == "" && p.ContainerPort == port.Port
+			}) {
+				t.Errorf("service %s: port %s has no target", name, port.Name)
+			}
+		}
+	}
+	for _, selector := range selectors {
+		if !selects(selector, pod.Labels) || selects(selector, r.job.Spec.Template.Labels) {
+			t.Errorf("%v must select the nodes and not the job", selector)
+		}
+	}
+	for _, port := range pod.Spec.Containers[0].Ports {
+		open := slices.ContainsFunc(r.policy.Spec.Ingress[1].Ports, func(p networking.NetworkPolicyPort) bool { return p.Port.IntVal == port.ContainerPort })
+		if open == (port.Name == "peer") {
+			t.Errorf("port %s is open to clients: %v", port.Name, open)
+		}
+	}
+	if headless.Spec.ClusterIP != core.ClusterIPNone || !headless.Spec.PublishNotReadyAddresses {
+		t.Error("pods have no DNS names before they are ready")
+	}
+	if job := headless.Labels[r.monitor.Spec.JobLabel]; job != "katakv" {
+		t.Errorf("the alert rules do not match the job %q", job)
+	}
+	if args := r.job.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "split-bytes=8000000000") {
+		t.Errorf("a large number was mangled: %q", args)
+	}
+}
+
+func TestChartRefusals(t *testing.T) {
+	for values, want := range map[string]string{
+		"replicas=0":                            "replicas",
+		"tls.enable=true":                       "enable",
+		"tls.existingSecret=a":                  "requires tls.enabled",
+		"auth.password=a,auth.existingSecret=b": "not both",
+		"archive.url=bucket":                    "url",
+		"nodeSettings.peers=a":                  "managed by the chart",
+	} {
+		out, err := kubernetesTool(t, "helm", "template", chart, "--set", values).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: got %v, %.300s, want %q", values, err, out, want)
+		}
+	}
+}
+
+func TestChartManifestIsCurrent(t *testing.T) {
+	generate := exec.Command(root + "/deploy/helm/manifest")
+	generate.Env = kubernetesTool(t, "helm").Env
+	if run(t, generate) != string(read(t, root+"/deploy/container/kubernetes.yaml")) {
+		t.Error("run: deploy/helm/manifest > deploy/container/kubernetes.yaml")
+	}
+}

@@ -1,0 +1,55 @@
+package deploy
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// patience bounds every wait, on a machine that may be overloaded.
+const patience = 3 * time.Minute
+
+// eventually waits until check returns nil.
+func eventually(t *testing.T, what string, check func() error) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}
+
+// process is a server that ends with the test.
+type process struct {
+	cmd *exec.Cmd
+	log string // path
+}
+
+func startProcess(t *testing.T, name string, cmd *exec.Cmd) *process {
+	t.Helper()
+	p := &process{cmd, filepath.Join(t.TempDir(), "log")}
+	log, err := os.Create(p.log)
+	must(t, err)
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = p.stop(os.Kill)
+		if text := read(t, p.log); t.Failed() {
+			t.Logf("%s:\n%s", name, text[max(0, len(text)-2000):])
+		}
+	})
+	return p
+}
+
+// stop sends a signal and returns the result of the process.
+func (p *process) stop(signal os.Signal) error {
+	_ = p.cmd.Process.Signal(signal)
+	return p.cmd.Wait()
+}
