@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build package image check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build package image kubernetes check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -33,6 +33,12 @@ package: build $(BIN)/nfpm
 image: build
 	rm -rf bin/image && deploy/stage-image bin/katakv bin/image
 	$(IMAGE) build --tag katakv --file deploy/container/Dockerfile bin/image
+
+## kubernetes: test the Helm chart on a kube-apiserver and as processes; needs root and micromamba
+kubernetes:
+	test -e .bin/kubernetes/bin/kube-apiserver || micromamba create -y -q -p ./.bin/kubernetes -c conda-forge \
+		kubernetes-helm kubernetes-server kubernetes-client etcd
+	KATAKV_REQUIRE=1 $(GO) -C test/deploy test -count=1 -run 'Chart|Pods|APIServer' . -kubernetes
 
 ## check: fastest first; under two minutes
 check: format vet tidy lint test
