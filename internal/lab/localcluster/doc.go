@@ -19,7 +19,7 @@
 // # Promises
 //
 //   - Start returns once every node answers and the nodes form a cluster. [Cluster.WaitReady] waits for leaders.
-//   - No process outlives its Cluster. Stop ends all of them within a time limit, and the kernel kills them if this
+//   - No process outlives its Cluster. Stop ends all of them within a time limit, and they are killed if this
 //     process dies.
 //   - Ports are chosen once and kept: those from [Options].FirstPort on, or free ones. Free ones are below the range
 //     that the kernel gives to outgoing connections, so that no connection can take the port of a node that is down.

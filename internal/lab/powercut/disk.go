@@ -221,7 +221,7 @@ func (d *Disk) FreeBytes() (left int64, err error) {
 func (d *Disk) freeBytes() (int64, error) {
 	var stat unix.Statfs_t
 	err := unix.Statfs(d.dir, &stat)
-	return int64(stat.Bavail) * stat.Bsize, err
+	return int64(stat.Bavail * uint64(stat.Bsize)), err
 }
 
 // Close unmounts and removes the disk. It may be called more than once.
