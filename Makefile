@@ -18,16 +18,20 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build package image kubernetes check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
 	CGO_ENABLED=0 $(GO) build -trimpath ./...
 	$(if $(COMMANDS),CGO_ENABLED=0 $(GO) build -trimpath -o bin/ $(addprefix ./,$(COMMANDS)))
 
-## package: the Debian package, in bin/
-package: build $(BIN)/nfpm
-	deploy/debian/build $(BIN)/nfpm
+## release: archives, Debian packages and checksums for all platforms, in bin/release; needs goreleaser
+release: build
+	rm -rf bin/release && deploy/release bin/katakv bin/release
+
+## package: the same, only for Linux on this machine's architecture
+package: build
+	rm -rf bin/release && deploy/release bin/katakv bin/release linux_$$($(GO) env GOARCH)
 
 ## image: the container image katakv, by IMAGE
 image: build
@@ -171,11 +175,6 @@ tools:
 $(LINT) $(GOFUMPT) $(BIN)/benchstat: tools/go.mod
 	cd tools && $(GO) build -o ../$(BIN)/ tool
 	@touch $(LINT) $(GOFUMPT) $(BIN)/benchstat
-
-# In a module of its own: a newer one does not make the linter new.
-$(BIN)/nfpm: tools/packages/go.mod
-	cd tools/packages && $(GO) build -o ../../$(BIN)/ tool
-	@touch $@
 
 ## figures: run the tests that measure something at full size, or those whose name matches ONLY, and print their figures
 figures:

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -96,19 +97,14 @@ func TestFromNothingToProduction(t *testing.T) {
 // install unpacks the package and gives each machine its certificate, its settings and its node.
 func install(t *testing.T) *site {
 	t.Helper()
-	nfpm, err := filepath.Abs("../../.bin/nfpm") // make package builds it
-	if _, missing := os.Stat(nfpm); err != nil || missing != nil {
-		nfpm = require.Tool(t, "nfpm")
+	if _, err := os.Stat("../../.bin/goreleaser/bin/goreleaser"); err != nil {
+		require.Tool(t, "goreleaser")
 	}
 	unpack := require.Tool(t, "dpkg-deb")
 	s := &site{network: harness.NewNetwork(t, 3), certs: makeCerts(t), files: t.TempDir()}
-	source := t.TempDir()
-	for _, part := range []string{"deploy", "LICENSE"} {
-		wantRun(t, "cp", "-r", filepath.Join("../..", part), source)
-	}
-	wantRun(t, "install", "-D", harness.Executable, filepath.Join(source, "bin/katakv"))
-	wantRun(t, filepath.Join(source, "deploy/debian/build"), nfpm)
-	packages, err := filepath.Glob(filepath.Join(source, "bin/*.deb"))
+	release := t.TempDir()
+	wantRun(t, "../../deploy/release", harness.Executable, release, "linux_"+runtime.GOARCH)
+	packages, err := filepath.Glob(filepath.Join(release, "*.deb"))
 	if err != nil || len(packages) != 1 {
 		t.Fatalf("got packages %v, %v", packages, err)
 	}
