@@ -158,7 +158,7 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 		dst = binary.AppendUvarint(dst, uint64(l.Shard))
 		dst = binary.AppendUvarint(dst, l.Since)
 	}
-	return appendClients(dst, &m.Clients)
+	return binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -195,6 +195,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.Clients = d.clients()
+	}
+	if d.more() {
+		m.CertificateExpiry = d.uvarint()
 	}
 	return m
 }

@@ -147,6 +147,9 @@ type Gossip struct {
 	Locked []Locked
 	// Clients describes the sender's client ports and their traffic.
 	Clients Clients
+	// CertificateExpiry is when the sender's TLS certificate expires, in seconds since 1970; zero: it has none.
+	// Programs below feature level 11 ignore it.
+	CertificateExpiry uint64
 }
 
 // Locked says since when a transaction has locked keys of a shard.
