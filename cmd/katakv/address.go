@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,7 +30,7 @@ const addressDefault = " (default: the local 'katakv serve', else 'katakv up')"
 // addAddresses adds --addr for a list of nodes. Before the command runs, the addresses are resolved to one of the
 // accepted ports, preferably the first. Call it before [addAccess], whose flags the resolver needs.
 func addAddresses(cmd *cobra.Command, into *[]string, accept ...discovery.Port) {
-	cmd.Flags().StringSliceVar(into, "addr", nil, "any client ports of nodes, HOST:PORT,..."+addressDefault)
+	cmd.Flags().StringSliceVar(into, "addr", nil, "client ports of one or more nodes, HOST:PORT,..."+addressDefault)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		*into, _ = resolveAddresses(cmd.Context(), cmd.ErrOrStderr(), discovery.Resolver{Accept: accept}, *into)
@@ -125,7 +126,8 @@ type nodeAddress struct {
 // add adds the flag to a command that needs the given port.
 func (a *nodeAddress) add(cmd *cobra.Command, port discovery.Port) {
 	a.cmd, a.resolver.Accept = cmd, []discovery.Port{port}
-	cmd.Flags().StringVar(&a.given, "addr", "", "any client port of any node, HOST:PORT"+addressDefault)
+	cmd.Flags().StringVar(&a.given, "addr", "",
+		"any client port of any node, HOST:PORT; of a list, the first that responds"+addressDefault)
 }
 
 // get returns the address. The first call resolves it, so a command that needs no node contacts none.
@@ -141,10 +143,28 @@ func (a *nodeAddress) resolve(ctx context.Context) {
 	if a.answered {
 		return
 	}
-	var given []string
-	if a.given != "" {
-		given = []string{a.given}
+	given := strings.FieldsFunc(a.given, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(given) > 1 {
+		given = []string{a.choose(ctx, given)}
 	}
 	addresses, answered := resolveAddresses(ctx, a.cmd.ErrOrStderr(), a.resolver, given)
 	a.resolved, a.answered = addresses[0], answered
+}
+
+// choose returns the first address at which a node responds. Failing that, it prefers one that accepts connections, as
+// a node of an earlier release does. The request itself is sent only once, because it may not be safe to repeat.
+func (a *nodeAddress) choose(ctx context.Context, given []string) string {
+	resolver := a.resolver
+	resolver.TLS = accessOf(ctx).tls
+	var open string
+	for _, address := range given {
+		result := resolver.ResolveAll(ctx, []string{withoutScheme(address)})[0]
+		if result.Announced && result.Problem == nil {
+			return address
+		}
+		if result.Answered && open == "" {
+			open = address
+		}
+	}
+	return cmp.Or(open, given[0])
 }

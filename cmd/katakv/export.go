@@ -27,24 +27,24 @@ func newExportCommand() *cobra.Command {
 	f := exportFlags{}
 	cmd := &cobra.Command{
 		Use:   "export redis://HOST:PORT | FILE",
-		Short: "Copy all keys back to a Redis or Valkey server, or to an RDB file",
-		Long: `Compare every key of the cluster with a Redis of version 5.0 or later, and write those that differ there.
-With --overwrite the Redis may have keys already; those that the cluster lacks are deleted. On a terminal the command
-says how many these are, and asks.
+		Short: "Export data to Redis, Valkey or an RDB file",
+		Long: `Copy the cluster's keys to Redis 5.0 or later. Only keys that differ are written. The target must be
+empty unless you pass --overwrite, which DELETES keys that the cluster does not have. On a terminal,
+it asks first.
 
---follow goes on with what clients change, until Ctrl-C: so the Redis stays up to date, and clients can go back to it at
-any time. It needs 'katakv set feed=true'. An interrupted export continues when it is started again: what it must
-remember is kept in the file that --state names. If the cluster is replaced or rolled back, the export stops and the
-Redis keeps its keys.
+--follow replicates changes until Ctrl-C, so that you can roll back a migration. It needs 'katakv
+set feed=true'. An interrupted export resumes from the --state file. If the cluster is replaced or
+rolled back, the export stops and Redis keeps its keys.
 
---switch ends that: once the Redis is less than a second behind, the cluster refuses writes, the last changes are copied
-and compared, and clients can go to the Redis. 'katakv set read-only=false' opens the cluster again.
+--switch performs the cutover. Once the lag is below one second, the cluster becomes read-only and
+the last changes are copied and verified. 'katakv set read-only=false' makes it writable again.
 
-FILE becomes an RDB file with one consistent snapshot of all keys and functions. This machine must reach the HTTP ports
-of the nodes. Redis 5.0 or later starts from the file; functions need 7.0, and hash fields that expire 7.4.
+With FILE, write a consistent snapshot of all keys and functions in RDB format. This machine must
+reach the HTTP ports of the nodes. Loading the file needs Redis 5.0, or 7.0 with functions, or 7.4
+with hash field TTLs.
 
-The URL is that of 'katakv import'; its database must be the cluster's. The password of the Redis belongs into
-$KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.`,
+URLs are as for 'katakv import'. A database number selects that database on both sides. Pass the
+Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
 		Example: `  katakv export redis://old:6379 --overwrite --addr 127.0.0.1:7301
   katakv export redis://old:6379 --overwrite --follow --addr 127.0.0.1:7301,127.0.0.1:7302
   katakv export dump.rdb --addr 127.0.0.1:7301`,
@@ -57,19 +57,19 @@ $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.`,
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	addAddresses(cmd, &f.addrs, discovery.Plain)
-	flags.BoolVar(&f.follow, "follow", false, "go on with what clients change, until Ctrl-C")
+	flags.BoolVar(&f.follow, "follow", false, "replicate changes until Ctrl-C")
 	flags.BoolVar(&f.switchOver, "switch", false,
-		"follow, close the cluster for writes once the Redis has everything, and end")
+		"cut over: make the cluster read-only once Redis has caught up, then exit")
 	flags.BoolVar(&f.writersStopped, "writers-stopped", false,
-		"with --switch: no client writes to the cluster any more, so leave it open")
+		"with --switch: all writers are stopped, so leave the cluster writable")
 	flags.BoolVar(&f.withoutRefused, "without-refused", false,
-		"with --switch: go without the keys that the Redis does not take")
+		"with --switch: cut over even if Redis rejects some keys")
 	flags.BoolVar(&f.overwrite, "overwrite", false,
-		"export to databases that have keys, and delete those that the cluster lacks; or replace FILE")
-	flags.StringVar(&f.rate, "rate", defaultImportRate, "bytes of values that are read in a second at most")
+		"allow a non-empty target and delete its extra keys, or replace FILE")
+	flags.StringVar(&f.rate, "rate", defaultImportRate, "maximum bytes per second to read")
 	flags.StringVar(&f.statePath, "state", "",
-		"with --follow: file that keeps the progress (default katakv-export-HOST-PORT.state)")
-	flags.BoolVar(&f.restart, "restart", false, "with --follow: begin anew, whatever an earlier export has done")
+		"with --follow: progress file (default katakv-export-HOST-PORT.state)")
+	flags.BoolVar(&f.restart, "restart", false, "with --follow: ignore saved progress and start over")
 	f.register(cmd)
 	return cmd
 }
@@ -92,9 +92,12 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 		if f.follow || f.switchOver {
 			return usagef("--follow and --switch go with the URL of a server, not with a file")
 		}
-		progress, err := f.save(ctx, url, c)
+		saved, err := f.save(ctx, url, c)
 		display.end()
-		return reportImport("export", nil, progress, err, f.asJSON, stdout)
+		if err != nil || saved.Refused > 0 {
+			return reportImport("export", nil, saved.Progress, err, f.asJSON, stdout)
+		}
+		return saved.report(stdout, f.asJSON)
 	}
 	redis, err := f.redis.source(url)
 	if err != nil {
@@ -149,16 +152,20 @@ func (f *exportFlags) followChanges(c *importer.Config, redis importer.Source) (
 }
 
 // save writes an RDB file, which has its name only once it is complete.
-func (f *exportFlags) save(ctx context.Context, name string, c importer.Config) (importer.Progress, error) {
+func (f *exportFlags) save(ctx context.Context, name string, c importer.Config) (exportedFile, error) {
 	if _, err := os.Stat(name); !f.overwrite && !errors.Is(err, fs.ErrNotExist) {
-		return importer.Progress{}, fmt.Errorf("%s exists: --overwrite replaces it", name)
+		return exportedFile{}, fmt.Errorf("%s exists: --overwrite replaces it", name)
 	}
 	part := name + ".part"
 	file, err := os.OpenFile(part, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
-		return importer.Progress{}, err
+		return exportedFile{}, err
 	}
-	progress, err := writeRDB(ctx, file, f.addrs, c)
+	saved, err := writeRDB(ctx, file, f.addrs, c)
+	if err == nil {
+		saved.File = name
+		saved.FileBytes, err = file.Seek(0, io.SeekEnd)
+	}
 	err = cmp.Or(err, file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(part, name)
@@ -167,5 +174,5 @@ func (f *exportFlags) save(ctx context.Context, name string, c importer.Config) 
 		_ = file.Close()
 		_ = os.Remove(part)
 	}
-	return progress, err
+	return saved, err
 }

@@ -29,32 +29,54 @@ type noSnapshotError struct{ reason string }
 // Error returns the reason.
 func (e *noSnapshotError) Error() string { return e.reason }
 
+// exportedFile is the result of an RDB export.
+type exportedFile struct {
+	importer.Progress
+	File      string `json:"file"`
+	FileBytes int64  `json:"fileBytes"`
+	// SnapshotTime is zero if the file is not a consistent snapshot.
+	SnapshotTime time.Time `json:"snapshotTime,omitzero"`
+}
+
+func (e *exportedFile) report(stdout io.Writer, asJSON bool) error {
+	if asJSON {
+		return writeJSON(stdout, e)
+	}
+	snapshot := "not a consistent snapshot"
+	if !e.SnapshotTime.IsZero() {
+		snapshot = "consistent snapshot at " + e.SnapshotTime.Format(time.RFC3339)
+	}
+	_, err := fmt.Fprintf(stdout, "Wrote %s: %d keys, %d bytes, %s\n", e.File, e.Keys, e.FileBytes, snapshot)
+	return err
+}
+
 // writeRDB writes a consistent snapshot of the cluster to file. If the cluster is too old for that, or only its plain
 // ports can be reached, it warns and reads the keys one by one.
-func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importer.Config) (importer.Progress, error) {
-	progress, err := writeSnapshotRDB(ctx, file, plainAddrs, &c)
+func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importer.Config) (exportedFile, error) {
+	result, err := writeSnapshotRDB(ctx, file, plainAddrs, &c)
 	unavailable, ok := errors.AsType[*noSnapshotError](err)
 	if !ok {
-		return progress, err
+		return result, err
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return progress, err
+		return result, err
 	}
 	if err := file.Truncate(0); err != nil {
-		return progress, err
+		return result, err
 	}
-	if progress, err = importer.SaveFile(ctx, file, c); err == nil {
+	progress, err := importer.SaveFile(ctx, file, c)
+	if err == nil {
 		c.OnNote(inconsistentWarning("file", unavailable.reason))
 	}
-	return progress, err
+	return exportedFile{Progress: progress}, err
 }
 
 func writeSnapshotRDB(
 	ctx context.Context, file *os.File, plainAddrs []string, c *importer.Config,
-) (importer.Progress, error) {
+) (exportedFile, error) {
 	cluster, err := findSnapshotSource(ctx, plainAddrs)
 	if err != nil {
-		return importer.Progress{}, err
+		return exportedFile{}, err
 	}
 	cluster.Rate, cluster.SharedRate = c.Rate, true
 	var reported time.Time
@@ -68,14 +90,14 @@ func writeSnapshotRDB(
 		},
 	})
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && ctx.Err() == nil {
-		return importer.Progress{}, &noSnapshotError{
+		return exportedFile{}, &noSnapshotError{
 			fmt.Sprintf("a snapshot needs the HTTP ports of all nodes (%v). %s", failed, openHTTPAdvice),
 		}
 	}
 	for _, sentence := range exported.LeftOut {
 		c.OnNote("LEFT OUT: " + sentence)
 	}
-	return exportProgress(exported), err
+	return exportedFile{Progress: exportProgress(exported), SnapshotTime: exported.Time.UTC()}, err
 }
 
 const openHTTPAdvice = "Run the export where it can reach them, or stop the writers first"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,16 +15,19 @@ func newHealthCommand() *cobra.Command {
 	var ready bool
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check that a node answers, for containers and scripts",
-		Long: `Check that a node answers on its HTTP port. The exit code is 0 if it does, and nothing is printed.
+		Short: "Check the liveness or readiness of a node",
+		Long: `Exit silently with code 0 if the node responds on its HTTP port.
 
-With --ready the node must also be part of a cluster, and its replicas must have the latest writes. That is about this
-node alone: 'katakv status' shows whether the cluster takes writes. Do not restart a node because it is not ready: it
-waits for other nodes.`,
+With --ready, the node must also belong to a cluster and its replicas must have caught up. Readiness
+depends on other nodes, so do not restart a node because it is not ready. To check the whole
+cluster, use 'katakv status'.`,
 		Example: `  katakv health --addr 127.0.0.1:7400
   katakv health --ready || echo "the next node must not be stopped yet"`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if strings.Contains(node.addr.given, ",") {
+				return usagef("health checks one node: pass a single address, or use 'katakv status'")
+			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), node.timeout)
 			defer cancel()
 			path := "/healthz"
@@ -43,7 +47,7 @@ waits for other nodes.`,
 	timeout.DefValue = healthTimeout.String()
 	node.timeout = healthTimeout
 	cmd.Flags().BoolVar(&ready, "ready", false,
-		"the node must also take part in a cluster, and its replicas must have the latest writes")
+		"also require cluster membership and up-to-date replicas")
 	return cmd
 }
 

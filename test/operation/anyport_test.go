@@ -1,12 +1,15 @@
 package operation
 
 import (
+	"encoding/json"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
@@ -69,9 +72,34 @@ func TestAnyPortForEveryCommand(t *testing.T) {
 		}
 		run("keeper", "backup", filepath.Join(t.TempDir(), "backup"))
 		rdb := filepath.Join(t.TempDir(), "dump.rdb")
-		run("default", "export", rdb)
+		printed := run("default", "export", rdb)
+		if !regexp.MustCompile(`dump.rdb: 5 keys, [1-9]\d+ bytes, consistent snapshot at 2\d+-`).MatchString(printed) {
+			t.Errorf("export printed %q, want the file, its keys, its size and the snapshot time", printed)
+		}
+		var exported struct {
+			File         string
+			FileBytes    int64
+			SnapshotTime time.Time
+		}
+		before := time.Now().Truncate(time.Second)
+		if err := json.Unmarshal([]byte(run("default", "export", rdb, "--overwrite", "--json")), &exported); err != nil {
+			t.Fatal(err)
+		}
+		if info, err := os.Stat(exported.File); err != nil || info.Size() != exported.FileBytes || exported.SnapshotTime.Before(before) {
+			t.Errorf("export after %v reported %+v, and the file is %v, %v", before, exported, info, err)
+		}
 		run("default", "import", rdb, "--overwrite")
 	}
+	stopped := "127.0.0.1:1"
+	for _, args := range [][]string{{"set", "moves=8"}, {"status"}, {"get", "shop:1"}} {
+		r := harness.RunKatakv(t, append(args, "--addr", stopped+","+c.Nodes[1].Cluster+","+c.Nodes[2].HTTP,
+			"--tls-ca", certs.path("ca.crt"), "--password-file", passwordFile)...)
+		if r.Code != 0 {
+			t.Errorf("%v with a list of addresses: %+v", args, r)
+		}
+	}
+	harness.WantFailure(t, 1, "refused", "set", "moves=8", "--addr", stopped+","+stopped)
+	harness.WantFailure(t, 2, "one node", "health", "--addr", stopped+","+c.Nodes[0].HTTP)
 	if denied := harness.Do(t, admin, "ACL", "LOG"); len(denied.Elems) > 0 {
 		t.Errorf("resolving addresses has left entries in the ACL log: %v", denied)
 	}

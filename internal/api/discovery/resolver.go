@@ -45,6 +45,8 @@ type Result struct {
 	Address string
 	// Answered is false if nothing accepted a connection at the given address, so a later attempt may find out more.
 	Answered bool
+	// Announced is true if a node has responded with its ports. A node that hangs only accepts the connection.
+	Announced bool
 	// Problem says why Address is probably unusable; nil if nothing suggests that.
 	Problem error
 }
@@ -65,7 +67,7 @@ func (r Resolver) ResolveAll(ctx context.Context, addresses []string) []Result {
 	}
 	results := make([]Result, len(addresses))
 	each(addresses, func(i int) {
-		results[i].Answered = answers[i].connected
+		results[i].Answered, results[i].Announced = answers[i].connected, answers[i].announced
 		results[i].Address, results[i].Problem = r.resolve(ctx, addresses[i], answers[i], want)
 	})
 	return results

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -19,6 +20,8 @@ import (
 type Exported struct {
 	// Keys is the number of keys, and Bytes the size of their values in the file.
 	Keys, Bytes int64
+	// Time is when the snapshot was taken, by the nodes' clocks.
+	Time time.Time
 	// LeftOut says in one sentence each what is missing, and why.
 	LeftOut []string
 }
@@ -88,6 +91,13 @@ func (e *export) write(file *os.File, nodes *streams) error {
 		return final(err)
 	}
 	e.done.LeftOut = nodes.functions.LeftOut
+	for _, one := range nodes.all {
+		for i := range one.heads {
+			if taken := one.heads[i].Time; taken.After(e.done.Time) {
+				e.done.Time = taken
+			}
+		}
+	}
 	if err := nodes.each(e.receive); err != nil {
 		return err
 	}
