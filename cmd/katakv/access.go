@@ -42,9 +42,9 @@ type accessKey struct{}
 // [accessOf] and for package admin.
 func addAccess(cmd *cobra.Command) {
 	f := &accessFlags{}
-	addVariable(cmd, &f.files.CA, "tls-ca", "speak TLS with nodes of the authority with these certificates")
-	addVariable(cmd, &f.files.Cert, "tls-cert", "certificate to show, where nodes ask for one")
-	addVariable(cmd, &f.files.Key, "tls-key", "private key of tls-cert")
+	addVariable(cmd, &f.files.CA, "tls-ca", "CA certificate file; enables TLS")
+	addVariable(cmd, &f.files.Cert, "tls-cert", "client certificate file, if the nodes require one")
+	addVariable(cmd, &f.files.Key, "tls-key", "private key file for --tls-cert")
 	f.addUser(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -61,8 +61,9 @@ func addAccess(cmd *cobra.Command) {
 
 // addUser adds the flags with which a command signs in.
 func (f *accessFlags) addUser(cmd *cobra.Command) {
-	addVariable(cmd, &f.user, userVariable, "user to sign in as; the password is in $"+config.EnvName(passwordVariable))
-	addVariable(cmd, &f.passwordFile, passwordFileVariable, "file that holds the password instead")
+	addVariable(cmd, &f.user, userVariable,
+		"user to authenticate as, with the password from $"+config.EnvName(passwordVariable))
+	addVariable(cmd, &f.passwordFile, passwordFileVariable, "read the password from this file")
 }
 
 // addVariable adds a flag whose default is the value of an environment variable.

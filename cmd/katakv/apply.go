@@ -18,9 +18,9 @@ func newApplyCommand() *cobra.Command {
 	var f changeFlags
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
-		Short: "Carry out what 'katakv plan' showed",
-		Long: `Carry out a plan that 'katakv plan ... --json' has written, from a file or, for -, from standard input.
-The plan is refused, and nothing changes, if the cluster has changed since: make a new plan then.`,
+		Short: "Execute a plan from 'katakv plan'",
+		Long: `Execute a plan written by 'katakv plan ... --json'. Use "-" to read it from standard input.
+The plan is rejected if the cluster has changed since it was made.`,
 		Example: `  katakv plan drain n4 --json >plan.json && katakv apply plan.json --wait`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

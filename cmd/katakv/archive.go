@@ -12,10 +12,9 @@ import (
 
 func newArchiveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "archive",
-		Short: "Check an archive, from which any moment can be restored",
-		Long: `Check the archive that a cluster keeps where the setting archive says. To restore from it, see
-'katakv restore'.`,
+		Use:     "archive",
+		Short:   "Verify a point-in-time recovery archive",
+		Long:    `Verify the archive configured with 'katakv set archive=URL'. To restore it, use 'katakv restore'.`,
 		Example: `  katakv archive verify s3://bucket/prefix --scratch /var/tmp/verify`,
 		Args:    cobra.ArbitraryArgs,
 		RunE:    group,
@@ -29,10 +28,11 @@ func newArchiveVerifyCommand() *cobra.Command {
 	var asJSON, quiet bool
 	cmd := &cobra.Command{
 		Use:   "verify URL",
-		Short: "Restore the newest moment into a directory, compare it, and remove it",
-		Long: `Rebuild the newest moment of an archive in --scratch, without a cluster, and remove it again. This begins
-with older copies of the shards where there are any: the newer ones must then equal what the changes lead to. The exit
-code is 1 if anything is missing, damaged or different.`,
+		Short: "Verify an archive by rebuilding its latest restore point",
+		Long: `Rebuild the latest restore point in --scratch, then delete it. No cluster is needed.
+
+If a shard has several base copies, its changes are replayed on an older copy and the result is
+compared with the newer ones. The exit code is 1 if anything is missing, corrupt or different.`,
 		Example: `  katakv archive verify s3://bucket/prefix --scratch /var/tmp/verify`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

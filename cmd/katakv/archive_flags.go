@@ -28,10 +28,10 @@ type archiveFlags struct {
 
 func (f *archiveFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.cluster, "cluster", "", "id of the archived cluster, if the archive has several")
+	flags.StringVar(&f.cluster, "cluster", "", "id of the cluster, if the archive contains several")
 	flags.StringVar(&f.scratch, "scratch", "",
-		"directory in which an archive is rebuilt (default katakv in the user's cache)")
-	addVariable(cmd, &f.keyFile, archiveKeysVariable, "file with the keys of an encrypted archive")
+		"working directory for rebuilding the data (default: katakv in the user's cache directory)")
+	addVariable(cmd, &f.keyFile, archiveKeysVariable, "file with the archive's encryption keys")
 }
 
 // isArchive reports whether an argument names an archive: by a URL, or by a directory that holds one.

@@ -29,12 +29,12 @@ func newAuditCommand() *cobra.Command {
 	var patience time.Duration
 	cmd := &cobra.Command{
 		Use:   "audit [SHARD]",
-		Short: "Compare the replicas of a shard, or of all, while they serve",
-		Long: `Compare the data of a shard's replicas at one moment, or that of all shards in turn, while they serve.
-The cluster does the same by itself, all the time. A replica that differs from the majority is quarantined: it answers
-no requests any more, and is replaced.
+		Short: "Check that replicas hold identical data",
+		Long: `Compare the checksums of a shard's replicas while they serve requests. Without an argument, audit
+every shard. A replica that differs from the majority is quarantined and replaced. The cluster also
+runs audits in the background.
 
-Replicas on nodes that do not answer are skipped. The exit code is 1 if something differs, or could not be compared.`,
+Unreachable replicas are skipped. The exit code is 1 if a replica differs or could not be compared.`,
 		Example: `  katakv audit
   katakv audit s5 --json`,
 		Args: cobra.MaximumNArgs(1),
@@ -67,7 +67,7 @@ Replicas on nodes that do not answer are skipped. The exit code is 1 if somethin
 	}
 	node.add(cmd)
 	cmd.Flags().DurationVar(&patience, "patience", 30*time.Second,
-		"how long to wait for the checksums of a shard: each node reads 32 MiB a second")
+		"timeout for one shard's checksums; nodes read 32 MiB/s")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }

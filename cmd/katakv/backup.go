@@ -26,16 +26,15 @@ func newBackupCommand() *cobra.Command {
 	var rate string
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Back up the whole cluster into a directory, while clients work",
-		Long: `Copy every key of the cluster into DIR, a new or empty directory, while clients read and write. The
-backup is one consistent snapshot of all shards: every transaction is in it completely or not at all. Writes pause for a
-few round trips while the snapshot is taken. The nodes that lead the shards send them, no faster than --rate; this
-machine must reach their HTTP ports.
+		Short: "Back up a running cluster to a directory",
+		Long: `Write a consistent snapshot of the cluster to DIR, which must be new or empty. Clients keep working,
+except that writes pause for a few round trips. This machine must reach the HTTP ports of the nodes.
 
-Users, functions and scripts of SCRIPT LOAD are in it, too; for users, whose passwords' hashes are then in DIR, it takes
-the permission for ACL LIST.
+The backup includes functions and loaded scripts. If you may run ACL LIST, it also includes users
+and their password hashes.
 
-DIR is a complete backup once it has a manifest.json. If the command is interrupted, run it again: it begins anew.`,
+The backup is complete once DIR contains manifest.json. If it is interrupted, run the command again
+to start over.`,
 		Example: `  katakv backup /backups/$(date +%F) --addr 127.0.0.1:7400
   katakv backup verify /backups/2026-03-01
   katakv restore /backups/2026-03-01 --addr 127.0.0.1:8400`,
@@ -74,7 +73,7 @@ DIR is a complete backup once it has a manifest.json. If the command is interrup
 	}
 	node.add(cmd)
 	cmd.Flags().StringVar(&rate, "rate", defaultBackupRate,
-		"bytes that each node sends in a second at most; never more than its copy-rate")
+		"maximum bytes per second from each node, capped by its copy-rate")
 	addJSONFlag(cmd, &asJSON)
 	addQuietFlag(cmd.PersistentFlags(), &quiet)
 	cmd.AddCommand(newBackupVerifyCommand(&quiet))
@@ -115,9 +114,9 @@ func newBackupVerifyCommand(quiet *bool) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Check every byte of a backup, without a cluster",
-		Long: `Read the whole backup in DIR, and name each file that is missing, cut short or changed, with what it
-held. The exit code is 1 if there is one.`,
+		Short: "Verify the integrity of a backup",
+		Long: `Read the whole backup and report missing, truncated or corrupt files. No cluster is needed. The exit
+code is 1 if a file is damaged.`,
 		Example: `  katakv backup verify /backups/2026-03-01`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -170,7 +169,7 @@ func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJ
 
 // addQuietFlag adds --quiet.
 func addQuietFlag(flags *pflag.FlagSet, quiet *bool) {
-	flags.BoolVar(quiet, "quiet", false, "do not show how far it is")
+	flags.BoolVar(quiet, "quiet", false, "do not show progress")
 }
 
 // copyDisplay shows the progress of a backup or restore: on a terminal in one line that it redraws, elsewhere as a new

@@ -35,11 +35,11 @@ type certFlags struct {
 func newCertCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert COMMAND",
-		Short: "Make certificates for nodes and clients",
-		Long: `Make a certificate authority of your own, and issue certificates with it: for nodes, which need them for
-TLS, and for clients, where nodes ask for them. Whoever has the authority's key, ca.key, can add nodes to the cluster:
-keep it off their machines. You can also use an existing authority: a node's certificate must be for servers and for
-clients.`,
+		Short: "Create TLS certificates",
+		Long: `Create a certificate authority (CA) and issue certificates for nodes and clients. Anyone with ca.key
+can add nodes to the cluster, so do not store it on the nodes.
+
+If you use your own CA, node certificates must allow both server and client authentication.`,
 		Example: `  katakv cert ca
   katakv cert node n1 10.0.0.1 db1.example
   katakv cert client app
@@ -54,9 +54,9 @@ func newCertCACommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Make a certificate authority: ca.crt and ca.key",
-		Long: `Make a certificate authority, which is valid for ten years: ca.crt, which every node and client needs,
-and ca.key, which only 'katakv cert' needs.`,
+		Short: "Create a certificate authority",
+		Long: `Create a CA that is valid for ten years. Every node and client needs ca.crt. Only 'katakv cert'
+needs ca.key.`,
 		Example: `  katakv cert ca --dir certs`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,7 +69,7 @@ and ca.key, which only 'katakv cert' needs.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", defaultCertDir, "directory for the files")
+	cmd.Flags().StringVar(&dir, "dir", defaultCertDir, "output directory")
 	return cmd
 }
 
@@ -77,9 +77,9 @@ func newCertNodeCommand() *cobra.Command {
 	var f certFlags
 	cmd := &cobra.Command{
 		Use:   "node NAME HOST...",
-		Short: "Make or renew the certificate of a node",
-		Long: `Make or renew the certificate of a node: NAME.crt and NAME.key. Give every host name and IP address at
-which others reach the node, without ports; localhost is always included. A running node loads the new files itself.`,
+		Short: "Issue or renew a node certificate",
+		Long: `Write NAME.crt and NAME.key. List every host name and IP address of the node, without ports. The
+certificate always includes localhost. A running node reloads the files automatically.`,
 		Example: `  katakv cert node n1 10.0.0.1 db1.example`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -95,9 +95,9 @@ func newCertClientCommand() *cobra.Command {
 	var f certFlags
 	cmd := &cobra.Command{
 		Use:   "client NAME",
-		Short: "Make or renew the certificate of a client",
-		Long: `Make or renew the certificate of a client: NAME.crt and NAME.key. Clients need one where nodes run with
---tls-auth-clients. Nodes cannot use it.`,
+		Short: "Issue or renew a client certificate",
+		Long: `Write NAME.crt and NAME.key for a client of nodes that run with --tls-auth-clients. A client
+certificate cannot be used as a node certificate.`,
 		Example: `  katakv cert client app`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -109,8 +109,8 @@ func newCertClientCommand() *cobra.Command {
 }
 
 func (f *certFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.dir, "dir", defaultCertDir, "directory with ca.crt and ca.key, and for the files")
-	cmd.Flags().DurationVar(&f.life, "valid-for", authority.DefaultLife, "how long the certificate lasts")
+	cmd.Flags().StringVar(&f.dir, "dir", defaultCertDir, "directory that contains the CA and receives the new files")
+	cmd.Flags().DurationVar(&f.life, "valid-for", authority.DefaultLife, "validity period")
 }
 
 func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {

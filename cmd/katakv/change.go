@@ -57,7 +57,7 @@ func (f *changeFlags) add(cmd *cobra.Command) {
 	f.node.add(cmd)
 	f.node.limitWaiting(cmd)
 	cmd.Flags().BoolVar(&f.wait, "wait", false,
-		"wait until every replica is where it belongs, and show how far each is; with --json one line each time")
+		"show progress until rebalancing has finished; with --json, one line per update")
 	addJSONFlag(cmd, &f.asJSON)
 }
 

@@ -28,16 +28,15 @@ func newChaosCommand() *cobra.Command {
 	var f chaosFlags
 	cmd := &cobra.Command{
 		Use:   "chaos",
-		Short: "Inject faults into a throw-away cluster, and check what its clients saw",
-		Long: `Inject faults into a throw-away cluster of this program while clients use it, and check what they saw.
-Every scenario starts real processes on this machine, injects faults by a seeded schedule, repairs everything, reads all
-keys through every node and checks that the whole history is linearizable. Reads at other levels and writes that are
-sent again under a request id are checked against their own guarantees.
+		Short: "Run fault-injection tests on a temporary cluster",
+		Long: `Start a temporary local cluster, inject faults under load, and check that the clients' history is
+linearizable. Weaker reads and retries with request ids are checked against their own guarantees.
+Each scenario ends by healing all faults and reading every key through every node.
 
-Scenarios with cut networks and disks that lose power need the superuser's rights and some tools; those that cannot
-run here are named and left out. The exit code is 1 when something was violated.`,
+Network and disk faults need root and additional tools. Scenarios that cannot run are reported and
+skipped. The exit code is 1 if a guarantee was violated.`,
 		Example: `  katakv chaos --scenario kill-leaders --duration 30s
-  katakv chaos --report /tmp/chaos         # everything, with a report to read
+  katakv chaos --report /tmp/chaos         # all scenarios, with an HTML report
   katakv chaos --list`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,14 +45,14 @@ run here are named and left out. The exit code is 1 when something was violated.
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.scenarios, "scenario", []string{"all"}, "which scenarios, NAME,... or all")
+	flags.StringSliceVar(&f.scenarios, "scenario", []string{"all"}, "scenarios to run: NAME,... or all")
 	flags.DurationVar(&f.options.Duration, "duration", chaos.DefaultDuration, "how long each scenario injects faults")
 	flags.IntVar(&f.options.Nodes, "nodes", chaos.DefaultNodes,
-		"nodes of a cluster; scenarios that need more have more")
-	flags.Uint64Var(&f.options.Seed, "seed", 1, "of the faults' schedule and the clients' work")
-	flags.IntVar(&f.options.Clients, "clients", chaos.DefaultClients, "clients at once")
-	flags.IntVar(&f.options.Rate, "rate", chaos.DefaultRate, "operations a second that all clients aim at together")
-	flags.StringVar(&f.report, "report", "", "directory for index.html and what is left of scenarios that failed")
+		"number of nodes; some scenarios use more")
+	flags.Uint64Var(&f.options.Seed, "seed", 1, "random seed for faults and workload")
+	flags.IntVar(&f.options.Clients, "clients", chaos.DefaultClients, "number of concurrent clients")
+	flags.IntVar(&f.options.Rate, "rate", chaos.DefaultRate, "total operations per second")
+	flags.StringVar(&f.report, "report", "", "directory for the HTML report and the files of failed scenarios")
 	flags.BoolVar(&f.list, "list", false, "list the scenarios and whether they can run here")
 	addJSONFlag(cmd, &f.asJSON)
 	return cmd

@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Create a cluster, or look at one",
+		Short: "Create or inspect a cluster",
 		RunE:  group,
 	}
 	cmd.AddCommand(newClusterCreateCommand(), newStatusCommand())

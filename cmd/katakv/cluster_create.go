@@ -33,16 +33,12 @@ func newClusterCreateCommand() *cobra.Command {
 	var f createFlags
 	cmd := &cobra.Command{
 		Use:   "create --peers HOST:PORT,...",
-		Short: "Make one cluster of nodes that belong to none",
-		Long: `Make one cluster of nodes that were started with empty data directories. Give the peer address of every
-node; they are numbered in that order. Repeating the command is harmless, and finishes what was cut off.
+		Short: "Create a cluster from empty nodes",
+		Long: `Create a cluster from running nodes with empty data directories. Nodes are numbered in the order of
+--peers. Repeating the command is harmless, and completes an interrupted attempt.
 
-The settings (shards, replicas, largest value, consistency, strong reads and request retention) are those of the whole
-cluster.
-
-With --new-password-file the cluster requires a password from the start. Without it every client may do everything until
-a password is set; until then nodes that were not started with --insecure-listen accept only clients on their own
-machines.`,
+Use --new-password-file to require authentication from the start. Until a password is set, every
+client has full access, and nodes without --insecure-listen accept only local clients.`,
 		Example: `  katakv cluster create --peers 10.0.0.1:7100,10.0.0.2:7100,10.0.0.3:7100
   katakv cluster create --peers a:7100,b:7100,c:7100 --shards 96 --yes
   katakv cluster create --peers a:7100,b:7100,c:7100 --new-password-file secret`,
@@ -51,11 +47,11 @@ machines.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringSliceVar(&f.peers, "peers", nil, "peer addresses of all nodes, in the order of their numbers")
+	flags.StringSliceVar(&f.peers, "peers", nil, "peer addresses of all nodes, HOST:PORT,...")
 	flags.StringVar(&f.password, "new-password-file", "",
-		"file with the password that the cluster's default user is to have")
+		"file with the initial password of the default user")
 	f.settings.add(flags, "default 12, or four a node, and split as nodes join")
-	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask, which only happens on a terminal")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	addJSONFlag(cmd, &f.asJSON)
 	addAccess(cmd)
 	return cmd

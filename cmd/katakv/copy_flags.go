@@ -30,10 +30,10 @@ type copyFlags struct {
 // register adds the flags whose help is the same.
 func (f *copyFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: do not ask on a terminal before deleting keys")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: delete keys without a confirmation prompt")
 	f.redis.register(cmd)
 	flags.DurationVar(&f.giveUpAfter, "give-up-after", importer.DefaultGiveUpAfter,
-		"how long to try without any success")
+		"fail after this long without progress")
 	positive(flags, "give-up-after")
 	addJSONFlag(cmd, &f.asJSON)
 	addAccess(cmd)

@@ -31,8 +31,8 @@ func (f *dataFlags) register(cmd *cobra.Command) {
 	f.addr.add(cmd, discovery.Plain)
 	f.addr.given = os.Getenv(config.EnvName(addrVariable))
 	cmd.Flags().Lookup("addr").Usage += " [$KATAKV_ADDR]"
-	cmd.Flags().IntVar(&f.database, "database", 0, "database, 0 to 15; each has keys of its own")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "how long to wait for the answer")
+	cmd.Flags().IntVar(&f.database, "database", 0, "database number, 0 to 15")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
 	positive(cmd.Flags(), "timeout")
 	addJSONFlag(cmd, &f.asJSON)
 	f.tracing.register(cmd)

@@ -6,7 +6,7 @@ func newDelCommand() *cobra.Command {
 	var f dataFlags
 	cmd := &cobra.Command{
 		Use:     "del KEY...",
-		Short:   "Delete keys, and print how many there were",
+		Short:   "Delete keys and print how many existed",
 		Example: "  katakv del user:101 user:102",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,14 +20,19 @@ func newGetCommand() *cobra.Command {
 	var f getFlags
 	cmd := &cobra.Command{
 		Use:   "get KEY",
-		Short: "Print what a key holds",
-		Long: `Print the value of a key, byte for byte, and a line feed when the output is a terminal. The exit code is
-1 when there is no such key.
+		Short: "Print the value of a key",
+		Long: `Print the value of a key. A string is printed unchanged, followed by a newline on a terminal. The
+exit code is 1 if the key does not exist.
 
-For a hash, a list, a set, a sorted set or a stream each item is printed on a line: a field and its value, an index and
-its element, a member, a score and its member, or the id of an entry with its fields and values, the newest entry
-first; with tabs between them. Text that is empty, begins with a quote or has unprintable characters is printed in
-quotes, with escapes. A terminal shows the first 100 items, unless --limit says otherwise.`,
+Other types are printed as one item per line, in tab-separated columns:
+
+  hash         field, value
+  list         index, element
+  set          member
+  sorted set   score, member
+  stream       id, fields and values; newest entry first
+
+Text is quoted and escaped if it is empty, starts with a quote or contains unprintable characters.`,
 		Example: `  katakv get user:101
   katakv get photo:7 > photo.jpg
   katakv get user:101 --json
@@ -78,7 +83,7 @@ quotes, with escapes. A terminal shows the first 100 items, unless --limit says 
 	}
 	f.register(cmd)
 	cmd.Flags().IntVar(&f.limit, "limit", 0,
-		"how many items of a collection or a stream to print; 0 for all (default 100 on a terminal)")
+		"maximum number of items to print; 0 for all (default 100 on a terminal)")
 	f.reading.register(cmd)
 	return cmd
 }

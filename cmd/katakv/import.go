@@ -33,23 +33,24 @@ func newImportCommand() *cobra.Command {
 	f := importFlags{}
 	cmd := &cobra.Command{
 		Use:   "import redis://HOST:PORT | FILE",
-		Short: "Move in from a running Redis or Valkey, or from an RDB file",
-		Long: `Copy all keys of a Redis, compare them, and follow what its clients change, until Ctrl-C or --switch.
-Nothing is changed at the source before --switch. The URL is redis://[USER@]HOST[:PORT][/DATABASE], rediss:// for TLS,
-or unix:///PATH; without a database all are imported, into those with the same numbers. Of a Redis Cluster, name any
-node. With Sentinel, use redis+sentinel://[USER@]HOST[:PORT],HOST[:PORT]/NAME[/DATABASE]. The source's password belongs
-into $KATAKV_REDIS_PASSWORD, or into a file that --redis-password-file names.
+		Short: "Migrate data from Redis, Valkey or an RDB file",
+		Long: `Copy and verify all keys of a running Redis or Valkey, then replicate its changes until Ctrl-C. The
+source is not modified before the cutover. Sources:
 
---look only says what the source holds, and what would not fit.
+  redis://[USER@]HOST[:PORT][/DATABASE]     a server, or any node of a Redis Cluster; rediss:// for TLS
+  redis+sentinel://[USER@]HOST[:PORT],HOST[:PORT]/NAME[/DATABASE]
+  unix:///PATH
+  FILE                                      an RDB file; its keys replace existing keys of the same name
 
-An interrupted import continues when it is started again. What it must remember is kept in the file that --state names.
-If the source restarts without its data, the import stops and the cluster keeps its keys.
+Without DATABASE, all databases are imported under their own numbers. Pass the source's password in
+$KATAKV_REDIS_PASSWORD or --redis-password-file.
 
---switch performs the cutover: once the cluster is less than a second behind, the source and its replicas are closed for
-writes, the last changes are copied and compared, and clients can go to the cluster. The output says how to open the
-source again.
+An interrupted import resumes from the --state file. If the source restarts without its data, the
+import stops and the cluster keeps its keys.
 
-An RDB file, such as Redis's dump.rdb, is copied and compared. Its keys replace those of the same names.`,
+--switch performs the cutover. Once the lag is below one second, the source and its replicas reject
+writes and the last changes are copied and verified. The output shows how to make the source
+writable again.`,
 		Example: `  katakv import redis://old:6379 --look
   katakv import redis://old:6379 --addr 127.0.0.1:7201,127.0.0.1:7202
   katakv import redis://old:6379 --addr 127.0.0.1:7201,127.0.0.1:7202 --switch
@@ -65,23 +66,23 @@ An RDB file, such as Redis's dump.rdb, is copied and compared. Its keys replace 
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	addAddresses(cmd, &f.addrs, discovery.Plain, discovery.Cluster)
-	flags.BoolVar(&f.look, "look", false, "only say what the source holds")
+	flags.BoolVar(&f.look, "look", false, "report the source's size and incompatibilities without importing")
 	flags.BoolVar(&f.switchOver, "switch", false,
-		"close the source for writes once the cluster has everything, and end")
+		"cut over: block writes on the source once the cluster has caught up, then exit")
 	flags.BoolVar(&f.writersStopped, "writers-stopped", false,
-		"with --switch: no client writes to the source any more, so leave it open")
+		"with --switch: all writers are stopped, so leave the source writable")
 	flags.BoolVar(&f.withoutRefused, "without-refused", false,
-		"with --switch: go without the keys that the cluster does not take")
+		"with --switch: cut over even if the cluster rejects some keys")
 	flags.BoolVar(&f.events, "events", false,
-		"follow changes by keyspace events, where the source does not allow PSYNC")
+		"replicate by keyspace notifications, for sources without PSYNC")
 	flags.IntVar(&f.database, "database", importer.AllDatabases,
-		"database of the cluster for the one in the URL (default: the same number)")
+		"target for the database in the URL (default: the same number)")
 	flags.BoolVar(&f.overwrite, "overwrite", false,
-		"import into databases that have keys, and delete those that the source lacks")
+		"allow non-empty target databases and delete their extra keys")
 	flags.StringVar(&f.rate, "rate", defaultImportRate,
-		"bytes of values that each server sends in a second at most, besides changes")
-	flags.StringVar(&f.statePath, "state", "", "file that keeps the progress (default katakv-import-HOST-PORT.state)")
-	flags.BoolVar(&f.restart, "restart", false, "begin anew, whatever an earlier import has done")
+		"maximum bytes per second to copy from each server, excluding live changes")
+	flags.StringVar(&f.statePath, "state", "", "progress file (default katakv-import-HOST-PORT.state)")
+	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
 	f.register(cmd)
 	return cmd
 }

@@ -34,11 +34,11 @@ type redisFlags struct {
 func (f *redisFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.files.CA, "redis-ca", "",
-		"with rediss://: the authority's certificates (default: those of this machine)")
+		"with rediss://: CA certificate file (default: the system's CAs)")
 	flags.StringVar(&f.files.Cert, "redis-cert", "",
-		"with rediss://: certificate to show, which Redis asks for by default")
-	flags.StringVar(&f.files.Key, "redis-key", "", "private key of redis-cert")
-	addVariable(cmd, &f.passwordFile, redisPasswordFileVariable, "file that holds the Redis's password")
+		"with rediss://: client certificate file, which Redis requires by default")
+	flags.StringVar(&f.files.Key, "redis-key", "", "private key file for --redis-cert")
+	addVariable(cmd, &f.passwordFile, redisPasswordFileVariable, "read the Redis password from this file")
 }
 
 // source parses a URL, and adds what it should not or cannot hold: password and authority.

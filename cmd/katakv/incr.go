@@ -10,7 +10,7 @@ func newIncrCommand() *cobra.Command {
 	var f dataFlags
 	cmd := &cobra.Command{
 		Use:   "incr KEY [BY]",
-		Short: "Add to the number at a key, and print the sum",
+		Short: "Increment a counter and print its new value",
 		Example: `  katakv incr visits
   katakv incr stock -- -3`,
 		Args: cobra.RangeArgs(1, 2),

@@ -31,25 +31,24 @@ func newLoadCommand() *cobra.Command {
 	var f loadFlags
 	cmd := &cobra.Command{
 		Use:   "load FILE",
-		Short: "Load records in bulk from JSON or from a listing, or verify them",
-		Long: `Write each line of FILE, a JSON object, under the key that one of its fields names ("-" reads standard
-input). The value is the line, byte for byte.
+		Short: "Bulk-load or verify JSON records",
+		Long: `Store each JSON object in FILE under the key in its --key field. Use "-" for standard input. If a
+key occurs more than once, the last record wins. Input is UTF-8 or UTF-16, and is stored as UTF-8.
+Formats:
 
-A listing of a cluster, as GET /v1/kv writes it, needs no --key: each record keeps its key and its value, text or not.
-A listing does not have the elements of hashes, lists, sets, sorted sets and streams: the load is refused if there are
-any, unless --skip-bad leaves them out; 'katakv backup' copies them. A JSON list of objects, and objects that span
-lines, are read too; then the value is the object on one line. The text is UTF-8, or UTF-16 as Windows writes it,
-which is stored as UTF-8.
+  one object per line               each line is stored unchanged
+  an array, or multi-line objects   each object is stored on one line
+  a listing from GET /v1/kv         keys and values are kept; --key is not needed
 
-An interrupted load resumes after the last acknowledged line when it is started again with the same FILE. Its progress
-is kept in FILE.load-state, or in the file that --resume names, and removed at the end. Standard input needs --resume
-for that, and the same input from its beginning.
+Listings omit the elements of collections and streams, so such records fail the load unless you pass
+--skip-bad. Use 'katakv backup' to copy them.
 
-Nodes may die and return meanwhile: writes that failed are sent again through the next address, which is safe since they
-are the same. Each record should have a key of its own; if several have the same key, the last line wins.
+Failed writes are retried through the next address. An interrupted load resumes after the last
+acknowledged line, using a progress file that is deleted on success. To resume from standard input,
+pass --resume and repeat the whole input.
 
-With --verify nothing is written: every record is read back through every address and compared byte for byte. The
-exit code is 1 when any differs.`,
+--verify compares every record through every address and writes nothing. The exit code is 1 if a
+record differs.`,
 		Example: `  katakv load packages.ndjson --key name --prefix pkg: --addr 127.0.0.1:7301,127.0.0.1:7302
   katakv load packages.ndjson --key name --prefix pkg: --addr 127.0.0.1:7301,127.0.0.1:7302 --verify
   zcat users.gz | katakv load - --key id
@@ -64,18 +63,18 @@ exit code is 1 when any differs.`,
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	addAddresses(cmd, &f.config.Addrs, discovery.Plain)
-	flags.IntVar(&f.config.Database, "database", 0, "database, 0 to 15")
-	flags.StringVar(&f.config.Key, "key", "", "field that names the key (required, but for a listing)")
-	flags.StringVar(&f.config.Prefix, "prefix", "", "put before each key")
-	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "connections at once")
-	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records that each connection has in flight")
-	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "count lines that are no records, and go on")
-	flags.StringVar(&f.statePath, "resume", "", "file that keeps the progress of the load (default FILE.load-state)")
-	flags.BoolVar(&f.restart, "restart", false, "begin at the first line, whatever an earlier load has done")
-	flags.BoolVar(&f.verify, "verify", false, "read every record back through every address instead")
-	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "how long to wait for one answer")
+	flags.IntVar(&f.config.Database, "database", 0, "database number, 0 to 15")
+	flags.StringVar(&f.config.Key, "key", "", "JSON field to use as the key (required, except for a listing)")
+	flags.StringVar(&f.config.Prefix, "prefix", "", "prefix to add to each key")
+	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "number of concurrent connections")
+	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records in flight per connection")
+	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "count and skip invalid records")
+	flags.StringVar(&f.statePath, "resume", "", "progress file (default FILE.load-state)")
+	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
+	flags.BoolVar(&f.verify, "verify", false, "compare the records with the cluster instead of writing them")
+	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "request timeout")
 	flags.DurationVar(&f.config.GiveUpAfter, "give-up-after", load.DefaultGiveUpAfter,
-		"how long to try without any success")
+		"fail after this long without progress")
 	positive(flags, "connections", "pipeline", "timeout", "give-up-after")
 	addJSONFlag(cmd, &f.asJSON)
 	addAccess(cmd)

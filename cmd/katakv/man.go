@@ -15,7 +15,7 @@ import (
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man DIR",
-		Short:   "Write a manual page for every command",
+		Short:   "Generate man pages",
 		Long:    "Write a manual page for every command into a directory, as katakv.1, katakv-put.1 and so on.",
 		Example: "  katakv man /usr/local/share/man/man1",
 		Args:    cobra.ExactArgs(1),

@@ -5,9 +5,9 @@ import "github.com/katakv/katakv/internal/placement"
 func moveOperation() *operation {
 	return &operation{
 		use:   "move SHARD FROM TO",
-		short: "Move one replica of a shard by hand",
-		long: `Move one replica of a shard from a node to another one. If a node then has more or less than its fair
-share, another replica moves afterwards: 'katakv plan move' shows that, and 'katakv set hold=true' prevents it.`,
+		short: "Move a replica to another node",
+		long: `Move one replica of a shard to another node. If that unbalances the cluster, another replica moves
+afterwards. 'katakv plan move' previews this, and 'katakv set hold=true' prevents it.`,
 		example: `  katakv move s5 n1 n4 --wait`,
 		parse: func(args []string) (placement.Change, error) {
 			shard, err := parseShard(args[0])

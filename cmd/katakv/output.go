@@ -10,7 +10,7 @@ import (
 
 // addJSONFlag adds --json.
 func addJSONFlag(cmd *cobra.Command, asJSON *bool) {
-	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON, for scripts")
+	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON")
 }
 
 // writeJSON writes one line of JSON.

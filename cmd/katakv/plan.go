@@ -12,12 +12,12 @@ import (
 func newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan COMMAND",
-		Short: "Show what a change of the cluster would do",
-		Long: `Show what a change of the cluster would do, and change nothing: which replicas would be copied or
-removed, how many bytes that is and how long it takes, and what is at risk meanwhile. Sizes are estimated from files on
-disk, without the writes of the last minute. With --json the output is a plan for 'katakv apply'.`,
+		Short: "Preview a cluster change",
+		Long: `Show which replicas a change would copy or remove, its size and duration, and the fault tolerance
+while it runs. Nothing is changed. Sizes are estimates that exclude the last minute's writes. With
+--json, the output is a plan for 'katakv apply'.`,
 		Example: `  katakv plan drain n4
-  katakv plan join                # what a new node would take
+  katakv plan join                # preview adding a node
   katakv plan splits --json | katakv apply -
   katakv plan set replicas=5 --json >plan.json && katakv apply plan.json`,
 		RunE: group,
@@ -48,7 +48,7 @@ disk, without the writes of the last minute. With --json the output is a plan fo
 func joinOperation() *operation {
 	return &operation{
 		use:     "join",
-		short:   "Show what a node that joins would take",
+		short:   "Preview rebalancing to a new node",
 		example: `  katakv plan join`,
 		parse: func([]string) (placement.Change, error) {
 			nowhere := placement.Addresses{
@@ -64,11 +64,12 @@ func joinOperation() *operation {
 func splitsOperation() *operation {
 	return &operation{
 		use:   "splits",
-		short: "Show which shards are so large or so busy that they should be split",
-		long: `Show which shards are so large (4 GiB on a disk) or so busy (10,000 operations a second, and half of what
-a node has to answer) that they should be split, and at which slots that halves them. A shard is left out if a split
-would not help, for example because of one busy key. 'katakv apply' carries out the plan; 'katakv set auto-split=true'
-lets the cluster split shards by itself.`,
+		short: "Suggest splits for large or busy shards",
+		long: `Suggest split points for shards that are large (split-bytes, by default 4 GiB on disk) or busy
+(10,000 ops/s and half of a node's load). A shard is omitted if a split would not help, as with a
+single hot key.
+
+Execute the plan with 'katakv apply', or enable automatic splits with 'katakv set auto-split=true'.`,
 		example: `  katakv plan splits
   katakv plan splits --json | katakv apply - --wait`,
 		parse: func([]string) (placement.Change, error) {

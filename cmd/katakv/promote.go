@@ -46,12 +46,12 @@ func newPromoteCommand() *cobra.Command {
 	var f roleFlags
 	cmd := &cobra.Command{
 		Use:   "promote",
-		Short: "Make a standby cluster the primary, after the primary is lost",
-		Long: `End replication and accept writes. The cluster then has exactly the data that its primary had at
-one instant, which is printed. Later writes to the primary are lost. If the command fails, repeat it.
+		Short: "Promote a standby cluster after the primary is lost",
+		Long: `Stop replication and accept writes. The cluster keeps a consistent snapshot of the primary, whose
+time is printed. Later writes to the primary are lost. If the command fails, run it again.
 
-The old primary is not contacted: keep clients away from it, and run 'katakv demote' there when it returns.
-While the primary is healthy, use 'katakv switchover', which loses nothing.`,
+The old primary is not fenced. Keep clients away from it, and run 'katakv demote' on it when it
+returns. If the primary is healthy, use 'katakv switchover', which loses no writes.`,
 		Example: `  katakv promote --addr standby1:7400`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -83,11 +83,12 @@ func newDemoteCommand() *cobra.Command {
 	var f roleFlags
 	cmd := &cobra.Command{
 		Use:   "demote katakv://HOST:PORT,...",
-		Short: "Make a former primary the standby of the promoted cluster",
-		Long: `Close the cluster at --addr for writes, and replace its data with a copy of the cluster at the URL,
-which names plain ports as for 'katakv set follow='.
+		Short: "Turn a former primary into a standby",
+		Long: `Make the cluster at --addr a standby, and replace its data with a copy of the new primary. The URL
+lists plain ports of the new primary, as for 'katakv set follow='.
 
-Writes that were not replicated before the promotion are discarded. Run 'katakv backup' first if you need them.`,
+Writes that were not replicated before the promotion are discarded. Run 'katakv backup' first if you
+need them.`,
 		Example: `  katakv demote katakv://new1:7300,new2:7300 --addr old1:7400`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

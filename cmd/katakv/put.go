@@ -49,6 +49,6 @@ majority of the shard's replicas have the value on disk; an error says whether t
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().DurationVar(&ttl, "ttl", 0, "how long the key stays, such as 30s or 24h (default for ever)")
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "time to live, such as 30s or 24h (default: no expiry)")
 	return cmd
 }

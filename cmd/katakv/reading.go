@@ -17,11 +17,9 @@ type reading struct {
 
 func (r *reading) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.consistency, "consistency", "",
-		`how fresh the value must be: "strong", "strong replica", "session", "bounded AGE" or "eventual" `+
-			`(default the cluster's)`)
+		`read level: "strong", "strong replica", "session", "bounded AGE" or "eventual" (default: the cluster's)`)
 	cmd.Flags().StringVar(&r.session, "session", "",
-		`token of a session (KATA SESSION, Kata-Session), whose writes must be seen; `+
-			`the level is "session" then, unless another is given`)
+		`session token from KATA SESSION or Kata-Session; makes "session" the default read level`)
 }
 
 // choose sets the session and the consistency of a connection.

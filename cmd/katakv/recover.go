@@ -20,16 +20,16 @@ import (
 func newRecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover COMMAND",
-		Short: "Go on from what survives when the majority of the disks is lost",
-		Long: `Recover a cluster after so many disks are lost that shards have lost the majority of their replicas.
-While every shard has a majority you do not need this: the cluster heals itself, and a single node that refuses to start
-rejoins (katakv dead --help).
+		Short: "Recover from permanent quorum loss",
+		Long: `Rebuild a cluster in which shards have permanently lost a majority of their replicas. Acknowledged
+writes may be lost. If every shard still has a quorum, replace the failed nodes instead: see 'katakv
+dead --help'.
 
-Works on the data directories of stopped nodes, in three steps of which only the last changes anything:
+Stop all nodes first. Only the last of the three steps modifies data:
 
-  inspect   on each machine that still has its disk: what is there?
-  plan      once, with all the reports: what goes on from where, and what may be lost?
-  apply     on each of those machines: do it`,
+  inspect   on each surviving node, write a report
+  plan      once, combine the reports and review the possible data loss
+  apply     on each surviving node, apply the plan`,
 		Example: `  katakv recover plan /var/lib/katakv                # one survivor: what would be lost?
   katakv recover plan /var/lib/katakv --accept lost-writes --out recovery.plan
   katakv recover apply recovery.plan /var/lib/katakv`,
@@ -43,9 +43,9 @@ func newRecoverInspectCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "inspect DIR --out REPORT",
-		Short: "Write down what the data directory of a stopped node holds",
-		Long: `Write a report of what the data directory of a stopped node holds, for 'katakv recover plan'. The
-directory is not changed, and the report has no keys or values.`,
+		Short: "Write a report on a stopped node's data directory",
+		Long: `Write a report for 'katakv recover plan'. The data directory is not modified, and the report
+contains no keys or values.`,
 		Example: `  katakv recover inspect /var/lib/katakv --out n1.report`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,12 +75,12 @@ func newRecoverPlanCommand() *cobra.Command {
 	var accept []string
 	cmd := &cobra.Command{
 		Use:   "plan REPORT|DIR...",
-		Short: "Show from where each shard would go on, and what may be lost",
-		Long: `Show from which replica each shard would continue, and what may be lost. Name every node that still has
-its disk, by its report or by its data directory: nodes that are not named are given up for good.
+		Short: "Plan a recovery and show the possible data loss",
+		Long: `Show which replica each shard would be recovered from, and what may be lost. Pass the report or data
+directory of every surviving node. All other nodes are removed permanently.
 
-With --accept, which names the losses that you accept, the plan is written to --out. That is refused when every shard
-has a majority of its voters on the nodes named, and when a node that is not named still runs.`,
+With --accept, write the plan to --out. This is rejected if every shard still has a quorum, or if an
+omitted node is running.`,
 		Example: `  katakv recover plan n1.report n4.report
   katakv recover plan n1.report n4.report --accept lost-writes --out recovery.plan`,
 		Args: cobra.MinimumNArgs(1),
@@ -109,7 +109,7 @@ has a majority of its voters on the nodes named, and when a node that is not nam
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "file for the plan")
-	cmd.Flags().StringSliceVar(&accept, "accept", nil, "losses that you accept: lost-writes, empty-shards")
+	cmd.Flags().StringSliceVar(&accept, "accept", nil, "kinds of data loss to accept: lost-writes, empty-shards")
 	addAccess(cmd)
 	return cmd
 }
@@ -117,11 +117,11 @@ has a majority of its voters on the nodes named, and when a node that is not nam
 func newRecoverApplyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "apply PLAN DIR",
-		Short: "Make the data directory of a stopped node what the plan says",
-		Long: `Change the data directory of a stopped node as the plan says. Run this on each node that the plan names
-as a survivor, and start them when all are done. The old content of the directory is kept beside the new state.
+		Short: "Apply a recovery plan to a stopped node",
+		Long: `Apply the plan to a data directory. Run this on every surviving node before you start any of them.
+The previous state is kept in a subdirectory.
 
-If it is cut short, run it again: it goes on. Once it is through, running it again changes nothing.`,
+The command is idempotent: if it is interrupted, run it again.`,
 		Example: `  katakv recover apply recovery.plan /var/lib/katakv`,
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

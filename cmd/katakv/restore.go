@@ -32,21 +32,17 @@ func newRestoreCommand() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore DIR|URL",
-		Short: "Write a backup, or any moment of an archive, into a new cluster of any size",
-		Long: `Write the backup in DIR into a cluster without keys, however many nodes and shards it has. Let clients in
-once the command is done. Keys that have expired since the backup are left out. At the end the keys of the cluster are
-counted.
+		Short: "Restore a backup, or a point in time from an archive",
+		Long: `Restore into an empty cluster of any size, then check the key count. Keep clients away until the
+command finishes. Expired keys are skipped. If the restore is interrupted, run it again to resume.
 
-From an archive, whose URL is that of the setting archive, write the newest moment, or the last one not after --at.
-It is rebuilt on this machine first, in --scratch, which takes up to twice the size of the data.
+For point-in-time recovery, pass the archive's URL. The last restore point at or before --at is
+first rebuilt in --scratch, which needs up to twice the size of the data.
 
-Last come the backup's users, and from then on clients need their passwords. A cluster that has a password or users
-keeps its own.
+Users are restored last, and clients must then authenticate. A cluster that already has a password
+or users keeps them.
 
-With --database only the keys of one database are restored, into the one that --into names, which must be empty: so you
-can look at an old state beside today's data.
-
-If the command is interrupted, run it again: it resumes.`,
+With --database and --into, restore one database into an empty database of a live cluster.`,
 		Example: `  katakv restore /backups/2026-03-01 --addr 127.0.0.1:8400
   katakv restore /backups/2026-03-01 --database 0 --into 9
   katakv restore s3://bucket/prefix --list
@@ -69,21 +65,21 @@ If the command is interrupted, run it again: it resumes.`,
 	}
 	f.node.add(cmd)
 	flags := cmd.Flags()
-	flags.IntVar(&f.database, "database", -1, "restore this database only; -1: all")
-	flags.IntVar(&f.into, "into", -1, "the empty database that it goes into; -1: the one of the same number")
-	flags.BoolVar(&f.options.SkipDamaged, "skip-damaged", false, "restore what is whole of a damaged backup")
-	flags.BoolVar(&f.options.WithoutUsers, "without-users", false, "leave out the backup's users")
-	flags.IntVar(&f.options.Connections, "connections", backup.DefaultConnections, "connections at once")
+	flags.IntVar(&f.database, "database", -1, "restore only this database; -1 for all")
+	flags.IntVar(&f.into, "into", -1, "empty target database; -1 for the same number")
+	flags.BoolVar(&f.options.SkipDamaged, "skip-damaged", false, "restore the intact parts of a damaged backup")
+	flags.BoolVar(&f.options.WithoutUsers, "without-users", false, "do not restore users")
+	flags.IntVar(&f.options.Connections, "connections", backup.DefaultConnections, "number of concurrent connections")
 	flags.DurationVar(&f.options.GiveUpAfter, "give-up-after", backup.DefaultGiveUpAfter,
-		"how long to try without any success")
+		"fail after this long without progress")
 	positive(flags, "connections", "give-up-after")
 	flags.StringVar(&f.options.Progress, "resume", "",
-		"file that keeps how far the restore is (default DIR/restore-CLUSTER.json)")
-	flags.BoolVar(&f.options.Restart, "restart", false, "begin anew, whatever an earlier restore has done")
+		"progress file (default DIR/restore-CLUSTER.json)")
+	flags.BoolVar(&f.options.Restart, "restart", false, "ignore saved progress and start over")
 	flags.StringVar(&f.at, "at", "",
-		`restore this moment of an archive, such as "2026-12-22 14:05"; the newest if left out`)
-	flags.BoolVar(&f.list, "list", false, "show which moments of an archive can be restored, and restore nothing")
-	flags.StringVar(&f.prefix, "prefix", "", "restore only keys of an archive that begin with this")
+		`time to restore from an archive, such as "2026-12-22 14:05" (default: the latest)`)
+	flags.BoolVar(&f.list, "list", false, "list the restorable times of an archive and exit")
+	flags.StringVar(&f.prefix, "prefix", "", "restore only keys with this prefix from an archive")
 	f.archive.add(cmd)
 	addQuietFlag(flags, &f.quiet)
 	addJSONFlag(cmd, &f.asJSON)

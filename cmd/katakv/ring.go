@@ -28,7 +28,7 @@ type ringFlags struct {
 func newRingCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ring",
-		Short: "See how keys are spread over nodes",
+		Short: "Compare partitioning schemes",
 		RunE:  group,
 	}
 	cmd.AddCommand(newRingCompareCommand())
@@ -39,11 +39,12 @@ func newRingCompareCommand() *cobra.Command {
 	var f ringFlags
 	cmd := &cobra.Command{
 		Use:   "compare",
-		Short: "Compare ways to spread keys: what moves when nodes join or leave",
-		Long: `Place keys on nodes by modulo, on a ring with virtual nodes, by rendezvous hashing and as KataKV does,
-and count the keys that move when nodes join or leave, beside the minimum for an even spread. No cluster is needed.
+		Short: "Count the keys that move when nodes join or leave",
+		Long: `Compare modulo hashing, consistent hashing, rendezvous hashing and KataKV's placement. The output
+shows how many keys each scheme moves, relative to the minimum for an even distribution. No cluster
+is needed.
 
-The keys are made up (user:0, user:1, ...) unless --keys names a file with one key a line.`,
+Without --keys, the keys are user:0, user:1 and so on.`,
 		Example: `  katakv ring compare --nodes 3 --add 1
   apt-cache pkgnames | katakv ring compare --nodes 10 --copies 3 --keys - --svg compare.svg`,
 		Args: cobra.NoArgs,
@@ -53,14 +54,14 @@ The keys are made up (user:0, user:1, ...) unless --keys names a file with one k
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.IntVar(&f.options.Nodes, "nodes", 3, "nodes at first")
-	flags.IntVar(&f.options.Add, "add", 1, "nodes that join")
-	flags.IntVar(&f.options.Remove, "remove", 1, "nodes that leave instead")
-	flags.IntVar(&f.options.Copies, "copies", 1, "copies of each key")
-	flags.IntVar(&f.options.Shards, "shards", 0, "shards of KataKV (default as in a new cluster)")
+	flags.IntVar(&f.options.Nodes, "nodes", 3, "initial number of nodes")
+	flags.IntVar(&f.options.Add, "add", 1, "number of nodes to add")
+	flags.IntVar(&f.options.Remove, "remove", 1, "number of nodes to remove")
+	flags.IntVar(&f.options.Copies, "copies", 1, "replication factor")
+	flags.IntVar(&f.options.Shards, "shards", 0, "number of KataKV shards (default: as in a new cluster)")
 	positive(flags, "shards")
-	flags.StringVar(&f.keys, "keys", "", `file with one key a line; "-" reads standard input`)
-	flags.StringVar(&f.svg, "svg", "", "file to draw the comparison in")
+	flags.StringVar(&f.keys, "keys", "", `file with one key per line, or "-" for standard input`)
+	flags.StringVar(&f.svg, "svg", "", "write a chart to this SVG file")
 	addJSONFlag(cmd, &f.asJSON)
 	return cmd
 }

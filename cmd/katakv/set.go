@@ -26,14 +26,14 @@ type clusterSetting struct {
 var clusterSettings = []clusterSetting{
 	{
 		"replicas", "N", "3, or the number of nodes if less",
-		"copies of each shard; missing ones are made, others given up", func(value string) (placement.Change, error) {
+		"replication factor; replicas are added or removed to match", func(value string) (placement.Change, error) {
 			n, err := strconv.Atoi(value)
 			return placement.Change{SetReplicas: &placement.SetReplicas{Replicas: n}}, err
 		},
 	},
 	{
 		"dead-after", "DURATION", "5m",
-		"how long a node may be silent before its replicas are rebuilt elsewhere",
+		"how long a node may be unreachable before it is declared dead",
 		func(value string) (placement.Change, error) {
 			d, err := time.ParseDuration(value)
 			return placement.Change{SetDeadAfter: &placement.SetDeadAfter{DeadAfter: d}},
@@ -42,7 +42,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"audit-every", "DURATION", "24h",
-		"time in which the replicas of every shard are compared once", func(value string) (placement.Change, error) {
+		"interval between replica audits of each shard", func(value string) (placement.Change, error) {
 			d, err := time.ParseDuration(value)
 			return placement.Change{SetAuditEvery: &placement.SetAuditEvery{AuditEvery: d}},
 				notZero(d, err, "for hardly any audits give a long time, such as 8760h")
@@ -50,7 +50,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"hold", "BOOL", "false",
-		"true: no move begins, and no node is declared dead; moves under way are finished",
+		"start no moves and declare no node dead; running moves finish",
 		func(value string) (placement.Change, error) {
 			b, err := strconv.ParseBool(value)
 			return placement.Change{SetHold: &placement.SetHold{Hold: b}}, err
@@ -58,7 +58,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"auto-split", "BOOL", "true unless --shards was given",
-		"split shards that are too large, too busy, or too coarse for the number of nodes; see 'katakv plan splits'",
+		"split shards automatically by size, load and node count; see 'katakv plan splits'",
 		func(value string) (placement.Change, error) {
 			b, err := strconv.ParseBool(value)
 			return placement.Change{SetAutoSplit: &placement.SetAutoSplit{AutoSplit: b}}, err
@@ -66,7 +66,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"split-bytes", "SIZE", "4GiB",
-		"size on a disk from which a shard is too large", func(value string) (placement.Change, error) {
+		"on-disk size at which a shard is split", func(value string) (placement.Change, error) {
 			n, err := config.ParseBytes(value)
 			return placement.Change{SetSplitBytes: &placement.SetSplitBytes{SplitBytes: n}},
 				notZero(n, err, "auto-split=false keeps shards from being split")
@@ -74,7 +74,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"moves", "N", "16",
-		"replicas that may move at a time; --copy-rate of each node limits how fast",
+		"maximum number of concurrent replica moves",
 		func(value string) (placement.Change, error) {
 			n, err := strconv.Atoi(value)
 			return placement.Change{SetMoves: &placement.SetMoves{Moves: n}},
@@ -83,8 +83,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"plain-database-0", "spread|single", "spread",
-		"single: clients of the plain port have a database 0 of their own, in which any keys go together; " +
-			"only while the present one is empty",
+		"single gives the plain port a separate, unsharded database 0; the current one must be empty",
 		func(value string) (placement.Change, error) {
 			var err error
 			if value != string(placement.DatabaseSpread) && value != string(placement.DatabaseSingle) {
@@ -126,7 +125,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"notify-keyspace-events", "CLASSES", "none",
-		"events on keys that clients may subscribe to, in Redis's letters: KEA for nearly all, Ex for keys that expire",
+		"keyspace notifications, as in Redis: KEA for most events, Ex for expired keys",
 		func(value string) (placement.Change, error) {
 			events, err := keyevent.Parse(value)
 			return placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}}, err
@@ -134,7 +133,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"max-value-bytes", "SIZE", "8MiB",
-		"largest value that clients may store, up to 64MiB; it can be raised, but not lowered",
+		"maximum value size, up to 64MiB; cannot be lowered",
 		func(value string) (placement.Change, error) {
 			n, err := config.ParseBytes(value)
 			return placement.Change{SetMaxValueBytes: &placement.SetMaxValueBytes{MaxValueBytes: int(n)}}, err
@@ -142,8 +141,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"max-bytes", "[DATABASE:]SIZE", "0",
-		"how large the keys and values of a database may become, on one replica; 0: no limit; without a number " +
-			"database 0, whose shards share the limit by their slots",
+		"size limit of a database (0 unless given), counting one replica; 0 is unlimited",
 		func(value string) (placement.Change, error) {
 			database, size, err := ofDatabase(value)
 			if err != nil {
@@ -155,7 +153,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"maxmemory-policy", "[DATABASE:]POLICY", "noeviction",
-		"what happens at that limit, in Redis's words, such as allkeys-lru; noeviction: writes are refused",
+		"eviction policy at max-bytes, such as allkeys-lru; noeviction rejects writes",
 		func(value string) (placement.Change, error) {
 			database, name, err := ofDatabase(value)
 			if err != nil {
@@ -170,13 +168,12 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"archive", "URL", "none",
-		"where all changes are kept, so that any moment can be restored: s3://BUCKET/PREFIX, or the path of a " +
-			"directory that all nodes share",
+		"archive for point-in-time recovery: s3://BUCKET/PREFIX, or a directory shared by all nodes",
 		parseArchive,
 	},
 	{
 		"archive-keep", "DAYS", "0",
-		"for how long any moment can be restored from the archive, such as 30d; older objects are deleted; 0: none are",
+		"archive retention, such as 30d; 0 keeps everything",
 		func(value string) (placement.Change, error) {
 			d, err := parseDays(value)
 			return placement.Change{SetArchiveKeep: &placement.SetArchiveKeep{ArchiveKeep: d}}, err
@@ -184,15 +181,15 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"feed", "BOOL", "false",
-		"true: applications can follow all changes of keys over HTTP", func(value string) (placement.Change, error) {
+		"enable the change feed (CDC) over HTTP", func(value string) (placement.Change, error) {
 			b, err := strconv.ParseBool(value)
 			return placement.Change{SetFeed: &placement.SetFeed{Feed: b}}, err
 		},
 	},
 	{
 		"follow", "URL", "none",
-		"another cluster, which this one follows and takes no writes: katakv://HOST:PORT,HOST:PORT with its plain " +
-			"ports, or katakvs:// with TLS; none promotes the standby; resync accepts a replaced primary",
+		"run as a standby of katakv://HOST:PORT,... (plain ports; katakvs:// for TLS); none promotes the " +
+			"standby; resync accepts a replaced primary",
 		func(value string) (placement.Change, error) {
 			if value == "resync" {
 				return placement.Change{SetFollow: &placement.SetFollow{Resync: true}}, nil
@@ -207,7 +204,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"read-only", "BOOL", "false",
-		"true: refuse all writes of clients, and return once none is under way",
+		"reject client writes; the command waits for running writes",
 		func(value string) (placement.Change, error) {
 			b, err := strconv.ParseBool(value)
 			return placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: b}}, err
@@ -215,14 +212,13 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"feed-streams", "STREAMS", "none",
-		"Redis streams to which the cluster adds all changes of keys, such as 'changes' or " +
-			"'orders?prefix=order:&values=true', with spaces between",
+		"space-separated Redis streams that receive the change feed, such as 'changes " +
+			"orders?prefix=order:&values=true'",
 		parseFeedStreams,
 	},
 	{
 		"history-bytes", "SIZE", "256MiB",
-		"changes that a shard keeps for a feed, and for an archive that cannot be reached; whoever needs older ones " +
-			"begins again with a copy",
+		"change history retained per shard for feeds, standbys and the archive",
 		func(value string) (placement.Change, error) {
 			n, err := config.ParseBytes(value)
 			return placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: n}},
@@ -231,7 +227,7 @@ var clusterSettings = []clusterSetting{
 	},
 	{
 		"max-feature-level", "N", "0",
-		"keep the feature level from rising above N, so that nodes can return to an older katakv; 0: no limit",
+		"cap the feature level so that an upgrade can be rolled back; 0 is no cap",
 		func(value string) (placement.Change, error) {
 			level, err := strconv.ParseUint(value, 10, 32)
 			return placement.Change{
@@ -302,7 +298,7 @@ func setOperation() *operation {
 	long := strings.Builder{}
 	long.WriteString("Change a setting of the running cluster:\n")
 	for _, s := range clusterSettings {
-		fmt.Fprintf(&long, "\n  %s=%s (at first %s)\n      %s", s.name, s.kind, s.initial, s.usage)
+		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.name, s.kind, s.initial, s.usage)
 	}
 	return &operation{
 		use:   "set NAME=VALUE",

@@ -19,17 +19,17 @@ type settingsFlags struct {
 // add adds the flags. shards describes the default number of shards in the help.
 func (f *settingsFlags) add(flags *pflag.FlagSet, shards string) {
 	s := &f.settings
-	flags.IntVar(&s.Shards, "shards", 0, "shards that hold data ("+shards+")")
-	flags.IntVar(&s.Replicas, "replicas", 0, "copies of each shard (default 3, or as many as there are nodes)")
+	flags.IntVar(&s.Shards, "shards", 0, "number of data shards ("+shards+")")
+	flags.IntVar(&s.Replicas, "replicas", 0, "replication factor (default 3, or the number of nodes if fewer)")
 	flags.StringVar(&f.maxValue, "max-value-bytes", "",
-		"largest value that clients may store, up to 64MiB (default 8MiB)")
+		"maximum value size, up to 64MiB (default 8MiB)")
 	flags.TextVar(&s.Consistency, "consistency", katakv.Consistency{},
-		"`level` of reads that do not say theirs: strong, \"strong replica\", session, \"bounded AGE\" or eventual")
+		"default read `level`: strong, \"strong replica\", session, \"bounded AGE\" or eventual")
 	flags.DurationVar(&s.RequestRetention, "request-retention", 0,
-		"how long requests with an id are remembered, 1s to 24h (default 10m)")
+		"how long request ids are retained, 1s to 24h (default 10m)")
 	flags.TextVar(&s.StrongReads, "strong-reads", s.StrongReads,
-		"`way` in which strong reads are made: lease, which is fast and needs clocks that run equally fast, "+
-			"or read-index, which asks a quorum each time (default lease)")
+		"`method` for strong reads: lease assumes bounded clock drift; read-index contacts a quorum for each "+
+			"read (default lease)")
 	positive(flags, "shards", "replicas", "request-retention")
 }
 

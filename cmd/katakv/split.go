@@ -12,9 +12,9 @@ func splitOperation() *operation {
 	return &operation{
 		use:   "split SHARD [SLOT]",
 		short: "Split a shard in two",
-		long: `Split a shard in two: its slots from SLOT on, or the upper half of them, become a shard of their own. No
-data is copied for that. Requests for the new shard wait for a fraction of a second until it has a leader. Afterwards
-its replicas may move to nodes that have fewer than others.`,
+		long: `Assign the slots from SLOT upward, by default the upper half, to a new shard. No data is copied.
+Requests for the new shard wait a fraction of a second for its first election. Its replicas may then
+be rebalanced.`,
 		example: `  katakv split s5 --wait
   katakv split s5 4000`,
 		parse: func(args []string) (placement.Change, error) {

@@ -43,12 +43,13 @@ func newSwitchoverCommand() *cobra.Command {
 	var s switchover
 	cmd := &cobra.Command{
 		Use:   "switchover",
-		Short: "Exchange the roles of a primary cluster and its standby, without losing a write",
-		Long: `Close the primary for writes, wait until the standby at --addr has all of them, promote the standby,
-and make the old primary its standby. No data is copied again. Move clients to the new primary afterwards.
+		Short: "Swap the roles of a primary and its standby without data loss",
+		Long: `Make the primary read-only, wait for the standby at --addr to catch up, and swap their roles. No
+base copy is needed. Afterwards, point clients at the new primary.
 
-This machine must reach the HTTP ports of both clusters, with the same user and TLS flags.
-If the standby does not catch up, the primary is opened again. If the command is interrupted later, repeat it.`,
+This machine must reach the HTTP ports of both clusters with the same user and TLS flags. If the
+standby does not catch up within --max-pause, the primary becomes writable again. If the command is
+interrupted, run it again.`,
 		Example: `  katakv switchover --addr standby1:7400
   katakv switchover --addr standby1:7400 --follow katakvs://replicator@standby.example.com:7300`,
 		Args: cobra.NoArgs,
@@ -71,7 +72,8 @@ If the standby does not catch up, the primary is opened again. If the command is
 	flags := cmd.Flags()
 	flags.StringVar(&s.primary, "primary", "", "any client port of the primary (default: from the standby's setting)")
 	flags.StringVar(&s.url, "follow", "", "URL by which the old primary reaches the new one (default: its plain ports)")
-	flags.DurationVar(&s.maxPause, "max-pause", 15*time.Second, "how long the closed primary waits for the standby")
+	flags.DurationVar(&s.maxPause, "max-pause", 15*time.Second,
+		"maximum time to block writes while the standby catches up")
 	return cmd
 }
 

@@ -30,8 +30,8 @@ type tracing struct {
 func (t *tracing) register(cmd *cobra.Command) {
 	t.out = cmd.ErrOrStderr
 	cmd.Flags().BoolVar(&t.journey, "journey", false,
-		"show what became of the command, step by step, on standard error")
-	cmd.Flags().StringVar(&t.otlp, "otlp", "", "write that to a file, as an OpenTelemetry trace in OTLP/JSON")
+		"print a request trace to standard error")
+	cmd.Flags().StringVar(&t.otlp, "otlp", "", "write the trace to this file in OpenTelemetry's OTLP/JSON format")
 }
 
 // wanted reports whether a flag asks for the journey.

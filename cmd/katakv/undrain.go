@@ -5,7 +5,7 @@ import "github.com/katakv/katakv/internal/placement"
 func undrainOperation() *operation {
 	return &operation{
 		use:     "undrain NODE",
-		short:   "Give a node that was drained its share again",
+		short:   "Cancel a drain and rebalance replicas back to the node",
 		example: `  katakv undrain n4`,
 		parse:   stateParser(placement.NodeActive),
 	}

@@ -41,21 +41,20 @@ func newUpCommand() *cobra.Command {
 	var f upFlags
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Run a real cluster on this machine",
-		Long: `Run a real cluster on this machine, each node a process of its own. The first run creates it in DIR;
-later runs resume it, with its data and its ports, and add nodes if --nodes names more. Ctrl-C stops all nodes; DIR
-keeps everything.
+		Short: "Run a local cluster",
+		Long: `Run a local cluster with one process per node. The first run creates it in the --data directory.
+Later runs resume it with the same data and ports, and add nodes if --nodes is higher. Ctrl-C stops
+all nodes.
 
-Node 1 of a new cluster has the ports 7101 (peer), 7201 (cluster), 7301 (plain) and 7401 (HTTP), node 2 has 7102, 7202
-and so on. If one of them is taken the cluster gets other ports, and says so. --first-port 8101 chooses 8101, 8201,
-8301, 8401 and on, or fails; with --first-port 0, and with --json, any free ports are taken. The Sentinel ports follow
-at 7501 and on, or are any free ones; their master name is mymaster.
+Node 1 listens on 7101 (peer), 7201 (Redis Cluster), 7301 (standalone Redis), 7401 (HTTP) and 7501
+(Sentinel, master name mymaster). Node 2 uses 7102, 7202 and so on. If a port is in use, other ports
+are chosen and printed. --first-port 8101 requires 8101, 8201, 8301 and 8401 upward. --first-port 0
+and --json use any free ports.
 
-Variables with settings of a node, such as KATAKV_MEMORY, apply to all nodes, except those for addresses and TLS: --tls
-gives the nodes certificates.
+Environment settings such as KATAKV_MEMORY apply to all nodes, except for addresses and TLS.
 
-Kill a node (the command prints their process ids) and watch the others take over. It stays down unless --restart
-was given; "args" of --json is how to start it again by hand.`,
+To try a failover, kill one of the printed process ids. The node stays down unless you pass
+--restart. The "args" field of --json has the command line to start it manually.`,
 		Example: `  katakv up
   katakv up --nodes 5 --data /tmp/five
   katakv up --tls
@@ -78,15 +77,15 @@ was given; "args" of --json is how to start it again by hand.`,
 	flags.IntVar(&f.options.Nodes, "nodes", 0, "number of nodes (default 3)")
 	positive(flags, "nodes")
 	f.settings.add(flags, "default 12, or four a node, and split as nodes join")
-	flags.StringVar(&f.options.Dir, "data", defaultUpDir, "directory that holds the whole cluster")
+	flags.StringVar(&f.options.Dir, "data", defaultUpDir, "data directory for all nodes")
 	flags.IntVar(&f.options.FirstPort, firstPortFlag, defaultFirstPort,
 		"peer port of node 1 in a new cluster; the others follow")
-	flags.BoolVar(&f.options.Restart, "restart", false, "start nodes again that die")
+	flags.BoolVar(&f.options.Restart, "restart", false, "restart nodes that exit")
 	flags.BoolVar(&f.secured, "tls", false,
-		"let the nodes speak TLS, with certificates of an authority in the directory")
+		"enable TLS, with a CA generated in the data directory")
 	f.access.addUser(cmd)
 	flags.StringVar(&f.serveArgs, "serve-args", "",
-		"more arguments for each node's 'katakv serve', separated by blanks")
+		"extra arguments for each 'katakv serve', separated by spaces")
 	flags.BoolVar(&f.asJSON, "json", false, "print one line of JSON when every shard has a leader")
 	return cmd
 }
