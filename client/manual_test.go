@@ -26,7 +26,7 @@ func TestProgramOfTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := exec.CommandContext(t.Context(), "go", "run", file).CombinedOutput()
-	if want := "apples: 20\nthere is apples\n"; err != nil || string(out) != want {
+	if want := "apples: 20\nkey: apples\n"; err != nil || string(out) != want {
 		t.Errorf("got %q, %v, want %q", out, err, want)
 	}
 }

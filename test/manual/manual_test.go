@@ -16,14 +16,17 @@ import (
 	"github.com/katakv/katakv/internal/testbed/manual"
 )
 
-// pageTimeout bounds a page, or the README with its sequel: clusters start in it, and programs are built.
-const pageTimeout = 6 * time.Minute
+// pageTimeout bounds a page, or the README with the tutorials: clusters start in it, and programs are built.
+const pageTimeout = 8 * time.Minute
 
 // manualTools are what the pages use.
 var manualTools = []string{"unshare", "ip", "bash", "redis-cli", "redis-server", "curl", "go", "git", "tar"}
 
-// readmeSequel is the page that readers follow after the README, on the cluster that the README has started.
-const readmeSequel = "../../docs/first-hour-redis.md"
+// Readers follow the tutorials after the README, in this order, with the data that the earlier pages have left.
+const (
+	redisTutorial    = "../../docs/first-hour-redis.md"
+	operatorTutorial = "../../docs/first-hour-operators.md"
+)
 
 // TestManual runs the code of the manual as it stands there. Each page has ports and processes of its own, so that the ports are
 // those that are printed. Where a page does not show `katakv up`, it runs all the same.
@@ -42,7 +45,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, page := range append(pages, "../../README.md") {
-		if page == readmeSequel {
+		if page == redisTutorial || page == operatorTutorial {
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
@@ -50,7 +53,9 @@ func TestManual(t *testing.T) {
 			readme := filepath.Base(page) == "README.md"
 			s.begin(readPage(t, page))
 			if s.write(page, readPage(t, page)); readme {
-				s.writeBesideRedis(readmeSequel, readPage(t, readmeSequel))
+				s.writeBesideRedis(redisTutorial, readPage(t, redisTutorial))
+				s.text.WriteString("interrupt\n")
+				s.write(operatorTutorial, readPage(t, operatorTutorial))
 			}
 			if len(s.steps) == 0 {
 				return
@@ -131,6 +136,13 @@ ready() { # LOG: waits until what runs there is ready
 	cat "$1"
 	exit 1
 }
+interrupt() { # presses Ctrl-C for every "sh server" block, each of which has its own process group
+	for server in $servers; do
+		kill -INT -- -$server
+		wait $server
+	done >/dev/null 2>&1
+	servers=
+}
 `
 
 // begin prepares for the first page.
@@ -167,7 +179,8 @@ func (s *manualScript) write(page string, blocks []manual.Block) {
 				s.add(step, step.Command)
 			}
 		case b.Language == "sh" && b.Mode == "server":
-			s.add(manual.Step{Line: b.Line, Output: "..."}, fmt.Sprintf("{\n%s} >server-%d.log 2>&1 &\nready server-%[2]d.log", b.Code, len(s.steps)))
+			s.add(manual.Step{Line: b.Line, Output: "..."}, fmt.Sprintf(
+				"set -m\n{\n%s} >server-%d.log 2>&1 </dev/null &\nset +m\nservers+=\" $!\"\nready server-%[2]d.log", b.Code, len(s.steps)))
 		case b.Language == "sh":
 			if s.program != "" {
 				fmt.Fprintf(&s.text, "mkdir ~/program && cd ~/program\ncat >main.go <<'END OF PROGRAM'\n%sEND OF PROGRAM\n", s.program)
