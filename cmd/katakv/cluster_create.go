@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"strings"
@@ -11,11 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv"
-	users "github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
-	"github.com/katakv/katakv/internal/placement"
 )
 
 // createTimeout bounds the creation of a cluster, for which each node writes a few small files.
@@ -65,12 +61,8 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if options.User, err = f.user(); err != nil {
+	if err := requirePassword(&options, "new-password-file", f.password); err != nil {
 		return err
-	}
-	if options.User != nil {
-		options.TokenKey = make([]byte, placement.TokenKeyBytes)
-		_, _ = rand.Read(options.TokenKey) // never fails
 	}
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
 		if err := confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), len(f.peers)); err != nil {
@@ -122,19 +114,6 @@ func (f *createFlags) accessArgs(cmd *cobra.Command) string {
 		_, _ = fmt.Fprintf(&args, " --%s %s", passwordFileVariable, f.password)
 	}
 	return args.String()
-}
-
-// user returns the default user with the new password, or nil if no password is to be set.
-func (f *createFlags) user() (*placement.User, error) {
-	password, err := readNewPassword("new-password-file", f.password)
-	if password == "" || err != nil {
-		return nil, err
-	}
-	user, err := users.New(katakv.DefaultUser).With(fullAccessRules(password))
-	if err != nil {
-		return nil, err
-	}
-	return user.Record(), nil
 }
 
 // confirm asks on the terminal, and returns an error unless the answer is yes.
