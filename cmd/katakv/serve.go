@@ -21,7 +21,6 @@ import (
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
@@ -107,10 +106,6 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	if err != nil {
 		return err
 	}
-	forming, err := formation(cfg)
-	if err != nil {
-		return &settingsError{err}
-	}
 	ports, err := listen(cfg)
 	if err != nil {
 		return err
@@ -120,7 +115,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 		ports.close()
 		return err
 	}
-	n, err := openNode(cfg, forming, ports, dial, logger)
+	n, err := openNode(cfg, ports, dial, logger)
 	if err != nil {
 		ports.closeClientPorts()
 		return err
@@ -192,10 +187,13 @@ func giveUp(n *node.Node, reason error) error {
 
 // openNode opens the node for the settings and the open ports.
 func openNode(
-	cfg *config.Config, forming *bootstrap.Options, ports *openPorts, dial transport.DialFunc, logger *slog.Logger,
+	cfg *config.Config, ports *openPorts, dial transport.DialFunc, logger *slog.Logger,
 ) (n *node.Node, err error) {
 	nodeConfig := nodeConfig(cfg, ports, dial, logger)
-	nodeConfig.Formation = forming
+	if nodeConfig.Formation, err = formation(cfg); err != nil {
+		_ = ports.peer.Close() // no connection was accepted yet
+		return nil, &settingsError{err}
+	}
 	if nodeConfig.Follow, err = followAccess(cfg); err != nil {
 		_ = ports.peer.Close() // no connection was accepted yet
 		return nil, err
