@@ -17,7 +17,6 @@ const switchTime = 200 * time.Millisecond
 func newSentinel(
 	cfg *config.Config, ports *openPorts, n *node.Node, plain *server.Server, logger *slog.Logger,
 ) *sentinel.Server {
-	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plain.Dismiss)
 	open, limit := plain.ConnectionLimit()
 	return sentinel.New(sentinel.Config{
 		Listener: ports.sentinel, Backend: n, Logger: logger, MasterName: cfg.Sentinel.MasterName,
