@@ -19,8 +19,8 @@ func newRootCommand() (root *cobra.Command, began *bool) {
 	root = &cobra.Command{
 		Use:   "katakv",
 		Short: "A sharded, replicated, durable key-value store that speaks the Redis protocol",
-		Long: `KataKV keeps keys and values on several machines: sharded, so that they need not fit on one, and
-replicated, so that a machine can fail without losing any. Every Redis client is a KataKV client.`,
+		Long: `KataKV is a distributed key-value store. It shards data over several nodes and replicates each shard with
+Raft, so that acknowledged writes survive the failure of a node. It works with existing Redis clients.`,
 		Example: `  katakv up                                    # a cluster of three nodes on this machine
   katakv put user:101 Alice
   katakv status
@@ -33,12 +33,13 @@ replicated, so that a machine can fail without losing any. Every Redis client is
 	}
 	root.SetFlagErrorFunc(suggestFlag)
 	addGroup(root, "local", "Run nodes:", newServeCommand(), newUpCommand(), newTourCommand())
-	addGroup(root, "data", "Use the data:",
+	addGroup(root, "data", "Read and write data:",
 		newGetCommand(), newPutCommand(), newDelCommand(), newIncrCommand(), newLoadCommand(),
 		newImportCommand(), newExportCommand())
-	addGroup(root, "cluster", "Look after a cluster:", append(newChangeCommands(),
-		newClusterCommand(), newCertCommand(), newStatusCommand(), newAuditCommand(), newPlanCommand(),
-		newApplyCommand(), newBackupCommand(), newRestoreCommand(), newArchiveCommand(), newRecoverCommand())...)
+	addGroup(root, "cluster", "Manage a cluster:", append(newChangeCommands(),
+		newClusterCommand(), newCertCommand(), newStatusCommand(), newTopCommand(), newAuditCommand(),
+		newPlanCommand(), newApplyCommand(), newBackupCommand(), newRestoreCommand(), newArchiveCommand(),
+		newRecoverCommand())...)
 	addGroup(root, "standby", "Fail over to a standby cluster:",
 		newPromoteCommand(), newSwitchoverCommand(), newDemoteCommand())
 	root.AddCommand(newBenchCommand(), newChaosCommand(), newHealthCommand(), newManCommand(),

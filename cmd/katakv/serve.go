@@ -126,7 +126,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: versionString(),
-			MaxInputBytes: memory.InputBytes, Open: &open, ResidentBytes: residentBytes,
+			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity(), ResidentBytes: residentBytes,
 			LogLevel: level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 		})
 	}
@@ -135,7 +135,9 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, logger)
 	b.redis = map[string]*server.Server{"cluster": clusterServer, "plain": plainServer}
-	kv := httpapi.New(httpapi.Config{Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge})
+	kv := httpapi.New(httpapi.Config{
+		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge, Activity: n.Activity(),
+	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv,
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),

@@ -71,11 +71,13 @@ func (h executorHost) Drive(l *executor.Lane) {
 func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 	if !executor.Needed(&stage) || n.Topology().Map == nil {
 		n.execute(ctx, stage)
+		n.recordRefusedScripts(stage.Calls)
 		return
 	}
 	if stage.Client == nil {
 		stage.Client = &waiter{ctx: ctx}
 	}
+	n.recordCrossShardScripts(stage.Calls)
 	done := make(chan struct{})
 	n.executor.Submit(stage, func() { close(done) })
 	<-done

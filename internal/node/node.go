@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
@@ -42,6 +43,7 @@ type Node struct {
 	receiver  *receiver
 	inflight  *semaphore.Weighted
 	executor  *executor.Executor
+	activity  *activity.Hub
 	backups   chan struct{} // has a token for each backup that is being sent
 	pins      pins
 
@@ -131,6 +133,7 @@ func Open(cfg Config) (*Node, error) {
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
 	n.senders, n.auditor = newSenders(n), newAuditor(n)
 	n.receiver = newReceiver(n)
+	n.activity = newActivityHub(n)
 	n.executor = newExecutor(n, dir.Identity().Boot+1)
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())

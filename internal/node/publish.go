@@ -63,8 +63,8 @@ func (n *Node) broadcast(m wire.Message) (others int) {
 	return others
 }
 
-// receivePublished handles messages for clients, about publications and tracked keys; false: the message is another
-// one.
+// receivePublished handles messages for clients, about publications, tracked keys and activity; false: the message
+// is another one.
 func (n *Node) receivePublished(from katakv.NodeID, message wire.Message) bool {
 	switch m := message.(type) {
 	case *wire.Publication:
@@ -83,6 +83,8 @@ func (n *Node) receivePublished(from katakv.NodeID, message wire.Message) bool {
 		case answers <- m:
 		default: // the query has ended
 		}
+	case *wire.Activity:
+		n.activity.Receive(from, m)
 	case *wire.WrittenRequest:
 		n.reportTo(from, m.Now)
 	case *wire.WrittenReports:

@@ -38,6 +38,23 @@ func (s *scripts) source(hash []byte) []byte {
 	return s.mu.sources[string(hash)]
 }
 
+// name returns the hash of a script, or the name of the function that the source calls.
+func (s *scripts) name(source []byte) string {
+	if function, _, ok := script.SplitCall(source[:min(len(source), maxCallHeadBytes)]); ok {
+		return function
+	}
+	s.mu.RLock()
+	hash, known := s.mu.hashes[string(source)]
+	s.mu.RUnlock()
+	if !known {
+		return script.Hash(source)
+	}
+	return hash
+}
+
+// maxCallHeadBytes is enough of a function call to have its name, without copying the library.
+const maxCallHeadBytes = 512
+
 // remember adds a script that a client has sent, so that EVALSHA finds it. It forgets all others when they take too
 // much memory.
 func (s *scripts) remember(source []byte) {

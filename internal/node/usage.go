@@ -106,7 +106,7 @@ func (s *survey) completed(completions []replica.Completion) {
 		reads, writes := uint64(0), uint64(0)
 		for j := range c.Request.Operations {
 			switch op := &c.Request.Operations[j]; {
-			case op.NamesShard(): // the node's own requests, not a client's
+			case op.NamesShard(), op.TakesCensus(): // the node's own requests, not a client's
 			case op.Writes():
 				writes++
 			default:

@@ -21,6 +21,7 @@ func TestSampleData(t *testing.T) {
 	t.Parallel()
 	c := startSample(t, "testdata/data-e2608343.tar.zst", "127.0.7.2", "14886")
 	checkSample(t, c.Nodes[2].Plain)
+	harness.CheckKeyCounts(t, c.Nodes[2].Plain)
 	conn := harness.Dial(t, c.Nodes[1].Plain)
 	wantReply(t, conn, []string{"notify-keyspace-events", "xE"}, "CONFIG", "GET", "notify-keyspace-events")
 	harness.Do(t, conn, "SELECT", 9)
@@ -42,6 +43,7 @@ func TestSampleBackupAndArchive(t *testing.T) {
 			n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
 			wantSuccess(t, append([]string{"restore", dir, "--addr", n.HTTP}, scratch...)...)
 			checkSample(t, n.Plain)
+			harness.CheckKeyCounts(t, n.Plain)
 		})
 	}
 }

@@ -61,7 +61,8 @@ func methodOf(r *http.Request) string {
 // routeOf returns the route of a request, as OpenAPI writes it.
 func routeOf(mux *http.ServeMux, r *http.Request) string {
 	if httpapi.Owns(r) {
-		if path := r.URL.EscapedPath(); path == httpapi.Path || path == httpapi.ChangesPath {
+		if path := r.URL.EscapedPath(); path == httpapi.Path || path == httpapi.ChangesPath ||
+			path == httpapi.ActivityPath {
 			return path
 		}
 		return httpapi.Path + "/{key}"

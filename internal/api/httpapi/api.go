@@ -13,16 +13,19 @@ import (
 // Path is the path of listings and transactions. Keys are below it.
 const Path = "/v1/kv"
 
-// Owns reports whether a request is for the API: for ChangesPath, Path, or anything below Path. It uses the path as it
-// was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
+// Owns reports whether a request is for the API: for ActivityPath, ChangesPath, Path, or anything below Path. It uses
+// the path as it was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
 func Owns(r *http.Request) bool {
 	path := r.URL.EscapedPath()
-	return path == Path || strings.HasPrefix(path, Path+"/") || path == ChangesPath
+	return path == Path || strings.HasPrefix(path, Path+"/") || path == ChangesPath || path == ActivityPath
 }
 
 // Routes returns the API's methods and paths, as OpenAPI writes them.
 func Routes() []string {
-	routes := []string{http.MethodGet + " " + Path, http.MethodPost + " " + Path, http.MethodGet + " " + ChangesPath}
+	routes := []string{
+		http.MethodGet + " " + Path, http.MethodPost + " " + Path, http.MethodGet + " " + ChangesPath,
+		http.MethodGet + " " + ActivityPath,
+	}
 	for _, m := range keyMethods {
 		routes = append(routes, m.name+" "+Path+"/{key}")
 	}
@@ -136,13 +139,16 @@ func (a *API) readDeadline(more bool) time.Time {
 
 // route answers a request, or returns the problem to answer with.
 func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
-	if r.URL.EscapedPath() == ChangesPath {
+	if path := r.URL.EscapedPath(); path == ChangesPath || path == ActivityPath {
 		if r.Method != http.MethodGet {
 			return wrongMethod(w, "GET")
 		}
 		x, problem := a.newExchange(w, r)
 		if problem != nil {
 			return problem
+		}
+		if path == ActivityPath {
+			return x.summarize()
 		}
 		return x.follow()
 	}

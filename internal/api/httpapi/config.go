@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -59,6 +60,8 @@ type Config struct {
 	MemoryWait     time.Duration
 	Stall          time.Duration
 	StopGrace      time.Duration
+	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
+	Activity *activity.Hub
 	// FollowAge returns how old the state of another cluster is that this one follows, negative while it is copied;
 	// nil: there is none.
 	FollowAge func() (age time.Duration, follows bool)
@@ -71,5 +74,8 @@ func (c Config) withDefaults() Config {
 	c.StopGrace = cmp.Or(c.StopGrace, DefaultStopGrace)
 	invariant.Check(c.Backend != nil && c.MaxMemoryBytes >= katakv.MaxValueBytes,
 		"httpapi: config is incomplete: %d bytes", c.MaxMemoryBytes)
+	if c.Activity == nil {
+		c.Activity = activity.New(activity.Config{Shards: c.Backend})
+	}
 	return c
 }

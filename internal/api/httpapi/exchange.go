@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
@@ -103,9 +104,11 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 			Mode: router.Forward, Calls: calls, Read: x.consistency, Session: &x.session, Journey: x.journey,
 		}
 		run := func(b router.Batch) { x.api.config.Backend.Run(x.r.Context(), b) }
+		started := clock.Wall()
 		if !batch.RunApart(run) {
 			run(batch)
 		}
+		x.recordActivity(op, &calls[0].Reply, started)
 	}
 	return &calls[0]
 }

@@ -29,7 +29,11 @@ func (r *request) runBlocking() {
 		return
 	}
 	r.w.Reset()
-	r.worker = true
+	r.worker, r.recorded = true, true
+	r.recordAlone(&op, r.args, 0, 0) // now, since the wait may never end
+	if op.Wait != nil {
+		defer r.lap() // as in Redis, waiting does not make a command slow
+	}
 	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
 	if !r.awaitRoom(calls) {
 		writeAnswer(r.w, r.topology, &calls[0], options)

@@ -25,6 +25,11 @@ type workspace struct {
 	callOptions []*withOptions
 	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
 	multis [][]queuedCommand
+	picked picked
+	// firstArgs are those of the first call as the client sent them, for the slow log.
+	firstArgs [][]byte
+	// asksFrequency is set if one of the calls is OBJECT FREQ, which may wait for other nodes.
+	asksFrequency bool
 	// errors are the replies to commands that were refused before they became a call.
 	errors []earlyError
 	bytes  int
@@ -68,8 +73,9 @@ func (w *workspace) clear() {
 	clear(w.callOptions)
 	clear(w.errors)
 	w.calls, w.callOptions, w.errors, w.bytes = w.calls[:0], w.callOptions[:0], w.errors[:0], 0
-	w.control, w.controlArgs, w.multis = nil, nil, nil
-	w.topology, w.endReason, w.executed = nil, nil, false
+	w.control, w.controlArgs, w.multis, w.firstArgs = nil, nil, nil, nil
+	w.topology, w.endReason, w.executed, w.asksFrequency = nil, nil, false, false
+	w.picked.clear()
 }
 
 // reset forgets the replies in the writer.
@@ -122,6 +128,8 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			c.rejectCommand(w, args, katakv.Errorf(katakv.CodeInvalid, "Can't execute '%s': "+
 				"only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 				"are allowed in this context", spec.FullName()))
+		case c.monitor != nil && usesKeyspace(spec):
+			c.rejectCommand(w, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(w, topology):
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
 			w.control, w.controlArgs = spec, args
@@ -141,11 +149,17 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	}
 	if err != nil {
 		c.rejectCommand(w, args, err)
+		c.pickQueued(&w.picked, noCall, queuedCommand{spec, args})
 		return true
 	}
 	if op.Wait != nil || op.Spec.StreamsAt > 0 && !op.OneSlot() || c.copiesElsewhere(&op, topology) {
 		return false
 	}
+	if len(w.calls) == 0 {
+		w.firstArgs = op.Args
+	}
+	c.pickCall(w, spec, &op, args)
+	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
 	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.tracksReads()})
 	w.callOptions = append(w.callOptions, options)
@@ -212,9 +226,14 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 			return false
 		}
 		c.run(w.calls, w.callOptions, topology)
-		c.countBatch(w.calls)
+		if w.asksFrequency {
+			c.estimateFrequencies(w.calls)
+		}
+		c.countBatch(w)
 		// Replies may redirect to nodes that only a newer topology knows.
 		topology = c.server.config.Backend.Topology()
+	} else if !w.executed {
+		c.recordPicked(&w.picked, nil, c.lapStart, 0)
 	}
 	c.holdReplies(w.calls, w.callOptions, topology)
 	early := w.errors
@@ -341,6 +360,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 		n++
 	}
 	c.run(calls[:n], callOptions[:n], topology)
+	c.estimateFrequencies(calls[:n])
 	c.holdReplies(calls, callOptions, topology)
 	return true
 }

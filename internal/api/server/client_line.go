@@ -112,6 +112,7 @@ func (c *conn) flags(s *connInfo) (flags string) {
 		set    bool
 		letter string
 	}{
+		{s.monitoring, "O"},
 		{s.subscribes(), "P"},
 		{c.held.queued.Load() > 0, "x"},
 		{c.blocked.Load(), "b"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/machine"
@@ -116,6 +117,8 @@ type Config struct {
 	Announce func() string
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
+	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
+	Activity *activity.Hub
 
 	// The following have defaults, used when they are zero.
 	MaxConnections int
@@ -166,6 +169,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Now == nil {
 		c.Now = clock.Wall
+	}
+	if c.Activity == nil {
+		c.Activity = activity.New(activity.Config{Shards: c.Backend})
 	}
 	return c
 }

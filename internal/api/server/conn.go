@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -69,7 +70,12 @@ type conn struct {
 	fastPathHit bool
 	// pendingBatch is a batch that the fast path has read but could not answer completely; nil: none.
 	pendingBatch *workspace
-	activity
+	progress
+	// dice chooses the commands that are sampled. address caches the client's, for those.
+	dice    activity.Dice
+	address string
+	// monitor is set by MONITOR.
+	monitor *monitor
 
 	// lastActive is when bytes last came, in Unix nanoseconds.
 	lastActive atomic.Int64
@@ -91,6 +97,7 @@ type connInfo struct {
 	protocol                  int
 	database                  uint8
 	readOnly                  bool // As conn.readOnly.
+	monitoring                bool
 	subscriber                *subscriber
 	tracking                  *tracker
 }
@@ -115,6 +122,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.remote = s.config.Protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.parser = resp.NewParser(c.parserLimits())
+	c.dice = activity.Dice(c.opened.UnixNano())
 	c.backlog.budget = s.backlogs
 	c.mu.info.protocol, c.mu.info.user = resp.Protocol2, katakv.DefaultUser
 	c.lastActive.Store(c.opened.UnixNano())
@@ -133,6 +141,7 @@ func (c *conn) serve() {
 			break
 		}
 	}
+	c.stopMonitor()
 	c.stopTracking()
 	if c.subscriber != nil {
 		c.subscriber.finish()
@@ -335,6 +344,7 @@ func (c *conn) linger() {
 func (c *conn) close() {
 	_ = c.net.Close()
 	c.endTransaction()
+	c.stopMonitor()
 	c.stopTracking()
 	if c.subscriber != nil {
 		c.subscriber.finish()

@@ -90,6 +90,7 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 		writeError(r.w, topology, err)
 		return
 	}
+	r.recordTransaction(commands, &call)
 	if traced != nil {
 		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology) })
 		return
@@ -187,7 +188,7 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 			continue
 		}
 		next := *r
-		next.spec, next.args = q.spec, q.args
+		next.spec, next.args, next.executesQueued = q.spec, q.args, true
 		handlers[q.spec](&next)
 	}
 }

@@ -57,7 +57,7 @@ func (c *conn) answerFast(w *workspace, topology *router.Topology) (answered boo
 // tryReadBatch answers a batch that consists of reads only. It returns false if calls or replies are left in w.
 func (c *conn) tryReadBatch(w *workspace) bool {
 	if !errors.Is(w.endReason, resp.ErrIncomplete) || c.parser.Pending() || len(w.calls) == 0 || len(w.errors) > 0 ||
-		anyWrites(w.calls) || c.server.pauses.current.Load() != nil {
+		anyWrites(w.calls) || w.asksFrequency || c.server.pauses.current.Load() != nil {
 		return false
 	}
 	for i := range w.calls {
@@ -69,7 +69,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	if len(batch.Calls) < len(w.calls) || !c.server.config.Backend.TryRead(batch) {
 		return false
 	}
-	c.countBatch(w.calls)
+	c.countBatch(w)
 	w.executed = true
 	if replyMemory(w.calls) > flushBytes || !c.writeSmall(w) {
 		return false

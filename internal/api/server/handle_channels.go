@@ -39,12 +39,8 @@ func (r *request) subscribe() {
 	if !r.checkLevel() {
 		return
 	}
-	if r.subscriber == nil {
-		r.subscriber = newSubscriber(r.conn)
-		r.withInfo(func(s *connInfo) { s.subscriber = r.subscriber })
-	}
 	defer r.sendDespiteReplyOff(r.w.Len())
-	s, kind := r.subscriber, kindOf(r.spec.Name)
+	s, kind := r.ensureSubscriber(), kindOf(r.spec.Name)
 	s.hold()
 	for _, name := range r.args[1:] {
 		if len(name) > katakv.MaxKeyBytes {

@@ -60,6 +60,7 @@ func (r *request) reset() {
 	r.noTouch, r.anySlots = false, false
 	r.setDatabase(0)
 	r.endSubscriptions()
+	r.stopMonitor()
 	r.stopTracking()
 	r.endTransaction()
 	r.reads = readState{}

@@ -19,6 +19,10 @@ type request struct {
 	w        *resp.Writer
 	topology *router.Topology
 	flushed  int // bytes that the handler has sent and removed from w
+	// recorded is set by a handler that has passed the command to the activity hub itself.
+	recorded bool
+	// executesQueued is set if EXEC runs the handler.
+	executesQueued bool
 }
 
 // handlerNames has a handler for each command that the server answers itself, by full name.
@@ -162,7 +166,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		c.endCachingChoice()
 	}
 	c.showTransaction()
-	c.countControl(w.control, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):], r.flushed)
+	c.countControl(&r, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 
 func (r *request) ok() { r.w.SimpleString("OK") }

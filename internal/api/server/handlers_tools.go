@@ -34,6 +34,13 @@ var toolHandlers = map[string]func(*request){
 	"commandlog|reset": onNamedLog((*request).logReset),
 	"commandlog|help":  (*request).help,
 
+	"monitor":       (*request).startMonitor,
+	"hotkeys|start": (*request).hotKeysStart,
+	"hotkeys|stop":  (*request).hotKeysStop,
+	"hotkeys|get":   (*request).hotKeysGet,
+	"hotkeys|reset": (*request).hotKeysReset,
+	"hotkeys|help":  (*request).help,
+
 	"slowlog|get":   onSlowLog((*request).logGet),
 	"slowlog|len":   onSlowLog((*request).logLen),
 	"slowlog|reset": onSlowLog((*request).logReset),

@@ -15,8 +15,8 @@ type replyMode struct {
 	skip bool // leave out the next reply
 }
 
-// activity is what statistics and CLIENT commands need of a connection. Other goroutines may read the atomic fields.
-type activity struct {
+// progress is what statistics and CLIENT commands need of a connection. Other goroutines may read the atomic fields.
+type progress struct {
 	lastCommand  atomic.Pointer[command.Spec]
 	blocked      atomic.Bool
 	blockingCall atomic.Pointer[blockingCall] // nil: none waits

@@ -16,7 +16,7 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 // addMulti adds the transaction whose MULTI was just parsed to the batch. If it returns false, it has consumed nothing.
 func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.tracking != nil ||
-		c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+		c.monitor != nil || c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
 	bookmark := c.parser.Bookmark()
@@ -30,6 +30,12 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		return false
 	}
 	call.Operation.Untraced = c.leavesNoTraces(topology)
+	if len(w.calls) == 0 {
+		w.firstArgs = execArgs
+	}
+	c.pickQueued(&w.picked, len(w.calls), queuedCommand{multiSpec, multiArgs})
+	c.pickQueued(&w.picked, len(w.calls), queued...)
+	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.bytes += call.Operation.Bytes()
 	w.calls, w.callOptions, w.multis = append(w.calls, call), append(w.callOptions, nil), append(w.multis, queued)
 	return true
@@ -86,7 +92,7 @@ func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.T
 	r.writeExecuted(queued, reply, topology)
 }
 
-var execArgs = [][]byte{[]byte("EXEC")}
+var multiArgs, execArgs = [][]byte{[]byte("MULTI")}, [][]byte{[]byte("EXEC")}
 
 // clientArgs returns the arguments by which logs show a call.
 func clientArgs(call *router.Call) [][]byte {

@@ -29,13 +29,47 @@ func secretsIn(args [][]byte) (from, to int) {
 		return 0, 0
 	}
 	switch {
-	case spec.Name == "migrate":
-		m, _ := command.ParseMigration(args)
+	case spec.Name == "kata" && len(args) > 1:
+		return secretsAfterPrefix(spec, args)
+	case spec.Name == "migrate" && spec.CheckArity(args) == nil:
+		m, err := command.ParseMigration(args)
+		if err != nil { // any option may be a password
+			return -spec.Arity, len(args)
+		}
 		return m.SecretsFrom, m.SecretsTo
-	case spec.Name == "auth", spec.Name == "hello":
+	case spec.Name == "auth", spec.Name == "migrate":
 		return 1, len(args)
+	case spec.Name == "hello":
+		return secretsInHello(args)
 	case len(args) > 2 && (spec.Name == "acl" || spec.Name == "config" && equalFold(args[1], "set")):
 		return 2, len(args)
 	}
 	return 0, 0
+}
+
+// secretsAfterPrefix is secretsIn for the command after a prefix such as KATA JOURNEY.
+func secretsAfterPrefix(kata *command.Spec, args [][]byte) (from, to int) {
+	at := 0
+	for at+1 < len(args) && equalFold(args[at], kata.Name) {
+		prefix, found := kata.Subcommand(args[at+1])
+		if !found || prefix.CommandAt == 0 || at+prefix.CommandAt >= len(args) {
+			return 0, 0
+		}
+		at += prefix.CommandAt
+	}
+	from, to = secretsIn(args[at:])
+	return at + from, at + to
+}
+
+// secretsInHello returns the credentials of HELLO version AUTH user password SETNAME name. If the options are in another
+// order or malformed, it returns all of them.
+func secretsInHello(args [][]byte) (from, to int) {
+	from, to = 2, len(args)
+	if (to == 4 || to == 7) && equalFold(args[to-2], "setname") && !equalFold(args[to-3], "auth") {
+		to -= 2
+	}
+	if from < to && equalFold(args[from], "auth") {
+		from++
+	}
+	return from, to
 }

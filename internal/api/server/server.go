@@ -13,6 +13,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -56,7 +57,7 @@ type Server struct {
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
-	keys    keyCount
+	keys    *activity.Keyspace
 	// randomKeys counts RANDOMKEY commands. The count seeds the random choice, so that commands in the same moment
 	// differ.
 	randomKeys atomic.Uint64
@@ -74,6 +75,7 @@ func New(config Config) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = make(map[uint64]*conn)
 	s.started = config.Now()
+	s.keys = config.Activity.NewKeyspace(s.countedParts)
 	s.runID = newRunID()
 	s.stats.Store(newStatistics())
 	s.tuning.setDefaults()

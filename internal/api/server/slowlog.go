@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -54,28 +55,17 @@ type commandLog struct {
 
 // noteSlow adds a command to the slow log if its batch took too long. others is the number of further commands in the
 // batch.
-func (s *Server) noteSlow(c *conn, args [][]byte, others int, took time.Duration) {
-	s.spikes.add(s, took)
-	c.logCommand(slowLog, took.Microseconds(), args, others)
+func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
+	c.server.spikes.add(c.server, took)
+	if logged := c.logCommand(slowLog, took.Microseconds(), args, others); logged != nil {
+		c.server.config.Activity.RecordSlow(c.lapStart, c.asClient(), op, logged, took)
+	}
 }
 
 // noteSizes logs a command if it or its reply is large.
 func (c *conn) noteSizes(args [][]byte, replyBytes int) {
-	size := headerBytes(len(args))
-	for _, arg := range args {
-		size += headerBytes(len(arg)) + len(arg) + len("\r\n")
-	}
-	c.logCommand(largeRequestLog, int64(size), args, 0)
+	c.logCommand(largeRequestLog, int64(activity.RequestBytes(args)), args, 0)
 	c.logCommand(largeReplyLog, int64(replyBytes), args, 0)
-}
-
-// headerBytes returns the length of the RESP line that announces n elements or bytes.
-func headerBytes(n int) int {
-	size := len("$0\r\n")
-	for ; n >= 10; n /= 10 {
-		size++
-	}
-	return size
 }
 
 // writeCall writes the reply to the i-th call of the batch.
@@ -89,11 +79,11 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	c.noteSizes(clientArgs(&w.calls[i]), w.writer.Len()-before)
 }
 
-// logCommand adds a command to a log if the amount reaches the log's threshold.
-func (c *conn) logCommand(kind int, amount int64, args [][]byte, others int) {
+// logCommand adds a command to a log if the amount reaches the log's threshold, and then returns the logged arguments.
+func (c *conn) logCommand(kind int, amount int64, args [][]byte, others int) []string {
 	limits, log := &c.server.tuning.logs[kind], &c.server.logs[kind]
 	if threshold := limits.threshold.Load(); amount < threshold || threshold < 0 || limits.entries.Load() == 0 {
-		return
+		return nil
 	}
 	r := loggedRequest{
 		at: c.server.config.Now(), amount: amount, args: truncateArgs(redactArgs(args), others),
@@ -106,6 +96,7 @@ func (c *conn) logCommand(kind int, amount int64, args [][]byte, others int) {
 	log.requests = append(log.requests, r)
 	log.Unlock()
 	log.trim(limits.entries.Load())
+	return r.args
 }
 
 // trim removes the oldest requests.

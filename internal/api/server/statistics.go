@@ -118,7 +118,8 @@ func (c *conn) lap() (now time.Time, took time.Duration) {
 }
 
 // countBatch records a batch that the shards have answered.
-func (c *conn) countBatch(calls []router.Call) {
+func (c *conn) countBatch(w *workspace) {
+	calls := w.calls
 	c.reads.noteServed(&calls[len(calls)-1])
 	now, took := c.lap()
 	stats, tracked := c.server.stats.Load(), c.server.tuning.trackLatency.Load()
@@ -156,7 +157,8 @@ func (c *conn) countBatch(calls []router.Call) {
 		stats.misses.Add(int64(misses))
 	}
 	c.lastCommand.Store(clientSpec(&calls[len(calls)-1]))
-	c.server.noteSlow(c, clientArgs(&calls[0]), len(calls)-1, took)
+	c.noteSlow(&calls[0].Operation, w.firstArgs, len(calls)-1, took)
+	c.recordPicked(&w.picked, calls, now, took)
 }
 
 var transactionSpec = kataSpec("transaction")
@@ -195,8 +197,9 @@ func countHits(reply *command.Reply) (hits, misses int) {
 	return hits, misses
 }
 
-// countControl records a command that the server answered itself. flushed bytes of the reply were sent before.
-func (c *conn) countControl(spec *command.Spec, args [][]byte, reply []byte, flushed int) {
+// countControl records a command that the server answered itself. reply is without the bytes that were flushed.
+func (c *conn) countControl(r *request, args [][]byte, reply []byte) {
+	op := c.withoutPrefixes(r.spec, args)
 	now, took := c.lap()
 	stats, failed := c.server.stats.Load(), 0
 	stats.rate.add(now, 1)
@@ -205,9 +208,12 @@ func (c *conn) countControl(spec *command.Spec, args [][]byte, reply []byte, flu
 		word, _, _ := bytes.Cut(bytes.TrimSpace(reply[1:]), []byte{' '})
 		stats.countError(string(word))
 	}
-	stats.commands[spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
-	c.server.noteSlow(c, args, 0, took)
-	c.noteSizes(args, flushed+len(reply))
+	stats.commands[r.spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
+	c.noteSlow(&op, args, 0, took)
+	c.noteSizes(args, r.flushed+len(reply))
+	if queued := c.transaction.open && waitsForExec(r.spec); !queued && !r.recorded {
+		c.recordAlone(&op, args, r.flushed+len(reply), took)
+	}
 }
 
 const (

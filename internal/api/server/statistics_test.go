@@ -58,9 +58,10 @@ func BenchmarkExecuted(b *testing.B) {
 	s.tuning.logs[slowLog].threshold.Store(-1)
 	c := &conn{server: s}
 	calls := []router.Call{{Operation: command.New("get", []byte("k")), Reply: command.BulkReply([]byte("v"))}}
+	w := &workspace{calls: calls}
 	b.ReportAllocs()
 	for b.Loop() {
-		c.countBatch(calls)
+		c.countBatch(w)
 	}
 }
 

@@ -53,13 +53,19 @@ type subscriber struct {
 	epoch katakv.Epoch
 }
 
-func newSubscriber(c *conn) *subscriber {
+// ensureSubscriber returns the connection's subscriber, and starts it if there is none.
+func (c *conn) ensureSubscriber() *subscriber {
+	if c.subscriber != nil {
+		return c.subscriber
+	}
 	s := &subscriber{conn: c, protocol: c.protocol, user: c.identity.user}
 	s.changed = sync.NewCond(&s.mu)
 	for kind := range s.names {
 		s.names[kind] = make(map[string]struct{})
 	}
 	c.server.group.Go(s.send)
+	c.subscriber = s
+	c.withInfo(func(info *connInfo) { info.subscriber = s })
 	return s
 }
 
@@ -108,13 +114,7 @@ func (s *subscriber) pushLocked(data []byte) bool {
 // mayReceiveLocked checks whether the user may still subscribe to the message's channel or pattern, since permissions
 // may have changed. If not, it closes the connection.
 func (s *subscriber) mayReceiveLocked(message *channels.Message) bool {
-	m := s.conn.server.config.Backend.Topology().Map
-	if m != nil && m.Epoch != s.epoch {
-		s.epoch = m.Epoch
-		if s.user != nil {
-			s.user = s.conn.server.auth.Users(m).Current(s.user)
-		}
-	}
+	s.refreshUserLocked()
 	name := message.Channel
 	if message.Kind == channels.Pattern {
 		name = message.Pattern
@@ -125,6 +125,18 @@ func (s *subscriber) mayReceiveLocked(message *channels.Message) bool {
 		return false
 	}
 	return true
+}
+
+// refreshUserLocked reads the user's current permissions. It returns false if the node has no cluster yet.
+func (s *subscriber) refreshUserLocked() bool {
+	m := s.conn.server.config.Backend.Topology().Map
+	if m != nil && m.Epoch != s.epoch {
+		s.epoch = m.Epoch
+		if s.user != nil {
+			s.user = s.conn.server.auth.Users(m).Current(s.user)
+		}
+	}
+	return m != nil
 }
 
 // update records a new user or protocol of the connection.
@@ -145,7 +157,7 @@ func (s *subscriber) accountLocked(bytes int) {
 func (s *subscriber) reply(replies []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.queued > maxQueuedReplyBytes && !s.closed {
+	for s.queued > maxQueuedReplyBytes && len(s.queue) > 0 && !s.closed { // held messages wait for this reply
 		s.changed.Wait()
 	}
 	if s.closed {
@@ -205,7 +217,9 @@ func (s *subscriber) send() {
 		s.conn.server.stats.Load().sent.Add(int64(len(piece)))
 		s.mu.Lock()
 		s.writing = false
-		s.accountLocked(-len(piece))
+		if !s.closed { // closing has released all bytes
+			s.accountLocked(-len(piece))
+		}
 		s.changed.Broadcast()
 		if err != nil {
 			s.closeLocked()

@@ -128,11 +128,7 @@ func keepsCachingChoice(spec *command.Spec) bool {
 // startTracking replaces the state of CLIENT TRACKING.
 func (c *conn) startTracking(t *tracker) {
 	table := c.server.config.Backend.Tracking()
-	if c.subscriber == nil {
-		c.subscriber = newSubscriber(c)
-		c.withInfo(func(s *connInfo) { s.subscriber = c.subscriber })
-	}
-	t.server, t.own = c.server, c.subscriber
+	t.server, t.own = c.server, c.ensureSubscriber()
 	if t.broadcast && len(t.prefixes) == 0 {
 		t.prefixes = []string{""}
 	}

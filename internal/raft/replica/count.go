@@ -46,6 +46,7 @@ func (r *Replica) count(q read, done Completion) *Count {
 	if !c.reads && r.evaluable {
 		c.state = r.state.FrozenAt(r.clocks.keys.stamp(r.now()))
 	}
+	r.state.ShareCensus(c.state, q.Operations)
 	return c
 }
 

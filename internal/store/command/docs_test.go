@@ -12,6 +12,12 @@ import (
 // TestDocumentation holds docs/commands.md to the table.
 func TestDocumentation(t *testing.T) {
 	manual.Part(t, "../../../docs/commands.md", "commands", documentation())
+	page := documentation()
+	for _, s := range command.All() {
+		if !strings.Contains(page, "`"+title(s)) {
+			t.Errorf("%s has no row: add its group", title(s))
+		}
+	}
 }
 
 // documentation is one table of commands for each group, in Markdown.
@@ -21,24 +27,25 @@ func documentation() string {
 		group command.Group
 		title string
 	}{
-		{command.GroupString, "Values"},
-		{command.GroupBitmap, "Bits"},
+		{command.GroupString, "Strings"},
+		{command.GroupBitmap, "Bitmaps"},
 		{command.GroupHyperLogLog, "HyperLogLogs"},
 		{command.GroupHash, "Hashes"},
 		{command.GroupSet, "Sets"},
 		{command.GroupList, "Lists"},
 		{command.GroupSortedSet, "Sorted sets"},
-		{command.GroupGeo, "Positions"},
+		{command.GroupGeo, "Geospatial"},
 		{command.GroupStream, "Streams"},
 		{command.GroupKeyspace, "Keys"},
+		{command.GroupTransactions, "Transactions"},
 		{command.GroupScripting, "Scripts"},
-		{command.GroupPubSub, "Publish and subscribe"},
+		{command.GroupPubSub, "Pub/sub"},
 		{command.GroupConnection, "Connections"},
-		{command.GroupServer, "The node"},
-		{command.GroupCluster, "The cluster"},
-		{command.GroupKata, "Of KataKV's own"},
+		{command.GroupServer, "Server"},
+		{command.GroupCluster, "Cluster"},
+		{command.GroupKata, "KataKV extensions"},
 	} {
-		fmt.Fprintf(&b, "\n## %s\n\n| Command | What it does | Cost |\n| --- | --- | --- |\n", g.title)
+		fmt.Fprintf(&b, "\n## %s\n\n| Command | Description | Complexity |\n| --- | --- | --- |\n", g.title)
 		for _, s := range command.All() {
 			if s.Group != g.group || s.Refusal != "" {
 				continue
@@ -53,8 +60,8 @@ func documentation() string {
 			}
 		}
 	}
-	b.WriteString("\n## Refused\n\nThese answer an error that says what to do instead; nothing changes.\n\n" +
-		"| Commands | The answer |\n| --- | --- |\n")
+	b.WriteString("\n## Refused\n\nThese commands return an error that names an alternative.\n\n" +
+		"| Commands | Error |\n| --- | --- |\n")
 	names, answers := map[string][]string{}, []string{}
 	for _, s := range command.All() {
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {

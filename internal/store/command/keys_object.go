@@ -98,8 +98,13 @@ var _ = register(&Spec{
 }, &Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "4.0.0",
 	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectFrequency,
-	Summary: "Returns Redis's logarithmic counter of how often a key is used, in a database with a limit",
+	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
+
+// LacksTraces reports whether the reply says that the shard does not record how keys are used.
+func (r *Reply) LacksTraces() bool {
+	return r.Kind == ReplyError && r.Err.Message == errNoTraces.Message
+}
 
 // tracesLevel is the feature level that introduced limits on databases.
 const tracesLevel = 9

@@ -54,7 +54,7 @@ var (
 
 var _ = register(&Spec{
 	Name: "dbsize", Arity: 1, Target: TargetDatabase, Flags: SpecReadOnly | SpecCountsKeys, Group: GroupServer,
-	Since: "1.0.0", Complexity: "O(N) for N keys: they are counted, not remembered", Exec: databaseSize,
+	Since: "1.0.0", Complexity: "O(N) for N keys written since the last count", Exec: databaseSize,
 	Summary: "Counts keys: of the slots this node leads on the cluster port, of all on the plain port",
 })
 

@@ -14,8 +14,8 @@ func keyspaceParts() []*Spec {
 			Name: "countkeys", Arity: 3, Flags: SpecReadOnly | SpecCountsKeys, Target: TargetSlot,
 			Options: checkNumbers(1, 2),
 			Exec: func(tx Tx, args [][]byte) Reply {
-				n, next := countKeys(tx, walkOf(args))
-				page := KeyPage{Next: uint64(next), Count: n}
+				c, next := tx.Census(walkOf(args))
+				page := KeyPage{Next: uint64(next), Count: c.Keys}
 				return page.Reply()
 			},
 		},

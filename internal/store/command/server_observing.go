@@ -47,10 +47,40 @@ func observingSpecs() []*Spec {
 			},
 		},
 		{
-			Name: "monitor", Arity: 1, Group: GroupServer,
-			Refusal: "after CONFIG SET slowlog-log-slower-than 0, SLOWLOG GET has the latest commands of this port; " +
-				"KATA JOURNEY follows one",
+			Name: "monitor", Arity: 1, Flags: observing, Group: GroupServer,
+			Since: "1.0.0", Complexity: "O(1) for each command shown",
+			Summary: "Streams the commands of all clients: of the cluster on the plain port, else of this node",
 		},
+		{
+			Name: "hotkeys", Arity: -2, Group: GroupServer,
+			Syntax: "subcommand [argument ...]", Since: "8.6.0", Complexity: "depends on the subcommand",
+			Summary: "Holds commands that track hot keys", Subcommands: hotKeysSpecs(),
+		},
+	}
+}
+
+// hotKeysSpecs are the subcommands of HOTKEYS.
+func hotKeysSpecs() []*Spec {
+	return []*Spec{
+		{
+			Name: "start", Arity: -2, Flags: SpecAdmin, Group: GroupServer, Since: "8.6.0", Complexity: "O(1)",
+			Syntax: "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] " +
+				"[SLOTS count slot [slot ...]]",
+			Summary: "Starts tracking hot keys: in the cluster on the plain port, else on this node",
+		},
+		{
+			Name: "get", Arity: 2, Flags: SpecAdmin, Group: GroupServer, Since: "8.6.0", Complexity: "O(N) for N nodes",
+			Summary: "Returns the keys with the most time and network traffic",
+		},
+		{
+			Name: "stop", Arity: 2, Flags: SpecAdmin, Group: GroupServer, Since: "8.6.0", Complexity: "O(1)",
+			Summary: "Stops tracking and keeps the results",
+		},
+		{
+			Name: "reset", Arity: 2, Flags: SpecAdmin, Group: GroupServer, Since: "8.6.0", Complexity: "O(1)",
+			Summary: "Discards the results",
+		},
+		helpSpec(GroupServer),
 	}
 }
 

@@ -104,7 +104,7 @@ var _ = register(&Spec{
 	Name: "mset", Syntax: "key value [key value ...]", Arity: -3, FirstKey: 1, LastKey: -1, Step: 2,
 	Flags: SpecWrite | SpecDenyOOM, Group: GroupString, Since: "1.0.1", Complexity: "O(N) for N keys", Join: JoinOK,
 	Exec: mset, Options: checkPairs,
-	Summary: "Sets the values of several keys, atomically within each shard",
+	Summary: "Sets the values of several keys atomically, also across shards",
 })
 
 func mset(tx Tx, args [][]byte) Reply {

@@ -158,7 +158,7 @@ func TestResolve(t *testing.T) {
 		{"cluster info x", "", "ERR wrong number of arguments for 'cluster|info' command"},
 		{"cluster nope", "", "ERR unknown subcommand 'nope'. Try CLUSTER HELP."},
 		{"cluster meet 1.2.3.4 1", "", "ERR CLUSTER MEET is not supported: the cluster manages itself; use `katakv cluster`"},
-		{"monitor", "", "ERR MONITOR is not supported: after CONFIG SET slowlog-log-slower-than 0, SLOWLOG GET has the latest commands of this port; KATA JOURNEY follows one"},
+		{"module unload x", "", "ERR MODULE UNLOAD is not supported: there are no modules"},
 		{"command", "command", ""},
 		{"command count", "command|count", ""},
 		{"config get", "", "ERR wrong number of arguments for 'config|get' command"},

@@ -25,7 +25,6 @@ var UnsupportedCommands = []Unsupported{
 		"KataKV does not support modules such as JSON, search, time series and probabilistic types",
 	},
 	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},
-	{"hotkeys", "KataKV measures load by shard, not by key; see /v1/load of the HTTP port"},
 	{"pfdebug pfselftest", "it tests the internals of Redis"},
 	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
 }

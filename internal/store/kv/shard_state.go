@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -34,6 +35,10 @@ type ShardState struct {
 
 	// traces are those that commands leave on their keys; nil: they leave none.
 	traces *Traces
+
+	// censuses caches key counts; nil: there were none. Only a frozen copy has censusViews, by database.
+	censuses    *censuses
+	censusViews map[uint8]*census.View
 
 	// TellsMisses is set if clients subscribe to events about keys that strong reads do not find.
 	TellsMisses bool

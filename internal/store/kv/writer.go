@@ -205,6 +205,7 @@ func (w *Writer) applyEntry(
 // applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
 func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	slots := m.meta.Slots
+	m.censuses = nil
 	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
 		return err
 	}
@@ -224,6 +225,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err := m.recent.note(index, kind, key, value); err != nil {
 			return err
 		}
+		m.censuses.note(kind, key)
 		switch kind {
 		case effectPut:
 			k, v := w.batch.SetDeferred(len(key), len(value))
@@ -252,7 +254,7 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 		return err
 	}
 	meta := &m.meta
-	m.recent.forgotten = index
+	m.recent.forgotten, m.censuses = index, nil
 	s := commandlog.Shard{
 		Slots: meta.Slots, Clock: meta.Clock,
 		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/katakv/katakv/internal/node/activity"
+)
+
+// topTable is one list of top. Its first row is the header, whose first cell is the title.
+type topTable struct {
+	list  string // its name in activity.Summary.Hidden
+	rows  [][]string
+	empty string // shown in place of no rows
+	note  string // shown below the rows
+}
+
+// topScreen returns the report with as many rows of each list as fit into a terminal.
+func topScreen(s *activity.Summary, width, height int) []string {
+	for rows := activity.MaxRows; ; rows-- {
+		if lines := topLines(s, rows, width); len(lines) <= height || rows == 1 {
+			return lines[:min(len(lines), max(height, 1))]
+		}
+	}
+}
+
+// topLines returns the report with at most the given rows in each list. A width of zero is unlimited.
+func topLines(s *activity.Summary, rows, width int) []string {
+	lines := []string{fmt.Sprintf("%s ops/s over the last %.0fs", rateText(s.OpsPerSecond), s.WindowSeconds)}
+	if len(s.MissingNodes) > 0 {
+		lines[0] += "; no data from " + strings.Trim(fmt.Sprint(s.MissingNodes), "[]")
+	}
+	for _, t := range []topTable{hotKeysTable(s), bigKeysTable(s), clientsTable(s), slowTable(s), scriptsTable(s)} {
+		switch lines = append(lines, ""); {
+		case slices.Contains(s.Hidden, t.list):
+			lines = append(lines, t.rows[0][0]+": not permitted for this user")
+		case len(t.rows) == 1:
+			lines = append(lines, t.rows[0][0]+": "+cmp.Or(t.empty, "none"))
+		default:
+			if lines = append(lines, aligned(t.rows[:min(len(t.rows), 1+rows)], width)...); t.note != "" {
+				lines = append(lines, t.note)
+			}
+		}
+	}
+	for i := range lines {
+		lines[i] = clipped(lines[i], width)
+	}
+	return lines
+}
+
+func hotKeysTable(s *activity.Summary) topTable {
+	rows := [][]string{{"HOT KEYS", "DB", "SHARD", "OPS/S", "SHARE", "WRITES", "CLIENT"}}
+	for _, k := range s.HotKeys {
+		rows = append(rows, append(locationCells(k.Location), rateText(k.OpsPerSecond), shareText(k.Share),
+			shareText(k.WritesPerSecond/k.OpsPerSecond), clientText(k.Client)))
+	}
+	return topTable{list: "hot_keys", rows: rows}
+}
+
+func bigKeysTable(s *activity.Summary) topTable {
+	t := topTable{list: "big_keys", rows: [][]string{{"BIG KEYS", "DB", "SHARD", "TYPE", "SIZE"}}}
+	for _, k := range s.BigKeys {
+		size := fmt.Sprintf("%d elements", k.Length)
+		if k.Type == "string" {
+			size = sizeText(k.Length)
+		}
+		t.rows = append(t.rows, append(locationCells(k.Location), k.Type, size))
+	}
+	if age := s.BigKeysAgeSeconds; age < 0 {
+		t.empty = "scanning"
+	} else if age > s.WindowSeconds {
+		t.rows[0][0] += " (" + secondsText(age) + " ago)"
+	}
+	return t
+}
+
+func clientsTable(s *activity.Summary) topTable {
+	rows := [][]string{{"CLIENTS", "USER", "NODE", "OPS/S", "SHARE", "KIB/S", "COMMAND"}}
+	for _, c := range s.Clients {
+		rows = append(rows, []string{
+			clientText(&c.Client), c.User, fmt.Sprint(uint64(c.Node)), rateText(c.OpsPerSecond), shareText(c.Share),
+			rateText(c.BytesPerSecond / 1024), c.Command,
+		})
+	}
+	return topTable{list: "clients", rows: rows}
+}
+
+func slowTable(s *activity.Summary) topTable {
+	// maxCommandWidth leaves room for the other columns. The JSON has all arguments.
+	const maxCommandWidth = 80
+	rows := [][]string{{"SLOW COMMANDS", "MS", "AT", "CLIENT"}}
+	for _, c := range s.SlowCommands {
+		rows = append(rows, []string{
+			clipped(strings.Join(c.Command, " "), maxCommandWidth), rateText(float64(c.Microseconds) / 1000),
+			c.Time.Local().Format(time.TimeOnly), clientText(c.Client),
+		})
+	}
+	return topTable{list: "slow_commands", rows: rows}
+}
+
+func scriptsTable(s *activity.Summary) topTable {
+	rows := [][]string{{"CROSS-SHARD SCRIPTS", "CALLS/S", "KEYS"}}
+	for _, script := range s.CrossShardScripts {
+		keys := strings.Join(script.Keys, " ")
+		if script.UndeclaredKeys {
+			keys = strings.TrimSpace(keys + " (and undeclared keys)")
+		}
+		rows = append(rows, []string{script.Script, rateText(script.CallsPerSecond), keys})
+	}
+	return topTable{
+		list: "cross_shard_scripts", rows: rows,
+		note: "A script is faster if its keys share a hash tag, as in {user1}:cart.",
+	}
+}
+
+func locationCells(l activity.Location) []string {
+	return []string{cmp.Or(l.Key, `""`), fmt.Sprint(l.DB), fmt.Sprint(uint64(l.Shard))}
+}
+
+func shareText(share float64) string { return rateText(100*share) + "%" }
+
+func clientText(c *activity.Client) string {
+	if c == nil {
+		return "-"
+	}
+	return strings.TrimSpace(c.Name + " " + c.Address)
+}
+
+// aligned formats rows as columns. It narrows the widest columns until the lines fit into width, unless that is zero.
+func aligned(rows [][]string, width int) (lines []string) {
+	const gap, narrowest = "  ", 4
+	widths := make([]int, len(rows[0]))
+	total := len(gap) * (len(widths) - 1)
+	for i := range widths {
+		for _, row := range rows {
+			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))
+		}
+		total += widths[i]
+	}
+	for ; width > 0 && total > width && slices.Max(widths) > narrowest; total-- {
+		widths[slices.Index(widths, slices.Max(widths))]--
+	}
+	for _, row := range rows {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = fmt.Sprintf("%-*s", widths[i], clipped(cell, widths[i]))
+		}
+		lines = append(lines, strings.TrimRight(strings.Join(cells, gap), " "))
+	}
+	return lines
+}
+
+// clipped shortens text to width characters, unless that is zero.
+func clipped(text string, width int) string {
+	if runes := []rune(text); width > 0 && len(runes) > width {
+		return string(runes[:width-1]) + "…"
+	}
+	return text
+}

@@ -1,0 +1,193 @@
+package server
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// The limits of HOTKEYS START, as in Redis. So are its errors.
+const (
+	defaultHotKeys, maxHotKeys = 10, 64
+	maxHotKeysSeconds          = 1_000_000
+)
+
+func (r *request) hotKeysStart() {
+	p := hotKeysParser{r: r, rest: r.args[2:], options: activity.SessionOptions{Count: defaultHotKeys, Sample: 1}}
+	for p.metrics(); p.err == nil && len(p.rest) > 0; {
+		p.option()
+	}
+	if !r.failed(p.err) {
+		r.okUnless(r.server.config.Activity.StartSession(r.server.ctx, r.server.scope(), p.options))
+	}
+}
+
+func (r *request) hotKeysStop() {
+	if r.server.config.Activity.StopSession(r.server.ctx, r.server.scope()) {
+		r.ok()
+	} else {
+		r.w.Null()
+	}
+}
+
+func (r *request) hotKeysReset() {
+	r.okUnless(r.server.config.Activity.ResetSession(r.server.ctx, r.server.scope()))
+}
+
+func (r *request) okUnless(err error) {
+	if err != nil {
+		r.fail(err.Error())
+	} else {
+		r.ok()
+	}
+}
+
+func (r *request) hotKeysGet() {
+	s := r.server.config.Activity.Session(r.server.ctx, r.server.scope(), r.identity.user)
+	if s == nil {
+		r.w.Null()
+		return
+	}
+	o, active := s.Options, int64(0)
+	if s.Active {
+		active = 1
+	}
+	selected, sampled := len(o.Slots) > 0, len(o.Slots) > 0 && o.Sample > 1
+	var fields []command.Reply
+	add := func(shown bool, name string, value command.Reply) {
+		if shown {
+			fields = append(fields, command.BulkReply([]byte(name)), value)
+		}
+	}
+	number := command.IntReply
+	add(true, "tracking-active", number(active))
+	add(true, "sample-ratio", number(o.Sample))
+	add(true, "selected-slots", r.selectedSlots(o.Slots))
+	add(sampled, "sampled-commands-selected-slots-us", number(s.Sampled.Time.Microseconds()))
+	add(selected, "all-commands-selected-slots-us", number(s.Selected.Time.Microseconds()))
+	add(true, "all-commands-all-slots-us", number(s.All.Time.Microseconds()))
+	add(sampled, "net-bytes-sampled-commands-selected-slots", number(s.Sampled.Bytes))
+	add(selected, "net-bytes-all-commands-selected-slots", number(s.Selected.Bytes))
+	add(true, "net-bytes-all-commands-all-slots", number(s.All.Bytes))
+	add(true, "collection-start-time-unix-ms", number(s.Started.UnixMilli()))
+	add(true, "collection-duration-ms", number(s.Elapsed.Milliseconds()))
+	add(o.CPU, "total-cpu-time-user-ms", number(s.UserCPU.Milliseconds()))
+	add(o.CPU, "total-cpu-time-sys-ms", number(s.SystemCPU.Milliseconds()))
+	add(o.Net, "total-net-bytes", number(s.KeyBytes))
+	add(o.CPU, "by-cpu-time-us", keyAmounts(s.ByTime, int64(time.Microsecond)))
+	add(o.Net, "by-net-bytes", keyAmounts(s.ByBytes, 1))
+	r.w.ArrayHeader(1)
+	writeReply(r.w, r.topology, &command.Reply{Kind: command.ReplyMap, Array: fields})
+}
+
+func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
+	reply := command.Reply{Kind: command.ReplyArray}
+	for _, k := range list {
+		reply.Array = append(reply.Array, command.BulkReply([]byte(k.Key)), command.IntReply(k.Amount/unit))
+	}
+	return reply
+}
+
+// selectedSlots returns slots as ranges, or without any, those that the port serves. A single slot stands alone.
+func (r *request) selectedSlots(slots []katakv.Slot) command.Reply {
+	if len(slots) == 0 {
+		for _, part := range activity.Parts(r.topology, 0, r.server.clustered()) {
+			for s := part.Slots.First; s <= part.Slots.Last; s++ {
+				slots = append(slots, s)
+			}
+		}
+	}
+	var ranges []command.Reply
+	for i, s := range slots {
+		if i == 0 || s != slots[i-1]+1 {
+			ranges = append(ranges, command.Reply{Kind: command.ReplyArray})
+		}
+		last := &ranges[len(ranges)-1]
+		last.Array = append(last.Array[:min(len(last.Array), 1)], command.IntReply(int64(s)))
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: ranges}
+}
+
+// hotKeysParser parses the arguments of HOTKEYS START. The first error counts.
+type hotKeysParser struct {
+	r       *request
+	rest    [][]byte
+	options activity.SessionOptions
+	err     *katakv.Error
+}
+
+func (p *hotKeysParser) require(condition bool, format string, args ...any) bool {
+	if !condition && p.err == nil {
+		p.err = katakv.Errorf(katakv.CodeInvalid, format, args...)
+	}
+	return p.err == nil
+}
+
+func (p *hotKeysParser) word() (word string) {
+	if len(p.rest) > 0 {
+		word, p.rest = strings.ToLower(string(p.rest[0])), p.rest[1:]
+	}
+	return word
+}
+
+// number takes a number from least to most. After an error it returns zero.
+func (p *hotKeysParser) number(least, most int64, problem string) int64 {
+	n, ok := command.ParseInt([]byte(p.word()))
+	if !p.require(ok && least <= n && n <= most, "%s", problem) {
+		return 0
+	}
+	return n
+}
+
+func (p *hotKeysParser) metrics() {
+	o := &p.options
+	p.require(len(p.rest) >= 2 && p.word() == "metrics", "METRICS parameter is required")
+	count := p.number(1, 2, "METRICS count must be > 0 and <= 2")
+	p.require(int(count) <= len(p.rest), "METRICS count does not match number of metric types provided")
+	for range count {
+		switch p.word() {
+		case "cpu":
+			o.CPU = p.require(!o.CPU, "METRICS CPU defined more than once!")
+		case "net":
+			o.Net = p.require(!o.Net, "METRICS NET defined more than once!")
+		}
+	}
+	p.require(o.CPU || o.Net, "METRICS no valid metrics passed. Supported: CPU|NET")
+}
+
+func (p *hotKeysParser) option() {
+	p.require(len(p.rest) >= 2, "syntax error")
+	switch o := &p.options; p.word() {
+	case "count":
+		o.Count = int(p.number(1, maxHotKeys, "COUNT must be between 1 and 64"))
+	case "duration":
+		o.Duration = time.Duration(p.number(1, maxHotKeysSeconds, "DURATION must be between 1 and 1000000")) * time.Second
+	case "sample":
+		o.Sample = p.number(1, math.MaxInt32, "SAMPLE ratio must be positive")
+	case "slots":
+		p.slots()
+	default:
+		p.require(false, "syntax error")
+	}
+}
+
+func (p *hotKeysParser) slots() {
+	o, topology := &p.options, p.r.topology
+	p.require(p.r.server.clustered(), "SLOTS parameter cannot be used in non-cluster mode")
+	p.require(o.Slots == nil, "SLOTS parameter already specified")
+	count := p.number(1, katakv.SlotCount, "SLOTS count must be between 1 and 16384")
+	p.require(int(count) <= len(p.rest), "not enough slot numbers provided")
+	for range count {
+		s := katakv.Slot(p.number(0, katakv.SlotCount-1, "Invalid or out of range slot"))
+		_, leader := topology.ShardAt(s)
+		p.require(leader == topology.Self, "slot %d not handled by this node", s)
+		o.Slots = append(o.Slots, s)
+	}
+	slices.Sort(o.Slots)
+	p.require(len(slices.Compact(o.Slots)) == int(count), "duplicate slot number")
+}

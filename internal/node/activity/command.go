@@ -1,0 +1,183 @@
+package activity
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/census"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Client identifies a connection.
+type Client struct {
+	Address string        `json:"address"`
+	Name    string        `json:"name"`
+	User    string        `json:"user"`
+	Node    katakv.NodeID `json:"node"`
+}
+
+// Command is a command that a client has sent.
+type Command struct {
+	// Args are the arguments as the client sent them, without passwords.
+	Args [][]byte
+	// Operation has the command's spec, database and keys.
+	Operation command.Operation
+	// Weight is how many commands this one stands for; zero if it is no sample.
+	Weight     int64
+	ReplyBytes int
+	// Duration is the command's share of the time that its batch took.
+	Duration time.Duration
+}
+
+func (c *Command) bytes() int64 { return int64(RequestBytes(c.Args) + c.ReplyBytes) }
+
+// RequestBytes returns the size of a command in RESP.
+func RequestBytes(args [][]byte) int {
+	size := lineBytes(int64(len(args)))
+	for _, arg := range args {
+		size += lineBytes(int64(len(arg))) + len(arg) + len("\r\n")
+	}
+	return size
+}
+
+// ReplyBytes returns the approximate size of a reply in RESP2.
+func ReplyBytes(r *command.Reply) int {
+	switch {
+	case r.Kind == command.ReplyInt:
+		return lineBytes(r.Int)
+	case r.Bulk != nil:
+		return lineBytes(int64(len(r.Bulk))) + len(r.Bulk) + len("\r\n")
+	case r.Array == nil:
+		return len("+OK\r\n")
+	}
+	size := lineBytes(int64(len(r.Array)))
+	for i := range r.Array {
+		size += ReplyBytes(&r.Array[i])
+	}
+	return size
+}
+
+// lineBytes returns the length of a RESP line with the number n.
+func lineBytes(n int64) int {
+	size := len("$0\r\n")
+	for ; n >= 10; n /= 10 {
+		size++
+	}
+	return size
+}
+
+// key identifies a key in a table. The slot tells most keys apart whose names are the same after shortening.
+type key struct {
+	DB   uint8
+	Slot katakv.Slot
+	Name string
+}
+
+func newKey(db uint8, name []byte) key {
+	return key{DB: db, Slot: slot.In(db, name), Name: census.ShortName(name)}
+}
+
+// ShortName returns as much of a name as a summary shows.
+func ShortName(name string) string {
+	if len(name) <= census.MaxNameBytes {
+		return name
+	}
+	return strings.Clone(name[:census.MaxNameBytes+1])
+}
+
+// maxCountedKeys bounds the work for a command with many keys.
+const maxCountedKeys = 4
+
+// sampledKeys yields up to limit evenly spaced keys of an operation, each with the number of keys that it stands for.
+func sampledKeys(op *command.Operation, limit int, dice *Dice) iter.Seq2[key, int64] {
+	return func(yield func(key, int64) bool) {
+		n := op.NumKeys()
+		step := max((n+limit-1)/limit, 1)
+		for i := int(dice.roll() % uint64(step)); i < n; i += step {
+			if name := op.Key(i); !command.IsStaging(name) && !yield(newKey(op.DB, name), int64(step)) {
+				return
+			}
+		}
+	}
+}
+
+// Viewer is the user to whom activity is shown.
+type Viewer interface {
+	MayRun(command string) bool
+	SeesAllKeys() bool
+	SeesKey(key []byte) bool
+	MaySubscribe(channel []byte, pattern bool) bool
+}
+
+// sees reports whether a viewer may see the key with a shortened name. Key patterns cannot be applied to a cut name.
+func sees(v Viewer, name string) bool {
+	return v.SeesAllKeys() || len(name) <= census.MaxNameBytes && v.SeesKey([]byte(name))
+}
+
+// maxSubjectKeys bounds the keys that are kept with a command to check permissions.
+const maxSubjectKeys = 64
+
+// Subject is what a viewer needs permission for to see a command's arguments.
+type Subject struct {
+	// Keys is empty if the command names no key or too many. Then the viewer must have access to all keys.
+	Keys []string
+	// Channel is set if the command publishes a message.
+	Channel *string
+}
+
+func subjectOf(op *command.Operation) (s Subject) {
+	if name := op.Spec.Name; name == "publish" || name == "spublish" {
+		channel := string(op.Args[1][:min(len(op.Args[1]), katakv.MaxKeyBytes)])
+		return Subject{Channel: &channel}
+	}
+	if op.Spec.HoldsCommands() || op.Transaction() != nil || op.NumKeys() > maxSubjectKeys {
+		return s
+	}
+	for i := range op.NumKeys() {
+		s.Keys = append(s.Keys, census.ShortName(op.Key(i)))
+	}
+	return s
+}
+
+// VisibleTo reports whether a viewer has the permissions.
+func (s *Subject) VisibleTo(v Viewer) bool {
+	if s.Channel != nil {
+		return v.MaySubscribe([]byte(*s.Channel), false)
+	}
+	for _, name := range s.Keys {
+		if !sees(v, name) {
+			return false
+		}
+	}
+	return len(s.Keys) > 0 || v.SeesAllKeys()
+}
+
+// printable escapes backslashes, invalid UTF-8, and characters that a terminal or browser would act on. It ends a name
+// that was cut with an ellipsis.
+func printable(name string) string {
+	var b strings.Builder
+	for rest := name[:min(len(name), census.MaxNameBytes)]; rest != ""; {
+		r, size := utf8.DecodeRuneInString(rest)
+		switch {
+		case r == '\\':
+			b.WriteString(`\\`)
+		case r != utf8.RuneError && unicode.IsPrint(r):
+			b.WriteRune(r)
+		default:
+			for _, c := range []byte(rest[:size]) {
+				fmt.Fprintf(&b, `\x%02x`, c)
+			}
+		}
+		rest = rest[size:]
+	}
+	if len(name) > census.MaxNameBytes {
+		b.WriteString("...")
+	}
+	return b.String()
+}

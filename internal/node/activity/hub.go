@@ -1,0 +1,75 @@
+package activity
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// Shards executes operations for a hub.
+type Shards interface {
+	Topology() *router.Topology
+	Run(ctx context.Context, batch router.Batch)
+}
+
+// Config configures a [Hub]. Only Shards is required.
+type Config struct {
+	Shards Shards
+	// Send sends a message without blocking, and reports whether it may arrive. Without it the hub has no peers.
+	Send func(to katakv.NodeID, m wire.Message) bool
+	// Go runs a function in the background with a context that ends when the node stops. It returns false if the node is
+	// stopping.
+	Go func(func(context.Context)) bool
+}
+
+// Hub records the activity of one node's clients, and collects that of the other nodes.
+type Hub struct {
+	cfg     Config
+	sampler sampler
+	// listeners counts the monitors and running HOTKEYS sessions, which need every command.
+	listeners atomic.Int32
+
+	recorder    recorder
+	sessions    sessions
+	monitors    monitors
+	queries     queries
+	frequencies frequencies
+	bigKeys     Keyspace
+}
+
+// New returns a hub that has recorded nothing.
+func New(cfg Config) *Hub {
+	if cfg.Go == nil {
+		cfg.Go = func(f func(context.Context)) bool {
+			go f(context.Background())
+			return true
+		}
+	}
+	h := &Hub{cfg: cfg}
+	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
+	h.bigKeys.hub, h.bigKeys.parts = h, allParts
+	return h
+}
+
+// Pick decides whether a command must be recorded, and returns its [Command.Weight]. It takes a few nanoseconds.
+func (h *Hub) Pick(now time.Time, dice *Dice) (weight int64, wanted bool) {
+	weight = h.sampler.pick(uint32(now.Unix()), dice)
+	return weight, weight > 0 || h.listeners.Load() > 0
+}
+
+// Record records executed commands of one client. It keeps none of their memory.
+func (h *Hub) Record(now time.Time, client Client, commands ...Command) {
+	for i := range commands {
+		if commands[i].Weight > 0 {
+			h.recorder.add(now, client, &commands[i])
+		}
+	}
+	if h.listeners.Load() > 0 {
+		h.sessions.add(now, commands)
+		h.monitors.publish(now, client, commands)
+	}
+}

@@ -1,0 +1,192 @@
+package activity
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// queryTimeout is how long a query waits for other nodes. Those that have not responded by then are left out.
+const queryTimeout = time.Second
+
+// Scope says whose clients a request covers.
+type Scope bool
+
+// The scopes.
+const (
+	Node    Scope = false
+	Cluster Scope = true
+)
+
+// queryKind is sent between nodes, so its values never change.
+type queryKind uint8
+
+const (
+	queryReport queryKind = iota + 1
+	queryKeyHistory
+	querySession
+	queryStartSession
+	queryStopSession
+	queryResetSession
+	queryEvents
+	queryEndFeed
+)
+
+// query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so
+// fields may be added, but not renamed. An empty body is a response without fields.
+type query struct {
+	Kind queryKind
+	// ID is that of a new HOTKEYS session or of a monitor's feed.
+	ID      uint64
+	Options SessionOptions
+}
+
+type response struct {
+	Report     *report
+	KeyHistory []row[key, bool]
+	Session    *sessionReport
+	Feed       *feedPage
+}
+
+// queries are those that wait for a response.
+type queries struct {
+	mu     sync.Mutex
+	lastID uint64
+	open   map[uint64]chan []byte
+}
+
+// newID returns an id that this node has not used before, also before a restart.
+func (q *queries) newID() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lastID = max(q.lastID+1, uint64(clock.Wall().UnixNano()))
+	return q.lastID
+}
+
+// Receive handles a message of another node, without blocking.
+func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
+	if !m.Response {
+		h.cfg.Go(func(context.Context) {
+			var q query
+			if decode(m.Body, &q) {
+				h.cfg.Send(from, &wire.Activity{ID: m.ID, Response: true, Body: encode(h.respond(from, q))})
+			}
+		})
+		return
+	}
+	h.queries.mu.Lock()
+	waiting := h.queries.open[m.ID]
+	h.queries.mu.Unlock()
+	select {
+	case waiting <- m.Body:
+	default: // the query has timed out
+	}
+}
+
+// respond returns this node's response; nil if it has no fields.
+func (h *Hub) respond(from katakv.NodeID, q query) *response {
+	switch now := clock.Wall(); q.Kind {
+	case queryReport:
+		return &response{Report: h.recorder.report(now)}
+	case queryKeyHistory:
+		return &response{KeyHistory: h.recorder.keyHistory(now)}
+	case querySession, queryStartSession, queryStopSession, queryResetSession:
+		return &response{Session: h.sessions.handle(now, q)}
+	case queryEvents:
+		if page := h.monitors.poll(now, feedID{from, q.ID}); page.Overflowed || len(page.Events) > 0 {
+			return &response{Feed: &page}
+		}
+	case queryEndFeed:
+		h.monitors.endFeed(feedID{from, q.ID})
+	}
+	return nil
+}
+
+// peers returns the other nodes in a scope, except those that the cluster has given up.
+func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
+	t := h.cfg.Shards.Topology()
+	if scope == Node || t.Map == nil || h.cfg.Send == nil {
+		return nil
+	}
+	for i := range t.Map.Nodes {
+		if n := &t.Map.Nodes[i]; n.ID != t.Self && n.State != placement.NodeDead {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+func (h *Hub) send(to katakv.NodeID, id uint64, q query) bool {
+	return h.cfg.Shards.Topology().Map.FeatureLevel >= wire.ActivityLevel &&
+		h.cfg.Send(to, &wire.Activity{ID: id, Body: encode(&q)})
+}
+
+// ask returns another node's response, or nil if there is none in time.
+func (h *Hub) ask(ctx context.Context, to katakv.NodeID, q query, timeout time.Duration) *response {
+	id, arrived := h.queries.newID(), make(chan []byte, 1)
+	h.queries.mu.Lock()
+	if h.queries.open == nil {
+		h.queries.open = make(map[uint64]chan []byte)
+	}
+	h.queries.open[id] = arrived
+	h.queries.mu.Unlock()
+	defer func() {
+		h.queries.mu.Lock()
+		defer h.queries.mu.Unlock()
+		delete(h.queries.open, id)
+	}()
+	if !h.send(to, id, q) {
+		return nil
+	}
+	select {
+	case body := <-arrived:
+		if r := new(response); decode(body, r) {
+			return r
+		}
+	case <-clock.After(timeout):
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// gather returns the responses of all nodes in a scope, and the nodes that have not responded.
+func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*response, missing []katakv.NodeID) {
+	peers := h.peers(scope)
+	theirs := make([]*response, len(peers))
+	var group sync.WaitGroup
+	for i, id := range peers {
+		group.Go(func() { theirs[i] = h.ask(ctx, id, q, queryTimeout) })
+	}
+	responses = append(responses, h.respond(0, q))
+	group.Wait()
+	for i, r := range theirs {
+		if r == nil {
+			missing = append(missing, peers[i])
+		} else {
+			responses = append(responses, r)
+		}
+	}
+	return responses, missing
+}
+
+func encode[T query | response](body *T) []byte {
+	if body == nil {
+		return nil
+	}
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(body)
+	invariant.Check(err == nil, "encode %T: %v", body, err)
+	return b.Bytes()
+}
+
+func decode[T query | response](data []byte, body *T) bool {
+	return len(data) == 0 || gob.NewDecoder(bytes.NewReader(data)).Decode(body) == nil
+}

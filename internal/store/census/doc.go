@@ -1,0 +1,13 @@
+// Package census counts the keys of one database in one shard, and finds the largest, without reading them all each
+// time.
+//
+// A counter would make every SET read the old record first. Instead, a count divides the keys into cells, which are
+// ranges of about 128 adjacent keys, and caches each cell's totals. An [Index] journals the keys that are written
+// afterwards. The next count reads only the cells with a journaled key or a TTL that has run out. The result is always
+// exact. Nothing is stored on disk, so a new leader reads all keys once.
+//
+// # Concurrency
+//
+// An Index belongs to the goroutine that applies the shard's log. A [View] may be counted on any goroutine, also
+// concurrently with other views.
+package census

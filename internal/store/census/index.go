@@ -1,0 +1,76 @@
+package census
+
+import (
+	"bytes"
+	"hash/crc32"
+	"sync/atomic"
+)
+
+const (
+	// maxBoundBytes limits the first key of a cell. So much of a written key is enough to find its cell.
+	maxBoundBytes = 255
+	// The journal holds about four keys for each cell. With more, nearly every cell must be read anyway.
+	minJournalBytes, journalBytesPerCell = 64 << 10, 128
+	// recentKeys is the size of the hash table that keeps frequently written keys from filling the journal.
+	recentKeys = 1024
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// journal is a part of the endless sequence of written keys, each after its length in one byte. It is only appended to,
+// so a copy stays valid.
+type journal struct {
+	start uint64 // the position of keys[0] in the sequence
+	keys  []byte
+}
+
+func (j journal) end() uint64 { return j.start + uint64(len(j.keys)) }
+
+// since returns the keys from a position on, or false if the journal does not reach it.
+func (j journal) since(position uint64) ([]byte, bool) {
+	if position < j.start || position > j.end() {
+		return nil, false
+	}
+	return j.keys[position-j.start:], true
+}
+
+// Index holds the latest count and the keys written since. The zero value is ready to use.
+type Index struct {
+	latest  atomic.Pointer[table]
+	journal journal
+	// recent has, by hash, the offset in journal.keys of a key that was written since the last view; zero: none.
+	recent [recentKeys]uint32
+}
+
+// Written records a write or deletion of a key. If it returns false the journal is full: discard the index.
+func (x *Index) Written(key []byte) bool {
+	key = key[:min(len(key), maxBoundBytes)]
+	keys, recent := x.journal.keys, &x.recent[crc32.Checksum(key, castagnoli)%recentKeys]
+	if at := int(*recent); at > 0 && bytes.Equal(keys[at:at+int(keys[at-1])], key) {
+		return true
+	}
+	if excess := len(keys) - minJournalBytes; excess > 0 {
+		cells := maxCells // the first count is still running
+		if t := x.latest.Load(); t != nil {
+			cells = len(t.cells)
+		}
+		if excess > cells*journalBytesPerCell {
+			return false
+		}
+	}
+	*recent = uint32(len(keys) + 1)
+	x.journal.keys = append(append(keys, byte(len(key))), key...)
+	return true
+}
+
+// View returns the means to count the keys as they are now.
+func (x *Index) View() *View {
+	if t := x.latest.Load(); t != nil {
+		position := t.journal.end()
+		if keys, ok := x.journal.since(position); ok {
+			x.journal = journal{start: position, keys: keys}
+		}
+	}
+	clear(x.recent[:])
+	return &View{latest: &x.latest, journal: x.journal}
+}

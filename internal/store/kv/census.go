@@ -1,0 +1,115 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/census"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// censuses has an index for each database whose keys were counted lately. Writes to other databases cost nothing.
+type censuses [slot.Single + 1]*census.Index
+
+// note records an effect. c may be nil.
+func (c *censuses) note(kind effect, key []byte) {
+	switch {
+	case c == nil || !isRecordKey(key):
+	case kind == effectDeleteRange && key[0] == prefixRecord:
+		c[0] = nil
+	case kind == effectDeleteRange:
+		clear(c[1:])
+	default:
+		if db := databaseOf(key); !slot.Internal(db) && c[db] != nil && !c[db].Written(key) {
+			c[db] = nil
+		}
+	}
+}
+
+// ShareCensus lets the operations reuse earlier key counts when they read frozen, which must be a copy of m as it is
+// now.
+func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
+	for i := range ops {
+		db := ops[i].DB
+		if !ops[i].TakesCensus() || slot.Internal(db) {
+			continue
+		}
+		if m.censuses == nil {
+			m.censuses = new(censuses)
+		}
+		if m.censuses[db] == nil {
+			m.censuses[db] = new(census.Index)
+		}
+		if frozen.censusViews == nil {
+			frozen.censusViews = make(map[uint8]*census.View)
+		}
+		frozen.censusViews[db] = m.censuses[db].View()
+	}
+}
+
+// Census implements [command.Tx].
+func (t *tx) Census(w command.Walk) (result census.Result, next int) {
+	view := t.shard.censusViews[t.database]
+	if view == nil || !t.coversDatabase(w) {
+		result, _ = new(census.View).Count(t.time(), func(_, _ string, visit func(*census.Record)) bool {
+			var r census.Record
+			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+				r = censusRecord(key, v)
+				visit(&r)
+				return true
+			})
+			return next != 0
+		})
+		return result, next
+	}
+	result, ok := view.Count(t.time(), t.scanForCensus)
+	if !ok {
+		return result, 0
+	}
+	return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+}
+
+// coversDatabase reports whether a walk starts in the shard and visits all its keys of the command's database.
+func (t *tx) coversDatabase(w command.Walk) bool {
+	slots := t.shard.meta.Slots
+	if t.database == 0 {
+		return slots != nil && w.First == slots.First && w.Last >= slots.Last
+	}
+	return slots != nil && w.First == slot.In(t.database, nil) && w.Last >= w.First && slots.Contains(w.First)
+}
+
+func censusRecord(name []byte, v command.KeyInfo) census.Record {
+	return census.Record{
+		Name: name, Size: census.Size{Type: v.Type.String(), Length: int64(v.Size)},
+		ExpireAt: v.ExpireAt, RecheckAt: v.ExpireAt,
+	}
+}
+
+// scanForCensus is a [census.Scan] of the shard's records in the command's database.
+func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
+	span := databaseIn(*t.shard.meta.Slots, prefixRecord, t.database)
+	if start != "" {
+		span.Start = []byte(start)
+	}
+	if end != "" {
+		span.End = []byte(end)
+	}
+	var counted census.Record
+	pace := walker{tx: t}
+	t.fail(t.reader.Scan(span, func(key, data []byte) bool {
+		name := t.clientKey(key)
+		r, err := decodeRecord(data)
+		if err != nil {
+			t.refuseDamaged(name, err)
+			return false
+		}
+		counted = censusRecord(name, valueOf(&r))
+		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, slotOf(key), &r)
+		if at := nextField(&r); at != 0 && (r.expireAt == 0 || at < r.expireAt) {
+			counted.RecheckAt = at
+		}
+		visit(&counted)
+		return pace.goesOn(0)
+	}), "count keys")
+	t.fail(pace.failure, "count keys")
+	return t.refusal == nil
+}
