@@ -211,7 +211,7 @@ func checkBitPos(args [][]byte) *katakv.Error {
 var _ = register(&Spec{
 	Name: "bitpos", Syntax: "key bit [start [end [BYTE | BIT]]]", Arity: -3, Flags: SpecReadOnly, Group: GroupBitmap,
 	Since: "2.8.7", Complexity: "O(N) for N bytes", Exec: requireString(bitPos), Options: checkBitPos,
-	Summary: "Returns the position of the first bit that is so, or -1",
+	Summary: "Returns the position of the first bit with this value, or -1",
 })
 
 // bitPos returns the position after the end of the string if a zero is wanted, all bits are ones, and the client gave

@@ -83,7 +83,7 @@ var _ = register(
 		"Sets a key to what DUMP returned here or on Redis, to expire after ttl milliseconds, "+
 			"or at that time (ABSTTL); 0: never"),
 	restoreSpec("restore-asking", "3.0.0", "restore", GroupServer,
-		"Does what RESTORE does: the MIGRATE of a Redis Cluster sends it"),
+		"Like RESTORE: the MIGRATE of a Redis Cluster sends it"),
 )
 
 // restoreSpec returns the row of RESTORE or RESTORE-ASKING. The feature level that a call needs depends on the type in

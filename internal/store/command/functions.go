@@ -18,8 +18,8 @@ var (
 )
 
 var _ = register(
-	functionSpec("fcall", "Calls a function of a library: all that it changes, or nothing if it fails", SpecWrite),
-	functionSpec("fcall_ro", "Calls a function of a library that only reads", SpecReadOnly),
+	functionSpec("fcall", "Calls a function atomically; an error rolls back its writes", SpecWrite),
+	functionSpec("fcall_ro", "Calls a read-only function", SpecReadOnly),
 )
 
 func functionSpec(name, summary string, flags SpecFlags) *Spec {

@@ -46,7 +46,7 @@ func librarySpec(name, syntax string, arity int, flags SpecFlags, summary string
 
 var _ = register(
 	librarySpec("load", "[REPLACE] function-code", -3, SpecWrite,
-		"Keeps a library of functions for FCALL on all nodes, and returns its name", checkFunctionLoad, functionLoad),
+		"Loads a library of functions for FCALL on all nodes, and returns its name", checkFunctionLoad, functionLoad),
 	librarySpec("delete", "library-name", 3, SpecWrite, "Deletes a library and its functions", nil, functionDelete),
 	librarySpec("flush", "[ASYNC | SYNC]", -2, SpecWrite, "Deletes all libraries", checkFunctionFlush, functionFlush),
 	librarySpec("restore", "serialized-libraries [FLUSH | APPEND | REPLACE]", -3, SpecWrite,

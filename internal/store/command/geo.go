@@ -91,7 +91,7 @@ var _ = register(&Spec{
 	Name: "geoadd", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]", Arity: -5,
 	Flags: SpecWrite | SpecDenyOOM, Group: GroupGeo, Since: "3.2.0",
 	Complexity: "O(N*log(M)) for N members in a set of M", Exec: geoAdd, Options: checkGeoAdd,
-	Summary: "Gives members of a sorted set positions, and returns how many are new, or with CH have moved as well",
+	Summary: "Adds members to a geospatial index, and returns how many are new, or with CH have moved as well",
 })
 
 func geoAdd(tx Tx, args [][]byte) Reply {

@@ -69,18 +69,18 @@ var _ = register(
 	geoSearchSpec("geosearch", -7, "key"+geoArguments+geoOrder+" "+geoWith, "6.2.0",
 		"Returns the members in a circle, a box or a polygon", SpecReadOnly, geoCommand{}),
 	geoSearchSpec("geosearchstore", -8, "destination source"+geoArguments+geoOrder+" [STOREDIST]", "6.2.0",
-		"Makes a sorted set of the members in a circle, a box or a polygon, and returns how many there are",
+		"Stores the members in a circle, a box or a polygon, and returns how many there are",
 		SpecWrite|SpecDenyOOM, geoCommand{destinations: 1}),
 	geoSearchSpec("georadius", -6, "key"+aroundPosition+geoWith+geoOrder+geoStore, "3.2.0",
-		"Does what GEOSEARCH does with a circle around a position, or GEOSEARCHSTORE",
+		"Like GEOSEARCH with a circle around a position, or GEOSEARCHSTORE",
 		SpecWrite|SpecDenyOOM, geoCommand{circleArgs: 4, mayStore: true}),
 	geoSearchSpec("georadius_ro", -6, "key"+aroundPosition+geoWith+geoOrder, "3.2.10",
-		"Does what GEORADIUS does without STORE", SpecReadOnly, geoCommand{circleArgs: 4}),
+		"Like GEORADIUS without STORE", SpecReadOnly, geoCommand{circleArgs: 4}),
 	geoSearchSpec("georadiusbymember", -5, "key"+aroundMember+geoWith+geoOrder+geoStore, "3.2.0",
-		"Does what GEOSEARCH does with a circle around a member, or GEOSEARCHSTORE",
+		"Like GEOSEARCH with a circle around a member, or GEOSEARCHSTORE",
 		SpecWrite|SpecDenyOOM, geoCommand{circleArgs: 3, mayStore: true}),
 	geoSearchSpec("georadiusbymember_ro", -5, "key"+aroundMember+geoWith+geoOrder, "3.2.10",
-		"Does what GEORADIUSBYMEMBER does without STORE", SpecReadOnly, geoCommand{circleArgs: 3}),
+		"Like GEORADIUSBYMEMBER without STORE", SpecReadOnly, geoCommand{circleArgs: 3}),
 )
 
 func geoSearchSpec(name string, arity int, syntax, since, summary string, flags SpecFlags, g geoCommand) *Spec {

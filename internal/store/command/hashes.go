@@ -202,7 +202,7 @@ func hashHas(tx Tx, args [][]byte) Reply {
 var _ = register(&Spec{
 	Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: SpecWrite | SpecFast, Group: GroupHash,
 	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: hashDelete,
-	Summary: "Deletes fields of a hash and returns how many were there",
+	Summary: "Deletes fields of a hash and returns how many existed",
 })
 
 func hashDelete(tx Tx, args [][]byte) Reply {
@@ -261,7 +261,7 @@ func checkFloatIncrement(args [][]byte) *katakv.Error {
 var _ = register(&Spec{
 	Name: "hincrbyfloat", Syntax: "key field increment", Arity: 4, Flags: SpecWrite | SpecDenyOOM | SpecFast,
 	Group: GroupHash, Since: "2.6.0", Complexity: "O(1)", Exec: hashAddFloat, Options: checkFloatIncrement,
-	Summary: "Adds to the number in a field, which may have a fraction",
+	Summary: "Increments a field by a floating-point number",
 })
 
 func hashAddFloat(tx Tx, args [][]byte) Reply {

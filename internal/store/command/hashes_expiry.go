@@ -83,10 +83,10 @@ func notifyFieldsExpire(tx Tx, key []byte, at int64, left int) {
 }
 
 var _ = register(
-	hashExpireSpec("hexpire", "seconds", "after so many seconds", 1000, false),
-	hashExpireSpec("hpexpire", "milliseconds", "after so many milliseconds", 1, false),
-	hashExpireSpec("hexpireat", "unix-time-seconds", "at a moment in seconds since 1970", 1000, true),
-	hashExpireSpec("hpexpireat", "unix-time-milliseconds", "at a moment in milliseconds since 1970", 1, true),
+	hashExpireSpec("hexpire", "seconds", "after a number of seconds", 1000, false),
+	hashExpireSpec("hpexpire", "milliseconds", "after a number of milliseconds", 1, false),
+	hashExpireSpec("hexpireat", "unix-time-seconds", "at a time in seconds since 1970", 1000, true),
+	hashExpireSpec("hpexpireat", "unix-time-milliseconds", "at a time in milliseconds since 1970", 1, true),
 )
 
 func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *Spec {
@@ -94,8 +94,8 @@ func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *Spe
 		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT] FIELDS numfields field [field ...]", Arity: -6,
 		Flags: SpecWrite | SpecFast, Group: GroupHash, Since: "7.4.0", Complexity: "O(N) for N fields",
 		Exec: func(tx Tx, args [][]byte) Reply { return hashExpire(tx, args, unit, absolute) },
-		Summary: "Lets fields of a hash expire " + when + ": for each 1, 2 if that is over and deletes it, 0 if the " +
-			"condition does not hold, -2 if it is absent",
+		Summary: "Makes hash fields expire " + when + ". Returns for each field 1 (set), 2 (deleted), 0 " +
+			"(condition not met) or -2 (absent)",
 	}
 }
 

@@ -91,8 +91,8 @@ var _ = register(&Spec{
 		o, _ := parseFieldOptions(nil, args, true)
 		return redis8LevelIf(o.trailing || o.key.by != compareNone)
 	},
-	Summary: "Sets fields of a hash and when they expire, if wanted only when none of them is there (FNX), or all " +
-		"are (FXX): 1, or 0 if that does not hold. NX and XX apply to the key",
+	Summary: "Sets fields of a hash and when they expire, optionally only if none exists (FNX) or all do (FXX). NX " +
+		"and XX apply to the key",
 })
 
 func hashSetExpire(tx Tx, args [][]byte) Reply {

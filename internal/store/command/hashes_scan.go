@@ -87,7 +87,7 @@ var _ = register(&Spec{
 	Name: "hscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Arity: -3, Flags: SpecReadOnly,
 	Group: GroupHash, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N fields",
 	Exec: hashScan, Options: checkCursor,
-	Summary: "Returns some fields with their values, if wanted, and a cursor for the next call; 0: that was all",
+	Summary: "Returns some fields with their values and a cursor for the next call; 0 ends the scan",
 })
 
 func hashScan(tx Tx, args [][]byte) Reply {
@@ -173,8 +173,7 @@ func randomElements(tx Tx, m *collection.Map, n int64) ([]collection.Element, *k
 var _ = register(&Spec{
 	Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: SpecReadOnly, Group: GroupHash,
 	Since: "6.2.0", Complexity: "O(N) for N fields returned", Exec: hashRandom, Options: checkRandomFields,
-	Summary: "Returns a random field, or up to count that differ, or for a count below zero that many, perhaps " +
-		"repeatedly",
+	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
 })
 
 // hashRandom is HRANDFIELD. With WITHVALUES, RESP3 clients get pairs.

@@ -93,7 +93,7 @@ func mergeHyperLogLogs(tx Tx, keys [][]byte) (registers *hyperloglog.Registers, 
 var _ = register(&Spec{
 	Name: "pfcount", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1, Flags: SpecReadOnly,
 	Group: GroupHyperLogLog, Since: "2.8.9", Complexity: "O(N) for N keys", Exec: pfCount,
-	Summary: "Returns about how many different elements HyperLogLogs were given, together",
+	Summary: "Estimates the cardinality of the union of HyperLogLogs",
 })
 
 // pfCount uses the estimate in the header for a single key. Unlike Redis it never updates the header, because it only

@@ -5,7 +5,7 @@ func kataSpecs() []*Spec {
 	return []*Spec{{
 		Name: "kata", Arity: -2, Flags: SpecLoading | SpecStale, Group: GroupKata,
 		Syntax: "subcommand [argument ...]", Since: sinceRedis, Complexity: "depends on the subcommand",
-		Summary: "Holds commands that Redis does not have", Subcommands: kataSubcommands(),
+		Summary: "Groups the commands that Redis does not have", Subcommands: kataSubcommands(),
 	}}
 }
 
@@ -32,17 +32,17 @@ func kataSubcommands() []*Spec {
 			Name: "consistency", Arity: -2, Flags: connectionFlags, Group: GroupKata,
 			Syntax: "[STRONG | SESSION | BOUNDED age | EVENTUAL | DEFAULT] [REPLICA]", Since: sinceRedis,
 			Complexity: "O(1)",
-			Summary:    "Chooses how fresh the connection's reads are, or returns what was chosen",
+			Summary:    "Sets or returns the connection's consistency level for reads",
 		},
 		{
 			Name: "session", Arity: -2, Flags: SpecStale | SpecFast, Group: GroupKata,
 			Syntax: "[token]", Since: sinceRedis, Complexity: "O(N) for N shards used",
-			Summary: "Returns what the connection has written and seen as a token, or adds that of a token to it",
+			Summary: "Returns the connection's session token, or merges another one into it",
 		},
 		{
 			Name: "last", Arity: 2, Flags: connectionFlags, Group: GroupKata,
 			Since: sinceRedis, Complexity: "O(N) for N shards",
-			Summary: "Tells of each shard that took part in the last answer: index, node, level and age",
+			Summary: "Returns, for each shard of the last reply, its index, node, level and age",
 		},
 		{
 			Name: "watch", Arity: 4, Flags: SpecFast, Group: GroupKata,

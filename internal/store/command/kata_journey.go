@@ -6,7 +6,7 @@ var _ = register(&Spec{
 	Name: "kata|journey", Syntax: "command [argument ...]", Arity: -3, FirstKey: journeyFirstKey,
 	LastKey: journeyFirstKey, Step: 1, CommandAt: journeyCommandAt, Flags: SpecWrite | SpecDenyOOM, Group: GroupKata,
 	Since: sinceRedis, Complexity: "that of the command", parseInner: parseJourney,
-	Summary: "Executes a command on keys, or EXEC, and tells what became of it, step by step",
+	Summary: "Executes a command on keys, or EXEC, and returns a request trace",
 })
 
 // parseJourney parses KATA JOURNEY command [argument ...] and returns the operation of the inner command, which may be

@@ -183,7 +183,7 @@ var _ = register(&Spec{
 		}
 		return 0
 	},
-	Summary: "Returns the revision of a key's record, its value and, if wanted, what PEXPIRETIME returns",
+	Summary: "Returns the revision of a key's record, its value and, optionally, what PEXPIRETIME returns",
 })
 
 func getRecord(tx Tx, args [][]byte) Reply {

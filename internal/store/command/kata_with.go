@@ -40,8 +40,8 @@ var _ = register(&Spec{
 	Name: "kata|with", Syntax: "consistency token command [argument ...]", Arity: -6, FirstKey: withFirstKey,
 	LastKey: withFirstKey, Step: 1, CommandAt: withCommandAt, Flags: SpecWrite | SpecDenyOOM, Group: GroupKata,
 	Since: sinceRedis, Complexity: "that of the command", parseInner: parseWith,
-	Summary: "Executes one command as fresh as said and in the session of the token, if any, and tells how it was " +
-		"answered",
+	Summary: "Executes one command with a consistency level and an optional session token, and reports how it was " +
+		"served",
 })
 
 // parseWith parses KATA WITH consistency token command [argument ...] and returns the operation of the inner command.

@@ -15,7 +15,7 @@ var _ = register(&Spec{
 var _ = register(&Spec{
 	Name: "del", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1, Flags: SpecWrite,
 	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(N) for N keys", Join: JoinSum, Exec: del,
-	Summary: "Deletes keys and returns how many were there",
+	Summary: "Deletes keys and returns how many existed",
 })
 
 var _ = register(&Spec{
@@ -40,14 +40,14 @@ var _ = register(&Spec{
 	Name: "exists", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
 	Flags: SpecReadOnly | SpecFast, Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(N) for N keys",
 	Join: JoinSum, Exec: exists,
-	Summary: "Returns how many of the keys are there, counting repeats",
+	Summary: "Returns how many of the keys exist, counting repeats",
 })
 
 var _ = register(&Spec{
 	Name: "touch", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
 	Flags: SpecReadOnly | SpecFast, Group: GroupKeyspace, Since: "3.2.1", Complexity: "O(N) for N keys",
 	Join: JoinSum, Exec: exists,
-	Summary: "Returns how many of the keys are there, as EXISTS does",
+	Summary: "Returns how many of the keys exist, as EXISTS does",
 })
 
 func exists(tx Tx, args [][]byte) Reply {

@@ -35,7 +35,7 @@ func rename(tx Tx, args [][]byte) Reply {
 var _ = register(&Spec{
 	Name: "renamenx", Syntax: "key newkey", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1, Flags: SpecWrite | SpecFast,
 	Group: GroupKeyspace, Since: "1.0.0", Complexity: "O(1); O(N) to another slot", Exec: renameNX,
-	Summary: "Renames a key only when the new name is free",
+	Summary: "Renames a key only when the new name is unused",
 })
 
 func renameNX(tx Tx, args [][]byte) Reply {
@@ -99,7 +99,7 @@ var _ = register(&Spec{
 	Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]", Arity: -3, FirstKey: 1, LastKey: 2,
 	Step: 1, Flags: SpecWrite | SpecDenyOOM, Group: GroupKeyspace, Since: "6.2.0",
 	Complexity: "O(N) for a value of N bytes", Exec: copyKey, Options: checkCopy,
-	Summary: "Copies the value of a key to another one, with its time to live, if that is free or to be replaced",
+	Summary: "Copies the value of a key to another one, with its time to live, if that is absent or REPLACE is given",
 })
 
 func copyKey(tx Tx, args [][]byte) Reply {

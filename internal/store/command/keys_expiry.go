@@ -75,14 +75,14 @@ func errExpireTime(command []byte) *katakv.Error {
 }
 
 var _ = register(
-	expireSpec("expire", "seconds", "1.0.0", "Lets a key expire after some seconds",
+	expireSpec("expire", "seconds", "1.0.0", "Sets a key's TTL in seconds",
 		timeFormat{unit: 1000, fromNow: true}),
-	expireSpec("pexpire", "milliseconds", "2.6.0", "Lets a key expire after some milliseconds",
+	expireSpec("pexpire", "milliseconds", "2.6.0", "Sets a key's TTL in milliseconds",
 		timeFormat{unit: 1, fromNow: true}),
-	expireSpec("expireat", "unix-time-seconds", "1.2.0", "Lets a key expire at a time, in seconds since 1970",
+	expireSpec("expireat", "unix-time-seconds", "1.2.0", "Sets a key's expiry time in seconds since 1970",
 		timeFormat{unit: 1000}),
 	expireSpec("pexpireat", "unix-time-milliseconds", "2.6.0",
-		"Lets a key expire at a time, in milliseconds since 1970", timeFormat{unit: 1}),
+		"Sets a key's expiry time in milliseconds since 1970", timeFormat{unit: 1}),
 )
 
 // expireSpec returns the row of a command that sets when a key expires.
@@ -92,8 +92,8 @@ func expireSpec(name, argument, since, summary string, m timeFormat) *Spec {
 		Group: GroupKeyspace, Since: since, Complexity: "O(1)",
 		Exec:    func(tx Tx, args [][]byte) Reply { return expire(tx, args, m) },
 		Options: func(args [][]byte) *katakv.Error { return checkExpire(args, m) },
-		Summary: summary + "; if wanted only when it would stay (NX), or expire anyway (XX), later (GT) or sooner " +
-			"(LT)",
+		Summary: summary + ", optionally only if it has no expiry (NX), has one (XX), or the new one is later (GT) " +
+			"or earlier (LT)",
 	}
 }
 
@@ -169,7 +169,7 @@ func ttl(tx Tx, key []byte, m timeFormat) Reply {
 var _ = register(&Spec{
 	Name: "persist", Syntax: "key", Arity: 2, Flags: SpecWrite | SpecFast, Group: GroupKeyspace, Since: "2.2.0",
 	Complexity: "O(1)", Exec: persist,
-	Summary: "Lets a key stay that would have expired",
+	Summary: "Removes a key's TTL",
 })
 
 func persist(tx Tx, args [][]byte) Reply {

@@ -29,7 +29,7 @@ var _ = register(&Spec{
 	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: SpecReadOnly, Group: GroupServer,
 	Since: "4.0.0", Complexity: "O(M) for M elements that are looked at, 64 if there are so many",
 	Exec: memoryUsage, Options: checkMemoryUsage,
-	Summary: "Returns how many bytes a key and its value have, of a large collection about",
+	Summary: "Returns the size of a key and its value in bytes; an estimate for a large collection",
 })
 
 // memoryUsage returns the stored size, because keys take no memory permanently.

@@ -15,7 +15,7 @@ var _ = register(&Spec{
 			Since: "6.2.0", Complexity: "O(1)", Summary: "Lists the subcommands",
 		},
 	},
-	Summary: "Holds commands about how values are held",
+	Summary: "Groups the commands for how values are held",
 })
 
 // maxEmbeddedBytes is the longest string that Redis stores in one allocation with its header (encoding embstr).
@@ -51,7 +51,7 @@ func listEncoding(s collection.Store) string {
 var _ = register(&Spec{
 	Name: "object|encoding", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.2.3",
 	Complexity: "O(1)", Exec: objectEncoding,
-	Summary: "Returns how Redis would hold a value that was set as a whole, such as embstr or listpack",
+	Summary: "Returns the encoding that Redis would use for the value, such as embstr or listpack",
 })
 
 func objectEncoding(tx Tx, args [][]byte) Reply {
@@ -94,7 +94,7 @@ var errNoTraces = &katakv.Error{
 var _ = register(&Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.2.3",
 	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectIdleTime,
-	Summary: "Returns for how many seconds a key was not used, in a database with a limit",
+	Summary: "Returns for how many seconds a key was not used, in a database with maxmemory",
 }, &Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "4.0.0",
 	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectFrequency,

@@ -124,7 +124,7 @@ var _ = register(
 		"Returns the elements of a list, a set or a sorted set in order, or what keys hold that are named after "+
 			"them, or stores that as a list",
 		SpecWrite|SpecDenyOOM),
-	sortSpec("sort_ro", sortSyntax, "7.0.0", "Does what SORT does without STORE", SpecReadOnly),
+	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", SpecReadOnly),
 )
 
 func sortSpec(name, syntax, since, summary string, flags SpecFlags) *Spec {

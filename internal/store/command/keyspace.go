@@ -84,7 +84,7 @@ var _ = register(&Spec{
 	Name: "keys", Syntax: "pattern", Arity: 2, Target: TargetDatabase,
 	Flags: SpecReadOnly | SpecCountsKeys | SpecDangerous, Group: GroupKeyspace, Since: "1.0.0",
 	Complexity: "O(N) for N keys in the database", Exec: keys,
-	Summary: "Returns the keys that match a pattern, if they are not too many: then use SCAN",
+	Summary: "Returns the keys that match a pattern, up to a size limit; use SCAN for more",
 })
 
 func keys(tx Tx, args [][]byte) Reply {

@@ -128,7 +128,7 @@ var _ = register(&Spec{
 	Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Target: TargetDatabase,
 	Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.8.0", Complexity: "O(1) for each call, O(N) for N keys in all",
 	Exec: scan, Options: checkScan,
-	Summary: "Returns some keys, and the cursor for the next ones; 0: there are no more",
+	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
 })
 
 // scan executes SCAN in a script or transaction. In a database other than 0, clients get only the CRC-32C as the
@@ -187,7 +187,7 @@ func ClientCursor(database uint8, cursor uint64) []byte {
 var _ = register(&Spec{
 	Name: "randomkey", Arity: 1, Target: TargetDatabase, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "1.0.0",
 	Complexity: "O(1)", Exec: randomKey,
-	Summary: "Returns some key, or nil where there is none",
+	Summary: "Returns a random key, or nil if the database is empty",
 })
 
 func randomKey(tx Tx, _ [][]byte) Reply {

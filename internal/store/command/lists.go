@@ -31,8 +31,8 @@ var _ = register(
 		collection.Left, false),
 	pushSpec("rpush", "1.0.0", "Adds elements to the end of a list and returns its length", collection.Right,
 		false),
-	pushSpec("lpushx", "2.2.0", "Does what LPUSH does if there is such a list", collection.Left, true),
-	pushSpec("rpushx", "2.2.0", "Does what RPUSH does if there is such a list", collection.Right, true),
+	pushSpec("lpushx", "2.2.0", "Like LPUSH if there is such a list", collection.Left, true),
+	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", collection.Right, true),
 )
 
 func pushSpec(name, since, summary string, at collection.End, present bool) *Spec {

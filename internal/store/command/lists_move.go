@@ -18,7 +18,7 @@ var _ = register(waitingMoveSpec(&Spec{
 	Name: "blmove", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", Arity: 6, FirstKey: 1,
 	LastKey: 2, Step: 1, TimeoutAt: 5, Flags: SpecWrite | SpecDenyOOM, Group: GroupList, Since: "6.2.0",
 	Complexity: "O(1)", Exec: moveBetween, Options: checkMove,
-	Summary: "Does what LMOVE does, and waits up to so many seconds for an element",
+	Summary: "Like LMOVE, but blocks until the timeout for an element",
 }))
 
 func moveBetween(tx Tx, args [][]byte) Reply {
@@ -36,7 +36,7 @@ var _ = register(&Spec{
 var _ = register(waitingMoveSpec(&Spec{
 	Name: "brpoplpush", Syntax: "source destination timeout", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1, TimeoutAt: 3,
 	Flags: SpecWrite | SpecDenyOOM, Group: GroupList, Since: "2.2.0", Complexity: "O(1)", Exec: moveLastToFront,
-	Summary: "Does what RPOPLPUSH does, and waits up to so many seconds for an element",
+	Summary: "Like RPOPLPUSH, but blocks until the timeout for an element",
 }))
 
 func moveLastToFront(tx Tx, args [][]byte) Reply {
@@ -154,14 +154,14 @@ var _ = register(&Spec{
 	Name: "lmpop", Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -4, CountAt: 1,
 	Flags: SpecWrite, Group: GroupList, Since: "7.0.0", Complexity: "O(N+M) for N keys and M elements that are removed",
 	Exec: popSeveralAt(1), Options: checkPopSeveral(1),
-	Summary: "Removes elements from the first of several lists that has any, and returns its key and them",
+	Summary: "Removes elements from the first non-empty list, and returns them with the key",
 })
 
 var _ = register(waitingSpec(&Spec{
 	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
 	TimeoutAt: 1, Flags: SpecWrite, Group: GroupList, Since: "7.0.0",
 	Complexity: "O(N+M) for N keys and M elements that are removed", Exec: popSeveralAt(2), Options: checkPopSeveral(2),
-	Summary: "Does what LMPOP does, and waits up to so many seconds for an element",
+	Summary: "Like LMPOP, but blocks until the timeout for an element",
 }))
 
 func popSeveralAt(at int) func(tx Tx, args [][]byte) Reply {

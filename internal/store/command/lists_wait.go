@@ -12,9 +12,8 @@ func waitingPopSpec(name, which string, from collection.End) *Spec {
 		Name: name, Arity: -3, Flags: SpecWrite, Group: GroupList, FeatureLevel: 4, TimeoutAt: -1,
 		FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0",
 		Complexity: "O(N) for N keys",
-		Summary: "Removes the " + which + " element of the first of several lists that has any, and returns its key " +
-			"and it; waits up to so many seconds, " +
-			"or for ever with 0",
+		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +
+			" until the timeout, or indefinitely with 0",
 		Exec: func(tx Tx, args [][]byte) Reply {
 			reply := popSeveral(tx, &popSeveralOptions{keys: args[1 : len(args)-1], from: from, count: 1})
 			if reply.Kind == ReplyArray && len(reply.Array[1].Array) == 1 {

@@ -22,13 +22,13 @@ func scriptSpecs() []*Spec {
 	return []*Spec{{
 		Name: "script", Arity: -2, Group: GroupScripting, Syntax: "subcommand [argument ...]", Since: "2.6.0",
 		Complexity: "depends on the subcommand",
-		Summary:    "Holds commands about scripts", Subcommands: scriptSubcommands(),
+		Summary:    "Groups the commands for scripts", Subcommands: scriptSubcommands(),
 	}, {
 		Name: "function", Arity: -2, Group: GroupScripting, Syntax: "subcommand [argument ...]", Since: "7.0.0",
 		Complexity: "depends on the subcommand",
-		Summary:    "Holds commands about functions", Subcommands: []*Spec{helpSpec(GroupScripting), {
+		Summary:    "Groups the commands for functions", Subcommands: []*Spec{helpSpec(GroupScripting), {
 			Name: "kill", Arity: 2, Group: GroupScripting, Since: "7.0.0", Complexity: "O(1)",
-			Summary: "Answers that no function is running: those that take too long end by themselves",
+			Summary: "Reports that no function is running: a step limit stops long ones",
 		}},
 	}}
 }
@@ -47,11 +47,11 @@ func scriptSubcommands() []*Spec {
 	return []*Spec{
 		help, show,
 		row("load", 3, "script", "O(N) for N bytes",
-			"Keeps a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1"),
+			"Loads a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1"),
 		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",
 			"Returns for each script whether EVALSHA would find it"),
-		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Forgets all scripts"),
-		row("kill", 2, "", "O(1)", "Answers that no script is running: those that take too long end by themselves"),
+		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts"),
+		row("kill", 2, "", "O(1)", "Reports that no script is running: a step limit stops long ones"),
 		{
 			Name: "debug", Arity: 3, Group: GroupScripting, Syntax: "<YES | SYNC | NO>", Since: "3.2.0",
 			Refusal: "a script runs where its shard's leader is; return what you want to see",
@@ -66,14 +66,14 @@ var (
 )
 
 var _ = register(
-	scriptSpec("eval", "script", "2.6.0", "Executes a script in Lua: all that it changes, or nothing if it fails",
+	scriptSpec("eval", "script", "2.6.0", "Executes a Lua script atomically; an error rolls back its writes",
 		SpecWrite, checkScript, func(tx Tx, args [][]byte) Reply { return runScript(tx, args, false) }),
-	scriptSpec("eval_ro", "script", "7.0.0", "Executes a script in Lua that only reads",
+	scriptSpec("eval_ro", "script", "7.0.0", "Executes a read-only Lua script",
 		SpecReadOnly, checkScript, func(tx Tx, args [][]byte) Reply { return runScript(tx, args, true) }),
 	scriptSpec("evalsha", "sha1", "2.6.0",
 		"Executes a script that was loaded, or executed by EVAL on this node, by its SHA-1",
 		SpecWrite, checkNamedScript, noScript),
-	scriptSpec("evalsha_ro", "sha1", "7.0.0", "Executes a script that only reads by its SHA-1",
+	scriptSpec("evalsha_ro", "sha1", "7.0.0", "Executes a read-only script by its SHA-1",
 		SpecReadOnly, checkNamedScript, noScript),
 )
 

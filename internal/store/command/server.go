@@ -8,7 +8,7 @@ func serverSpecs() []*Spec {
 		{
 			Name: "acl", Arity: -2, Flags: SpecLoading | SpecStale, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "6.0.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about users", Subcommands: aclSpecs(),
+			Summary: "Groups the commands for users", Subcommands: aclSpecs(),
 		},
 		{
 			Name: "command", Arity: -1, Flags: SpecLoading | SpecStale, Group: GroupServer,
@@ -23,7 +23,7 @@ func serverSpecs() []*Spec {
 		{
 			Name: "config", Arity: -2, Flags: SpecAdmin | SpecLoading | SpecStale, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "2.0.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about parameters", Subcommands: configSpecs(),
+			Summary: "Groups the commands for parameters", Subcommands: configSpecs(),
 		},
 		{
 			Name: "role", Arity: 1, Flags: SpecAdmin | SpecLoading | SpecStale | SpecFast, Group: GroupServer,
@@ -97,11 +97,11 @@ func configSpecs() []*Spec {
 		{
 			Name: "set", Arity: -4, Flags: SpecAdmin | SpecLoading | SpecStale, Group: GroupServer,
 			Syntax: "parameter value [parameter value ...]", Since: "2.0.0", Complexity: "O(N) for N parameters",
-			Summary: "Changes parameters of this port until the node stops, and says of others where they are set",
+			Summary: "Changes parameters of this port until the node stops, or of the whole cluster",
 		},
 		{
 			Name: "resetstat", Arity: 2, Flags: SpecAdmin | SpecLoading | SpecStale, Group: GroupServer,
-			Since: "2.0.0", Complexity: "O(1)", Summary: "Lets this port's counters in INFO begin at zero again",
+			Since: "2.0.0", Complexity: "O(1)", Summary: "Resets this port's counters in INFO",
 		},
 		{
 			Name: "rewrite", Arity: 2, Group: GroupServer,

@@ -42,7 +42,7 @@ func aclSpecs() []*Spec {
 		{
 			Name: "log", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "[count | RESET]", Since: "6.0.0", Complexity: "O(N) for N entries",
-			Summary: "Returns what this port has refused to whom, the newest first",
+			Summary: "Returns this port's denied requests, newest first",
 		},
 		{
 			Name: "dryrun", Arity: -4, Flags: observing, Group: GroupServer,

@@ -14,18 +14,18 @@ func channelSpecs() []*Spec {
 		}
 	}
 	publish := row("publish", 3, "channel message", "2.0.0", "O(N) for N receivers and patterns",
-		"Gives a message to all who subscribe to the channel, on any node, and returns how many of them this node has")
+		"Publishes a message on all nodes, and returns the number of subscribers on this node")
 	spublish := row("spublish", 3, "shardchannel message", "7.0.0", "O(N) for N receivers",
-		"Does what PUBLISH does, for shard channels")
+		"Like PUBLISH, for shard channels")
 	publish.Flags, spublish.Flags = flags|SpecFast, flags|SpecFast
 	return []*Spec{
 		publish, spublish,
 		row("subscribe", -2, "channel [channel ...]", "2.0.0", "O(N) for N channels",
-			"Lets the connection have what is published in channels"),
+			"Subscribes to channels"),
 		row("psubscribe", -2, "pattern [pattern ...]", "2.0.0", "O(N) for N patterns",
-			"Does that for all channels that match a pattern"),
+			"Subscribes to the channels that match a pattern"),
 		row("ssubscribe", -2, "shardchannel [shardchannel ...]", "7.0.0", "O(N) for N channels",
-			"Does what SUBSCRIBE does, for shard channels"),
+			"Like SUBSCRIBE, for shard channels"),
 		row("unsubscribe", -1, "[channel [channel ...]]", "2.0.0", "O(N) for N channels",
 			"Ends subscriptions to channels, or to all"),
 		row("punsubscribe", -1, "[pattern [pattern ...]]", "2.0.0", "O(N) for N patterns",
@@ -35,16 +35,16 @@ func channelSpecs() []*Spec {
 		{
 			Name: "pubsub", Arity: -2, Group: GroupPubSub, Syntax: "subcommand [argument ...]", Since: "2.8.0",
 			Complexity: "depends on the subcommand",
-			Summary:    "Holds commands that tell of subscriptions", Subcommands: []*Spec{
+			Summary:    "Groups the commands that tell of subscriptions", Subcommands: []*Spec{
 				row("channels", -2, "[pattern]", "2.8.0", "O(N) for N channels",
 					"Returns the channels to which clients of any node subscribe"),
 				row("numsub", -2, "[channel [channel ...]]", "2.8.0", "O(N) for N channels",
 					"Returns how many clients of all nodes subscribe to channels"),
 				row("numpat", 2, "", "2.8.0", "O(1)", "Returns how many patterns clients of all nodes subscribe to"),
 				row("shardchannels", -2, "[pattern]", "7.0.0", "O(N) for N channels",
-					"Does what PUBSUB CHANNELS does, for shard channels"),
+					"Like PUBSUB CHANNELS, for shard channels"),
 				row("shardnumsub", -2, "[shardchannel [shardchannel ...]]", "7.0.0", "O(N) for N channels",
-					"Does what PUBSUB NUMSUB does, for shard channels"),
+					"Like PUBSUB NUMSUB, for shard channels"),
 				{
 					Name: "help", Arity: 2, Flags: flags, Group: GroupPubSub, Since: "6.2.0", Complexity: "O(1)",
 					Summary: "Lists the subcommands",

@@ -18,7 +18,7 @@ func clientSpecs() []*Spec {
 		{
 			Name: "setinfo", Arity: 4, Flags: connectionFlags, Group: GroupConnection,
 			Syntax: "LIB-NAME libname | LIB-VER libver", Since: "7.2.0", Complexity: "O(1)",
-			Summary: "Says which client library is at the other end",
+			Summary: "Sets the name or version of the client library",
 		},
 		{
 			Name: "capa", Arity: -3, Flags: SpecLoading | SpecStale, Group: GroupConnection,
@@ -57,17 +57,16 @@ func clientControlSpecs() []*Spec {
 		{
 			Name: "pause", Arity: -3, Flags: SpecLoading | SpecStale | SpecAdmin, Group: GroupConnection,
 			Syntax: "timeout [WRITE | ALL]", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Holds the commands of this port's clients, or those that write, for as many milliseconds",
+			Summary: "Pauses all commands or only writes on this port, for a number of milliseconds",
 		},
 		{
 			Name: "unpause", Arity: 2, Flags: SpecLoading | SpecStale | SpecAdmin, Group: GroupConnection,
-			Since: "6.2.0", Complexity: "O(N) for N clients that wait", Summary: "Ends what CLIENT PAUSE began",
+			Since: "6.2.0", Complexity: "O(N) for N clients that wait", Summary: "Ends CLIENT PAUSE",
 		},
 		{
 			Name: "unblock", Arity: -3, Flags: SpecLoading | SpecStale | SpecAdmin, Group: GroupConnection,
 			Syntax: "client-id [TIMEOUT | ERROR]", Since: "5.0.0", Complexity: "O(1)",
-			Summary: "Ends the wait of a client for elements, as if its time were over or with an error, and returns " +
-				"whether it waited",
+			Summary: "Unblocks a blocked client with a timeout or an error",
 		},
 		{
 			Name: "reply", Arity: 3, Flags: SpecLoading | SpecStale, Group: GroupConnection,
@@ -77,7 +76,7 @@ func clientControlSpecs() []*Spec {
 		{
 			Name: "no-evict", Arity: 3, Flags: SpecLoading | SpecStale | SpecAdmin, Group: GroupConnection,
 			Syntax: "<ON | OFF>", Since: "7.0.0", Complexity: "O(1)",
-			Summary: "Is accepted; no connection is ever closed to save memory",
+			Summary: "Has no effect; no connection is ever closed to save memory",
 		},
 		{
 			Name: "no-touch", Arity: 3, Flags: SpecLoading | SpecStale, Group: GroupConnection,
@@ -99,7 +98,7 @@ func clientControlSpecs() []*Spec {
 			Syntax: "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] " +
 				"[NOLOOP]",
 			Since: "6.0.0", Complexity: "O(1)",
-			Summary: "Tells the client when keys change that it has read, so that it can keep them in a cache",
+			Summary: "Controls invalidation messages for client-side caching",
 		},
 		{
 			Name: "caching", Arity: 3, Flags: SpecLoading | SpecStale, Group: GroupConnection,

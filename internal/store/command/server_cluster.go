@@ -8,7 +8,7 @@ func clusterSpecs() []*Spec {
 		{
 			Name: "cluster", Arity: -2, Flags: SpecLoading | SpecStale, Group: GroupCluster,
 			Syntax: "subcommand [argument ...]", Since: "3.0.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about the cluster", Subcommands: clusterSubcommands(),
+			Summary: "Groups the commands for the cluster", Subcommands: clusterSubcommands(),
 		},
 		{
 			Name: "readonly", Arity: 1, Flags: connectionFlags, Group: GroupCluster,
@@ -22,7 +22,7 @@ func clusterSpecs() []*Spec {
 		},
 		{
 			Name: "asking", Arity: 1, Flags: connectionFlags, Group: GroupCluster,
-			Since: "3.0.0", Complexity: "O(1)", Summary: "Is accepted; no node ever answers ASK",
+			Since: "3.0.0", Complexity: "O(1)", Summary: "Has no effect; no node ever answers ASK",
 		},
 	}
 }
@@ -68,7 +68,7 @@ func clusterSubcommands() []*Spec {
 		{
 			Name: "slaves", Arity: 3, Flags: SpecStale | SpecAdmin, Group: GroupCluster,
 			Syntax: "node-id", Since: "3.0.0", Complexity: "O(N) for N nodes",
-			Summary: "Does what CLUSTER REPLICAS does",
+			Summary: "Like CLUSTER REPLICAS",
 		},
 		{
 			Name: "links", Arity: 2, Flags: SpecStale, Group: GroupCluster,

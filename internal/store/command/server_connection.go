@@ -9,11 +9,11 @@ func connectionSpecs() []*Spec {
 	return []*Spec{
 		{
 			Name: "ping", Arity: -1, Flags: connectionFlags, Group: GroupConnection,
-			Syntax: "[message]", Since: "1.0.0", Complexity: "O(1)", Summary: "Answers PONG or the message",
+			Syntax: "[message]", Since: "1.0.0", Complexity: "O(1)", Summary: "Returns PONG or the message",
 		},
 		{
 			Name: "echo", Arity: 2, Flags: connectionFlags, Group: GroupConnection,
-			Syntax: "message", Since: "1.0.0", Complexity: "O(1)", Summary: "Answers the message",
+			Syntax: "message", Since: "1.0.0", Complexity: "O(1)", Summary: "Returns the message",
 		},
 		{
 			Name: "hello", Arity: -1, Flags: connectionFlags | SpecNoAuth, Group: GroupConnection,
@@ -23,7 +23,7 @@ func connectionSpecs() []*Spec {
 		{
 			Name: "auth", Arity: -2, Flags: connectionFlags | SpecNoAuth, Group: GroupConnection,
 			Syntax: "[username] password", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Signs the connection in as a user, without a name as the default one",
+			Summary: "Authenticates the connection; without a username, as the default user",
 		},
 		{
 			Name: "select", Arity: 2, Flags: connectionFlags, Group: GroupConnection,
@@ -41,7 +41,7 @@ func connectionSpecs() []*Spec {
 		{
 			Name: "client", Arity: -2, Flags: SpecLoading | SpecStale, Group: GroupConnection,
 			Syntax: "subcommand [argument ...]", Since: "2.4.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about connections", Subcommands: slices.Concat(clientSpecs(),
+			Summary: "Groups the commands for connections", Subcommands: slices.Concat(clientSpecs(),
 				clientControlSpecs()),
 		},
 	}

@@ -33,7 +33,7 @@ func databaseSpecs() []*Spec {
 		{
 			Name: "move", Syntax: "key db", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupKeyspace, Since: "1.0.0",
 			FeatureLevel: PartsLevel, FirstKey: 1, LastKey: 1, Step: 1, Complexity: "O(N) for a value of N bytes",
-			Summary: "Moves a key to another database, if it is free there",
+			Summary: "Moves a key to another database, unless it exists there",
 		},
 		{
 			Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupServer,

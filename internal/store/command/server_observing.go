@@ -9,23 +9,23 @@ func observingSpecs() []*Spec {
 		{
 			Name: "slowlog", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "2.2.12", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about slow requests", Subcommands: slowlogSpecs(),
+			Summary: "Groups the commands for slow requests", Subcommands: slowlogSpecs(),
 		},
 		{
 			Name: "commandlog", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "8.1.0", Complexity: "depends on the subcommand",
-			Summary:     "Holds commands about slow requests, large requests and large replies",
+			Summary:     "Groups the commands for slow requests, large requests and large replies",
 			Subcommands: commandLogSpecs(),
 		},
 		{
 			Name: "latency", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "2.8.13", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about how long requests took", Subcommands: latencySpecs(),
+			Summary: "Groups the commands for how long requests took", Subcommands: latencySpecs(),
 		},
 		{
 			Name: "memory", Arity: -2, Flags: SpecLoading | SpecStale, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "4.0.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about memory", Subcommands: memorySpecs(),
+			Summary: "Groups the commands for memory", Subcommands: memorySpecs(),
 		},
 		{
 			Name: "debug", Arity: -2, Flags: observing, Group: GroupServer,
@@ -35,7 +35,7 @@ func observingSpecs() []*Spec {
 		{
 			Name: "module", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "4.0.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands about modules", Subcommands: []*Spec{
+			Summary: "Groups the commands for modules", Subcommands: []*Spec{
 				{
 					Name: "list", Arity: 2, Flags: observing, Group: GroupServer,
 					Since: "4.0.0", Complexity: "O(1)", Summary: "Returns an empty list: there are no modules",
@@ -54,7 +54,7 @@ func observingSpecs() []*Spec {
 		{
 			Name: "hotkeys", Arity: -2, Group: GroupServer,
 			Syntax: "subcommand [argument ...]", Since: "8.6.0", Complexity: "depends on the subcommand",
-			Summary: "Holds commands that track hot keys", Subcommands: hotKeysSpecs(),
+			Summary: "Groups the commands that track hot keys", Subcommands: hotKeysSpecs(),
 		},
 	}
 }
@@ -105,7 +105,7 @@ func slowlogSpecs() []*Spec {
 		},
 		{
 			Name: "reset", Arity: 2, Flags: observing, Group: GroupServer,
-			Since: "2.2.12", Complexity: "O(N) for N entries", Summary: "Forgets them",
+			Since: "2.2.12", Complexity: "O(N) for N entries", Summary: "Clears the slow log",
 		},
 		helpSpec(GroupServer),
 	}
@@ -117,8 +117,7 @@ func latencySpecs() []*Spec {
 		{
 			Name: "histogram", Arity: -2, Flags: observing, Group: GroupServer,
 			Syntax: "[command [command ...]]", Since: "7.0.0", Complexity: "O(N) for N commands",
-			Summary: "Returns how long clients of this port waited for commands, in classes that each reach twice as " +
-				"far",
+			Summary: "Returns this port's latency histograms by command",
 		},
 		{
 			Name: "latest", Arity: 2, Flags: observing, Group: GroupServer,
@@ -132,11 +131,11 @@ func latencySpecs() []*Spec {
 		},
 		{
 			Name: "reset", Arity: -2, Flags: observing, Group: GroupServer,
-			Syntax: "[event [event ...]]", Since: "2.8.13", Complexity: "O(1)", Summary: "Forgets the spikes",
+			Syntax: "[event [event ...]]", Since: "2.8.13", Complexity: "O(1)", Summary: "Clears the latency spikes",
 		},
 		{
 			Name: "doctor", Arity: 2, Flags: observing, Group: GroupServer,
-			Since: "2.8.13", Complexity: "O(1)", Summary: "Says in words what the spikes were, and where to look",
+			Since: "2.8.13", Complexity: "O(1)", Summary: "Describes the latency spikes",
 		},
 		{Name: "graph", Arity: 3, Group: GroupServer, Refusal: "use LATENCY HISTORY, or the node's console"},
 		helpSpec(GroupServer),
@@ -152,7 +151,7 @@ func memorySpecs() []*Spec {
 		},
 		{
 			Name: "doctor", Arity: 2, Flags: SpecLoading | SpecStale, Group: GroupServer,
-			Since: "4.0.0", Complexity: "O(1)", Summary: "Says in words how the node stands with its memory",
+			Since: "4.0.0", Complexity: "O(1)", Summary: "Describes the node's memory usage",
 		},
 		{
 			Name: "purge", Arity: 2, Flags: SpecLoading | SpecStale, Group: GroupServer,
@@ -169,27 +168,27 @@ func debugSpecs() []*Spec {
 		{
 			Name: "sleep", Arity: 3, Flags: observing, Group: GroupServer,
 			Syntax: "seconds", Since: "2.2.13", Complexity: "O(1)",
-			Summary: "Answers after some time, up to a minute; other connections do not wait",
+			Summary: "Returns after some time, up to a minute; other connections do not wait",
 		},
 		{
 			Name: "error", Arity: 3, Flags: observing, Group: GroupServer,
-			Syntax: "message", Since: "2.2.13", Complexity: "O(1)", Summary: "Answers the message as an error",
+			Syntax: "message", Since: "2.2.13", Complexity: "O(1)", Summary: "Returns the message as an error",
 		},
 		{
 			Name: "protocol", Arity: 3, Flags: observing, Group: GroupServer,
 			Syntax: "<STRING | INTEGER | DOUBLE | BIGNUM | NULL | ARRAY | SET | MAP | ATTRIB | PUSH | VERBATIM | " +
 				"TRUE | FALSE>", Since: "6.0.0",
-			Complexity: "O(1)", Summary: "Answers a value of a type",
+			Complexity: "O(1)", Summary: "Returns a value of a type",
 		},
 		{
 			Name: "set-active-expire", Arity: 3, Flags: observing, Group: GroupServer,
 			Syntax: "<0 | 1>", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Is accepted: no command sees an expired key, whether its space has returned or not",
+			Summary: "Has no effect: no command sees an expired key, whether its space has returned or not",
 		},
 		{
 			Name: "quicklist-packed-threshold", Arity: 3, Flags: observing, Group: GroupServer,
 			Syntax: "size", Since: "7.0.0", Complexity: "O(1)",
-			Summary: "Is accepted: large elements are held as others are",
+			Summary: "Has no effect: large elements are held as others are",
 		},
 		helpSpec(GroupServer),
 	}

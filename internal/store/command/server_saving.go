@@ -12,7 +12,7 @@ func savingSpecs() []*Spec {
 		{
 			Name: "save", Arity: 1, Flags: SpecAdmin | SpecNoMulti, Group: GroupServer,
 			Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Answers OK: every acknowledged write is on disk already. It makes no file",
+			Summary: "Returns OK: every acknowledged write is on disk already. It makes no file",
 		},
 		{
 			Name: "lastsave", Arity: 1, Flags: SpecAdmin | SpecLoading | SpecStale | SpecFast, Group: GroupServer,

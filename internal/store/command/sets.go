@@ -41,7 +41,7 @@ func setAdd(tx Tx, args [][]byte) Reply {
 var _ = register(&Spec{
 	Name: "srem", Syntax: "key member [member ...]", Arity: -3, Flags: SpecWrite | SpecFast, Group: GroupSet,
 	Since: "1.0.0", Complexity: "O(N) for N members", Exec: setRemove,
-	Summary: "Removes members from a set and returns how many were there",
+	Summary: "Removes members from a set and returns how many existed",
 })
 
 func setRemove(tx Tx, args [][]byte) Reply {
@@ -148,7 +148,7 @@ func setMove(tx Tx, args [][]byte) Reply {
 var _ = register(&Spec{
 	Name: "sscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: SpecReadOnly, Group: GroupSet,
 	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Exec: setScan, Options: checkCursor,
-	Summary: "Returns some members, and a cursor for the next call; 0: that was all",
+	Summary: "Returns some members, and a cursor for the next call; 0 ends the scan",
 })
 
 func setScan(tx Tx, args [][]byte) Reply {
@@ -235,8 +235,7 @@ func checkRandomMembers(args [][]byte) *katakv.Error {
 var _ = register(&Spec{
 	Name: "srandmember", Syntax: "key [count]", Arity: -2, Flags: SpecReadOnly, Group: GroupSet, Since: "1.0.0",
 	Complexity: "O(N) for N members returned", Exec: setRandom, Options: checkRandomMembers,
-	Summary: "Returns a random member, or up to count that differ, or for a count below zero that many, perhaps " +
-		"repeatedly",
+	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
 })
 
 func setRandom(tx Tx, args [][]byte) Reply {

@@ -9,12 +9,12 @@ import (
 )
 
 var (
-	_ = register(setAlgebraSpecs("sinter", "the members that all of the sets have",
+	_ = register(setAlgebraSpecs("sinter", "the intersection of sets",
 		"O(N*M) for M sets, of which the smallest has N members",
 		func(sets []*collection.Map) [][]byte { return collection.Intersect(sets, 0) })...)
-	_ = register(setAlgebraSpecs("sunion", "the members that any of the sets has", "O(N) for N members in all sets",
+	_ = register(setAlgebraSpecs("sunion", "the union of sets", "O(N) for N members in all sets",
 		collection.Unite)...)
-	_ = register(setAlgebraSpecs("sdiff", "the members that the first set has, and none of the others",
+	_ = register(setAlgebraSpecs("sdiff", "the difference of sets",
 		"O(N) for N members in all sets", collection.Subtract)...)
 )
 
@@ -47,8 +47,7 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 				}
 				return storeSet(tx, args[1], combine(sets), store)
 			},
-			Summary: "Makes a set of " + result + ", in the place of what the destination held, and returns how many " +
-				"there are",
+			Summary: "Stores " + result + " in the destination, and returns its size",
 		},
 	}
 }

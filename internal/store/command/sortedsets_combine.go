@@ -23,12 +23,12 @@ const aggregateSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | 
 
 var (
 	_ = register(sortedAlgebraSpecs("zunion",
-		"the members that any of the sorted sets has, with the sum of their scores",
+		"the union of sorted sets",
 		"O(N*log(N)) for N members in all sets", aggregateSyntax, "2.0.0", union)...)
 	_ = register(sortedAlgebraSpecs("zinter",
-		"the members that all of the sorted sets have, with the sum of their scores",
+		"the intersection of sorted sets",
 		"O(N*M) for M sets, of which the smallest has N members", aggregateSyntax, "2.0.0", intersection)...)
-	_ = register(sortedAlgebraSpecs("zdiff", "the members that the first sorted set has, and none of the others",
+	_ = register(sortedAlgebraSpecs("zdiff", "the difference of sorted sets",
 		"O(N*M) for M sets, of which the first has N members", "", "6.2.0", difference)...)
 )
 
@@ -65,8 +65,7 @@ func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algeb
 				}
 				return storeScored(tx, args[1], c.combine(), store)
 			},
-			Summary: "Makes a sorted set of " + result + ", in the place of what the destination held, and returns " +
-				"how many there are",
+			Summary: "Stores " + result + " in the destination, and returns its size",
 		},
 	}
 }

@@ -140,8 +140,7 @@ var _ = register(&Spec{
 	FirstKey: 1, LastKey: 2, Step: 1, Flags: SpecWrite | SpecDenyOOM, Group: GroupSortedSet, Since: "6.2.0",
 	Complexity: "O(log(N)+M) for M of N members", Exec: rangeCommand{anyOrder: true, store: 1}.exec,
 	Options: rangeCommand{anyOrder: true, store: 1}.check,
-	Summary: "Makes a sorted set of a range of another one, in the place of what the destination held, and returns " +
-		"how many members there are",
+	Summary: "Stores a range of a sorted set in the destination, and returns its size",
 })
 
 func (c rangeCommand) exec(tx Tx, args [][]byte) Reply {

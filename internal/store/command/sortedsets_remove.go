@@ -144,7 +144,7 @@ var _ = register(&Spec{
 	Name: "zmpop", Syntax: "numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -4, CountAt: 1, Flags: SpecWrite,
 	Group: GroupSortedSet, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
 	Exec: sortedPopSeveral, Options: checkSortedPopSeveral,
-	Summary: "Removes members from the first of several sorted sets that has any, and returns its key and them",
+	Summary: "Removes members from the first non-empty sorted set, and returns them with the key",
 })
 
 func sortedPopSeveral(tx Tx, args [][]byte) Reply {

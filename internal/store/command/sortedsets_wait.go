@@ -8,7 +8,7 @@ var _ = register(waitingSpec(&Spec{
 	Complexity: "O(K+M*log(N)) for K keys and M of N members", Options: skipFirst(checkSortedPopSeveral),
 	// Behind the timeout stands what follows the name of ZMPOP.
 	Exec:    func(tx Tx, args [][]byte) Reply { return sortedPopSeveral(tx, args[1:]) },
-	Summary: "Does what ZMPOP does, and waits up to so many seconds for a member",
+	Summary: "Like ZMPOP, but blocks until the timeout for a member",
 }))
 
 var _ = register(
@@ -21,9 +21,8 @@ func waitingSortedPopSpec(name, which, end string) *Spec {
 		Name: name, Arity: -3, Flags: SpecWrite | SpecFast, Group: GroupSortedSet, FeatureLevel: 4, TimeoutAt: -1,
 		FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
 		Complexity: "O(K+log(N)) for K keys and N members",
-		Summary: "Removes the member with the " + which + " score from the first of several sorted sets that has " +
-			"any, and returns its key, it and the score; " +
-			"waits up to so many seconds, or for ever with 0",
+		Summary: "Removes the member with the " + which + " score from the first non-empty sorted set, and returns " +
+			"it with key and score; blocks until the timeout, or indefinitely with 0",
 		Exec: func(tx Tx, args [][]byte) Reply {
 			keys := args[1 : len(args)-1]
 			several := append([][]byte{nil, strconv.AppendInt(nil, int64(len(keys)), 10)}, keys...)

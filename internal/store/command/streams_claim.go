@@ -218,8 +218,8 @@ var _ = register(&Spec{
 	Name: "xautoclaim", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]", Arity: -6,
 	Flags: SpecWrite | SpecFast, Group: GroupStream, Since: "6.2.0",
 	Complexity: "O(1) if COUNT is small", Exec: claimFrom, Options: checkClaimFrom,
-	Summary: "Does what XCLAIM does for the pending entries from an id on, and returns where to go on, the entries, " +
-		"and the ids of those that were deleted",
+	Summary: "Like XCLAIM for the pending entries from an id on, and returns a cursor, the entries, and the ids of " +
+		"those that were deleted",
 })
 
 func claimFrom(tx Tx, args [][]byte) Reply {

@@ -9,7 +9,7 @@ import (
 var _ = register(&Spec{
 	Name: "xinfo", Syntax: "subcommand [argument ...]", Arity: -2, Group: GroupStream, Since: "5.0.0",
 	Complexity: "depends on the subcommand", Subcommands: []*Spec{helpSpec(GroupStream)},
-	Summary: "Holds commands that describe streams",
+	Summary: "Groups the commands that describe streams",
 })
 
 // countReply returns a number of entries, or nil if it is not known.

@@ -132,8 +132,8 @@ var _ = register(&Spec{
 	Name: "xread", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", Arity: -4,
 	Flags: SpecReadOnly, Group: GroupStream, Since: "5.0.0", StreamsAt: 1, Complexity: "O(N) for N entries returned",
 	Exec: streamRead, Options: checkStreamRead,
-	Summary: "Returns the entries of streams behind an id each; $ stands for the last one so far, and + for the one " +
-		"before the last entry",
+	Summary: "Returns the entries of streams after the given ids; $ stands for the last one so far, and + for the " +
+		"one before the last entry",
 })
 
 func streamRead(tx Tx, args [][]byte) Reply {

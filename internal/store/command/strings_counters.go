@@ -87,7 +87,7 @@ func add(tx Tx, key []byte, delta int64) Reply {
 var _ = register(&Spec{
 	Name: "incrbyfloat", Syntax: "key increment", Arity: 3, Flags: SpecWrite | SpecDenyOOM | SpecFast,
 	Group: GroupString, Since: "2.6.0", Complexity: "O(1)", Exec: requireString(incrByFloat),
-	Summary: "Adds to the number at a key, which may have a fraction",
+	Summary: "Increments a key by a floating-point number",
 })
 
 // incrByFloat checks the increment after the current value, as Redis does.

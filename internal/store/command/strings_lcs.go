@@ -51,8 +51,7 @@ var _ = register(&Spec{
 	Name: "lcs", Syntax: "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]", Arity: -3, FirstKey: 1,
 	LastKey: 2, Step: 1, Flags: SpecReadOnly, Group: GroupString, Since: "7.0.0",
 	Complexity: "O(N*M) for values of N and M bytes", Exec: longestCommon,
-	Summary: "Returns the longest sequence of bytes that two values have in common, others in between, or its length " +
-		"(LEN), or where its parts are (IDX)",
+	Summary: "Returns the longest common subsequence of two strings, its length (LEN) or its positions (IDX)",
 })
 
 func longestCommon(tx Tx, args [][]byte) Reply {

@@ -67,8 +67,8 @@ var _ = register(&Spec{
 	Name: "set", Syntax: "key value [NX | XX | " + comparisonSyntax + "] [GET] [" + expirySyntax + " | KEEPTTL]",
 	Arity: -3, Flags: SpecWrite | SpecDenyOOM, Group: GroupString, Since: "1.0.0",
 	Complexity: "O(1); O(N) to compare a value of N bytes", Exec: set, Options: checkSet, variableNeeds: setNeeds,
-	Summary: "Sets the value of a key, if wanted only when it is absent (NX), present (XX) or compares so, and when " +
-		"it expires",
+	Summary: "Sets the value of a key and its expiry, optionally only if it is absent (NX), exists (XX) or passes a " +
+		"comparison",
 })
 
 // set stores a string. It reads the old value only if an option needs it.
@@ -228,7 +228,7 @@ var _ = register(&Spec{
 	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { // older nodes cannot decode an unknown condition
 		return redis8LevelIf(len(args) > 2 && !new(comparison).take(args[2:]))
 	},
-	Summary: "Deletes a key only when its value compares so",
+	Summary: "Deletes a key if its value passes a comparison",
 })
 
 func delEx(tx Tx, args [][]byte) Reply {

@@ -15,26 +15,26 @@ func transactionSpecs() []*Spec {
 	return []*Spec{
 		{
 			Name: "multi", Arity: 1, Flags: flags, Group: GroupTransactions, Since: "1.2.0", Complexity: "O(1)",
-			Summary: "Begins a transaction: commands wait until EXEC",
+			Summary: "Begins a transaction: commands are queued until EXEC",
 		},
 		{
 			Name: "exec", Arity: 1, Flags: SpecLoading | SpecStale, Group: GroupTransactions, Since: "1.2.0",
 			Complexity: "that of the commands",
-			Summary: "Executes the commands since MULTI, all or none, with nothing in between; returns nil if a " +
-				"watched key has changed",
+			Summary: "Executes the queued commands atomically, also across shards; returns nil if a watched key has " +
+				"changed",
 		},
 		{
 			Name: "discard", Arity: 1, Flags: flags, Group: GroupTransactions, Since: "2.0.0", Complexity: "O(1)",
-			Summary: "Drops the commands since MULTI, and watches no key any more",
+			Summary: "Discards the queued commands and unwatches all keys",
 		},
 		{
 			Name: "watch", Arity: -2, Flags: SpecFast, Group: GroupTransactions, FirstKey: 1, LastKey: -1, Step: 1,
 			Syntax: "key [key ...]", Since: "2.2.0", Complexity: "O(N) for N keys",
-			Summary: "Lets the next EXEC do nothing if one of the keys changes until then",
+			Summary: "Aborts the next transaction if one of the keys changes before EXEC",
 		},
 		{
 			Name: "unwatch", Arity: 1, Flags: flags, Group: GroupTransactions, Since: "2.2.0", Complexity: "O(1)",
-			Summary: "Watches no key any more",
+			Summary: "Unwatches all keys",
 		},
 	}
 }
