@@ -166,7 +166,8 @@ func (p *hotKeysParser) option() {
 	case "count":
 		o.Count = int(p.number(1, maxHotKeys, "COUNT must be between 1 and 64"))
 	case "duration":
-		o.Duration = time.Duration(p.number(1, maxHotKeysSeconds, "DURATION must be between 1 and 1000000")) * time.Second
+		seconds := p.number(1, maxHotKeysSeconds, "DURATION must be between 1 and 1000000")
+		o.Duration = time.Duration(seconds) * time.Second
 	case "sample":
 		o.Sample = p.number(1, math.MaxInt32, "SAMPLE ratio must be positive")
 	case "slots":

@@ -127,7 +127,7 @@ func (c *conn) recordAlone(op *command.Operation, args [][]byte, replyBytes int,
 	}
 }
 
-// withoutPrefixes returns the command after prefixes such as KATA JOURNEY, to find its keys. If that command is invalid,
+// withoutPrefixes returns the command after prefixes such as KATA JOURNEY, to find its keys. If it is invalid,
 // the result is a bare KATA, which has none.
 func (c *conn) withoutPrefixes(spec *command.Spec, args [][]byte) command.Operation {
 	for spec.CommandAt > 0 {

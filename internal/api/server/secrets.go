@@ -61,8 +61,8 @@ func secretsAfterPrefix(kata *command.Spec, args [][]byte) (from, to int) {
 	return at + from, at + to
 }
 
-// secretsInHello returns the credentials of HELLO version AUTH user password SETNAME name. If the options are in another
-// order or malformed, it returns all of them.
+// secretsInHello returns the credentials of HELLO version AUTH user password SETNAME name. If the options are in
+// another order or malformed, it returns all of them.
 func secretsInHello(args [][]byte) (from, to int) {
 	from, to = 2, len(args)
 	if (to == 4 || to == 7) && equalFold(args[to-2], "setname") && !equalFold(args[to-3], "auth") {

@@ -21,8 +21,8 @@ type Config struct {
 	Shards Shards
 	// Send sends a message without blocking, and reports whether it may arrive. Without it the hub has no peers.
 	Send func(to katakv.NodeID, m wire.Message) bool
-	// Go runs a function in the background with a context that ends when the node stops. It returns false if the node is
-	// stopping.
+	// Go runs a function in the background with a context that ends when the node stops. It returns false if the node
+	// is stopping.
 	Go func(func(context.Context)) bool
 }
 

@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	// Counts that nobody has explicitly asked for get about 5% of one core. Each record that they read, and each request
-	// to a shard, delays the next one by twenty times its usual CPU time. They may be countBurst ahead.
+	// Counts that nobody has explicitly asked for get about 5% of one core. Each record that they read, and each
+	// request to a shard, delays the next one by twenty times its usual CPU time. They may be countBurst ahead.
 	restPerRecord, restPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
-	// must answer while a shard is down, and many clients send it when they connect.
-	recentWait, currentWait = time.Second, 4 * time.Second
+	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
+	// no previous count.
+	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 4 * time.Second
 	// partsAtOnce bounds the requests of a batch, each of which holds a snapshot of the engine.
 	partsAtOnce = 64
 )
@@ -106,6 +107,9 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 		latest, running := k.start(asked, force)
 		if running == nil {
 			return latest
+		}
+		if !latest.known {
+			wait = max(wait, firstWait)
 		}
 		select {
 		case <-running.done:

@@ -22,11 +22,11 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// feedLease is how long a feed outlives its last poll, in case the monitor's node has failed.
 	feedLease = 10 * time.Second
-	// maxFeedBytes is how far a monitor may lag behind one node. maxPageBytes keeps a page from delaying other messages.
+	// maxFeedBytes is how far a monitor may lag behind one node. maxPageBytes limits the delay of other messages.
 	maxFeedBytes, maxPageBytes = 32 << 20, 1 << 20
 )
 
-var errManyMonitors = fmt.Errorf("this node already has %d monitors: close one, or connect to another node", MaxMonitors)
+var errManyMonitors = fmt.Errorf("this node already has %d monitors: close one, or use another node", MaxMonitors)
 
 // Sink receives the events of a monitor. Its methods are called concurrently and must not block.
 type Sink interface {

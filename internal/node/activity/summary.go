@@ -179,7 +179,8 @@ func (s *summarizer) addSlowCommands() {
 	for _, c := range slowest(math.MaxInt, s.all.Slow) {
 		if len(s.SlowCommands) < s.rows && c.Subject.VisibleTo(s.viewer) {
 			s.SlowCommands = append(s.SlowCommands, SlowCommand{
-				c.At.UTC().Truncate(time.Millisecond), c.Duration.Microseconds(), printables(c.Args), s.client(c.Client),
+				c.At.UTC().Truncate(time.Millisecond), c.Duration.Microseconds(), printables(c.Args),
+				s.client(c.Client),
 			})
 		}
 	}

@@ -22,8 +22,8 @@ type Record struct {
 	Size
 	// Absent is set if clients cannot see the key, for example because it has expired.
 	Absent bool
-	// ExpireAt is the key's expiry time, and RecheckAt the time from which it may be absent without a write. Both are in
-	// milliseconds; zero means never.
+	// ExpireAt is the key's expiry time, and RecheckAt the time from which it may be absent without a write. Both are
+	// in milliseconds; zero means never.
 	ExpireAt, RecheckAt int64
 }
 
