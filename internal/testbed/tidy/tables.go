@@ -91,6 +91,9 @@ var Packages = map[string]Rule{
 	// reads outside the core leave traces too; in the simulator nothing runs at the same time
 	"internal/store/traces": {Pure: true, Except: []string{"sync/atomic"}},
 
+	// a count outside the core publishes its table, which does not affect results
+	"internal/store/census": {Pure: true, Except: []string{"sync/atomic"}},
+
 	"internal/raft/core":      {Pure: true},
 	"internal/raft/liveness":  {Pure: true},
 	"internal/raft/replica":   {Pure: true},
@@ -115,6 +118,7 @@ var Packages = map[string]Rule{
 	"internal/ops/standby/link":        {Goroutines: true},
 
 	"internal/node":             {Goroutines: true},
+	"internal/node/activity":    {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
