@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -76,9 +77,7 @@ func newChangeCommands() []*cobra.Command {
 // apply changes the cluster and writes the plan that follows from the change. With --wait it returns once all replicas
 // have moved.
 func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), f.node.timeout)
-	defer cancel()
-	plan, err := adminapi.Change(ctx, f.node.address(), change, true)
+	plan, err := f.submit(cmd, change)
 	if err != nil {
 		return err
 	}
@@ -214,4 +213,18 @@ func countWords(text string) int {
 		}
 	}
 	return words
+}
+
+// submit sends a change to the cluster. It repeats a removal for as long as the node hands off its clients; the server
+// waits before each such rejection.
+func (f *changeFlags) submit(cmd *cobra.Command, change placement.Change) (*adminapi.Plan, error) {
+	for {
+		ctx, cancel := context.WithTimeout(cmd.Context(), f.node.timeout)
+		plan, err := adminapi.Change(ctx, f.node.address(), change, true)
+		cancel()
+		if change.RemoveNode == nil || err == nil || !strings.Contains(err.Error(), node.HandOffPending) {
+			return plan, err
+		}
+		cmd.PrintErrf("Waiting: node %v %s.\n", change.RemoveNode.ID, node.HandOffPending)
+	}
 }
