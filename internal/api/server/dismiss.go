@@ -1,6 +1,7 @@
 package server
 
 import (
+	"runtime"
 	"slices"
 	"time"
 
@@ -84,6 +85,7 @@ func (c *conn) answerTurn() bool {
 			until := deadline(dismissGrace)
 			c.closeAt.Store(&until)
 		}
+		runtime.Gosched() // a read right after the reply would find nothing, and cost a system call
 		return more
 	}
 	c.cork(1) // the last reply and the end of the stream leave in one segment

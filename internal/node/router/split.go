@@ -54,6 +54,9 @@ type splitter struct {
 // some concern all shards of the cluster.
 const maxSearched = 32
 
+// sampledCalls is how many calls a group needs before its size predicts its share of the batch.
+const sampledCalls = 4
+
 // find returns the group of a shard, or nil.
 func (s *splitter) find(shard katakv.ShardID) *group {
 	if s.byShard != nil {
@@ -90,7 +93,10 @@ func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 		s.include(g)
 	}
 	if len(g.parts) == cap(g.parts) { // make room for this group's share of the remaining calls
-		share := 1 + (len(s.batch.Calls)-1-p.call)/len(s.groups)
+		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.parts)/(p.call+1)
+		if len(g.parts) < sampledCalls {
+			share = min(share, sampledCalls-len(g.parts))
+		}
 		g.parts, g.request.Operations = slices.Grow(g.parts, share), slices.Grow(g.request.Operations, share)
 	}
 	g.parts = append(g.parts, p)

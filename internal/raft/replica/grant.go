@@ -42,6 +42,10 @@ func (g *grant) LeaseUntil(promises map[katakv.NodeID]Promise) time.Duration {
 
 // promisedBy returns the time until which a majority of the voters promises.
 func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duration {
+	if len(voters) == 3 { // the usual case, which a pipeline of reads meets once for each shard
+		a, b := voters[0].promisedUntil(promises), voters[1].promisedUntil(promises)
+		return max(min(a, b), min(max(a, b), voters[2].promisedUntil(promises)))
+	}
 	var room [katakv.MaxReplicas]time.Duration
 	until := room[:0]
 	for i := range voters {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -135,6 +136,10 @@ func (s *sender) serve(conn net.Conn, address string) error {
 		if batch == nil {
 			select {
 			case <-s.wake:
+				// Go runs a woken goroutine next, which would mean one write per message. Let others queue theirs.
+				if s.class != wire.ClassControl {
+					runtime.Gosched()
+				}
 				continue
 			case <-broken:
 				return errors.New("the connection broke")

@@ -13,8 +13,6 @@ import (
 type Operation struct {
 	// Spec is the command's row in the table.
 	Spec *Spec
-	// DB is the number of the database.
-	DB uint8
 	// Args are the whole command: its name, that of the subcommand if there is one, and the arguments.
 	Args [][]byte
 	// Once is set for a write with a request id.
@@ -24,6 +22,8 @@ type Operation struct {
 	// ScriptRules are the access rules of the user, with which a shard checks the commands that a script calls; see
 	// [SetAuthorizers]. Empty rules allow everything.
 	ScriptRules []byte
+	// DB is the number of the database.
+	DB uint8
 	// Internal is set for writes that the cluster makes itself, also while it takes none of clients.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
@@ -125,12 +125,23 @@ func FeatureLevelError(what string, needed, level katakv.FeatureLevel) *katakv.E
 
 // NumKeys returns the number of keys.
 func (op *Operation) NumKeys() int {
+	if op.Spec.onlyKey > 0 {
+		return 1
+	}
+	return op.countKeys()
+}
+
+// countKeys is a separate function so that NumKeys is inlined.
+func (op *Operation) countKeys() int {
 	p := op.Spec.keyPositions(op.Args)
 	return p.count()
 }
 
 // Key returns the i-th key, from zero.
 func (op *Operation) Key(i int) []byte {
+	if at := op.Spec.onlyKey; at > 0 {
+		return op.Args[at+i]
+	}
 	p := op.Spec.keyPositions(op.Args)
 	return op.Args[p.at(i)]
 }
@@ -154,6 +165,9 @@ func (op *Operation) KeySlot(i int) katakv.Slot { return slot.In(op.DB, op.Key(i
 // Slot returns the slot that decides which shard executes the operation: that of its first key, or the slot that it
 // names.
 func (op *Operation) Slot() katakv.Slot {
+	if at := op.Spec.onlyKey; at > 0 {
+		return slot.In(op.DB, op.Args[at])
+	}
 	if op.NumKeys() > 0 {
 		return op.KeySlot(0)
 	}

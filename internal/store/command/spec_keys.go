@@ -9,6 +9,8 @@ type keyPositions struct{ separate, first, n, step int }
 // keyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
 func (s *Spec) keyPositions(args [][]byte) keyPositions {
 	switch {
+	case s.onlyKey > 0:
+		return keyPositions{first: s.onlyKey, n: 1, step: 1}
 	case s.findKeys != nil:
 		return s.findKeys(args)
 	case s.CountAt > 0:
@@ -47,7 +49,7 @@ func (p *keyPositions) at(i int) int {
 // contains reports whether the argument at a position is a key.
 func (p *keyPositions) contains(arg int) bool {
 	return arg == p.separate && arg > 0 || p.n > 0 && arg >= p.first && arg < p.first+p.n*p.step &&
-		(arg-p.first)%p.step == 0
+		(p.step == 1 || (arg-p.first)%p.step == 0)
 }
 
 // countedKeys returns the positions of the keys of a command with a CountAt. There are none if the number is invalid.

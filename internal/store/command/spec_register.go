@@ -52,4 +52,7 @@ func (s *Spec) setDefaults() {
 		key := 1 + strings.Count(s.Name, "|")
 		s.FirstKey, s.LastKey, s.Step = key, key, 1
 	}
+	if s.FirstKey == s.LastKey && s.findKeys == nil && s.CountAt == 0 && s.StreamsAt == 0 {
+		s.onlyKey = s.FirstKey
+	}
 }

@@ -33,6 +33,8 @@ type Spec struct {
 	TimeoutAt int
 	// findKeys finds the keys of a command for which the fields above are not enough.
 	findKeys func(args [][]byte) keyPositions
+	// onlyKey is the position of the key if the command always has exactly one, and otherwise zero.
+	onlyKey int
 	// StoreAt is the first position at which STORE or STOREDIST may stand, followed by a key; 0 if neither is allowed.
 	StoreAt int
 	// StreamsAt is the first position at which STREAMS may stand, followed by keys and as many ids; 0 if that word has
