@@ -22,7 +22,14 @@ func newGoRedisApp(ctx context.Context, s setup) (app, error) {
 		return nil, err
 	}
 	if s.Sentinel {
-		return goRedisApp{redis.NewFailoverClient(&redis.FailoverOptions{MasterName: masterName, SentinelAddrs: s.Nodes, TLSConfig: trusted, Password: s.Password}), ctx}, nil
+		options := &redis.FailoverOptions{MasterName: masterName, SentinelAddrs: s.Nodes, TLSConfig: trusted, Password: s.Password}
+		if *thorough { // go-redis keeps the fastest sentinel: make that the one that hangs, and let it discover the others
+			options.SentinelAddrs = s.Nodes[:1]
+		}
+		if s.DetectHangs {
+			options.ReadTimeout, options.DialTimeout = time.Second, 15*time.Second
+		}
+		return goRedisApp{redis.NewFailoverClient(options), ctx}, nil
 	}
 	if s.Cluster {
 		return goRedisApp{redis.NewClusterClient(&redis.ClusterOptions{

@@ -157,7 +157,7 @@ func TestSentinelClientsLeaveAHungMaster(t *testing.T) {
 	users.awaitProgress(t, "a hang")
 }
 
-// stuckAfter is more than any recommended timeout needs, and less than callTimeout.
+// stuckAfter is less than callTimeout, which ends a client.
 const stuckAfter = 50 * time.Second
 
 // stuck returns the names of those that make no progress within stuckAfter.
@@ -211,11 +211,10 @@ func TestSentinelClientTimeouts(t *testing.T) {
 				defer users.stop()
 				defer hang(t, master.PID, cmp.Or(master.sentinelPID, master.PID))()
 				awaitMaster(t, nodes, master)
-				stuck := users.stuck()
-				t.Logf("stuck: %q", stuck)
-				// A Celery worker has no timeout for its BRPOP.
-				if options && len(stuck) > 0 && !slices.Equal(stuck, []string{"Celery"}) {
-					t.Error("the recommended options do not end the wait")
+				if options {
+					users.awaitProgress(t, "a hang")
+				} else {
+					t.Logf("stuck: %q", users.stuck())
 				}
 			})
 		}

@@ -137,13 +137,16 @@ func TestSentinelFailoverSkipsAHungNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = hung.Resume() }()
-	harness.Eventually(t, func() error {
+	harness.Eventually(t, func() error { // on an overloaded machine a failover can fail, or happen by itself
+		if got, err := askMaster(t, master); err != nil || got == healthy.Plain {
+			return err
+		}
 		_, err := harness.Dial(t, master.Sentinel).Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster")
-		return err
+		if got, _ := askMaster(t, master); err == nil && got == hung.Plain {
+			t.Fatalf("got the hung node as master, want %s", healthy.Plain)
+		}
+		return errors.Join(err, errors.New("the master has not moved"))
 	})
-	if got, _ := askMaster(t, master); got == hung.Plain {
-		t.Errorf("got the hung node as master, want %s", healthy.Plain)
-	}
 	wantClosed(t, "a client of the former master", blocked)
 }
 
@@ -204,9 +207,10 @@ func TestDrainedNodeHandsOffClients(t *testing.T) {
 	awaitStatus("/readyz", 503)
 	awaitStatus("/healthz", 200)
 	wantClosed(t, "a client of the drained node", blocked)
+	harness.WaitForLog(t, n, "this node is drained")
 
 	blocked = blockAt(t, n, "BLPOP", "queue", 0)
-	harness.Change(t, c, "undrain", "n4")
+	harness.Change(t, c, "undrain", "n4", "--wait")
 	awaitStatus("/readyz", 200)
 	harness.Change(t, c, "drain", "n4", "--wait")
 	wantClosed(t, "a client after the second drain", blocked)
