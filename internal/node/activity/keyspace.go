@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// Counts that nobody has explicitly asked for get about 5% of one core. Each record that they read, and each
-	// request to a shard, delays the next one by twenty times its usual CPU time. They may be countBurst ahead.
+	// Counts that nobody has explicitly asked for get a small share of one core. Each record that they read, and each
+	// request to a shard, delays the next one by about ten times its CPU time. They may be countBurst ahead.
 	restPerRecord, restPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
@@ -154,7 +154,7 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 	})
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !forced {
+	if !forced && k.latest.known { // the first count reads everything, and makes the next ones cheap
 		k.restUntil = max(k.restUntil, r.started) + rest
 	}
 	k.latest, k.running = count, nil
