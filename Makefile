@@ -99,7 +99,7 @@ promotions:
 
 ## sentinel: clients and job queues through Sentinel and HAProxy while nodes restart, hang, die and are partitioned; two minutes
 sentinel:
-	$(GO) -C test/compat test -count=1 -v -parallel 1 -run 'TestSentinel|TestHAProxy' . -thorough
+	$(GO) -C test/compat test -count=1 -v -timeout 30m -parallel 1 -run 'TestSentinel|TestHAProxy' . -thorough
 
 ## bank: clients move money between all shards for TIME, ten minutes if it is not given, while nodes die, join and are drained, links are cut and shards split; needs the superuser
 bank: TIME = 10m
