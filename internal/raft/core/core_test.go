@@ -531,6 +531,30 @@ func TestAnElectionUnderWayIsNotBegunAnew(t *testing.T) {
 	}
 }
 
+// Only the former leader can win, but its own pre-vote was lost, and its ticks are slow because it was delayed.
+func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
+	h := newHarness(t, 3, 1)
+	h.elect()
+	ahead := h.leader(1)
+	behind := (ahead + 1) % 3
+	h.cores[ahead].Submit(h.request(1, "incr"))
+	for range 8 * core.DefaultElectionTicks {
+		h.talk(ahead)
+		h.cores[ahead].Tick()
+	}
+	h.talk(ahead)
+	if h.cores[ahead].Status()[1].Leads {
+		t.Fatal("the isolated leader has not stepped down")
+	}
+	for range 3 * core.DefaultElectionTicks {
+		h.cores[behind].Tick()
+		h.talk(ahead, behind)
+	}
+	if !h.cores[ahead].Status()[1].Leads {
+		t.Error("the replica with the longer log does not lead")
+	}
+}
+
 // A leader that falls silent is succeeded soon after an election timeout, whatever the random timeouts are.
 func TestSilentLeadersAreSucceededSoon(t *testing.T) {
 	const enough = 2 * core.DefaultElectionTicks

@@ -129,14 +129,14 @@ func (r *Replica) stepVote(m *raftpb.Message) {
 
 // answerVote lets Raft decide about a vote. If Raft refuses it because this replica's log goes further, this replica
 // campaigns at once. The candidate that the members agree on cannot win without this vote, and otherwise all would wait
-// for Raft's timers.
+// for Raft's timers. That includes a pre-candidate, whose own requests may have been lost.
 func (r *Replica) answerVote(m *raftpb.Message) {
 	if r.voteAfterRemoval(m) {
 		return
 	}
 	r.step(m)
 	s := r.raft.BasicStatus()
-	if s.RaftState == raft.StateFollower && s.Lead == raft.None && r.outruns(m) {
+	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && r.outruns(m) {
 		r.Campaign()
 	}
 }
