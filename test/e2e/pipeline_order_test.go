@@ -212,6 +212,18 @@ func TestPipelinedTransactions(t *testing.T) {
 		}
 	}
 
+	subscriber := dialPatiently(t, c.Nodes[0])
+	harness.Do(t, subscriber, "SUBSCRIBE", "news")
+	wantLast(t, conn, "PONG", parse("MULTI; INCR a; PUBLISH news 1; EXEC; GET a; EVAL redis.call('publish','news',2) 1 a; PING")...)
+	for n := 1; n <= 2; { // the client receives one value for each command
+		value, err := subscriber.Do(t.Context(), "PING")
+		if got := plainText(value); got == fmt.Sprintf("[message news %d]", n) {
+			n++
+		} else if got != "[pong ]" {
+			t.Fatalf("got %s, %v; want message %d", got, err, n)
+		}
+	}
+
 	const transactions, committed = 500, "katakv_transactions_committed_total"
 	before := harness.Metric(t, c.Nodes[0], committed)
 	wantLast(t, conn, "[500 -500]", parse("SELECT 0;"+strings.Repeat("MULTI; INCR x; DECR y; EXEC;", transactions))...)

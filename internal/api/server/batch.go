@@ -25,6 +25,8 @@ type workspace struct {
 	callOptions []*withOptions
 	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
 	multis [][]queuedCommand
+	// publishes is set if one of those is PUBLISH, which is executed when its reply is written.
+	publishes bool
 	picked picked
 	// firstArgs are those of the first call as the client sent them, for the slow log.
 	firstArgs [][]byte
@@ -69,6 +71,7 @@ func (w *workspace) release() {
 
 // clear empties the batch and drops its references, so that the pool keeps no values alive.
 func (w *workspace) clear() {
+	w.publishes = false
 	clear(w.calls)
 	clear(w.callOptions)
 	clear(w.errors)
@@ -99,7 +102,7 @@ func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 // connection must end.
 func (c *conn) collect(w *workspace, topology *router.Topology) error {
 	w.clear()
-	for !w.full() {
+	for !w.full() && (!w.publishes || !c.nextMayPublish()) {
 		args, err := c.parser.Next()
 		if err != nil {
 			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch

@@ -37,8 +37,21 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	c.pickQueued(&w.picked, len(w.calls), queued...)
 	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.bytes += call.Operation.Bytes()
+	w.publishes = w.publishes || len(queued) > len(commands)
 	w.calls, w.callOptions, w.multis = append(w.calls, call), append(w.callOptions, nil), append(w.multis, queued)
 	return true
+}
+
+// nextMayPublish reports whether the next command may run a script. Its messages would overtake those of the
+// transactions in the same batch.
+func (c *conn) nextMayPublish() bool {
+	defer c.parser.Rewind(c.parser.Bookmark())
+	args := c.parser.Lookahead()
+	if args == nil {
+		return c.parser.Pending()
+	}
+	spec, refusal := command.Resolve(args)
+	return refusal != nil || spec.Flags.Has(command.SpecScript) || spec.Group == command.GroupKata
 }
 
 // lookaheadToExec returns the commands up to EXEC, and those of them that run on shards. It returns none if one is
