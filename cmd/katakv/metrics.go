@@ -19,33 +19,31 @@ func (b *backend) Metrics() []admin.Metric {
 		followMetric(b.Node),
 		{
 			Name: "katakv_memory_setting_bytes",
-			Help: "Resident memory that the node is to stay below.", Value: float64(b.config.MemoryBytes),
+			Help: "Configured memory limit.", Value: float64(b.config.MemoryBytes),
 		},
 		{
-			Name: "katakv_writes_refused",
-			Help: "Whether the disk is nearly full: the node refuses writes to shards " +
-				"that it leads because no node with room can.",
+			Name:  "katakv_writes_refused",
+			Help:  "1 while the disk is nearly full. Shards with no space on any replica reject writes.",
 			Value: gauge(m.DiskNearlyFull),
 		},
 		{
 			Name:  "katakv_archive_age_seconds",
-			Help:  "How long ago the archive last had all changes of the shards that the node leads.",
+			Help:  "Archive lag of the shards that the node leads.",
 			Value: m.ArchiveAge.Seconds(),
 		},
 		{
 			Name:    "katakv_archive_losses_total",
-			Help:    "Times that the node found objects missing which the archive had stored.",
+			Help:    "Times that archived objects were found missing.",
 			Counter: true, Value: float64(b.ArchiveLosses()),
 		},
 		{
 			Name:    "katakv_requests_refused_total",
-			Help:    "Requests and pipelines that were refused because more was asked than the cluster could do.",
+			Help:    "Requests and pipelines rejected because of overload.",
 			Counter: true, Value: float64(m.Refused),
 		},
 		{
-			Name: "katakv_delay_seconds",
-			Help: "How late the node's timers fired at most in the last 10 to 20 seconds: " +
-				"a sign of too few processors. Above 0.1 s leases are lost.",
+			Name:  "katakv_delay_seconds",
+			Help:  "Maximum scheduling delay in the last 10 to 20 s. Above 0.1 s, leases are lost.",
 			Value: m.Delay.Seconds(),
 		},
 		{
@@ -54,17 +52,17 @@ func (b *backend) Metrics() []admin.Metric {
 		},
 		{
 			Name:    "katakv_audited_states_total",
-			Help:    "States of replicas here of which an audit computed the checksum.",
+			Help:    "Replica checksums computed for audits.",
 			Counter: true, Value: float64(m.Audits.States),
 		},
 		{
 			Name:    "katakv_audit_differences_total",
-			Help:    "Audits of shards led here that found a replica which differs from the majority.",
+			Help:    "Audits led by this node that found a diverged replica.",
 			Counter: true, Value: float64(m.Audits.Differences),
 		},
 		{
 			Name:    "katakv_audits_undecided_total",
-			Help:    "Audits of shards led here in which no majority of the replicas agreed.",
+			Help:    "Audits led by this node in which no majority agreed.",
 			Counter: true, Value: float64(m.Audits.Undecided),
 		},
 	}
@@ -78,22 +76,22 @@ func transactionMetrics(f *coordinator.Figures) []admin.Metric {
 	return []admin.Metric{
 		{
 			Name:    "katakv_transactions_committed_total",
-			Help:    "Transactions with keys in several slots that this node has committed for its clients.",
+			Help:    "Cross-slot transactions committed by this node.",
 			Counter: true, Value: float64(f.Committed),
 		},
 		{
 			Name:    "katakv_transactions_repeated_total",
-			Help:    "How often such transactions were repeated: another one used the same keys, or a leader was lost.",
+			Help:    "Retries of cross-slot transactions after a conflict or a leader change.",
 			Counter: true, Value: float64(f.Repeated),
 		},
 		{
 			Name:    "katakv_transactions_waited_total",
-			Help:    "Such transactions that have waited for an earlier one of this node with the same key.",
+			Help:    "Cross-slot transactions that queued on this node for a key.",
 			Counter: true, Value: float64(f.Waited),
 		},
 		{
 			Name:  "katakv_transactions_unfinished",
-			Help:  "Such transactions that still lock keys.",
+			Help:  "Cross-slot transactions that still hold locks.",
 			Value: float64(f.Unfinished),
 		},
 	}
@@ -134,7 +132,7 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 		},
 		{
 			Name:    "katakv_state_direct_reads_total",
-			Help:    "Blocks that were read past the kernel's cache, because the data is far larger than memory.",
+			Help:    "Blocks read with direct I/O, bypassing the page cache.",
 			Counter: true, Value: float64(m.DirectReads),
 		},
 		{
@@ -148,7 +146,7 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 		},
 		{
 			Name:    "katakv_state_write_stalls_total",
-			Help:    "How often the state engine held writes back because the disk was behind.",
+			Help:    "Write stalls of the state engine.",
 			Counter: true, Value: float64(m.WriteStalls),
 		},
 	}
@@ -172,7 +170,7 @@ func databaseMetrics(m *node.Metrics) []admin.Metric {
 			},
 			admin.Metric{
 				Name: "katakv_database_keys", Labels: labels, Value: float64(size.Keys),
-				Help: "Keys of such databases.",
+				Help: "Keys of databases with a limit, in the shards led here.",
 			},
 		)
 	}
@@ -217,7 +215,7 @@ func logMetrics(m *node.Metrics) []admin.Metric {
 			},
 			admin.Metric{
 				Name: "katakv_log_write_seconds", Labels: core, Histogram: histogramOf(&m.Writes[i]),
-				Help: "How long writes to the Raft log took, sync included. No write is acknowledged before.",
+				Help: "Raft log write latency, including fsync.",
 			},
 		)
 	}
@@ -246,7 +244,7 @@ func (b *backend) trafficMetrics() []admin.Metric {
 	row := func(kind string, h *admin.Histogram) admin.Metric {
 		return admin.Metric{
 			Name: "katakv_operation_seconds", Labels: []string{"kind", kind}, Histogram: h,
-			Help: "How long clients of this node waited for operations on keys, wherever these were answered.",
+			Help: "Latency of key operations of this node's clients, including forwarding.",
 		}
 	}
 	return []admin.Metric{row("read", &t.Reads), row("write", &t.Writes)}
@@ -277,7 +275,7 @@ func replicaMetrics(replicas []usage.Replica) []admin.Metric {
 func peerMetrics(m node.Metrics) []admin.Metric {
 	rows := []admin.Metric{{
 		Name: "katakv_probes_sent_total",
-		Help: "Probes of other nodes and answers to theirs.", Counter: true, Value: float64(m.Probes),
+		Help: "Liveness probes and probe replies sent.", Counter: true, Value: float64(m.Probes),
 	}}
 	for i := range m.Peers {
 		p := &m.Peers[i]
@@ -324,8 +322,7 @@ func gapMetrics(peers []liveness.Gaps) []admin.Metric {
 		rows = append(rows,
 			admin.Metric{
 				Name: "katakv_probe_gap_seconds", Labels: peer, Histogram: h,
-				Help: "Times from the sending of the newest answered probe of a node until another was answered: " +
-					"within 0.05 s on an idle machine. Above 0.14 s leases were lost.",
+				Help: "Time between acknowledged liveness probes. Usually under 0.05 s; above 0.14 s, leases are lost.",
 			},
 			admin.Metric{
 				Name: "katakv_probe_gap_longest_seconds", Labels: peer, Value: g.Longest.Seconds(),
@@ -347,8 +344,7 @@ func gauge(set bool) float64 {
 func followMetric(n *node.Node) admin.Metric {
 	row := admin.Metric{
 		Name: "katakv_follow_age_seconds", Value: -1,
-		Help: "How old the state is that the cluster has of another one that it follows; " +
-			"-1: keys are being copied.",
+		Help: "Replication lag of a standby cluster; -1 during the base copy.",
 	}
 	if age, _ := n.FollowAge(); age >= 0 {
 		row.Value = age.Seconds()

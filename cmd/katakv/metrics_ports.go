@@ -18,12 +18,11 @@ func coreMetrics(cores []node.CoreTimes) []admin.Metric {
 		rows = append(rows,
 			admin.Metric{
 				Name: "katakv_core_queue_seconds", Labels: core, Histogram: histogramOf(&cores[i].Queue),
-				Help: "How long the first request or message of each pass of a core waited for it.",
+				Help: "Queueing delay before an iteration of a core's event loop.",
 			},
 			admin.Metric{
 				Name: "katakv_core_pass_seconds", Labels: core, Histogram: histogramOf(&cores[i].Pass),
-				Help: "How long passes of a core took. " +
-					"In each it takes all that waits, decides, and applies what was committed.",
+				Help: "Duration of one iteration of a core's event loop.",
 			})
 	}
 	return rows
@@ -43,9 +42,9 @@ func (b *backend) portMetrics() []admin.Metric {
 				Help: "Open connections of Redis clients.", Labels: port, Value: float64(f.Connections),
 			},
 			counter("katakv_connections_accepted_total",
-				"Connections of Redis clients that were accepted.", f.Accepted),
+				"Redis connections accepted.", f.Accepted),
 			counter("katakv_connections_refused_total",
-				"Connections of Redis clients that were refused, since there were too many.", f.Refused),
+				"Redis connections rejected at the connection limit.", f.Refused),
 			counter("katakv_received_bytes_total", "Bytes that Redis clients have sent.", f.ReceivedBytes),
 			counter("katakv_sent_bytes_total", "Bytes that were sent to Redis clients.", f.SentBytes),
 			counter("katakv_key_hits_total", "Keys that GET and MGET have found.", f.Hits),
@@ -72,17 +71,16 @@ func commandMetrics(port string, c *server.CommandFigures) []admin.Metric {
 		waits.Buckets[limit.Seconds()] = count
 	}
 	rows := []admin.Metric{
-		counter("katakv_command_calls_total", "Commands of Redis clients that were executed.", c.Calls),
-		counter("katakv_command_failures_total", "Commands that were executed and answered an error.", c.Failed),
+		counter("katakv_command_calls_total", "Redis commands executed.", c.Calls),
+		counter("katakv_command_failures_total", "Executed commands that returned an error.", c.Failed),
 		counter("katakv_command_rejections_total",
-			"Commands that were refused before anything was done, or sent to another node (MOVED).", c.Rejected),
+			"Commands rejected before execution, or redirected (MOVED).", c.Rejected),
 	}
 	if len(waits.Buckets) == 0 { // latency-tracking was off, or nothing was executed
 		return rows
 	}
 	return append(rows, admin.Metric{
 		Name: "katakv_command_seconds", Labels: labels, Histogram: waits,
-		Help: "How long Redis clients waited for commands, while latency-tracking is on. " +
-			"Each command of a pipeline took as long as all that were executed with it.",
+		Help: "Command latency, if latency-tracking is on. Pipelined commands report that of their batch.",
 	})
 }

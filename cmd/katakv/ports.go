@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/placement"
@@ -19,6 +20,8 @@ type openPorts struct {
 	advertisedSentinel string
 	// outgoing is how the node speaks TLS to servers that are none of its nodes; nil: it speaks none.
 	outgoing func() *tls.Config
+	// certificateExpiry is nil without TLS.
+	certificateExpiry func() time.Time
 }
 
 // listen opens all ports. If one fails, it closes the others.

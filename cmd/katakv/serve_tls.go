@@ -33,6 +33,7 @@ func (d *openPorts) secure(ctx context.Context, cfg *config.Config, logger *slog
 	if err != nil {
 		return nil, err
 	}
+	d.certificateExpiry = keeper.Expiry
 	go func() {
 		for {
 			select {

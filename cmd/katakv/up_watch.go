@@ -69,7 +69,11 @@ func look(ctx context.Context, c *localcluster.Cluster) string {
 		for i, row := range view.Nodes {
 			leaders[i] = fmt.Sprintf("%v %d", row.ID, row.Leads)
 		}
-		return fmt.Sprintf("%s; leaders: %s; epoch %d", describeState(view), strings.Join(leaders, ", "), view.Epoch)
+		state := describeState(view)
+		if len(view.Problems) > 0 {
+			state += ": " + view.Problems[0].Summary
+		}
+		return fmt.Sprintf("%s; leaders: %s; epoch %d", state, strings.Join(leaders, ", "), view.Epoch)
 	}
 	return "no node answers"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 const (
@@ -43,17 +44,17 @@ func waitSettled(cmd *cobra.Command,
 		refused, _ := adminapi.Refused(err)
 		switch {
 		case err == nil && view.Settings.Hold && view.Moving == 0 && view.Planned > 0:
-			return nil, fmt.Errorf("%d replicas are to move, but moves are on hold: "+
-				"katakv set hold=false lets them go on", view.Planned)
+			return nil, fmt.Errorf("%d replica moves are planned, but moves are paused: "+
+				"resume them with 'katakv set hold=false'", view.Planned)
 		case err == nil:
 			answered, reason = time.Now(), awaited(view)
 			if err := p.show(view); err != nil || reason == "" && view.Moving+view.Planned == 0 {
 				return view, err
 			}
 			if reason == "" {
-				ready, reason = answered, fmt.Sprintf("%d replicas are still to move", view.Moving+view.Planned)
+				ready, reason = answered, fmt.Sprintf("%d replica moves remain", view.Moving+view.Planned)
 			} else if answered.Sub(ready) > waitNotice {
-				p.say("Waiting, as " + reason + ".")
+				p.say("Waiting: " + reason + ".")
 			}
 		case refused || !limited && time.Since(answered) > settleTimeout:
 			return nil, err
@@ -75,8 +76,16 @@ func awaitedShards(view *adminapi.ClusterView) string { return view.Problem }
 // awaitedNodes returns why no further node may be stopped yet: shards without a leader, nodes that do not answer, or
 // replicas that lack the latest writes. It returns "" if there is no such reason.
 func awaitedNodes(view *adminapi.ClusterView) string {
-	silent, lagging, _ := troubledNodes(view)
-	var reasons []string
+	var silent, lagging, reasons []string
+	for i := range view.Nodes {
+		switch n := &view.Nodes[i]; {
+		case n.State == placement.NodeDead.String():
+		case n.Silent:
+			silent = append(silent, n.ID.String())
+		case n.Lagging > 0:
+			lagging = append(lagging, n.ID.String())
+		}
+	}
 	if view.Problem != "" {
 		reasons = append(reasons, view.Problem)
 	}

@@ -23,6 +23,14 @@ groups:
         annotations:
           summary: "Some shards take no writes, says {{ $labels.instance }}"
           action: Run katakv status. Start the nodes that do not answer.
+      - alert: KatakvProblem
+        # The problems that have no rule of their own.
+        expr: max by (job, kind) (katakv_problem{kind=~"read-only|under-replicated|replica-lag|clock-skew|standby-.*|certificate-.*"}) == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The cluster reports a problem: {{ $labels.kind }}"
+          action: Run katakv status for the cause and the remedy.
       - alert: KatakvWritesRefused
         expr: katakv_writes_refused == 1
         labels: { severity: page }

@@ -11,6 +11,7 @@ func (n *Node) runClock() {
 	defer ticks.Stop()
 	routes := clock.NewTimer(machine.RouterInterval)
 	defer routes.Stop()
+	expiry := n.certificateExpiry()
 	for {
 		select {
 		case <-n.group.Stopped():
@@ -18,6 +19,10 @@ func (n *Node) runClock() {
 		case <-ticks.C:
 			n.machine.Tick(n.cfg.TickInterval)
 			n.executor.Tick()
+			if renewed := n.certificateExpiry(); renewed != expiry {
+				expiry = renewed
+				n.machine.GossipSoon()
+			}
 		case <-routes.C:
 			routes.Reset(n.machine.CheckDeadlines())
 		}

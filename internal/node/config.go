@@ -71,6 +71,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Version is the version of the program, which administrators see.
 	Version string
+	// CertificateExpiry returns when the current TLS certificate expires, which other nodes learn; nil: there is none.
+	CertificateExpiry func() time.Time
 }
 
 // DefaultCores returns how many cores suit a number of processors: two for five, rounded, since cores take two fifths

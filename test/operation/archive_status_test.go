@@ -42,7 +42,7 @@ func TestStatusTellsWhatTheArchiveLacks(t *testing.T) {
 			return nil
 		})
 	}
-	status("The archive has all changes")
+	status("Archive lag: at most")
 	away := dir + "-away"
 	if err := os.Rename(dir, away); err != nil {
 		t.Fatal(err)
@@ -51,9 +51,9 @@ func TestStatusTellsWhatTheArchiveLacks(t *testing.T) {
 	for i := range 20 {
 		harness.Do(t, conn, "SET", fmt.Sprint("key", i), "x")
 	}
-	status("THE ARCHIVE LACKS CHANGES since", "n1, n2: ", dir+": no such file or directory")
+	status("The archive is not up to date (since", "n1, n2: ", dir+": no such file or directory")
 	if err := os.Rename(away, dir); err != nil {
 		t.Fatal(err)
 	}
-	status("The archive has all changes")
+	status("Archive lag: at most")
 }

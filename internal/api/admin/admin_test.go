@@ -87,6 +87,10 @@ func (b *fakeBackend) VersionOf(id katakv.NodeID) string {
 	return map[katakv.NodeID]string{1: "1.2.3", 2: "test"}[id]
 }
 
+func (b *fakeBackend) ClockOffsetOf(katakv.NodeID) time.Duration { return 0 }
+
+func (b *fakeBackend) CertificateExpiryOf(katakv.NodeID) time.Time { return time.Time{} }
+
 func (b *fakeBackend) Checksums() ([]adminapi.Checksum, error) {
 	if b.summing != nil {
 		b.summing <- struct{}{}

@@ -41,6 +41,8 @@ var commandForPath = map[string]string{
 	"/v1/replicas":  "info",
 	"/v1/load":      "info",
 	"/v1/watch":     "info",
+	"/v1/events":    "info",
+	historyPath:     "info",
 	"/v1/locate":    "get",
 	"/v1/checksums": "debug",
 	"/v1/audit":     "debug",

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -40,6 +41,11 @@ type Backend interface {
 
 	// VersionOf returns the program version that a node last reported; empty: it has reported none.
 	VersionOf(id katakv.NodeID) string
+
+	// ClockOffsetOf returns how far a node's clock is ahead of this node's, and CertificateExpiryOf when its TLS
+	// certificate expires. Zero means unknown.
+	ClockOffsetOf(id katakv.NodeID) time.Duration
+	CertificateExpiryOf(id katakv.NodeID) time.Time
 
 	// Checksums computes a checksum of every replica's state, all from one engine snapshot. It reads all data, which
 	// may take long.

@@ -6,12 +6,14 @@
 //	GET /metrics       Prometheus text
 //	GET /openapi.json  what this port answers, data included, in OpenAPI 3.1
 //	GET /v1/node       this node: identity, addresses, version, size of its data
-//	GET /v1/cluster    the cluster map as this node knows it, with leaders
+//	GET /v1/cluster    the cluster map as this node knows it, with leaders and problems
 //	POST /v1/cluster/plan   what a change of the cluster would do: moves and risks
 //	POST /v1/cluster/apply  has the cluster changed
 //	GET /v1/replicas   every replica on this node: term, leader, applied index
 //	GET /v1/load       what this node did since it started: operations, latencies, disk
 //	GET /v1/watch      changes of the cluster, and the load of all nodes, as a stream of events
+//	GET /v1/history    metrics of the last hour
+//	GET /v1/events     recent elections, moves, setting changes and problems
 //	GET /v1/locate     where a key lives, and its revision on each replica
 //	GET /v1/checksums  a checksum of each replica's state and the index it was taken at
 //	GET /v1/audit      result of the last audit of a shard
@@ -37,6 +39,8 @@
 //
 //	goroutine    owner     receives             ends
 //	serve        Server    connections          when the listener closes (Stop)
+//	observer     Server    a timer              Stop
+//	recorder     Server    a ticker             Stop
 //	connection   net/http  requests             at its end, a time limit, or Stop
 //	question     whoever   one node's answer    with the answer, or a time limit; whoever asked waits for it
 package admin

@@ -17,10 +17,16 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// newHandler returns the handler for the whole port.
-func newHandler(g *authorizer, kv http.Handler, stopping <-chan struct{}) http.Handler {
-	mux, requests, backend := http.NewServeMux(), newRequestMetrics(), g.backend
-	for path, serve := range getRoutes(g, requests, stopping) {
+func newHandler(g *authorizer) *handler {
+	return &handler{
+		backend: g.backend, authorizer: g, requests: newRequestMetrics(), observer: &observer{backend: g.backend},
+	}
+}
+
+// port returns the handler for the whole port.
+func (h *handler) port(kv http.Handler, stopping <-chan struct{}) http.Handler {
+	mux, g := http.NewServeMux(), h.authorizer
+	for path, serve := range h.getRoutes(stopping) {
 		mux.HandleFunc(path, allowGet(serve))
 	}
 	for path, serve := range allPostRoutes(g) {
@@ -43,7 +49,7 @@ func newHandler(g *authorizer, kv http.Handler, stopping <-chan struct{}) http.H
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		mux.ServeHTTP(w, r)
 	})
-	return requests.measure(route, rejectForeignPages(backend, g.wrap(serve)))
+	return h.requests.measure(route, rejectForeignPages(h.backend, g.wrap(serve)))
 }
 
 // Routes returns the methods and paths that this package serves, as OpenAPI writes them. HEAD works wherever GET does.
@@ -51,7 +57,7 @@ func Routes() []string {
 	routes := []string{
 		http.MethodGet + " " + sessionPath, http.MethodPost + " " + sessionPath, http.MethodDelete + " " + sessionPath,
 	}
-	for path := range getRoutes(&authorizer{}, newRequestMetrics(), nil) {
+	for path := range newHandler(&authorizer{}).getRoutes(nil) {
 		routes = append(routes, http.MethodGet+" "+path)
 	}
 	for path := range allPostRoutes(&authorizer{}) {
@@ -62,8 +68,8 @@ func Routes() []string {
 
 // getRoutes returns the routes for GET requests, except for those of httpapi and the console. Streams end when stopping
 // closes.
-func getRoutes(g *authorizer, requests *requestMetrics, stopping <-chan struct{}) map[string]http.HandlerFunc {
-	h, b := &handler{backend: g.backend, authorizer: g}, newBackups(g.backend)
+func (h *handler) getRoutes(stopping <-chan struct{}) map[string]http.HandlerFunc {
+	b := newBackups(h.backend)
 	return map[string]http.HandlerFunc{
 		"/healthz":      h.health,
 		"/readyz":       h.ready,
@@ -73,6 +79,8 @@ func getRoutes(g *authorizer, requests *requestMetrics, stopping <-chan struct{}
 		"/v1/replicas":  h.replicas,
 		"/v1/load":      h.load,
 		"/v1/watch":     newWatch(h, stopping).serve,
+		"/v1/events":    h.observer.serveEvents,
+		historyPath:     h.history,
 		"/v1/locate":    h.locate,
 		"/v1/checksums": h.checksums,
 		"/v1/audit":     h.audit(false),
@@ -81,9 +89,9 @@ func getRoutes(g *authorizer, requests *requestMetrics, stopping <-chan struct{}
 
 		backupExtrasPath: b.extras,
 		sendSnapshotPath: b.sendSnapshot,
-		standby.RolePath: serveRole(g.backend, withoutRequest((*link.Replicator).Role)),
+		standby.RolePath: serveRole(h.backend, withoutRequest((*link.Replicator).Role)),
 
-		"/metrics": newMetricsHandler(g.backend, requests).ServeHTTP,
+		"/metrics": newMetricsHandler(h).ServeHTTP,
 	}
 }
 
@@ -129,6 +137,9 @@ func allowPost(serve http.HandlerFunc) http.HandlerFunc {
 type handler struct {
 	backend      Backend
 	authorizer   *authorizer
+	requests     *requestMetrics
+	observer     *observer
+	recorder     recorder
 	checksumming sync.Mutex // one request at a time: each reads all data
 	plan         atomic.Pointer[plannedMoves]
 	data         atomic.Pointer[measuredData]

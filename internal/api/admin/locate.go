@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,10 +42,16 @@ type PlaceRow struct {
 	Index    katakv.Index `json:"index,omitempty"`
 }
 
-// locate answers /v1/locate?key=KEY.
+// locate answers /v1/locate?key=KEY&database=N.
 func (h *handler) locate(w http.ResponseWriter, r *http.Request) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	key := values.Get("key")
+	database, invalid := strconv.ParseUint(cmp.Or(values.Get("database"), "0"), 10, 8)
+	if invalid != nil || database >= slot.Single {
+		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("database must be a number from 0 to %d", slot.Single-1))
+		return
+	}
+	values.Del("database")
 	if err != nil || len(values) != 1 || len(values["key"]) != 1 || len(key) > katakv.MaxKeyBytes {
 		writeCode(w, katakv.CodeInvalid, "name one key, percent-encoded, as in /v1/locate?key=user:1")
 		return
@@ -59,22 +66,25 @@ func (h *handler) locate(w http.ResponseWriter, r *http.Request) {
 		writeFailure(w, router.ErrNoCluster)
 		return
 	}
-	place := Place{Slot: slot.Of([]byte(key))}
+	place := Place{Slot: slot.In(uint8(database), []byte(key))}
 	for i := range t.Map.Shards {
 		if s := &t.Map.Shards[i]; s.Slots != nil && s.Slots.Contains(place.Slot) {
 			place.Shard, place.Leader = s.ID, t.Leaders[i]
-			place.Replicas = askReplicas(ctx, t.Map, s, key)
+			place.Replicas = askReplicas(ctx, t.Map, s, uint8(database), key)
 		}
 	}
 	writeJSON(w, http.StatusOK, place)
 }
 
 // askReplicas asks the nodes of all replicas at the same time.
-func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, key string) []PlaceRow {
+func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	rows := make([]PlaceRow, len(s.Replicas))
 	query := "?consistency=eventual"
+	if database != 0 {
+		query += fmt.Sprint("&database=", database)
+	}
 	if describe := command.Describe([]byte(key)); describe.FeatureLevel() <= m.FeatureLevel {
 		query += "&items=1" // the only read that works for keys of all types
 	}

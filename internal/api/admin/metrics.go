@@ -2,12 +2,14 @@ package admin
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/raft/core"
 )
 
@@ -15,13 +17,13 @@ import (
 const maxScrapes = 4
 
 // newMetricsHandler uses a registry of its own, since one process may run several servers.
-func newMetricsHandler(backend Backend, requests *requestMetrics) http.Handler {
+func newMetricsHandler(h *handler) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		&collector{backend: backend},
-		requests.count, requests.seconds,
+		&collector{backend: h.backend, observer: h.observer},
+		h.requests.count, h.requests.seconds,
 	)
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		MaxRequestsInFlight: maxScrapes,
@@ -30,7 +32,10 @@ func newMetricsHandler(backend Backend, requests *requestMetrics) http.Handler {
 }
 
 // collector reads the metrics from the backend when it is scraped. Their names are not known in advance.
-type collector struct{ backend Backend }
+type collector struct {
+	backend  Backend
+	observer *observer
+}
 
 // Describe sends nothing. For Prometheus that means that the metrics are not known in advance.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
@@ -58,7 +63,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		out <- metric
 	}
 	send(Metric{
-		Name: "katakv_node_info", Help: "Always 1; who the node is.", Value: 1,
+		Name: "katakv_node_info", Help: "Always 1; identifies the node.", Value: 1,
 		Labels: []string{
 			"node", strconv.FormatUint(uint64(info.ID), 10), "cluster", info.Cluster, "version", info.Version,
 		},
@@ -75,10 +80,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		ready = 1
 	}
 	send(Metric{
-		Name: "katakv_ready", Help: "1 if the node is in a cluster and every shard of that takes writes.", Value: ready,
+		Name: "katakv_ready", Help: "1 if the node is in a cluster and all shards accept writes.", Value: ready,
 	})
 	send(Metric{
-		Name: "katakv_shards_down", Help: "Shards of the cluster that take no writes.",
+		Name: "katakv_shards_down", Help: "Shards that accept no writes.",
 		Value: float64(len(health.Down)),
 	})
 	send(Metric{
@@ -87,13 +92,14 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		Value: float64(len(health.Locked)),
 	})
 	if t := c.backend.Topology(); t.Map != nil {
+		sendProblems(send, c.observer.view(t).Problems)
 		send(Metric{
 			Name: "katakv_map_epoch", Help: "Version of the cluster map, which rises with each change of the cluster.",
 			Value: float64(t.Map.Epoch),
 		})
 		for i := range t.Map.Nodes {
 			send(Metric{
-				Name: "katakv_member", Help: "Always 1; the nodes of the cluster, as this one knows them.", Value: 1,
+				Name: "katakv_member", Help: "Always 1; one series for each cluster member.", Value: 1,
 				Labels: []string{
 					"node", strconv.FormatUint(uint64(t.Map.Nodes[i].ID), 10), "cluster", t.Map.Cluster.String(),
 				},
@@ -112,6 +118,20 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	sendReplicas(send, c.backend.Replicas())
 	for _, m := range c.backend.Metrics() {
+		send(m)
+	}
+}
+
+// sendProblems sends a series for every kind, so that an absent problem can be told from an absent node.
+func sendProblems(send func(Metric), found []problems.Problem) {
+	for _, rule := range problems.Rules {
+		m := Metric{
+			Name: "katakv_problem", Help: "1 while the cluster has this kind of problem, as listed by katakv status.",
+			Labels: []string{"kind", string(rule.Kind), "severity", string(rule.Severity)},
+		}
+		if slices.ContainsFunc(found, func(p problems.Problem) bool { return p.Kind == rule.Kind }) {
+			m.Value = 1
+		}
 		send(m)
 	}
 }
@@ -141,8 +161,8 @@ func sendReplicas(send func(Metric), rows []core.Status) {
 	send(Metric{Name: "katakv_replicas", Help: "Replicas on this node.", Value: float64(len(rows))})
 	send(Metric{Name: "katakv_shards_led", Help: "Shards that this node leads.", Value: float64(leads)})
 	send(Metric{
-		Name: "katakv_shards_asleep", Help: "Shards that this node leads and that are idle: " +
-			"without requests their replicas exchange no heartbeats.", Value: float64(asleep),
+		Name: "katakv_shards_asleep", Help: "Idle shards led by this node, which send no heartbeats.",
+		Value: float64(asleep),
 	})
 	send(Metric{
 		Name: "katakv_replicas_without_leader", Help: "Replicas on this node that know no leader.",

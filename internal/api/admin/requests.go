@@ -3,6 +3,7 @@ package admin
 import (
 	"net/http"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -22,16 +23,18 @@ var requestBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25
 type requestMetrics struct {
 	count   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
+	// failed counts requests for keys that ended with a 5xx status.
+	failed atomic.Int64
 }
 
 func newRequestMetrics() *requestMetrics {
 	labels := []string{"method", "route", "status"}
 	return &requestMetrics{
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "katakv_http_requests_total", Help: "Requests to the HTTP port that were answered.",
+			Name: "katakv_http_requests_total", Help: "HTTP requests completed.",
 		}, labels),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "katakv_http_request_seconds", Help: "Time from the header of a request to the end of its answer.",
+			Name: "katakv_http_request_seconds", Help: "HTTP request latency.",
 			Buckets: requestBuckets,
 		}, labels),
 	}
@@ -43,6 +46,9 @@ func (q *requestMetrics) measure(route func(*http.Request) string, next http.Han
 		begun, watched := clock.Monotonic(), &statusWriter{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			labels := []string{methodOf(r), route(r), strconv.Itoa(watched.status)}
+			if watched.status >= http.StatusInternalServerError && httpapi.Owns(r) {
+				q.failed.Add(1)
+			}
 			q.count.WithLabelValues(labels...).Inc()
 			q.seconds.WithLabelValues(labels...).Observe((clock.Monotonic() - begun).Seconds())
 		}()

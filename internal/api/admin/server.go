@@ -55,6 +55,9 @@ type Config struct {
 	Protected bool
 	// Announce returns the value of discovery.Header for responses to /healthz; nil: there is no such header.
 	Announce func() string
+	// Vitals measures the node for /v1/history. One goroutine calls it, until Stop returns. If it is nil, the server
+	// records neither history nor events.
+	Vitals func() Vitals
 	// MaxConnections is the limit on connections; zero: DefaultMaxConnections, or fewer if few files may be open.
 	MaxConnections int
 }
@@ -62,6 +65,7 @@ type Config struct {
 // Server serves one HTTP listener.
 type Server struct {
 	config   Config
+	handler  *handler
 	http     *http.Server
 	listener net.Listener
 	unused   *idleConns
@@ -76,16 +80,16 @@ func New(config Config) *Server {
 		"admin: config is incomplete")
 	stopping := make(chan struct{})
 	unused := &idleConns{conns: map[net.Conn]struct{}{}}
+	h := newHandler(&authorizer{config.Backend, auth.New(config.Logger), config.Protected})
 	return &Server{
+		handler:  h,
 		config:   config,
 		unused:   unused,
 		stopping: stopping,
 		listener: newBoundedListener(config.Listener,
 			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
 		http: &http.Server{
-			Handler: answering(announcing(config.Announce,
-				newHandler(&authorizer{config.Backend, auth.New(config.Logger), config.Protected},
-					config.KV, stopping))),
+			Handler:           answering(announcing(config.Announce, h.port(config.KV, stopping))),
 			ReadHeaderTimeout: readHeaderTimeout,
 			ReadTimeout:       readTimeout,
 			WriteTimeout:      writeTimeout,
@@ -117,6 +121,10 @@ func announcing(announce func() string, next http.Handler) http.Handler {
 
 // Start serves in the background until [Server.Stop]. Call it once.
 func (s *Server) Start() {
+	if h, vitals := s.handler, s.config.Vitals; vitals != nil {
+		s.group.Go(func() { h.observer.run(s.stopping) })
+		s.group.Go(func() { h.recorder.run(func() reading { return h.read(vitals()) }, s.stopping) })
+	}
 	s.group.Go(func() {
 		if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
 			s.config.Logger.Error("http port", "error", err)

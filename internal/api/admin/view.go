@@ -13,13 +13,26 @@ import (
 
 // view describes the topology, which must have a cluster map.
 func (h *handler) view(t *router.Topology) adminapi.ClusterView {
-	m, health, survey := t.Map, h.backend.Health(), h.backend.Survey()
+	view := h.observer.view(t)
+	var full []katakv.NodeID
+	for i := range view.Nodes {
+		if view.Nodes[i].DiskNearlyFull {
+			full = append(full, view.Nodes[i].ID)
+		}
+	}
+	view.Planned = h.countPlanned(t.Map, full)
+	return view
+}
+
+// newView returns a view without problems and planned moves.
+func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
+	m, health, survey := t.Map, backend.Health(), backend.Survey()
 	problem := health.Problem()
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
-		Planned: h.countPlanned(m, survey.NearlyFull), ArchiveVerified: survey.Verified,
-		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
+		ArchiveVerified: survey.Verified,
+		FollowedUntil:   survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}
 	if problem != nil {
@@ -32,9 +45,10 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	for i, n := range m.Nodes {
 		view.Nodes[i] = adminapi.NodeRow{
 			ID: n.ID, Zone: n.Zone, State: n.State.String(), Weight: n.Weight, Addresses: n.Addresses,
-			Silent: slices.Contains(health.Suspects, n.ID), Version: h.backend.VersionOf(n.ID),
-			FeatureLevel:   n.FeatureLevel,
-			DiskNearlyFull: slices.Contains(survey.NearlyFull, n.ID),
+			Silent: slices.Contains(health.Suspects, n.ID), Version: backend.VersionOf(n.ID),
+			FeatureLevel: n.FeatureLevel, CertificateExpiry: backend.CertificateExpiryOf(n.ID),
+			ClockOffsetSeconds: int64(backend.ClockOffsetOf(n.ID).Round(time.Second).Seconds()),
+			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
 		}
 		place[n.ID] = &view.Nodes[i]
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -17,6 +18,8 @@ type ClusterView struct {
 	// Problem says which shards take no writes.
 	Problem  string             `json:"problem,omitempty"`
 	Settings placement.Settings `json:"settings"`
+	// Problems is everything that needs attention, most urgent first. Nodes of earlier releases omit it.
+	Problems []problems.Problem `json:"problems"`
 	// FeatureLevel is that of the cluster. FeatureLevelNote explains why it is lower than what some nodes support.
 	FeatureLevel     katakv.FeatureLevel `json:"featureLevel"`
 	FeatureLevelNote string              `json:"featureLevelNote,omitempty"`
@@ -59,6 +62,10 @@ type NodeRow struct {
 	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads. ArchiveProblem says why.
 	ArchivedUntil  time.Time `json:"archivedUntil,omitzero"`
 	ArchiveProblem string    `json:"archiveProblem,omitempty"`
+	// ClockOffsetSeconds is how far the node's clock is ahead of that of the responding node.
+	ClockOffsetSeconds int64 `json:"clockOffsetSeconds,omitempty"`
+	// CertificateExpiry is when the node's TLS certificate chain expires; missing: it has reported none.
+	CertificateExpiry time.Time `json:"certificateExpiry,omitzero"`
 	// Version is the program version that the node last reported; missing: it has reported none. FeatureLevel is the
 	// highest that this program supports.
 	Version      string              `json:"version,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,6 +68,9 @@ func Open(files Files, log *slog.Logger) (*Keeper, error) {
 func (k *Keeper) ClientConfig() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: k.current.Load().pool}
 }
+
+// Expiry returns when the current certificate expires, or a CA certificate that it depends on if that is earlier.
+func (k *Keeper) Expiry() time.Time { return k.current.Load().expires }
 
 // Refresh reads the files again and uses them if they have changed. If they cannot be used it logs that, once. Because
 // several files are replaced one after the other, it only uses or reports a state that it has found twice in a row.
@@ -134,10 +138,9 @@ func parse(cert, key, ca []byte) (*material, error) {
 	if m.cert, err = tls.X509KeyPair(cert, key); err != nil {
 		return nil, err
 	}
-	if err := m.checkNode(m.cert.Leaf, m.cert.Certificate[1:]); err != nil {
+	if m.expires, err = m.checkNode(m.cert.Leaf, m.cert.Certificate[1:]); err != nil {
 		return nil, fmt.Errorf("the certificate cannot be that of a node of this authority: %w", Explain(err))
 	}
-	m.expires = m.cert.Leaf.NotAfter
 	base := tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{m.cert}, ClientCAs: m.pool}
 	m.clients, m.knownClients, m.nodes = base.Clone(), base.Clone(), base.Clone()
 	m.knownClients.ClientAuth = tls.RequireAndVerifyClientCert
@@ -148,13 +151,14 @@ func parse(cert, key, ca []byte) (*material, error) {
 		for _, c := range state.PeerCertificates[1:] {
 			between = append(between, c.Raw)
 		}
-		return m.checkNode(state.PeerCertificates[0], between)
+		_, err := m.checkNode(state.PeerCertificates[0], between)
+		return err
 	}
 	return m, nil
 }
 
-// checkNode returns an error if a certificate is not valid for a node.
-func (m *material) checkNode(leaf *x509.Certificate, between [][]byte) error {
+// checkNode returns until when a certificate is valid for a node, or an error if it is not valid.
+func (m *material) checkNode(leaf *x509.Certificate, between [][]byte) (expires time.Time, _ error) {
 	others := x509.NewCertPool()
 	for _, raw := range between {
 		if c, err := x509.ParseCertificate(raw); err == nil {
@@ -166,9 +170,16 @@ func (m *material) checkNode(leaf *x509.Certificate, between [][]byte) error {
 			Roots: m.pool, Intermediates: others, CurrentTime: clock.Wall(),
 			KeyUsages: []x509.ExtKeyUsage{usage},
 		}
-		if _, err := leaf.Verify(options); err != nil {
-			return err
+		chains, err := leaf.Verify(options)
+		if err != nil {
+			return time.Time{}, err
+		}
+		for _, chain := range chains {
+			first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+			if first.NotAfter.After(expires) {
+				expires = first.NotAfter
+			}
 		}
 	}
-	return nil
+	return expires, nil
 }

@@ -43,6 +43,17 @@ func (m *Machine) ClusterTime() (now int64, agreed bool) {
 	return t.Wall, t.Walls == replica.WallsAgree
 }
 
+// ClockOffset returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
+func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
+	m.locks.Watch.Lock()
+	defer m.locks.Watch.Unlock()
+	shown, known := m.walls.shown[node]
+	if !known {
+		return 0
+	}
+	return shown - m.host.Time().WallAhead()
+}
+
 // recordWall records the wall clock that another node has reported in its answer to a probe. It ignores the report if
 // the probe took too long to compare clocks.
 func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {

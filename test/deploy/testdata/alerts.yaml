@@ -149,3 +149,17 @@ tests:
             exp_annotations:
               summary: The disk of slow is full within three days if it goes on like this
               action: Add a node, or a larger disk.
+  - name: a problem that all nodes report raises one alert
+    interval: 1m
+    input_series:
+      - { series: 'katakv_problem{instance="a", kind="read-only", severity="critical"}', values: 1x10 }
+      - { series: 'katakv_problem{instance="b", kind="read-only", severity="critical"}', values: 1x10 }
+      - { series: 'katakv_problem{instance="a", kind="clock-skew", severity="warning"}', values: 0x10 }
+    alert_rule_test:
+      - alertname: KatakvProblem
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: ticket, kind: read-only }
+            exp_annotations:
+              summary: "The cluster reports a problem: read-only"
+              action: Run katakv status for the cause and the remedy.

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/archive"
+)
+
+// describeState returns the verdict on a cluster.
+func describeState(view *adminapi.ClusterView) string {
+	switch {
+	case !view.Ready:
+		return "not ready"
+	case len(view.Problems) > 0:
+		return "degraded"
+	default:
+		return "ready"
+	}
+}
+
+// describeProblems returns the first line of the status, and the list of problems.
+func describeProblems(view *adminapi.ClusterView, now time.Time) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Cluster %s, epoch %d, replication factor %d, feature level %d: %s",
+		view.Cluster, view.Epoch, view.Settings.Replicas, view.FeatureLevel, describeState(view))
+	if len(view.Problems) == 0 {
+		return b.String() + "\nNo problems detected.\n"
+	}
+	fmt.Fprintf(&b, ", %s\n\n", problems.Count(len(view.Problems), "problem"))
+	for i := range view.Problems {
+		p := &view.Problems[i]
+		fmt.Fprintf(&b, "%s: %s%s\n", strings.ToUpper(string(p.Severity)), p.Summary, describeSince(p, now))
+		if p.Cause != "" {
+			fmt.Fprintf(&b, "  Cause:  %s\n", p.Cause)
+		}
+		fmt.Fprintf(&b, "  Risk:   %s\n  Action: %s\n", p.Risk, p.Action)
+	}
+	return b.String()
+}
+
+func describeSince(p *problems.Problem, now time.Time) string {
+	switch since := p.Since.UTC().Format(time.DateTime); {
+	case p.Since.IsZero():
+		return ""
+	case p.OrEarlier:
+		return fmt.Sprintf(" (since %s UTC or earlier)", since)
+	default:
+		return fmt.Sprintf(" (since %s UTC, %v ago)", since, max(0, now.Sub(p.Since)).Truncate(time.Second))
+	}
+}
+
+// describeOperation returns a line for each feature that is in use: moves, standby, archive, limits and Sentinel.
+func describeOperation(view *adminapi.ClusterView, now time.Time) string {
+	var b strings.Builder
+	if view.Moving+view.Planned > 0 {
+		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
+	}
+	if view.Settings.Hold {
+		b.WriteString("Replica moves are paused. To resume them: katakv set hold=false\n")
+	}
+	if view.Settings.Follow != "" {
+		lag := "unknown"
+		if !view.FollowedUntil.IsZero() {
+			lag = max(0, now.Sub(view.FollowedUntil)).Round(100 * time.Millisecond).String()
+		}
+		fmt.Fprintf(&b, "Standby of %s, replication lag: %s\n", view.Settings.Follow, lag)
+	}
+	b.WriteString(describeArchive(view, now))
+	for database, limit := range view.Settings.Limits {
+		if limit.MaxBytes == 0 {
+			continue
+		}
+		name := fmt.Sprint(database)
+		if database == slot.Single {
+			name = "0 of the plain port"
+		}
+		fmt.Fprintf(&b, "Database %s: limit %s, policy %v\n", name, config.FormatBytes(limit.MaxBytes), limit.Eviction)
+	}
+	if view.SentinelMaster != 0 {
+		fmt.Fprintf(&b, "Sentinel master: %v\n", view.SentinelMaster)
+	}
+	if view.PreferredNode != 0 {
+		fmt.Fprintf(&b, "Leaders are concentrated on %v, because most requests arrive at its plain port. "+
+			"To spread them: katakv set leader-placement=even\n", view.PreferredNode)
+	}
+	return b.String()
+}
+
+func describeArchive(view *adminapi.ClusterView, now time.Time) string {
+	location, err := archive.ParseLocation(view.Settings.Archive)
+	if err != nil { // there is no archive
+		return ""
+	}
+	text := fmt.Sprintf("Archive lag: at most %v", location.Lag())
+	if !view.ArchivedUntil.IsZero() {
+		text = fmt.Sprintf("Archive lag: %v", max(0, now.Sub(view.ArchivedUntil)).Truncate(time.Second))
+	}
+	if !view.ArchiveVerified.IsZero() {
+		text += fmt.Sprintf(", last verified %s UTC", view.ArchiveVerified.UTC().Format(time.DateTime))
+	}
+	return text + "\n"
+}

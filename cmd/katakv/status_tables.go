@@ -1,0 +1,69 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/katakv/katakv/internal/api/adminapi"
+)
+
+func nodeTable(view *adminapi.ClusterView) string {
+	rows := [][]string{{"NODE", "STATE", "ZONE", "REPLICAS", "LEADERS", "PEER", "CLUSTER", "PLAIN", "HTTP", "VERSION"}}
+	for i := range view.Nodes {
+		n := &view.Nodes[i]
+		state, a := n.State, n.Addresses
+		switch {
+		case n.Silent:
+			state += ", UNREACHABLE"
+		case n.Lagging > 0:
+			state += fmt.Sprintf(", %d lagging", n.Lagging)
+		}
+		if n.DiskNearlyFull {
+			state += ", DISK NEARLY FULL"
+		}
+		rows = append(rows, []string{
+			n.ID.String(), state, n.Zone, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leads),
+			a.Peer, a.Cluster, a.Plain, a.HTTP, cmp.Or(n.Version, "-"),
+		})
+	}
+	return strings.Join(aligned(rows, 0), "\n") + "\n"
+}
+
+func shardTable(view *adminapi.ClusterView) string {
+	rows := [][]string{{"SHARD", "SLOTS", "SIZE", "READS/S", "WRITES/S", "LEADER", "REPLICAS"}}
+	for i := range view.Shards {
+		s := &view.Shards[i]
+		slots, size, reads, writes, leader := "(cluster map)", "-", "-", "-", s.Leader.String()
+		if s.Slots != nil {
+			slots = s.Slots.String()
+		}
+		if u := s.Usage; u != nil {
+			size, reads, writes = sizeText(u.Bytes), rateText(u.ReadsPerSecond), rateText(u.WritesPerSecond)
+		}
+		if s.Down {
+			leader += ", UNAVAILABLE"
+		}
+		rows = append(rows, []string{s.ID.String(), slots, size, reads, writes, leader, describeReplicas(s)})
+	}
+	return strings.Join(aligned(rows, 0), "\n") + "\n"
+}
+
+func describeReplicas(s *adminapi.ShardRow) string {
+	replicas := make([]string, len(s.Replicas))
+	for i, r := range s.Replicas {
+		replicas[i] = r.Node.String()
+		switch {
+		case r.Leaving:
+			replicas[i] += " (leaving)"
+		case r.Learner:
+			replicas[i] += " (learner)"
+		case r.Quarantined:
+			replicas[i] += " (QUARANTINED)"
+		}
+	}
+	if s.Undecided {
+		replicas = append(replicas, "NO MAJORITY AGREES")
+	}
+	return strings.Join(replicas, " ")
+}

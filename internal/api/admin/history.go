@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+const (
+	historyPath = "/v1/history"
+	// maxHistoryNodes bounds the fan-out of a request, and its response to a few megabytes.
+	maxHistoryNodes = 16
+	// historyTimeout is how long a hanging node may delay the charts of the others.
+	historyTimeout = 2 * time.Second
+)
+
+// History is the response of /v1/history.
+type History struct {
+	Now         int64    `json:"now"` // seconds since 1970
+	StepSeconds int      `json:"stepSeconds"`
+	Series      []Series `json:"series"`
+}
+
+// Series has the points of one node, oldest first, or the reason why they are unavailable.
+type Series struct {
+	Node   katakv.NodeID `json:"node"`
+	Error  string        `json:"error,omitempty"`
+	Points []Point       `json:"points"`
+}
+
+// history serves /v1/history?node=1&node=2&last=10m.
+func (h *handler) history(w http.ResponseWriter, r *http.Request) {
+	t := h.backend.Topology()
+	nodes, last, err := parseHistoryQuery(r.URL.Query(), t.Self)
+	if err != nil {
+		writeCode(w, katakv.CodeInvalid, err.Error())
+		return
+	}
+	ctx, ok := h.authorizer.peerContext(r)
+	if t.Map == nil || !ok {
+		writeFailure(w, router.ErrNoCluster)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	series := make([]Series, len(nodes))
+	var group sync.WaitGroup
+	for i, id := range nodes {
+		group.Go(func() {
+			points, err := h.pointsOf(ctx, t, id, last)
+			series[i] = Series{Node: id, Points: points}
+			if err != nil {
+				series[i].Error, series[i].Points = err.Error(), []Point{}
+			}
+		})
+	}
+	group.Wait()
+	writeJSON(w, http.StatusOK, History{clock.Wall().Unix(), int(historyStep.Seconds()), series})
+}
+
+func parseHistoryQuery(query url.Values, self katakv.NodeID) (nodes []katakv.NodeID, last time.Duration, err error) {
+	last, err = time.ParseDuration(cmp.Or(query.Get("last"), historyLength.String()))
+	if err != nil || last < historyStep || last > historyLength {
+		return nil, 0, fmt.Errorf("last must be a duration from %v to %v", historyStep, historyLength)
+	}
+	for _, text := range query["node"] {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil || len(nodes) == maxHistoryNodes {
+			return nil, 0, fmt.Errorf("name at most %d nodes by number, as in node=1&node=2", maxHistoryNodes)
+		}
+		nodes = append(nodes, katakv.NodeID(id))
+	}
+	if len(nodes) == 0 {
+		nodes = append(nodes, self)
+	}
+	return nodes, last, nil
+}
+
+func (h *handler) pointsOf(
+	ctx context.Context, t *router.Topology, id katakv.NodeID, last time.Duration,
+) ([]Point, error) {
+	if id == t.Self {
+		return h.recorder.last(last), nil
+	}
+	n := t.Map.Node(id)
+	if n == nil {
+		return nil, errors.New("no such node")
+	}
+	var own History
+	path := historyPath + "?last=" + last.String()
+	if err := adminapi.FetchBy(ctx, peerClient, n.Addresses.HTTP, path, &own); err != nil {
+		return nil, err
+	}
+	if len(own.Series) != 1 || own.Series[0].Node != id {
+		return nil, errors.New("another node responds at its address")
+	}
+	return own.Series[0].Points, nil
+}
+
+// read returns this node's counters for the recorder.
+func (h *handler) read(vitals Vitals) reading {
+	traffic := h.backend.Traffic()
+	vitals.Errors += h.requests.failed.Load()
+	return reading{vitals, clock.Wall(), newLatencies(&traffic.Reads), newLatencies(&traffic.Writes)}
+}

@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/events"
+	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+// The cluster is observed about once a second. An observation visits every shard, so large clusters pause longer.
+const (
+	observePause         = time.Second
+	observePausePerShard = time.Millisecond
+)
+
+// observer keeps what needs a memory of earlier states: the start times of problems, and the event log.
+type observer struct {
+	backend Backend
+
+	mu struct {
+		sync.Mutex
+		tracker problems.Tracker
+		events  events.Log
+	}
+}
+
+// run observes the cluster until stopping closes, so that times are right although nobody has asked.
+func (o *observer) run(stopping <-chan struct{}) {
+	timer := clock.NewTimer(observePause)
+	defer timer.Stop()
+	for {
+		select {
+		case <-stopping:
+			return
+		case <-timer.C:
+		}
+		t := o.backend.Topology()
+		if t.Map != nil {
+			view := o.view(t)
+			o.mu.Lock()
+			o.mu.events.Observe(events.Observation{
+				Time: clock.Wall(), Self: t.Self, Map: t.Map, Leaders: t.Leaders, Problems: view.Problems,
+			})
+			o.mu.Unlock()
+		}
+		timer.Reset(observePause + time.Duration(len(t.Leaders))*observePausePerShard)
+	}
+}
+
+// view describes the cluster with its current problems, but without planned moves. t must have a cluster map.
+func (o *observer) view(t *router.Topology) adminapi.ClusterView {
+	view, now := newView(o.backend, t), clock.Wall()
+	found := view.FindProblems(now)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	view.Problems = o.mu.tracker.Observe(now, found)
+	return view
+}
+
+func (o *observer) serveEvents(w http.ResponseWriter, _ *http.Request) {
+	o.mu.Lock()
+	recent := o.mu.events.Recent()
+	o.mu.Unlock()
+	writeJSON(w, http.StatusOK, struct {
+		Events []events.Event `json:"events"`
+	}{recent})
+}

@@ -1,0 +1,35 @@
+package adminapi
+
+import (
+	"time"
+
+	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// FindProblems derives the problems from the other fields of the view. Clients need it only for nodes of earlier
+// releases, whose views have no list of problems.
+func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
+	facts := &problems.Facts{
+		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote,
+		Standby: problems.Standby{ReplicatedUntil: v.FollowedUntil, Error: v.FollowProblem, Excluded: v.FollowLeftOut},
+		Nodes:   make([]problems.Node, len(v.Nodes)), Shards: make([]problems.Shard, len(v.Shards)),
+	}
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		facts.Nodes[i] = problems.Node{
+			ID: n.ID, Unreachable: n.Silent, Version: n.Version,
+			Dead: n.State == placement.NodeDead.String(), Draining: n.State == placement.NodeDraining.String(),
+			DiskNearlyFull: n.DiskNearlyFull, Replicas: n.Replicas, LaggingReplicas: n.Lagging,
+			ClockOffset: time.Duration(n.ClockOffsetSeconds) * time.Second, CertificateExpiry: n.CertificateExpiry,
+			ArchivedUntil: n.ArchivedUntil, ArchiveError: n.ArchiveProblem,
+		}
+	}
+	for i := range v.Shards {
+		s := &v.Shards[i]
+		facts.Shards[i] = problems.Shard{
+			ID: s.ID, Replicas: s.Replicas, Unavailable: s.Down, Diverged: s.Undecided, LockedSince: s.LockedSince,
+		}
+	}
+	return problems.Find(facts)
+}

@@ -1,0 +1,51 @@
+package events
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// irregularNames has the fields of placement.Settings whose names in `katakv set` do not follow from their own. Fields
+// with an empty name are internal, or compared separately.
+var irregularNames = map[string]string{
+	"KeyspaceEvents": "notify-keyspace-events", "Limits": "", "FollowSince": "", "FollowResync": "",
+}
+
+var wordBoundary = regexp.MustCompile(`([a-z])([A-Z0-9])`)
+
+// compareSettings uses reflection, so that a new setting is logged without a change here.
+func (l *Log) compareSettings(before, now *placement.Map) {
+	old, current := reflect.ValueOf(before.Settings), reflect.ValueOf(now.Settings)
+	for i := range current.NumField() {
+		field := current.Type().Field(i).Name
+		name, irregular := irregularNames[field]
+		if !irregular {
+			name = strings.ToLower(wordBoundary.ReplaceAllString(field, "$1-$2"))
+		}
+		if was, is := settingText(old.Field(i)), settingText(current.Field(i)); name != "" && was != is {
+			l.add(Setting, "%s changed from %s to %s", name, was, is)
+		}
+	}
+	for database, limit := range now.Settings.Limits {
+		if limit != before.Settings.Limits[database] {
+			l.add(Setting, "Database %d: max-bytes=%d, maxmemory-policy=%v", database, limit.MaxBytes, limit.Eviction)
+		}
+	}
+	if before.FeatureLevel != now.FeatureLevel {
+		l.add(Setting, "Feature level changed from %d to %d", before.FeatureLevel, now.FeatureLevel)
+	}
+	if !reflect.DeepEqual(before.Users, now.Users) {
+		l.add(Setting, "ACL users changed") // without names: reading events needs only the INFO permission
+	}
+}
+
+func settingText(value reflect.Value) string {
+	if value.IsZero() && value.Kind() != reflect.Bool {
+		return "the default"
+	}
+	return fmt.Sprint(value)
+}

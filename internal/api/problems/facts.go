@@ -1,0 +1,117 @@
+package problems
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// Facts is what one node knows about the cluster at one time.
+type Facts struct {
+	Now      time.Time
+	Settings placement.Settings
+	Nodes    []Node
+	Shards   []Shard
+	Standby  Standby
+	// FeatureLevelNote says why the feature level is lower than some node supports.
+	FeatureLevelNote string
+}
+
+// Node is the condition of one node. Zero values mean healthy, or unknown.
+type Node struct {
+	ID                          katakv.NodeID
+	Unreachable, Dead, Draining bool
+	DiskNearlyFull              bool
+	Replicas, LaggingReplicas   int
+	Version                     string
+	// ClockOffset is how far the node's wall clock is ahead of the observer's.
+	ClockOffset       time.Duration
+	CertificateExpiry time.Time
+	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads.
+	ArchivedUntil time.Time
+	ArchiveError  string
+}
+
+func (n *Node) down() bool { return n.Unreachable || n.Dead }
+
+// Shard is the condition of one shard.
+type Shard struct {
+	ID       katakv.ShardID
+	Replicas []placement.Replica
+	// Unavailable is set while the shard accepts no writes, and Diverged while no majority of its replicas is equal.
+	Unavailable, Diverged bool
+	// LockedSince is set if a transaction has held locks for unusually long.
+	LockedSince time.Time
+}
+
+// Standby is the state of replication from a primary cluster.
+type Standby struct {
+	// ReplicatedUntil is zero during the base copy.
+	ReplicatedUntil time.Time
+	Error, Excluded string
+}
+
+// cluster adds to the facts what several rules need.
+type cluster struct {
+	*Facts
+	down map[katakv.NodeID]bool
+}
+
+func newCluster(facts *Facts) *cluster {
+	c := &cluster{Facts: facts, down: map[katakv.NodeID]bool{}}
+	for _, id := range c.nodes((*Node).down) {
+		c.down[id] = true
+	}
+	return c
+}
+
+func (c *cluster) nodes(match func(*Node) bool) (ids []katakv.NodeID) {
+	for i := range c.Nodes {
+		if match(&c.Nodes[i]) {
+			ids = append(ids, c.Nodes[i].ID)
+		}
+	}
+	return ids
+}
+
+func (c *cluster) shards(match func(*Shard) bool) (ids []katakv.ShardID) {
+	for i := range c.Shards {
+		if match(&c.Shards[i]) {
+			ids = append(ids, c.Shards[i].ID)
+		}
+	}
+	return ids
+}
+
+// voters counts a shard's voting replicas: all, those on running nodes, and those of the latter with intact data.
+func (c *cluster) voters(s *Shard) (all, live, intact int) {
+	for _, r := range s.Replicas {
+		if !r.Votes() {
+			continue
+		}
+		all++
+		if !c.down[r.Node] {
+			live++
+			if !r.Quarantined {
+				intact++
+			}
+		}
+	}
+	return all, live, intact
+}
+
+// margin returns how many more replicas a shard can lose and keep its quorum. It is negative without a quorum.
+func (c *cluster) margin(s *Shard) int {
+	all, live, _ := c.voters(s)
+	return live - all/2 - 1
+}
+
+func (c *cluster) quorumLost() bool {
+	return len(c.shards(func(s *Shard) bool { return c.margin(s) < 0 })) > 0
+}
+
+// missingNodes returns how many more nodes the replication factor needs.
+func (c *cluster) missingNodes() int {
+	return max(0, c.Settings.Replicas-len(c.nodes(func(n *Node) bool { return !n.down() && !n.Draining })))
+}

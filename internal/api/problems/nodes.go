@@ -1,0 +1,187 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+const (
+	// maxClockSkew is the difference up to which key expiry treats two clocks as equal.
+	maxClockSkew = 2 * time.Second
+	// certificateNotice leaves time for a manual renewal.
+	certificateNotice = 14 * 24 * time.Hour
+
+	freeDiskSpace    = "Free disk space, or add a node."
+	renewCertificate = "Replace the certificate files. Nodes reload them without a restart."
+)
+
+func nodeDown(c *cluster) *Problem {
+	nodes := c.nodes((*Node).down)
+	if len(nodes) == 0 {
+		return nil
+	}
+	p := &Problem{
+		Summary: fmt.Sprintf(plural(len(nodes), "Node %s is down", "Nodes %s are down"), List(nodes)),
+		Risk:    c.nextFailure(),
+		Action:  plural(len(nodes), "Restart the node", "Restart the nodes"),
+		Nodes:   nodes,
+	}
+	switch {
+	case c.quorumLost():
+		p.Action += ", or repair the network."
+	case c.missingNodes() > 0:
+		p.Action += ", or start a replacement with 'katakv serve --join'."
+	case len(c.nodes(func(n *Node) bool { return n.down() && n.Replicas > 0 })) == 0:
+		p.Action += fmt.Sprintf(", or run 'katakv remove %v'.", nodes[0])
+	case c.Settings.Hold:
+		p.Action += ". Replicas are not rebuilt while moves are paused."
+	case len(c.nodes(func(n *Node) bool { return n.Dead })) == len(nodes):
+		p.Action += fmt.Sprintf(", or run 'katakv remove %v' once the replicas are rebuilt.", nodes[0])
+	default:
+		p.Action += fmt.Sprintf(". After %v of downtime, replicas are rebuilt on other nodes.",
+			cmp.Or(c.Settings.DeadAfter, placement.DefaultDeadAfter))
+	}
+	return p
+}
+
+// nextFailure describes the worst outcome of losing one more node.
+func (c *cluster) nextFailure() string {
+	worst, needed := 0, map[katakv.NodeID]int{}
+	for i := range c.Shards {
+		if c.margin(&c.Shards[i]) != 0 {
+			continue
+		}
+		for _, r := range c.Shards[i].Replicas {
+			if r.Votes() && !c.down[r.Node] {
+				needed[r.Node]++
+				worst = max(worst, needed[r.Node])
+			}
+		}
+	}
+	switch {
+	case worst > 0:
+		return fmt.Sprintf("One more node failure can make %s unavailable.", Count(worst, "shard"))
+	case c.quorumLost():
+		return "Shards without a quorum stay unavailable until enough nodes return."
+	default:
+		return "All shards can tolerate one more node failure."
+	}
+}
+
+func replicaLag(c *cluster) *Problem {
+	nodes := c.nodes(func(n *Node) bool { return n.LaggingReplicas > 0 && !n.down() })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "Replicas on " + List(nodes) + " are behind their leaders",
+		Risk:    "If another node fails, writes can stall until these replicas catch up.",
+		Action:  "Run 'katakv status --wait' before stopping a node. If the lag persists, check disk and network load.",
+		Nodes:   nodes,
+	}
+}
+
+func diskNearlyFull(c *cluster) *Problem {
+	nodes := c.nodes(func(n *Node) bool { return n.DiskNearlyFull })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The disk is nearly full on " + List(nodes),
+		Risk:    "A node shuts down before its disk fills up. A shard rejects writes once no replica has space.",
+		Action:  freeDiskSpace,
+		Nodes:   nodes,
+	}
+}
+
+// clockSkew compares clocks with the median, so that an observer whose own clock is wrong names itself.
+func clockSkew(c *cluster) *Problem {
+	live := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.down() })
+	if len(live) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(live, func(a, b Node) int { return cmp.Compare(a.ClockOffset, b.ClockOffset) })
+	median := &live[len(live)/2]
+	describe := func(n *Node) string {
+		switch skew := n.ClockOffset - median.ClockOffset; {
+		case n.down() || skew.Abs() <= maxClockSkew:
+			return ""
+		case skew > 0:
+			return fmt.Sprintf("%v ahead of %v", skew, median.ID)
+		default:
+			return fmt.Sprintf("%v behind %v", -skew, median.ID)
+		}
+	}
+	nodes := c.nodes(func(n *Node) bool { return describe(n) != "" })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The clock is skewed on " + List(nodes),
+		Cause:   join(c.groupNodes(describe), "; "),
+		Risk:    "Keys can expire early or late unless the clocks of a majority of the nodes agree.",
+		Action:  "Synchronize the clocks with NTP.",
+		Nodes:   nodes,
+	}
+}
+
+// expiring returns the nodes whose certificates' remaining lifetime matches, and the first of their expiry times.
+func (c *cluster) expiring(match func(left time.Duration) bool) (nodes []katakv.NodeID, first time.Time) {
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; !n.CertificateExpiry.IsZero() && match(n.CertificateExpiry.Sub(c.Now)) {
+			nodes, first = append(nodes, n.ID), earliest(first, n.CertificateExpiry)
+		}
+	}
+	return nodes, first
+}
+
+func certificateExpired(c *cluster) *Problem {
+	nodes, first := c.expiring(func(left time.Duration) bool { return left <= 0 })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The TLS certificate has expired on " + List(nodes),
+		Risk:    "New TLS connections fail. A node that restarts or reconnects cannot rejoin the cluster.",
+		Action:  renewCertificate,
+		Since:   first,
+		Nodes:   nodes,
+	}
+}
+
+func certificateExpiring(c *cluster) *Problem {
+	nodes, first := c.expiring(func(left time.Duration) bool { return left > 0 && left < certificateNotice })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The TLS certificate expires soon on " + List(nodes),
+		Risk:    "New TLS connections will fail after " + first.UTC().Format(time.DateTime) + " UTC.",
+		Action:  renewCertificate,
+		Nodes:   nodes,
+	}
+}
+
+func mixedVersions(c *cluster) *Problem {
+	p := &Problem{
+		Summary: "The feature level is held back",
+		Risk:    "Features and fixes of the newer version are not available on the whole cluster.",
+		Action:  "Finish the rolling upgrade, or roll it back.",
+	}
+	var causes []string
+	if versions := c.groupNodes(func(n *Node) string { return n.Version }); len(versions) > 1 {
+		p.Summary, causes = "Nodes run different versions", []string{join(versions, "; ")}
+	}
+	if c.FeatureLevelNote != "" {
+		causes = append(causes, "Feature level: "+c.FeatureLevelNote)
+	}
+	if p.Cause = join(causes, ". "); p.Cause == "" {
+		return nil
+	}
+	return p
+}

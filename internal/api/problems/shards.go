@@ -1,0 +1,126 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+func shardsUnavailable(c *cluster) *Problem {
+	shards := c.shards(func(s *Shard) bool { return s.Unavailable })
+	if len(shards) == 0 {
+		return nil
+	}
+	p := &Problem{
+		Summary: fmt.Sprintf("%d of %d shards %s unavailable: %s",
+			len(shards), len(c.Shards), plural(len(shards), "is", "are"), List(shards)),
+		Cause:  "No leader is elected.",
+		Risk:   "Writes and strong reads of their keys fail.",
+		Action: "If this lasts more than a few seconds, check the network and the CPU load of the nodes.",
+		Shards: shards,
+	}
+	full := c.nodes(func(n *Node) bool { return n.DiskNearlyFull })
+	hasSpace := func(r placement.Replica) bool { return r.Votes() && !c.down[r.Node] && !slices.Contains(full, r.Node) }
+	switch {
+	case c.quorumLost():
+		p.Cause = "Quorum is lost: too many replicas are down, or this node is partitioned from them."
+		p.Action = "Restart the nodes or repair the network. If their disks are lost, see 'katakv recover --help'."
+	case len(c.shards(func(s *Shard) bool { return s.Unavailable && !slices.ContainsFunc(s.Replicas, hasSpace) })) > 0:
+		p.Cause, p.Risk, p.Action = "No replica has free disk space.", "Writes to their keys fail.", freeDiskSpace
+	}
+	return p
+}
+
+func replicasDiverged(c *cluster) *Problem {
+	shards := c.shards(func(s *Shard) bool { return s.Diverged })
+	if len(shards) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "An audit found no majority of identical replicas in " + List(shards),
+		Risk:    "Reads may return different data after a leader change.",
+		Action:  fmt.Sprintf("Run 'katakv audit %v' and replace the faulty replicas with 'katakv move'.", shards[0]),
+		Shards:  shards,
+	}
+}
+
+func underReplicated(c *cluster) *Problem {
+	fewest := katakv.MaxReplicas
+	var quarantined []katakv.ShardID
+	shards := c.shards(func(s *Shard) bool {
+		want, live, intact := c.voters(s)
+		if s.ID != katakv.MetaShard { // the replication factor does not apply to the cluster map
+			want = c.Settings.Replicas
+		}
+		if intact >= want {
+			return false
+		}
+		if intact < live {
+			quarantined = append(quarantined, s.ID)
+		}
+		fewest = min(fewest, intact)
+		return true
+	})
+	if len(shards) == 0 {
+		return nil
+	}
+	p := &Problem{
+		Summary: Count(len(shards), "shard") + plural(len(shards), " is", " are") + " under-replicated",
+		Risk:    fmt.Sprintf("Losing %s can leave a shard without a healthy replica.", Count(fewest, "more disk")),
+		Action:  c.rebuildAction(),
+		Shards:  shards,
+	}
+	if fewest == 0 {
+		p.Risk = "Some shards have no healthy replica. Their data is lost unless a node returns."
+	}
+	if len(quarantined) > 0 {
+		p.Cause = "An audit quarantined a replica of " + List(quarantined) + "."
+	}
+	return p
+}
+
+// rebuildAction says what prevents missing replicas from being rebuilt, if anything does.
+func (c *cluster) rebuildAction() string {
+	switch missing := c.missingNodes(); {
+	case c.quorumLost():
+		return "Restore the quorum first: replicas cannot be rebuilt without it."
+	case missing > 0:
+		return fmt.Sprintf("Start %s: the replication factor is %d.", Count(missing, "more node"), c.Settings.Replicas)
+	case c.Settings.Hold:
+		return "Replica moves are paused. Resume them with 'katakv set hold=false'."
+	}
+	if waiting := c.nodes(func(n *Node) bool { return n.Unreachable && !n.Dead && n.Replicas > 0 }); len(waiting) > 0 {
+		return fmt.Sprintf("To rebuild the replicas without waiting, run 'katakv dead %v'.", waiting[0])
+	}
+	return "Replicas are being rebuilt. Follow the progress with 'katakv status --wait'."
+}
+
+func stuckLocks(c *cluster) *Problem {
+	shards := c.shards(func(s *Shard) bool { return !s.LockedSince.IsZero() })
+	if len(shards) == 0 {
+		return nil
+	}
+	p := &Problem{
+		Summary: "Unfinished transactions hold locks in " + List(shards),
+		Risk:    "Commands on the locked keys fail with TRYAGAIN.",
+		Action:  "Check the network between the nodes. Locks are released once all shards involved are reachable.",
+		Shards:  shards,
+	}
+	for i := range c.Shards {
+		p.Since = earliest(p.Since, c.Shards[i].LockedSince)
+	}
+	return p
+}
+
+func readOnly(c *cluster) *Problem {
+	if !c.Settings.ReadOnly || c.Settings.Follow != "" { // a standby is meant to be read-only
+		return nil
+	}
+	return &Problem{
+		Summary: "Read-only mode is on: all writes are rejected",
+		Risk:    "Applications get READONLY errors until it is turned off.",
+		Action:  "Unless a cutover or switchover is in progress, run 'katakv set read-only=false'.",
+	}
+}

@@ -1,0 +1,64 @@
+package problems
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/katakv/katakv"
+)
+
+// maxListed keeps a list of nodes, shards or causes within a line or two.
+const maxListed = 5
+
+// List formats items as "s1, s2, s3, s4, s5 and 7 more".
+func List[T any](items []T) string { return join(items, ", ") }
+
+func join[T any](items []T, separator string) string {
+	names := make([]string, min(len(items), maxListed))
+	for i := range names {
+		names[i] = fmt.Sprint(items[i])
+	}
+	text := strings.Join(names, separator)
+	if more := len(items) - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// Count formats a number with a noun whose plural is regular: "1 shard", "2 shards".
+func Count(n int, noun string) string { return fmt.Sprintf("%d %s%s", n, noun, plural(n, "", "s")) }
+
+func plural(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// groupNodes returns a line such as "n1, n3: text" for each distinct text, except the empty one.
+func (c *cluster) groupNodes(textOf func(*Node) string) []string {
+	var lines []string
+	groups := map[string][]katakv.NodeID{}
+	for i := range c.Nodes {
+		text := textOf(&c.Nodes[i])
+		if text != "" && groups[text] == nil {
+			lines = append(lines, text)
+		}
+		groups[text] = append(groups[text], c.Nodes[i].ID)
+	}
+	for i, text := range lines {
+		lines[i] = List(groups[text]) + ": " + text
+	}
+	return lines
+}
+
+// printable replaces control characters. Causes quote error messages of other servers, and are written to terminals.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}

@@ -1,0 +1,44 @@
+package problems
+
+import (
+	"slices"
+	"time"
+)
+
+// warmUp is how long a node needs after its start to learn the state of the others. Problems that it finds within that
+// time may be older.
+const warmUp = 3 * time.Second
+
+// Tracker remembers when problems were first observed. The zero value is ready to use.
+type Tracker struct {
+	started time.Time
+	first   map[Kind]time.Time
+}
+
+// Observe takes the current result of [Find], and returns it with all start times set. It omits conditions that are
+// still within their grace period.
+func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
+	t.started = earliest(t.started, now)
+	first, reported := make(map[Kind]time.Time, len(found)), make([]Problem, 0, len(found))
+	for _, p := range found {
+		began := earliest(t.first[p.Kind], now)
+		first[p.Kind] = began
+		if p.Since.IsZero() || p.Since.After(began) { // a lagging copy still advances
+			p.Since, p.OrEarlier = began.UTC().Truncate(time.Second), began.Sub(t.started) < warmUp
+		}
+		rule := slices.IndexFunc(Rules, func(r Rule) bool { return r.Kind == p.Kind })
+		if now.Sub(began) >= Rules[rule].grace {
+			reported = append(reported, p)
+		}
+	}
+	t.first = first
+	return reported
+}
+
+// earliest returns the earlier time, ignoring a zero one.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
