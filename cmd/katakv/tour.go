@@ -23,7 +23,7 @@ func newTourCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tour",
 		Short: "Take a guided tour of a temporary cluster",
-		Long: `Start a temporary three-node cluster, load sample keys, and demonstrate its features with live measurements.
+		Long: `Start a temporary three-node cluster, load sample keys, and show its features with live measurements.
 The tour needs no privileges and deletes its data when it ends. The steps are:
 
 ` + tour.Steps() + `
