@@ -132,6 +132,8 @@ var Packages = map[string]Rule{
 	"internal/api/admin":  {Goroutines: true},
 	"internal/api/server": {Goroutines: true},
 
+	"internal/api/events":    {Pure: true},
+	"internal/api/problems":  {Pure: true},
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
