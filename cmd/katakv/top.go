@@ -32,7 +32,8 @@ func newTopCommand() *cobra.Command {
 		Use:   "top",
 		Short: "Show hot keys, big keys, the busiest clients and slow commands",
 		Long: `Show the cluster's hot keys, big keys, busiest clients, slow commands and cross-shard scripts. Rates are
-estimated from a sample of the last 5 to 10 seconds.
+estimated from a sample of the last 5 to 10 seconds. Collections are ranked by their number of elements; to find
+one with a few huge elements, use 'redis-cli --memkeys'.
 
 On a terminal the display is refreshed until you press Ctrl-C. Otherwise top prints one report as JSON.`,
 		Example: `  katakv top
@@ -43,7 +44,7 @@ On a terminal the display is refreshed until you press Ctrl-C. Otherwise top pri
 	}
 	o.node.add(cmd)
 	addJSONFlag(cmd, &o.asJSON)
-	cmd.Flags().BoolVar(&o.once, "once", false, "print one report as text, with full names")
+	cmd.Flags().BoolVar(&o.once, "once", false, "print one report as text")
 	cmd.Flags().IntVar(&o.limit, "limit", activity.DefaultRows,
 		fmt.Sprintf("rows per list, at most %d", activity.MaxRows))
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between refreshes")

@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 )
 
+// maxCommandWidth leaves room for the other columns. The JSON has all arguments.
+const maxCommandWidth = 80
+
 // topTable is one list of top. Its first row is the header, whose first cell is the title.
 type topTable struct {
 	list  string // its name in activity.Summary.Hidden
@@ -82,7 +85,7 @@ func clientsTable(s *activity.Summary) topTable {
 	rows := [][]string{{"CLIENTS", "USER", "NODE", "OPS/S", "SHARE", "KIB/S", "COMMAND"}}
 	for _, c := range s.Clients {
 		rows = append(rows, []string{
-			clientText(&c.Client), c.User, fmt.Sprint(uint64(c.Node)), rateText(c.OpsPerSecond), shareText(c.Share),
+			clientText(&c.Client), c.User, c.Node.String(), rateText(c.OpsPerSecond), shareText(c.Share),
 			rateText(c.BytesPerSecond / 1024), c.Command,
 		})
 	}
@@ -90,12 +93,10 @@ func clientsTable(s *activity.Summary) topTable {
 }
 
 func slowTable(s *activity.Summary) topTable {
-	// maxCommandWidth leaves room for the other columns. The JSON has all arguments.
-	const maxCommandWidth = 80
 	rows := [][]string{{"SLOW COMMANDS", "MS", "AT", "CLIENT"}}
 	for _, c := range s.SlowCommands {
 		rows = append(rows, []string{
-			clipped(strings.Join(c.Command, " "), maxCommandWidth), rateText(float64(c.Microseconds) / 1000),
+			clipped(argumentsText(c.Command), maxCommandWidth), rateText(float64(c.Microseconds) / 1000),
 			c.Time.Local().Format(time.TimeOnly), clientText(c.Client),
 		})
 	}
@@ -105,7 +106,7 @@ func slowTable(s *activity.Summary) topTable {
 func scriptsTable(s *activity.Summary) topTable {
 	rows := [][]string{{"CROSS-SHARD SCRIPTS", "CALLS/S", "KEYS"}}
 	for _, script := range s.CrossShardScripts {
-		keys := strings.Join(script.Keys, " ")
+		keys := argumentsText(script.Keys)
 		if script.UndeclaredKeys {
 			keys = strings.TrimSpace(keys + " (and undeclared keys)")
 		}
@@ -118,7 +119,15 @@ func scriptsTable(s *activity.Summary) topTable {
 }
 
 func locationCells(l activity.Location) []string {
-	return []string{cmp.Or(l.Key, `""`), fmt.Sprint(l.DB), fmt.Sprint(uint64(l.Shard))}
+	return []string{cmp.Or(l.Key, `""`), fmt.Sprint(l.DB), l.Shard.String()}
+}
+
+func argumentsText(args []string) string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = cmp.Or(arg, `""`)
+	}
+	return strings.Join(words, " ")
 }
 
 func shareText(share float64) string { return rateText(100*share) + "%" }
@@ -147,7 +156,11 @@ func aligned(rows [][]string, width int) (lines []string) {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = fmt.Sprintf("%-*s", widths[i], clipped(cell, widths[i]))
+			padded := widths[i]
+			if width == 0 {
+				padded = min(padded, maxCommandWidth) // one long name must not widen all rows
+			}
+			cells[i] = fmt.Sprintf("%-*s", padded, clipped(cell, widths[i]))
 		}
 		lines = append(lines, strings.TrimRight(strings.Join(cells, gap), " "))
 	}

@@ -6,6 +6,10 @@ import (
 	"testing"
 )
 
+const countExpiring = `local n = 0
+for _, key in ipairs(KEYS) do if redis.call('pttl', key) >= 0 then n = n + 1 end end
+return n`
+
 // CheckKeyCounts compares DBSIZE and INFO keyspace of a plain port with what KEYS and PTTL find in each database.
 // Nobody may write meanwhile. It retries, because keys may expire and the feature level may still be rising.
 func CheckKeyCounts(t *testing.T, addr string) {
@@ -15,12 +19,12 @@ func CheckKeyCounts(t *testing.T, addr string) {
 		info := Do(t, conn, "INFO", "keyspace").Text()
 		for db := range 16 {
 			Do(t, conn, "SELECT", db)
-			keys, expires := Do(t, conn, "KEYS", "*").Elems, 0
+			keys := Do(t, conn, "KEYS", "*").Elems
+			args := []any{"EVAL_RO", countExpiring, len(keys)}
 			for _, key := range keys {
-				if Do(t, conn, "PTTL", key.Bytes).Int >= 0 {
-					expires++
-				}
+				args = append(args, key.Bytes)
 			}
+			expires := Do(t, conn, args...).Int
 			line := fmt.Sprintf("db%d:", db)
 			if len(keys) > 0 {
 				line += fmt.Sprintf("keys=%d,expires=%d,", len(keys), expires)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -23,11 +24,11 @@ func kindOf(name string) channels.Kind {
 
 // checkLevel refuses commands about channels until all nodes of the cluster support them.
 func (r *request) checkLevel() bool {
-	level := katakv.FeatureLevel(0)
-	if r.topology.Map != nil {
-		level = r.topology.Map.FeatureLevel
+	if r.topology.Map == nil {
+		r.failed(router.ErrNoCluster)
+		return false
 	}
-	if level < r.spec.FeatureLevel {
+	if level := r.topology.Map.FeatureLevel; level < r.spec.FeatureLevel {
 		writeError(r.w, r.topology, command.FeatureLevelError(r.spec.FullName(), r.spec.FeatureLevel, level))
 		return false
 	}

@@ -337,6 +337,7 @@ func TestOutsideACluster(t *testing.T) {
 		{"CLUSTER MYID", loading},
 		{"WAIT 1 0", loading},
 		{"DBSIZE", loading},
+		{"PUBLISH c m", loading},
 		{"CLUSTER KEYSLOT foo", ":12182"},
 	})
 	if got := c.do("CLUSTER", "INFO"); !strings.Contains(got, "cluster_state:fail") {

@@ -96,7 +96,7 @@ func (s *subscriber) Push(m *channels.Message) bool {
 // pushLocked queues a message, or closes the connection if too many wait.
 func (s *subscriber) pushLocked(data []byte) bool {
 	if s.queued+len(data) > maxPushedBytes || s.conn.server.pushed.Load() > maxTotalPushedBytes {
-		s.conn.server.config.Logger.Warn("closed a subscriber that does not read",
+		s.conn.server.config.Logger.Warn("closed a subscriber or monitor that does not read",
 			"client", s.conn.net.RemoteAddr().String(), "bytes", s.queued)
 		s.closeLocked()
 		return false

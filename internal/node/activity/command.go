@@ -158,11 +158,18 @@ func (s *Subject) VisibleTo(v Viewer) bool {
 	return len(s.Keys) > 0 || v.SeesAllKeys()
 }
 
-// printable escapes backslashes, invalid UTF-8, and characters that a terminal or browser would act on. It ends a name
-// that was cut with an ellipsis.
+// withEllipsis marks a name that was cut.
+func withEllipsis(name string) string {
+	if len(name) > census.MaxNameBytes {
+		return name[:census.MaxNameBytes] + "..."
+	}
+	return name
+}
+
+// printable escapes backslashes, invalid UTF-8, and characters that a terminal or browser would act on.
 func printable(name string) string {
 	var b strings.Builder
-	for rest := name[:min(len(name), census.MaxNameBytes)]; rest != ""; {
+	for rest := withEllipsis(name); rest != ""; {
 		r, size := utf8.DecodeRuneInString(rest)
 		switch {
 		case r == '\\':
@@ -175,9 +182,6 @@ func printable(name string) string {
 			}
 		}
 		rest = rest[size:]
-	}
-	if len(name) > census.MaxNameBytes {
-		b.WriteString("...")
 	}
 	return b.String()
 }

@@ -120,7 +120,7 @@ func (h *Hub) Session(ctx context.Context, scope Scope, v Viewer) *Session {
 	top := func(rows []row[key, bool]) (list []KeyAmount) {
 		for _, r := range merged(len(rows), nil, rows) {
 			if len(list) < all.Totals.Options.Count && sees(v, r.Key.Name) {
-				list = append(list, KeyAmount{r.Key.Name, r.Weight})
+				list = append(list, KeyAmount{withEllipsis(r.Key.Name), r.Weight})
 			}
 		}
 		return list
