@@ -33,7 +33,7 @@ func (r *request) auth() {
 	name, password := []byte(katakv.DefaultUser), r.args[len(r.args)-1]
 	switch len(r.args) {
 	case 2:
-		if r.users().Default().AnyPassword() && !r.remote {
+		if r.users().Default().AnyPassword() && !r.remote && r.identity.epoch != 0 {
 			r.fail("AUTH <password> called without any password configured for the default user. " +
 				"Are you sure your configuration is correct?")
 			return

@@ -338,6 +338,7 @@ func TestOutsideACluster(t *testing.T) {
 		{"WAIT 1 0", loading},
 		{"DBSIZE", loading},
 		{"PUBLISH c m", loading},
+		{"AUTH password", loading},
 		{"CLUSTER KEYSLOT foo", ":12182"},
 	})
 	if got := c.do("CLUSTER", "INFO"); !strings.Contains(got, "cluster_state:fail") {
