@@ -212,7 +212,9 @@ func TestSentinelClientTimeouts(t *testing.T) {
 				defer hang(t, master.PID, cmp.Or(master.sentinelPID, master.PID))()
 				awaitMaster(t, nodes, master)
 				if options {
-					users.awaitProgress(t, "a hang")
+					// A Celery worker has no timeout for its BRPOP, so no option frees it reliably.
+					isCelery := func(w *workers) bool { return w.queue.name == "Celery" }
+					sentinelUsers{users.counters, slices.DeleteFunc(slices.Clone(users.workers), isCelery)}.awaitProgress(t, "a hang")
 				} else {
 					t.Logf("stuck: %q", users.stuck())
 				}

@@ -33,7 +33,7 @@ type Health struct {
 }
 
 // errNoCluster is the problem of a node that waits for a cluster.
-var errNoCluster = errors.New("not part of a cluster yet: run katakv cluster create")
+var errNoCluster = errors.New("not part of a cluster yet: the log says what this node is waiting for")
 
 // ErrDrained is the problem of a healthy node that should get no new clients, because it is about to be removed.
 var ErrDrained = errors.New("this node is drained: remove it, or run katakv undrain")
