@@ -84,6 +84,7 @@ metadata:
     app.kubernetes.io/part-of: katakv
     app.kubernetes.io/instance: "katakv"
 spec:
+  type: ClusterIP
   selector: { app.kubernetes.io/name: katakv }
   ports:
     - { name: redis, port: 6379, targetPort: plain }

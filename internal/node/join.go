@@ -40,6 +40,9 @@ func (n *Node) join() {
 	told := map[string]bool{}
 	for turn := 0; ; turn++ {
 		address := n.cfg.Join[turn%len(n.cfg.Join)]
+		if n.cfg.Formation != nil && address == n.cfg.Advertised.Peer && len(n.cfg.Join) > 1 {
+			continue // a peer list has this node, exactly once
+		}
 		again, err := n.tryToJoin(n.ctx, address)
 		switch {
 		case err == nil, errors.Is(err, errOutdated), n.ctx.Err() != nil:
@@ -157,7 +160,7 @@ func (n *Node) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	m := n.Topology().Map
 	if m == nil {
 		return &wire.JoinReply{
-			Error: "this node is not part of a cluster yet: run katakv cluster create, or name another node",
+			Error: "that node is not part of a cluster yet",
 			Again: true,
 		}
 	}
@@ -167,7 +170,8 @@ func (n *Node) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	if other := occupied(m, req); other != nil {
 		return &wire.JoinReply{Again: true, Error: fmt.Sprintf(
 			"node %v of the cluster has the same peer address: if its data is lost, "+
-				"run 'katakv dead %v', or wait until it is declared dead", other.ID, other.ID)}
+				"run 'katakv dead %v', or wait until it is declared dead; "+
+				"if a majority of the nodes has lost its data, use 'katakv recover'", other.ID, other.ID)}
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()

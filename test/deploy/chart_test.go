@@ -130,6 +130,12 @@ func TestChartObjectsFitTogether(t *testing.T) {
 
 func TestChartRefusals(t *testing.T) {
 	for values, want := range map[string]string{
+		"nodeSettings.dead-after=1m":            "dead-after",
+		"clusterSettings.deadAfter=1m":          "deadAfter",
+		"archive.url=/backups":                  "shared volume",
+		"storage.size=20GB":                     "size",
+		"resources.limits.memory=256Mi":         "at least 512Mi",
+		"podAnnotations.port=9090":              "string",
 		"replicas=0":                            "replicas",
 		"tls.enable=true":                       "enable",
 		"tls.existingSecret=a":                  "requires tls.enabled",

@@ -221,6 +221,7 @@ func TestPodsWithOptions(t *testing.T) {
 	archive := "s3://bucket/db?style=path&endpoint=" + aws
 	k := newKubelet(t, render(t, "--set=tls.enabled=true,sentinel.enabled=true,sentinel.auth=true,serviceMonitor.enabled=true",
 		"--set=auth.password=secret,initialSettings.strong-reads=read-index,initialSettings.shards=3,clusterSettings.dead-after=10m",
+		"--set=clusterSettings.max-bytes={0:1GiB,2:4GiB}",
 		"--set=archive.keep=30d,archive.encryptionSecret=keys,archive.url="+archive,
 		"--set=archive.webIdentity.roleArn=role,archive.webIdentity.audience=mock,archive.webIdentity.stsEndpoint="+aws+"/sts"))
 	k.secrets["keys"] = &core.Secret{Data: map[string][]byte{"keys": []byte(strings.Repeat("5a", 32))}}

@@ -7,7 +7,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
-# Number of nodes. Drain a node before you lower it.
+# Number of nodes; high availability needs three. Drain a node before you lower it.
 replicas: 3
 
 auth:
@@ -78,13 +78,18 @@ networkPolicy:
   # NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
   extraClients: []
 
+# The Service for clients. Those outside Kubernetes also need networkPolicy.extraClients.
+service:
+  type: ClusterIP
+  annotations: {}
+
 serviceAccount:
   annotations: {}
 
 # The three groups of docs/settings.md.
 nodeSettings: {} # such as {log-format: json}
 initialSettings: {} # used once, such as {strong-reads: read-index}
-clusterSettings: {} # applied after each install and upgrade, such as {dead-after: 10m}
+clusterSettings: {} # applied after each install and upgrade, such as {dead-after: 10m, max-bytes: ["1:1GiB", "2:4GiB"]}
 
 # How long a stopping pod keeps serving, until Services no longer route to it.
 shutdownDelaySeconds: 5
@@ -96,6 +101,7 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

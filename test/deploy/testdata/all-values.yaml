@@ -20,7 +20,9 @@ networkPolicy: { extraClients: [{ namespaceSelector: { matchLabels: { team: shop
 serviceAccount: { annotations: { a: b } }
 nodeSettings: { log-format: json, copy-rate: 100000000 }
 initialSettings: { shards: 24, strong-reads: read-index }
-clusterSettings: { feed: true, split-bytes: 8000000000 }
+clusterSettings: { feed: true, max-bytes: ["1:1GiB", "2:4GiB"], split-bytes: 8000000000 }
+service: { type: NodePort, annotations: { a: b } }
+podLabels: { a: b, app.kubernetes.io/name: ignored }
 podAnnotations: { a: b }
 nodeSelector: { disk: ssd }
 tolerations: [{ key: database, operator: Exists }]

@@ -24,7 +24,11 @@ kind: Service
 metadata:
   name: {{ include "katakv.name" . }}
   labels: {{- include "katakv.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  type: {{ .Values.service.type }}
   selector: { {{ include "katakv.selector" . }} }
   ports:
     - { name: redis, port: 6379, targetPort: plain }

@@ -9,7 +9,9 @@
 {{- /* An upgrade does not wait: rebalancing can take longer than Helm's timeout. */}}
 {{- $steps := ternary (list (list "wait" "status" "--wait" "--timeout=10m")) list .Release.IsInstall }}
 {{- range $key, $value := $settings }}
-  {{- $steps = append $steps (list $key "set" (printf "%s=%s" $key (include "katakv.text" $value))) }}
+  {{- range $i, $item := ternary $value (list $value) (kindIs "slice" $value) }}
+    {{- $steps = append $steps (list (printf "%s-%d" $key $i) "set" (printf "%s=%s" $key (include "katakv.text" $item))) }}
+  {{- end }}
 {{- end -}}
 # Applies the cluster settings. The image has no shell, so each command is a container; they run in order.
 apiVersion: batch/v1

@@ -8,6 +8,13 @@
 {{- with .Values.archive.encryptionSecret }}
   {{- $_ := set $secrets "archive" . }}
 {{- end }}
+{{- $memory := toString ((.Values.resources).limits).memory }}
+{{- if and (regexMatch "^[0-9]+Mi?$" $memory) (lt (regexFind "[0-9]+" $memory | atoi) 512) }}
+  {{- fail "resources.limits.memory must be at least 512Mi" }}
+{{- end }}
+{{- if and (hasPrefix "/" .Values.archive.url) (not .Values.extraVolumeMounts) }}
+  {{- fail "archive.url is a directory: mount a shared volume there with extraVolumes and extraVolumeMounts" }}
+{{- end }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
 {{- if gt (sub $running .Values.replicas) 1 }}
   {{- fail (printf "going from %v to %v replicas at once can lose a quorum: drain and remove one node at a time" $running .Values.replicas) }}
@@ -28,6 +35,9 @@ spec:
     metadata:
       labels: {{- include "katakv.labels" . | nindent 8 }}
         {{ $selector }}
+        {{- with omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/part-of" }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
