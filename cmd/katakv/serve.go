@@ -68,6 +68,9 @@ hands leadership to other nodes, and stops. A second signal stops it at once.`,
 			if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
 				logger.Warn(problem)
 			}
+			for _, s := range strays() {
+				logger.Warn(describeStray(s))
+			}
 			return serve(ctx, &cfg, cmd.OutOrStdout(), logger, level)
 		},
 	}
@@ -97,9 +100,6 @@ func untilEOF(ctx context.Context, r io.Reader) context.Context {
 
 // serve runs a node until ctx ends or the node fails. level is the level of logger, which clients can change.
 func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *slog.Logger, level *slog.LevelVar) error {
-	for _, s := range strays() {
-		logger.Warn(describeStray(s))
-	}
 	memory := cfg.Memory()
 	limitHeap(memory.GoLimitBytes)
 	password, err := readNewPassword("reset-password-file", cfg.ResetPasswordFile)
@@ -139,7 +139,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge, Activity: n.Activity(),
 	})
 	httpServer := admin.New(admin.Config{
-		Listener: ports.http, Backend: b, KV: kv,
+		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
 	})
 
@@ -226,7 +226,7 @@ func nodeConfig(cfg *config.Config, ports *openPorts, dial transport.DialFunc, l
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
-		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile,
+		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Logger: logger, Version: versionString(),
 	}
 }

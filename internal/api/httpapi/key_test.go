@@ -265,5 +265,5 @@ func TestFailuresTellTheOutcome(t *testing.T) {
 func TestWithoutACluster(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	d.node.topology.Map = nil
-	d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT", http.StatusServiceUnavailable, "not part of a cluster yet")
+	d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT", http.StatusServiceUnavailable, "katakv cluster create")
 }

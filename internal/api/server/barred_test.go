@@ -63,7 +63,7 @@ func TestUnprotectedClusterHearsItsMachinesOnly(t *testing.T) {
 
 	n.backend.setTopology(router.NewTopology(0, nil, nil))
 	run(t, n.address(), `
-		CONFIG SET loglevel debug => -LOADING this node is not part of a cluster yet: its log says what it is waiting for
-		AUTH hush => -LOADING this node is not part of a cluster yet: its log says what it is waiting for
-		PING => -LOADING this node is not part of a cluster yet: its log says what it is waiting for`)
+		CONFIG SET loglevel debug => -LOADING this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create
+		AUTH hush => -LOADING this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create
+		PING => -LOADING this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create`)
 }

@@ -327,7 +327,7 @@ func TestOutsideACluster(t *testing.T) {
 	n := startNode(t, router.Redirect, func(_ *server.Config, b *fakeBackend) {
 		b.topo = router.NewTopology(0, nil, nil)
 	})
-	const loading = "-LOADING this node is not part of a cluster yet: its log says what it is waiting for"
+	const loading = "-LOADING this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create"
 	c := connect(t, n.address())
 	runSteps(t, c, []step{
 		{"PING", "+PONG"},

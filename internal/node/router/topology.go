@@ -11,7 +11,7 @@ import (
 
 // ErrNoCluster is the answer of a node that has no cluster map yet.
 var ErrNoCluster = katakv.Errorf(katakv.CodeLoading,
-	"this node is not part of a cluster yet: its log says what it is waiting for")
+	"this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create")
 
 // Topology is one node's view of the cluster: the map and who leads. It is immutable.
 type Topology struct {
