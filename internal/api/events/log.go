@@ -13,6 +13,9 @@ import (
 // MaxPerKind bounds the log by kind, so that a long rebalance does not displace the failure that caused it.
 const MaxPerKind = 50
 
+// minProblemAge omits the short problems of normal operation, such as a node that has joined and is not connected yet.
+const minProblemAge = 3 * time.Second
+
 // Kind is the category of an event.
 type Kind string
 
@@ -52,6 +55,8 @@ type Log struct {
 
 // Observe records what has changed since the previous observation. It keeps o, which must not be modified afterwards.
 func (l *Log) Observe(o Observation) {
+	brief := func(p problems.Problem) bool { return o.Time.Sub(p.Since) < minProblemAge }
+	o.Problems = slices.DeleteFunc(slices.Clone(o.Problems), brief)
 	before := l.last
 	l.last = o
 	if before.Map == nil {

@@ -14,7 +14,7 @@ import (
 type observation = events.Observation
 
 func initial() observation {
-	return observation{Self: 1, Leaders: []katakv.NodeID{1, 1}, Map: &placement.Map{
+	return observation{Time: time.Unix(100, 0), Self: 1, Leaders: []katakv.NodeID{1, 1}, Map: &placement.Map{
 		Nodes:  []placement.Node{{ID: 1}, {ID: 2}},
 		Shards: []placement.Shard{{Replicas: []placement.Replica{{Node: 1}}}, {ID: 1, Replicas: []placement.Replica{{Node: 1}}}},
 	}}
@@ -36,7 +36,7 @@ func TestChangesBecomeEvents(t *testing.T) {
 		},
 		"problem: new;resolved: old;": func(before, now *observation) {
 			before.Problems = []problems.Problem{{Kind: "a", Summary: "old"}, {Kind: "b", Summary: "9 shards"}}
-			now.Problems = []problems.Problem{{Kind: "b", Summary: "8 shards"}, {Kind: "c", Summary: "new"}}
+			now.Problems = []problems.Problem{{Kind: "b", Summary: "8 shards"}, {Kind: "c", Summary: "new"}, {Kind: "brief", Since: now.Time}}
 		},
 	} {
 		var log events.Log

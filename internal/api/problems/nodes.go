@@ -31,17 +31,20 @@ func nodeDown(c *cluster) *Problem {
 		Action:  plural(len(nodes), "Restart the node", "Restart the nodes"),
 		Nodes:   nodes,
 	}
+	undeclared := c.nodes(func(n *Node) bool { return n.Unreachable && !n.Dead })
 	switch {
 	case c.quorumLost():
 		p.Action += ", or repair the network."
-	case c.missingNodes() > 0:
-		p.Action += ", or start a replacement with 'katakv serve --join'."
 	case len(c.nodes(func(n *Node) bool { return n.down() && n.Replicas > 0 })) == 0:
-		p.Action += fmt.Sprintf(", or run 'katakv remove %v'.", nodes[0])
+		p.Action = fmt.Sprintf("%v has no replicas. Unless it will return, run 'katakv remove %[1]v'.", nodes[0])
+	case c.missingNodes() > 0 && len(undeclared) > 0:
+		p.Action += fmt.Sprintf(". If the data is lost, run 'katakv dead %v' and start a replacement.", undeclared[0])
+	case c.missingNodes() > 0:
+		p.Action += ", or start a replacement with an empty data directory."
 	case c.Settings.Hold:
 		p.Action += ". Replicas are not rebuilt while moves are paused."
-	case len(c.nodes(func(n *Node) bool { return n.Dead })) == len(nodes):
-		p.Action += fmt.Sprintf(", or run 'katakv remove %v' once the replicas are rebuilt.", nodes[0])
+	case len(undeclared) == 0:
+		p.Action = fmt.Sprintf("Once the replicas are rebuilt, run 'katakv remove %v'.", nodes[0])
 	default:
 		p.Action += fmt.Sprintf(". After %v of downtime, replicas are rebuilt on other nodes.",
 			cmp.Or(c.Settings.DeadAfter, placement.DefaultDeadAfter))

@@ -48,7 +48,8 @@ func TestFind(t *testing.T) {
 			f.Nodes[1].Draining = true
 			f.Shards[1].Replicas = append(f.Shards[1].Replicas, placement.Replica{Node: 1, Learner: true})
 		}, "", ""},
-		{"no spare node", 3, 3, lose, down, "make 3 shards unavailable. Restart the node, or start a replacement"},
+		{"no spare node", 3, 3, lose, down, "make 3 shards unavailable. Restart the node. If the data is lost, run 'katakv dead n3'"},
+		{"last quorum", 3, 3, lose, down, "quorum permanently, and with it recent writes. Restart or replace n3"},
 		{"spare nodes", 6, 3, lose, down, "make 2 shards unavailable. Restart the node. After 5m0s"},
 		{"five replicas", 5, 5, lose, down, "can tolerate one more"},
 		{"only replica", 3, 1, lose, down, "no healthy replica"},

@@ -47,7 +47,7 @@ func replicasDiverged(c *cluster) *Problem {
 }
 
 func underReplicated(c *cluster) *Problem {
-	fewest := katakv.MaxReplicas
+	fewest, margin := katakv.MaxReplicas, katakv.MaxReplicas
 	var quarantined []katakv.ShardID
 	shards := c.shards(func(s *Shard) bool {
 		want, live, intact := c.voters(s)
@@ -60,7 +60,7 @@ func underReplicated(c *cluster) *Problem {
 		if intact < live {
 			quarantined = append(quarantined, s.ID)
 		}
-		fewest = min(fewest, intact)
+		fewest, margin = min(fewest, intact), min(margin, c.margin(s))
 		return true
 	})
 	if len(shards) == 0 {
@@ -74,6 +74,8 @@ func underReplicated(c *cluster) *Problem {
 	}
 	if fewest == 0 {
 		p.Risk = "Some shards have no healthy replica. Their data is lost unless a node returns."
+	} else if margin == 0 {
+		p.Risk = "Losing one more disk can cost a shard its quorum permanently, and with it recent writes."
 	}
 	if len(quarantined) > 0 {
 		p.Cause = "An audit quarantined a replica of " + List(quarantined) + "."
@@ -86,6 +88,8 @@ func (c *cluster) rebuildAction() string {
 	switch missing := c.missingNodes(); {
 	case c.quorumLost():
 		return "Restore the quorum first: replicas cannot be rebuilt without it."
+	case missing > 0 && len(c.down) > 0:
+		return fmt.Sprintf("Restart or replace %s: there are too few nodes to rebuild on.", List(c.nodes((*Node).down)))
 	case missing > 0:
 		return fmt.Sprintf("Start %s: the replication factor is %d.", Count(missing, "more node"), c.Settings.Replicas)
 	case c.Settings.Hold:
