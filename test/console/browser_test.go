@@ -152,3 +152,18 @@ func (p *tab) wait(what, expression string) {
 		}
 	}
 }
+
+// show navigates to a page of the console.
+func (p *tab) show(name string) {
+	p.t.Helper()
+	p.do("go to "+name, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`document.querySelector('nav a[href$=%s]').click()`, name)))
+	p.wait("the page "+name, fmt.Sprintf(`!document.getElementById(%q).hidden`, name))
+}
+
+// waitText waits until the first element that matches a selector is visible and contains all texts.
+func (p *tab) waitText(selector string, texts ...string) {
+	p.t.Helper()
+	for _, text := range texts {
+		p.wait(selector+" shows "+text, fmt.Sprintf(`((e) => e?.checkVisibility() && e.textContent.includes(%q))(document.querySelector(%q))`, text, selector))
+	}
+}

@@ -65,7 +65,7 @@ func testBytes(t *testing.T, page *tab, c *cluster) {
 	revision := c.nodes[1].put(t, "binary", "\x00\r\n\xff")
 	open(page, "binary", revision)
 	page.do("edit it", chromedp.SetValue(chromedp.CSS("#value"), `\x00\r`+"\n"+`\xfe\q`), chromedp.Click(chromedp.CSS("#put")))
-	page.wait("the mistake is named", `document.getElementById('outcome').textContent.startsWith('There is no escape \\q')`)
+	page.wait("the mistake is named", `document.getElementById('outcome').textContent.startsWith('Unknown escape \\q')`)
 	page.do("correct it", chromedp.SetValue(chromedp.CSS("#value"), `\x00\r`+"\n"+`\xfeé`))
 	store(page)
 	if got, want := c.nodes[1].get(t, "binary"), "\x00\r\n\xfeé"; got != want {
@@ -96,7 +96,7 @@ func testFiles(t *testing.T, page *tab, c *cluster) {
 	}), undefined`))
 	page.wait("all of it", fmt.Sprintf(`window.downloaded === %d`, len(large)))
 	for content, shown := range map[string]string{
-		strings.Repeat("\xff\r\x00", 100_000): `placeholder.startsWith('new.bin, 300 KB')`,
+		strings.Repeat("\xff\r\x00", 100_000): `placeholder.startsWith('new.bin, 293 KiB')`,
 		"\xff\r\n":                            `value === '\\xff\\r\n'`,
 	} {
 		path := filepath.Join(t.TempDir(), "new.bin")
@@ -112,17 +112,42 @@ func testFiles(t *testing.T, page *tab, c *cluster) {
 	}
 }
 
-// testList finds a key by how it begins.
+// testList finds a key by a pattern.
 func testList(t *testing.T, page *tab, c *cluster) {
 	for i := range 201 {
 		c.nodes[1].put(t, fmt.Sprintf("list:%03d", i), "x")
 	}
 	c.nodes[1].put(t, "list:\x00"+strings.Repeat("long ", 2_000), "found")
-	page.do("list keys", chromedp.SetValue(chromedp.CSS("#key"), "list:"), chromedp.Click(chromedp.CSS("#list-open")))
-	page.wait("some", `document.querySelectorAll('#list li').length === 200 && !document.getElementById('list-more').disabled`)
+	page.do("list keys", chromedp.SetValue(chromedp.CSS("#pattern"), "l?st:*"), chromedp.Click(chromedp.CSS("#search .main")))
+	page.wait("some", `document.querySelectorAll('#list tbody tr').length === 200 && !document.getElementById('list-more').disabled`)
 	page.do("list more", chromedp.Click(chromedp.CSS("#list-more")))
-	page.wait("all", `document.querySelectorAll('#list li').length === 202 && document.getElementById('list-more').disabled`)
+	page.wait("all", `document.querySelectorAll('#list tbody tr').length === 202 && document.getElementById('list-more').disabled`)
 	page.picture("list")
-	page.do("choose the first", chromedp.Click(chromedp.CSS("#list li button")))
-	page.wait("its value", `document.getElementById('value').value === 'found' && !document.getElementById('list').open`)
+	page.do("choose the first", chromedp.Click(chromedp.CSS("#list a")))
+	page.wait("its value", `document.getElementById('value').value === 'found'`)
+}
+
+// testDatabases edits a key of database 5 and its TTL. The key of the same name in database 0 must not change.
+func testDatabases(t *testing.T, page *tab, c *cluster) {
+	n := c.nodes[1]
+	n.put(t, "twin", "zero")
+	n.redis(t, "SELECT 5\r\nHSET twin field five\r\nEXPIRE twin 9000", "+OK\r\n:1\r\n:1\r\n")
+	page.do("search database 5", chromedp.SetValue(chromedp.CSS("#pattern"), "*win"), chromedp.SetValue(chromedp.CSS("#database"), "5"))
+	page.waitText("#list tbody", "twin", "hash", "1 element", "2h ")
+	page.wait("the search has ended", `document.getElementById('list-note').textContent === '1 key'`)
+	page.do("open the key", chromedp.Click(chromedp.CSS("#list a")))
+	page.waitText("#ttl", "2h ")
+	page.wait("its replicas have its revision", outcome+`.includes('Revision ' + document.querySelector('#replicas td:nth-child(3)')?.textContent)`)
+	page.do("enter a TTL", chromedp.SetValue(chromedp.CSS("#new-ttl"), "300000"))
+	change(page, "#expiry [type=submit]")
+	page.waitText("#list tbody", "3d 11h")
+	chooseItem(page, 0)
+	page.do("edit the field", chromedp.SetValue(chromedp.CSS("#value"), "edited"))
+	change(page, "#put")
+	page.waitText("#ttl", "3d 11h") // read back with the items
+	change(page, "#persist")
+	page.waitText("#ttl", "none")
+	n.redis(t, "GET twin\r\nSELECT 5\r\nHGET twin field\r\nTTL twin", "$4\r\nzero\r\n+OK\r\n$6\r\nedited\r\n:-1\r\n")
+	page.do("select another database", chromedp.SetValue(chromedp.CSS("#database"), "0"))
+	page.wait("the key in view cannot be changed", `document.getElementById('delete').disabled && document.getElementById('expiry').hidden`)
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,7 +33,7 @@ type cluster struct {
 }
 
 // startCluster builds KataKV and starts three nodes, which are stopped with the test.
-func startCluster(t *testing.T) *cluster {
+func startCluster(t *testing.T, shards int) *cluster {
 	t.Helper()
 	c := &cluster{binary: os.Getenv("KATAKV_BIN")}
 	if c.binary == "" {
@@ -43,7 +44,7 @@ func startCluster(t *testing.T) *cluster {
 			t.Fatalf("build katakv: %v\n%s", err, out)
 		}
 	}
-	up := exec.Command(c.binary, "up", "--json", "--data", filepath.Join(t.TempDir(), "data"), "--shards", "48") // so many that moves can be seen
+	up := exec.Command(c.binary, "up", "--json", "--data", filepath.Join(t.TempDir(), "data"), "--shards", strconv.Itoa(shards))
 	up.Stderr = t.Output()
 	stdout, err := up.StdoutPipe()
 	if err != nil {

@@ -50,7 +50,7 @@ const (
 func openItems(page *tab, key string, shown int) {
 	page.t.Helper()
 	page.do("get "+key, chromedp.SetValue(chromedp.CSS("#key"), key), chromedp.Click(chromedp.CSS("#find .main")))
-	page.wait("its items", fmt.Sprintf(`%s.length === %d && !document.getElementById('collection').hidden && %s.includes('Answered')`, itemRows, shown, outcome))
+	page.wait("its items", fmt.Sprintf(`%s.length === %d && !document.getElementById('collection').hidden && %s.includes('Served')`, itemRows, shown, outcome))
 }
 
 // chooseItem shows an item whole, by its place in the table.
@@ -75,9 +75,9 @@ func TestCollections(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster and a browser")
 	}
-	page, c := newTab(t, newBrowser(t)), startCluster(t)
-	page.do("open the console", chromedp.EmulateViewport(1280, 1000), chromedp.Navigate("http://"+c.nodes[0].HTTP+"/"))
-	page.wait("the cluster is well", `document.getElementById('state').textContent === 'All is well'`)
+	page, c := newTab(t, newBrowser(t)), startCluster(t, 6)
+	page.do("open the console", chromedp.EmulateViewport(1280, 1000), chromedp.Navigate("http://"+c.nodes[0].HTTP+"/console/#/keys"))
+	page.wait("the cluster is well", `document.getElementById('state').textContent === 'Healthy'`)
 	const markup = `<img src=x onerror="document.title='taken'">`
 	n := c.nodes[1]
 	testStream(t, page, n)
@@ -159,7 +159,7 @@ func testItems(t *testing.T, page *tab, n node, all []string) {
 	n.command(t, "PERSIST", "items") // somebody else has changed the key
 	page.do("choose the last item", chromedp.Evaluate[chromedp.Void](`[...`+itemRows+`].at(-1).querySelector('button').click()`))
 	change(page, "#remove")
-	if got := evaluate[string](page, outcome); !strings.HasPrefix(got, "Somebody else changed the key") {
+	if got := evaluate[string](page, outcome); !strings.HasPrefix(got, "Another client changed the key") {
 		t.Errorf("an item of a key that has changed: %s", got)
 	}
 	openItems(page, "items", rows)
@@ -181,7 +181,7 @@ func testNew(t *testing.T, page *tab, n node) {
 	} {
 		n.command(t, "DEL", "new")
 		page.do("get it", chromedp.SetValue(chromedp.CSS("#key"), "new"), chromedp.Click(chromedp.CSS("#find .main")))
-		page.wait("there is none", outcome+`.startsWith('There is no such key') && !document.getElementById('type').hidden`)
+		page.wait("there is none", outcome+`.startsWith('Key not found') && !document.getElementById('type').hidden`)
 		page.do("choose a type", chromedp.Evaluate[chromedp.Void](fmt.Sprintf(
 			`{ const type = document.getElementById('type'); type.value = %q; type.dispatchEvent(new Event('change')); document.getElementById('name').value = '7'; }`, typed)))
 		value := "first"

@@ -3,12 +3,12 @@ package console
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
@@ -31,52 +31,48 @@ func (p *tab) picture(name string) {
 	}
 }
 
-// keep looks at the page in both widths and themes: nothing may be wider than the screen. Pictures are kept if wanted: light-1280
-// and dark-1280, in 256 colours, are those of the README.
-func keep(t *testing.T, page *tab, c *cluster) {
-	t.Helper()
-	if os.Getenv(screenshotsEnv) != "" {
-		ctx, cancel := context.WithCancel(t.Context())
-		wait := work(ctx, c)
-		time.Sleep(55 * time.Second) // lines show a minute
-		c.nodes[1].command(t, "HSET", "cart:101", "apples", "3", "pears", "1", "plums", "12")
-		openItems(page, "cart:101", 3)
-		chooseItem(page, 1)
-		change(page, "#put")
-		defer func() {
-			page.do("show the value again", chromedp.SetValue(chromedp.CSS("#key"), "user:101"), chromedp.Click(chromedp.CSS("#find .main")))
-			page.wait("its value", `document.getElementById('value').value === 'Bob'`)
-			page.mu.Lock()
-			defer page.mu.Unlock()
-			page.errors = nil // the browser notes that the hash was first asked for as a string
-		}()
-		defer wait()
-		defer cancel()
-	}
+// inspect checks in both widths and themes that nothing is wider than the screen, and keeps pictures if wanted.
+func (p *tab) inspect(name string) {
+	p.t.Helper()
 	for _, width := range []int64{1280, 390} {
 		for _, theme := range []string{"light", "dark"} {
-			page.do("change the width", chromedp.EmulateViewport(width, 1000))
+			p.do("change the width", chromedp.EmulateViewport(width, screenHeight))
 			media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}}
-			if _, err := chromedp.Call(page.ctx, emulation.SetEmulatedMedia, media); err != nil {
-				t.Fatal(err)
+			if _, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, media); err != nil {
+				p.t.Fatal(err)
 			}
-			if got := evaluate[int64](page, `document.documentElement.scrollWidth`); got > width {
-				t.Errorf("the page is %d wide on a screen of %d", got, width)
+			if got := evaluate[int64](p, `document.documentElement.scrollWidth`); got > width {
+				p.t.Errorf("%s is %d wide on a screen of %d", name, got, width)
 			}
-			page.picture(fmt.Sprintf("%s-%d", theme, width))
+			p.picture(fmt.Sprintf("%s-%s-%d", name, theme, width))
 		}
 	}
-	page.do("go back", chromedp.EmulateViewport(1280, 1000))
+	p.do("go back", chromedp.EmulateViewport(1280, screenHeight))
 }
 
-// work keeps the cluster busy, so that there is something to see. The function that it returns waits for the end.
+// exercise runs a workload for a minute if pictures are wanted, so that the charts have something to show. The top
+// of healthy-light-1280 and healthy-dark-1280 is in the README.
+func exercise(page *tab, c *cluster) {
+	if os.Getenv(screenshotsEnv) == "" {
+		return
+	}
+	ctx, cancel := context.WithCancel(page.t.Context())
+	defer work(ctx, c)()
+	defer cancel()
+	time.Sleep(time.Minute)
+	page.do("open the console", chromedp.Navigate("http://"+c.nodes[0].HTTP+"/"))
+	page.waitText("#tile-ops", "ops/s")
+	page.inspect("healthy")
+}
+
+// work keeps the cluster busy. The function that it returns waits for the end.
 func work(ctx context.Context, c *cluster) func() {
 	var group sync.WaitGroup
 	for worker := range 6 {
 		n := c.nodes[worker%len(c.nodes)]
 		group.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				method, url := http.MethodGet, fmt.Sprintf("http://%s/v1/kv/user:%d", n.HTTP, i%500)
+				method, url := http.MethodGet, fmt.Sprintf("http://%s/v1/kv/user:%d", n.HTTP, i*i%100)
 				if i%4 == 0 {
 					method = http.MethodPut
 				}
@@ -85,9 +81,10 @@ func work(ctx context.Context, c *cluster) func() {
 					return
 				}
 				if response, err := http.DefaultClient.Do(r); err == nil {
+					_, _ = io.Copy(io.Discard, response.Body)
 					_ = response.Body.Close()
 				}
-				time.Sleep(time.Duration(2+worker) * time.Millisecond)
+				time.Sleep(time.Duration(20+10*worker) * time.Millisecond)
 			}
 		})
 	}

@@ -3,15 +3,21 @@
 //
 // The modules in web, from the page down:
 //
-//	app.js       the page as a whole: the stream of events, the theme
-//	nodes.js     a card for each node
+//	app.js       the stream of cluster states, and the connection notice
+//	pages.js     navigation between the pages, and polling while a page is visible
+//	problems.js  the list of problems, as the node computed it
+//	history.js   the metrics of the last hour; chart.js draws one of them
+//	events.js    recent events
+//	activity.js  hot keys, big keys, clients, slow commands and cross-shard scripts
+//	nodes.js     the table of nodes
 //	shards.js    the shard map, by zone
 //	moves.js     what moves, and changes of the cluster: planned, shown, and made when somebody says so
 //	explorer.js  where a key lives; reading, writing and deleting it
 //	value.js     its value, or an item of it, as text, with escapes, or as a file
 //	items.js     what a hash, a list, a set, a sorted set or a stream holds, as a table; one item to change
 //	entries.js   the fields of a stream's entries, and its consumer groups
-//	keys.js      the keys that begin alike
+//	keys.js      the key browser: database and pattern search
+//	ttl.js       TTLs that count down
 //	journey.js   the steps of a request as a timeline
 //	escape.js    bytes as text that can be read, copied and typed
 //	signin.js    the page where somebody signs in, and out

@@ -1,56 +1,45 @@
-// The page as a whole: it receives the node's events and passes them to the parts that show them.
+// The console as a whole: it receives the node's stream of cluster states, and passes them to the parts that show them.
 
-import { ask, root } from './api.js';
-import { byID, el, node, say } from './dom.js';
-import { followKey } from './explorer.js';
+import './activity.js';
+import { ask, askJSON, root } from './api.js';
+import { byID, el, fill, node, say } from './dom.js';
+import './events.js';
+import { chartNodes } from './history.js';
 import './keys.js';
 import { showMoves } from './moves.js';
 import { showLoads, showNodes } from './nodes.js';
+import { showProblems, showState } from './problems.js';
 import { showShards } from './shards.js';
 
 const retryMs = 2000;
+const silenceMs = 10000; // the node sends an event every second
 
 let view = null; // the latest state of the cluster
-let silent = new Set(); // nodes that do not answer
 let stream = null;
 let retry = 0;
+let watchdog = 0;
 
-// state shows the state of the cluster, in one line that is always visible.
-function state(mood, ...text) {
-  const line = byID('state');
-  document.body.classList.remove('old');
-  line.dataset.mood = mood;
-  const said = text.map((part) => part.textContent ?? part).join('');
-  if (line.textContent !== said) line.replaceChildren(...text);
+// notify explains why there is no current state of the cluster.
+function notify(mood, state, ...text) {
+  showState(mood, state);
+  fill(byID('notice'), ...text);
+  byID('notice').hidden = false;
 }
 
-function showState() {
-  const quiet = [...silent].map(node);
-  const full = view.nodes.filter((n) => n.diskNearlyFull).map((n) => node(n.id));
-  const unarchived = view.nodes.filter((n) => n.archivedUntil);
-  if (!view.ready) state('bad', `Not every key can be used: ${view.problem}`);
-  else if (quiet.length > 0) state('warn', `Every key can be used. No answer from ${quiet.join(', ')}`);
-  else if (full.length > 0) state('warn', `The disk of ${full.join(', ')} is nearly full: free space there, or add a node`);
-  else if (unarchived.length > 0) state('warn', `The archive lacks changes: ${unarchived[0].archiveProblem}`);
-  else state('good', 'All is well');
-}
-
-// elsewhere shows links to the consoles of the other nodes, in case this node fails.
+// elsewhere returns links to the consoles of the other nodes.
 function elsewhere() {
-  if (!view) return [];
-  const links = view.nodes.filter((n) => n.id !== view.self)
+  const links = (view?.nodes ?? []).filter((n) => n.id !== view.self)
     .map((n) => el('a', { href: `${location.protocol}//${n.addresses.http}/console/` }, node(n.id)));
-  return links.length === 0 ? [] : [' Others: ', ...links.flatMap((link) => [link, ' '])];
+  return links.length === 0 ? [] : [' Other nodes: ', ...links.flatMap((link) => [link, ' '])];
 }
 
-// showUser shows who is signed in. If the node requires a user, it opens the page for signing in.
-function showUser() {
-  ask('v1/node').then(() => ask('v1/session')).then((answer) => answer.json())
-    .then(({ user, everything }) => {
-      byID('user').hidden = user === 'default' && everything; // no password is needed
-      say(byID('user'), user === 'default' ? 'Sign in' : user);
-    })
-    .catch((problem) => problem.code === 'no-permission' && state('bad', problem.message));
+const disconnected = () => notify('critical', 'Disconnected', 'The connection to this node is lost. The data shown is out of date.', ...elsewhere());
+
+// explain finds out why the stream failed, which EventSource does not reveal. If the session has ended, ask redirects.
+async function explain() {
+  const problem = await ask('v1/node').catch((failure) => failure);
+  if (problem.code === 'no-permission') notify('', 'Limited access', `The cluster state is hidden. ${problem.message}.`);
+  else if (stream.readyState !== EventSource.OPEN) disconnected();
 }
 
 function connect() {
@@ -59,36 +48,38 @@ function connect() {
   stream = new EventSource(`${root}v1/watch`);
   stream.addEventListener('cluster', (event) => {
     view = JSON.parse(event.data);
-    say(document.querySelector('title'), `KataKV ${node(view.self)}`);
-    showState();
-    showNodes(view);
-    showShards(view, silent);
-    showMoves(view);
+    document.title = `KataKV ${node(view.self)}`;
+    byID('notice').hidden = true;
+    byID('separate').hidden = view.settings.plainDatabase0 !== 'single';
+    for (const show of [showProblems, showNodes, chartNodes, showShards, showMoves]) show(view);
   });
   stream.addEventListener('load', (event) => {
-    const loads = JSON.parse(event.data);
-    const now = new Set(loads.filter((l) => l.problem).map((l) => l.node));
-    const changed = now.size !== silent.size || [...now].some((id) => !silent.has(id));
-    silent = now;
-    showLoads(loads);
-    if (changed) showShards(view, silent);
-    showState();
+    byID('notice').hidden = true;
+    showLoads(JSON.parse(event.data));
+    showProblems(view); // their ages have changed
+    expectEvent();
   });
   stream.addEventListener('waiting', () => {
-    state('warn', 'This node is not part of a cluster yet: run katakv cluster create, or start it with --join');
+    notify('warning', 'No cluster', 'This node is not part of a cluster yet. Its log says what it is waiting for.');
   });
   stream.addEventListener('error', () => {
-    state('bad', 'This node does not answer. What you see is old.', ...elsewhere());
-    document.body.classList.add('old');
-    showUser(); // the session may have ended
+    clearTimeout(watchdog);
+    explain();
     if (stream.readyState === EventSource.CLOSED) retry = setTimeout(connect, retryMs); // otherwise the browser reconnects by itself
   });
+}
+
+// expectEvent detects a node that hangs, whose stream stays open.
+function expectEvent() {
+  clearTimeout(watchdog);
+  watchdog = setTimeout(disconnected, silenceMs);
 }
 
 // Browsers allow few connections to one origin, so a hidden page closes its stream.
 document.addEventListener('visibilitychange', () => {
   if (document.hidden) {
     clearTimeout(retry);
+    clearTimeout(watchdog);
     stream.close();
   } else {
     connect();
@@ -96,5 +87,7 @@ document.addEventListener('visibilitychange', () => {
 });
 
 connect();
-showUser();
-followKey();
+askJSON('v1/session').then(({ user, everything }) => {
+  byID('user').hidden = user === 'default' && everything; // no password is needed
+  say(byID('user'), user === 'default' ? 'Sign in' : user);
+}).catch(() => {}); // the stream reports failures

@@ -1,7 +1,7 @@
 // The entries of a stream as text, a field on each line, and its consumer groups. A group is read when it is opened.
 
 import { ask } from './api.js';
-import { byID, count, el, plural, users } from './dom.js';
+import { byID, count, el, plural, table, users } from './dom.js';
 import { escape, parse } from './escape.js';
 
 const shownInGroup = 50; // consumers, and pending entries
@@ -30,9 +30,9 @@ export function parseFields(text) {
 }
 
 // run executes commands on keys in one transaction and returns their replies.
-async function run(...commands) {
+async function run(database, ...commands) {
   const body = JSON.stringify({ do: commands.map((command) => ({ run: command })) });
-  const { results } = await (await ask('v1/kv', { method: 'POST', body })).json();
+  const { results } = await (await ask(`v1/kv?database=${database}`, { method: 'POST', body })).json();
   const { error } = results.find((result) => result.error) ?? {};
   if (error) throw new Error(error.message);
   return results.map((result) => result.reply);
@@ -49,15 +49,10 @@ function text(name) {
 
 const ago = (ms) => `${count(ms / 1000)} s ago`;
 
-function table(titles, rows) {
-  return el('table', {}, el('thead', {}, el('tr', {}, ...titles.map((title) => el('th', {}, title)))),
-    el('tbody', {}, ...rows.map((cells) => el('tr', {}, ...cells.map((cell) => el('td', {}, cell))))));
-}
-
-async function openGroup(at, group, into) {
+async function openGroup(database, at, group, into) {
   try {
     const [consumers, pending] = await run(
-      ['XINFO', 'CONSUMERS', at, group.name], ['XPENDING', at, group.name, '-', '+', shownInGroup],
+      database, ['XINFO', 'CONSUMERS', at, group.name], ['XPENDING', at, group.name, '-', '+', shownInGroup],
     );
     const first = consumers.slice(0, shownInGroup).map(named);
     into.replaceChildren(
@@ -83,12 +78,12 @@ export async function showGroups(page) {
   const at = page.keyBase64 === undefined ? page.key : { base64: page.keyBase64 };
   let shown;
   try {
-    const [groups] = await run(['XINFO', 'GROUPS', at]);
+    const [groups] = await run(page.database, ['XINFO', 'GROUPS', at]);
     shown = groups.map(named).map((group) => {
       const into = el('div', {});
-      return el('details', { toggle: (event) => event.target.open && openGroup(at, group, into) },
+      return el('details', { toggle: (event) => event.target.open && openGroup(page.database, at, group, into) },
         el('summary', {}, 'Group ', text(group.name), `: ${plural(group.consumers, 'consumer')}, ${count(group.pending)} pending` +
-          (group.lag === null ? '' : `, ${count(group.lag)} to come`)), into);
+          (group.lag === null ? '' : `, lag ${count(group.lag)}`)), into);
     });
   } catch (problem) {
     shown = [problem.message];

@@ -50,15 +50,16 @@ export function parse(text) {
     if (byte) bytes.push(parseInt(byte, 16));
     else if (units) add(String.fromCharCode(...units.slice(2).split(/\\u/i).map((unit) => parseInt(unit, 16))));
     else if (Object.hasOwn(names, name)) bytes.push(names[name]);
-    else throw new Error(`There is no escape \\${name}: write \\\\ for a backslash, and \\x00 for a byte.`);
+    else throw new Error(`Unknown escape \\${name}: write \\\\ for a backslash, and \\x00 for a byte.`);
   }
   add(text.slice(at));
   return Uint8Array.from(bytes);
 }
 
-// Key is a key or a prefix of keys, in three forms: as bytes, as people read and type it, and percent-encoded.
+// Key is a key or a pattern in a database, in three forms: as bytes, as people read and type it, and percent-encoded.
 export class Key {
-  constructor(bytes) {
+  constructor(bytes, database = 0) {
+    this.database = database;
     this.bytes = bytes;
     const escaped = escape(bytes);
     // A key that could be misread is in quotes, as in redis-cli.
@@ -67,14 +68,15 @@ export class Key {
       const character = String.fromCharCode(byte);
       return /[\w.:-]/.test(character) ? character : `%${hex(byte)}`;
     }).join('');
+    this.query = `key=${this.name}&database=${database}`;
   }
 
   // typed returns the key for what somebody typed: plain text, or escapes in quotes.
-  static typed(text) {
-    if (!text.startsWith('"')) return new Key(encoder.encode(text));
+  static typed(text, database) {
+    if (!text.startsWith('"')) return new Key(encoder.encode(text), database);
     if (!/^"(?:[^"\\]|\\.)*"$/s.test(text)) {
-      throw new Error('A key that begins with a quote is written in quotes, with \\" for each of its own.');
+      throw new Error('Unbalanced quotes. In a quoted name, write a quote as \\".');
     }
-    return new Key(parse(text.slice(1, -1)));
+    return new Key(parse(text.slice(1, -1)), database);
   }
 }

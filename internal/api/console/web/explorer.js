@@ -1,12 +1,13 @@
 // The key explorer: where a key is stored, the state of each replica, reading and writing.
 
-import { Problem, ask, keyPath, root } from './api.js';
+import { Problem, ask, keyPath, now, root } from './api.js';
 import { byID, bytes as size, count, el, node, plural, say, shard, users } from './dom.js';
 import { Key } from './escape.js';
 import { binary, changeItem, hideItems, holds, itemsPath, removeItem, showItems, showsItems } from './items.js';
 import { showJourney } from './journey.js';
 import { agree } from './loss.js';
-import { showSlot } from './shards.js';
+import { poll } from './pages.js';
+import { ttl } from './ttl.js';
 import { canPut, clearValue, maxShownBytes, receive, showValue, valueToPut } from './value.js';
 
 const followMs = 2000;
@@ -15,39 +16,37 @@ const pageItems = 50; // items of a collection on one page
 let key = null; // the key in view, whose replicas are kept up to date
 let writing = false;
 let revision = null; // for a conditional PUT or DELETE; empty: the key was absent; null: not known
+let expires = null; // when the key expires; null: never
+let elements = 0; // of a collection
 let length = 0; // of a string value, in bytes
 
 const itemsOf = (at) => `${keyPath(at)}&items=${pageItems}`;
+const keyInForm = () => Key.typed(byID('key').value, Number(byID('database').value));
 const form = byID('find');
 const rows = byID('replicas').querySelector('tbody');
 
 function replicaRow(place, r, newest) {
-  const role = r.node === place.leader ? (r.problem ? 'led last' : 'leads') : r.learner ? 'being copied' : r.leaving ? 'leaves' : 'follows';
-  const state = r.problem ? el('td', { colspan: 2, class: 'problem', title: r.problem }, 'no answer')
+  const role = r.node === place.leader ? (r.problem ? 'last leader' : 'leader') : r.learner ? 'learner' : r.leaving ? 'leaving' : 'follower';
+  const state = r.problem ? el('td', { colspan: 2, class: 'problem', title: r.problem }, 'unreachable')
     : [el('td', { class: (r.revision ?? '') === newest ? '' : 'stale' }, r.revision || 'absent'), el('td', {}, count(r.index))];
   return el('tr', {}, el('th', {}, node(r.node)), el('td', {}, role), ...[state].flat());
 }
 
 async function locate() {
   const asked = key;
-  const place = await (await ask(`v1/locate?key=${asked.name}`)).json();
+  const place = await (await ask(`v1/locate?${asked.query}`)).json();
   if (asked !== key || away()) return; // another key is in view by now
   const latest = place.replicas.filter((r) => !r.problem).sort((a, b) => b.index - a.index)[0];
   const newest = latest?.revision ?? '';
   const changed = latest && revision !== null && newest !== revision;
-  say(byID('place'), `Slot ${count(place.slot)}, shard ${shard(place.shard)}, led by ${node(place.leader)}` +
-    (changed ? '. It has changed since you got it' : ''));
+  say(byID('place'), `Slot ${count(place.slot)}, shard ${shard(place.shard)}, leader ${node(place.leader)}` +
+    (changed ? '. The key has changed since it was loaded' : ''));
   rows.replaceChildren(...place.replicas.map((r) => replicaRow(place, r, newest)));
-  showSlot(place.slot);
 }
 
-// followKey keeps the replicas of the key in view up to date while the page is visible.
-export async function followKey() {
-  if (key && !away() && !document.hidden) {
-    await locate().catch((problem) => say(byID('place'), problem.message));
-  }
-  setTimeout(followKey, followMs);
-}
+poll(['keys'], followMs, async () => {
+  if (key && !away()) await locate().catch((problem) => say(byID('place'), problem.message));
+});
 
 // travel sends a request for the key and shows its journey, also if it fails.
 async function travel(method, options, path = keyPath(key)) {
@@ -70,7 +69,7 @@ const revisionOf = (answer) => (answer.headers.get('ETag') ?? '').replaceAll('"'
 // typed returns the key in the form, or nothing if it is not valid.
 function typed() {
   try {
-    return Key.typed(byID('key').value);
+    return keyInForm();
   } catch {
     return null;
   }
@@ -82,17 +81,17 @@ const away = () => byID('explorer').classList.contains('other');
 // forget clears everything that is shown about a key.
 function forget() {
   rows.replaceChildren();
-  showSlot(-1);
-  say(byID('outcome'), '');
-  say(byID('place'), 'Get this key to see where it lives.');
+  say(byID('outcome'), 'Press Get to load this key.');
+  say(byID('place'), '');
 }
 
 // compare hides the value of the key in view while another key is typed. Unsaved text comes back when the first key is
 // typed again.
 function compare() {
-  const other = key !== null && typed()?.name !== key.name;
+  const other = key !== null && typed()?.query !== key.query;
   if (other === away()) return;
   byID('explorer').classList.toggle('other', other);
+  say(byID('outcome'), '');
   if (other) forget();
   else locate().catch((problem) => say(byID('place'), problem.message));
 }
@@ -105,10 +104,13 @@ function tell(text) {
 
 // offer enables the buttons that are possible for the key in view. Another key must be read first.
 function offer() {
-  const got = revision !== null && typed()?.name === key.name;
+  const got = revision !== null && typed()?.query === key.query;
   byID('put').disabled = !got || !canPut();
   byID('delete').disabled = !got || revision === '';
   byID('type').hidden = byID('type-label').hidden = !got || revision !== ''; // an existing key has a type already
+  byID('expiry').hidden = !got || revision === '';
+  byID('persist').disabled = !expires;
+  byID('ttl').replaceChildren(ttl(expires));
   const download = byID('download');
   download.toggleAttribute('href', got && revision !== '' && !showsItems());
   if (download.hasAttribute('href')) {
@@ -122,6 +124,7 @@ async function get() {
   clearValue();
   hideItems();
   revision = null;
+  expires = null;
   length = 0;
   offer();
   try {
@@ -131,9 +134,10 @@ async function get() {
     const { bytes } = value;
     length = value.length;
     revision = revisionOf(answer);
+    expires = answer.headers.get('Kata-Expires');
     if (bytes) showValue(bytes);
-    else clearValue('Too large to edit here: download it, or put a file in its place.');
-    tell(`Revision ${revision}, ${plural(length, 'byte')}. Answered by ${node(answer.headers.get('Kata-Node'))}.`);
+    else clearValue('Too large to edit here: download it, or upload a replacement.');
+    tell(`Revision ${revision}, ${plural(length, 'byte')}. Served by ${node(answer.headers.get('Kata-Node'))}.`);
   } catch (problem) {
     if (asked !== key) return;
     if (problem.code === 'wrong-type') {
@@ -144,7 +148,7 @@ async function get() {
       revision = '';
       showValue(new Uint8Array());
     }
-    tell(problem.code === 'not-found' ? 'There is no such key. A PUT makes it.' : problem.message);
+    tell(problem.code === 'not-found' ? 'Key not found. Save a value to create it.' : problem.message);
   }
   offer();
 }
@@ -160,10 +164,11 @@ async function readItems(path, send = (at, options) => travel('GET', options, at
       await get();
       return;
     }
-    revision = page.revision;
-    showItems(page, path, readItems);
+    ({ revision, elements } = page);
+    expires = answer.headers.get('Kata-Expires');
+    showItems({ ...page, database: asked.database }, path, readItems);
     const by = node(answer.headers.get('Kata-Node'));
-    tell(`Revision ${revision}, ${page.type} of ${plural(page.elements, 'item')}. Answered by ${by}.`);
+    tell(`Revision ${revision}, ${page.type} of ${plural(page.elements, 'item')}. Served by ${by}.`);
   } catch (problem) {
     if (asked !== key) return;
     if (problem.code === 'not-found') {
@@ -176,8 +181,8 @@ async function readItems(path, send = (at, options) => travel('GET', options, at
 }
 
 // openKey reads a key and keeps it in view.
-export async function openKey(next) {
-  if (next.name !== key?.name) forget();
+async function openKey(next) {
+  if (next.query !== key?.query) forget();
   key = next;
   byID('key').value = key.text;
   byID('explorer').classList.remove('other');
@@ -187,7 +192,7 @@ export async function openKey(next) {
 form.addEventListener('submit', (event) => {
   event.preventDefault();
   try {
-    openKey(Key.typed(byID('key').value));
+    openKey(keyInForm());
   } catch (problem) {
     say(byID('outcome'), problem.message);
   }
@@ -202,10 +207,12 @@ byID('type').addEventListener('change', () => {
   }
 });
 
-byID('key').addEventListener('input', () => {
-  compare();
-  offer();
-});
+for (const id of ['key', 'database']) {
+  byID(id).addEventListener('input', () => {
+    compare();
+    offer();
+  });
+}
 byID('store').addEventListener('input', offer);
 
 // write changes the key only if it is still at the revision that was shown, so that no change of others is lost.
@@ -220,29 +227,48 @@ async function write(method, body) {
     length = body?.size ?? body?.length ?? 0;
     if (!revision) hideItems();
     if (!revision && !canPut()) showValue(new Uint8Array());
-    tell(revision ? `Stored as revision ${revision}.` : 'Deleted. A PUT makes the key again.');
+    tell(revision ? `Stored as revision ${revision}.` : 'Deleted.');
   });
 }
 
-// writeItems changes the collection that was shown, if it is still at the same revision.
+// transact runs commands if the key is still at the revision that was shown. It returns the new revision.
+async function transact(asked, commands) {
+  const at = binary(asked.bytes);
+  const all = [...commands, ['KATA', 'TYPE', at]]; // the last command returns the new revision
+  const body = { if: [{ keyBase64: at.base64, ...(revision ? { revision } : { absent: true }) }], do: all.map((run) => ({ run })) };
+  const { results } = await (await travel('POST', { body: JSON.stringify(body) }, `v1/kv?database=${asked.database}`)).json();
+  const { error } = results.find((result) => result.error) ?? {};
+  if (error) throw new Problem(error.message, error.code, error.outcome);
+  return results.at(-1).reply?.[1] ?? '';
+}
+
+// writeTTL sets the key's TTL, or removes it if seconds is zero. An unsaved value stays in the form.
+async function writeTTL(seconds) {
+  const asked = key;
+  await alone(false, async () => {
+    const at = binary(asked.bytes);
+    const next = await transact(asked, [seconds ? ['EXPIRE', at, String(seconds)] : ['PERSIST', at]]);
+    if (asked !== key) return;
+    revision = next;
+    expires = seconds ? now() + 1000 * seconds : null;
+    byID('expiry').reset();
+    tell(seconds ? 'TTL set.' : 'TTL removed.');
+  });
+}
+
+// writeItems changes the collection that was shown.
 async function writeItems(commands) {
   const asked = key;
   await alone(true, async () => {
-    const at = binary(asked.bytes);
-    const all = [...await commands(), ['KATA', 'TYPE', at]]; // the last command returns the new revision
-    const body = { if: [{ keyBase64: at.base64, ...(revision ? { revision } : { absent: true }) }], do: all.map((run) => ({ run })) };
-    const { results } = await (await travel('POST', { body: JSON.stringify(body) }, 'v1/kv')).json();
-    const { error } = results.find((result) => result.error) ?? {};
-    if (error) throw new Problem(error.message, error.code, error.outcome);
+    const next = await transact(asked, await commands());
     if (asked !== key) return;
-    const [, next] = results.at(-1).reply ?? [];
-    revision = next ?? '';
+    revision = next;
     if (next) await readItems(itemsPath(), ask);
     else {
       hideItems();
       showValue(new Uint8Array());
     }
-    tell(next ? `Stored as revision ${next}.` : 'That was the last item: the key is gone.');
+    tell(next ? `Stored as revision ${next}.` : 'Removed the last item, which deleted the key.');
   });
 }
 
@@ -253,10 +279,13 @@ async function alone(body, make) {
   const asked = key;
   try {
     await make();
+    if (asked !== key) return;
+    if (revision === '') expires = null;
+    document.dispatchEvent(new CustomEvent('key-written', { detail: { key, revision, expires, valueBytes: length, elements } }));
   } catch (problem) {
     if (asked !== key) return;
     tell(problem.code === 'condition-failed'
-      ? `Somebody else changed the key meanwhile. ${body ? 'Copy what you wrote, then get' : 'Get'} it again.`
+      ? `Another client changed the key. ${body ? 'Copy your edit, then get' : 'Get'} it again.`
       : problem.outcome === 'unknown' ? `${problem.message} The write may have been applied: get the key again.` : problem.message);
   } finally {
     writing = false;
@@ -281,3 +310,8 @@ byID('delete').addEventListener('click', async () => {
   if ((!lost || await agree(asked, lost)) && asked === key) write('DELETE');
 });
 byID('remove').addEventListener('click', () => writeItems(() => removeItem(key)));
+byID('persist').addEventListener('click', () => writeTTL(0));
+byID('expiry').addEventListener('submit', (event) => {
+  event.preventDefault();
+  writeTTL(byID('new-ttl').valueAsNumber);
+});

@@ -66,7 +66,7 @@ function choose(item, row) {
     return;
   }
   const bytes = item ? bytesOf(item, kind().value) : new Uint8Array();
-  if (bytes.length > maxShownBytes) clearValue(`${size(bytes.length)}: too large to edit here. Put a file in its place.`);
+  if (bytes.length > maxShownBytes) clearValue(`${size(bytes.length)}: too large to edit here. Upload a file to replace it.`);
   else showValue(bytes);
 }
 

@@ -20,28 +20,28 @@ function parse(header) {
 
 const texts = {
   received: (s) => (s.peer ? `received from ${node(s.peer)}` : 'received from the client'),
-  routed: (s) => `shard s${s.shard}, led by ${node(s.peer)}`,
-  waiting: () => 'waits for a leader, or for another try',
+  routed: (s) => `routed to shard s${s.shard}, leader ${node(s.peer)}`,
+  waiting: () => 'waiting for a leader or a retry',
   forwarded: (s) => `forwarded to ${node(s.peer)}`,
-  heard: (s) => `has the answer of ${node(s.peer)}`,
+  heard: (s) => `reply received from ${node(s.peer)}`,
   queued: () => 'queued for the core',
-  refused: (s) => `refused by ${node(s.peer)}: ${s.code}`,
-  expired: () => 'no answer in time',
-  answered: () => 'answered',
-  taken: () => 'taken up by the core',
+  refused: (s) => `rejected by ${node(s.peer)}: ${s.code}`,
+  expired: () => 'timed out',
+  answered: () => 'replied',
+  taken: () => 'dequeued by the core',
   proposed: (s) => `proposed as entry ${s.index} of term ${s.term}`,
   sent: (s) => `sent to ${node(s.peer)}`,
-  durable: (s) => (s.peer === s.node ? 'on its own disk' : `on the disk of ${node(s.peer)}`),
+  durable: (s) => (s.peer === s.node ? 'synced locally' : `synced on ${node(s.peer)}`),
   quorum: (s) => `quorum: entry ${s.index} is committed`,
   applied: (s) => `entry ${s.index} applied`,
-  'quorum-asked': () => 'asks a quorum whether it still leads',
-  'leader-asked': (s) => `asks the leader, ${node(s.peer)}, how far the shard is`,
-  confirmed: (s) => `leads, says a quorum; the shard is at ${s.index}`,
-  leased: (s) => `leads, by its lease; the shard is at ${s.index}`,
-  told: (s) => `told by the leader: the shard is at ${s.index}`,
-  behind: (s) => `waits until entry ${s.index} is applied here`,
-  read: (s) => `read from the state at ${s.index}`,
-  'too-slow': () => 'cannot answer in time: up to the leader',
+  'quorum-asked': () => 'confirming leadership with a quorum',
+  'leader-asked': (s) => `read index requested from ${node(s.peer)}`,
+  confirmed: (s) => `leadership confirmed, read index ${s.index}`,
+  leased: (s) => `lease valid, read index ${s.index}`,
+  told: (s) => `received read index ${s.index}`,
+  behind: (s) => `waiting for entry ${s.index} to be applied`,
+  read: (s) => `read at index ${s.index}`,
+  'too-slow': () => 'replica is behind, falling back to the leader',
 };
 
 const text = (s) => texts[s.name]?.(s) ?? s.name;
@@ -79,7 +79,7 @@ export function showJourney(method, key, header, seenMs) {
   const steps = header ? parse(header).filter((s) => s['at-us'] !== undefined) : [];
   if (steps.length === 0) {
     byID('journey-of').replaceChildren();
-    byID('journey').replaceChildren(el('li', { class: 'empty' }, ...title, 'the node told nothing of its way.'));
+    byID('journey').replaceChildren(el('li', { class: 'empty' }, ...title, 'no trace was returned.'));
     return;
   }
   const nodes = [...new Set(steps.flatMap((s) => [s.node, s.peer]).filter(Boolean))].sort((a, b) => a - b);
@@ -93,12 +93,12 @@ export function showJourney(method, key, header, seenMs) {
     const at = s['at-us'];
     const took = at - before;
     if (took > longest.took) longest = { took, text: text(s) };
-    const row = el('li', { title: s['margin-us'] ? `told by another node: right to within ${short(s['margin-us'] / 1000)} ms` : '' },
+    const row = el('li', { title: s['margin-us'] ? `Reported by another node, accurate to ${short(s['margin-us'] / 1000)} ms` : '' },
       el('time', {}, (at / 1000).toFixed(2)), lanes(s, nodes), bar(before, at, total), el('span', {}, text(s)));
     before = at;
     return row;
   });
-  byID('journey-of').replaceChildren(...title, `${short(total / 1000)} ms in the cluster, ${short(seenMs)} ms as the browser saw it` +
-    (longest.text ? `. Longest: ${short(longest.took / 1000)} ms until “${longest.text}”` : ''));
+  byID('journey-of').replaceChildren(...title, `${short(total / 1000)} ms in the cluster, ${short(seenMs)} ms round trip` +
+    (longest.text ? `. Slowest step: ${short(longest.took / 1000)} ms until “${longest.text}”` : ''));
   byID('journey').replaceChildren(head, ...rows);
 }

@@ -1,67 +1,123 @@
-// A list of the keys that begin with what somebody typed.
+// The key browser: the keys of a database that match a pattern, with type, size and TTL.
 
 import { ask } from './api.js';
-import { byID, count, el, plural, say, users } from './dom.js';
+import { badge, byID, bytes, el, plural, say, table, users } from './dom.js';
 import { Key } from './escape.js';
-import { openKey } from './explorer.js';
+import './explorer.js';
+import { currentPage, onNavigation, parameters } from './pages.js';
+import { ttl } from './ttl.js';
 
-const pageKeys = 200; // keys on one page
+const pageKeys = 200;
+const databases = 16;
+const searching = 'Searching…';
 
-const dialog = byID('list');
-let found = []; // the keys in the list
-let next = ''; // path of the next page; empty: this is the last one
-let running = new AbortController();
-
+const database = byID('database');
+const note = byID('list-note');
 const encoder = new TextEncoder();
-const keyOf = (r) => new Key(r.keyBase64 === undefined ? encoder.encode(r.key) : Uint8Array.from(atob(r.keyBase64), (c) => c.charCodeAt(0)));
 
-function row({ key, size }) {
-  const choose = () => {
-    dialog.close();
-    openKey(key);
-  };
-  return el('li', {}, el('button', { type: 'button', click: choose }, users(key.text)), el('small', {}, size));
+// The current search: its database, the records found, the path of the next page, and a way to cancel it.
+let search = null;
+
+// keyLink returns a link that opens a key on this page.
+export function keyLink(key, text = key.text) {
+  const href = `#/keys?${new URLSearchParams({ database: key.database, key: key.text })}`;
+  return el('a', { href, click: () => location.hash === href && navigate() }, users(text));
 }
 
-async function more() {
-  const mine = running;
-  const note = byID('list-note');
+const bytesOf = (r) => (r.keyBase64 === undefined ? encoder.encode(r.key) : Uint8Array.from(atob(r.keyBase64), (c) => c.charCodeAt(0)));
+
+const row = (r) => [keyLink(r.key), badge(r.type ?? 'string'), r.type ? plural(r.elements, 'element') : bytes(r.valueBytes), ttl(r.expires)];
+
+function showFound(found) {
+  found.sort((a, b) => (a.key.text < b.key.text ? -1 : 1)); // they arrive in slot order
+  byID('list').replaceChildren(table(['Key', 'Type', '#Size', '#TTL'], found.map(row)));
+}
+
+// batches yields the lines of a listing as they arrive: a search through many keys takes a while.
+async function* batches(answer) {
+  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const lines = (rest + chunk.value).split('\n');
+    rest = lines.pop();
+    yield lines.map((line) => JSON.parse(line));
+  }
+}
+
+function summary({ found, next }) {
+  if (found.length === 0) return 'No keys match. Patterns use * and ? as wildcards.';
+  return plural(found.length, 'key') + (next ? ' so far' : '');
+}
+
+async function loadPage() {
+  const mine = search;
+  const path = mine.next;
+  mine.next = '';
   byID('list-more').disabled = true;
-  say(note, 'Looking…');
+  say(note, searching);
   try {
-    const answer = await ask(next, { signal: mine.signal, headers: { 'Kata-Consistency': byID('level').value } });
-    const lines = (await answer.text()).trimEnd().split('\n').map((line) => JSON.parse(line));
-    if (mine.signal.aborted) return;
-    const last = lines.pop();
-    found = found.concat(lines.map((r) => ({ key: keyOf(r), size: r.type ? `${r.type}, ${plural(r.elements, 'element')}` : plural(r.valueBytes, 'byte') })));
-    found.sort((a, b) => (a.key.text < b.key.text ? -1 : 1)); // they arrive sorted by slot
-    next = last.next?.slice(1) ?? '';
-    byID('list-keys').replaceChildren(...found.map(row));
-    say(note, last.error?.message ?? (next ? `${count(found.length)} keys so far. There may be more.` : plural(found.length, 'key')));
+    const answer = await ask(path, { signal: mine.running.signal, headers: { 'Kata-Consistency': byID('level').value } });
+    for await (const lines of batches(answer)) {
+      if (mine !== search) return;
+      const last = lines.at(-1)?.end === undefined ? null : lines.pop();
+      mine.found.push(...lines.map((r) => ({ ...r, key: new Key(bytesOf(r), mine.database) })));
+      showFound(mine.found);
+      if (last) {
+        mine.next = last.next?.slice(1) ?? '';
+        say(note, last.error?.message ?? summary(mine));
+        byID('list-more').disabled = !mine.next;
+      }
+    }
   } catch (problem) {
-    if (mine.signal.aborted) return;
+    if (mine === search) say(note, problem.message);
+  }
+}
+
+function stopSearch() {
+  search?.running.abort();
+  search = null;
+  byID('list-more').disabled = true;
+}
+
+function startSearch() {
+  stopSearch();
+  showFound([]);
+  try {
+    const pattern = Key.typed(byID('pattern').value || '*', Number(database.value));
+    const next = `v1/kv?values=false&limit=${pageKeys}&database=${pattern.database}&match=${pattern.name}`;
+    search = { database: pattern.database, found: [], next, running: new AbortController() };
+    loadPage();
+  } catch (problem) {
     say(note, problem.message);
   }
-  byID('list-more').disabled = next === '';
 }
 
-byID('list-open').addEventListener('click', () => {
-  let prefix;
-  try {
-    prefix = Key.typed(byID('key').value);
-  } catch (problem) {
-    say(byID('outcome'), problem.message);
+function navigate() {
+  if (currentPage() !== 'keys') {
+    stopSearch();
     return;
   }
-  byID('list-title').replaceChildren(...(prefix.name ? ['Keys that begin with ', users(prefix.text)] : ['All keys']));
-  found = [];
-  byID('list-keys').replaceChildren();
-  running = new AbortController();
-  next = `v1/kv?values=false&limit=${pageKeys}&prefix=${prefix.name}`;
-  dialog.showModal();
-  more();
-});
+  const wanted = parameters();
+  if (wanted.has('key')) {
+    database.value = wanted.get('database');
+    database.value ||= 0;
+    byID('key').value = wanted.get('key');
+    byID('find').requestSubmit();
+  }
+  if (search?.database !== Number(database.value)) startSearch();
+}
 
-byID('list-more').addEventListener('click', more);
-byID('list-close').addEventListener('click', () => dialog.close());
-dialog.addEventListener('close', () => running.abort());
+database.append(...Array.from({ length: databases }, (_, n) => el('option', { value: n }, `Database ${n}`)));
+database.addEventListener('change', startSearch);
+byID('list-more').addEventListener('click', loadPage);
+byID('search').addEventListener('submit', (event) => {
+  event.preventDefault();
+  startSearch();
+});
+document.addEventListener('key-written', ({ detail: written }) => {
+  if (!search) return;
+  search.found = search.found.map((r) => (r.key.query === written.key.query ? { ...r, ...written } : r)).filter((r) => r.revision);
+  showFound(search.found);
+  if (note.textContent !== searching) say(note, summary(search));
+});
+onNavigation(navigate);

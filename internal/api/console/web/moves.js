@@ -1,7 +1,9 @@
 // Moves under way, and changes of the cluster. A change is first planned and shown. It is made only after a click.
 
 import { change } from './api.js';
-import { byID, bytes, count, el, node, plural, say, shard } from './dom.js';
+import { byID, bytes, count, duration, el, fill, node, plural, say, shard, timestamp } from './dom.js';
+
+const defaultDeadAfterMs = 5 * 60e3;
 
 let most = 0; // largest number of moves since they began
 
@@ -9,7 +11,7 @@ let most = 0; // largest number of moves since they began
 function direction(s) {
   const to = s.replicas.filter((r) => r.learner).map((r) => node(r.node));
   const from = s.replicas.filter((r) => r.leaving).map((r) => node(r.node));
-  return [from.length > 0 ? `leaves ${from}` : '', to.length > 0 ? `comes to ${to}` : ''].filter(Boolean).join(', ');
+  return [from.length > 0 ? `from ${from}` : '', to.length > 0 ? `to ${to}` : ''].filter(Boolean).join(' ');
 }
 
 // stage returns the progress of a move.
@@ -30,35 +32,39 @@ export function showMoves(view) {
   const open = view.moving + view.planned;
   most = open === 0 ? 0 : Math.max(most, open);
   const held = view.settings.hold ?? false;
-  const parts = [];
-  if (view.moving > 0) parts.push(`${plural(view.moving, 'replica')} on the way`);
-  if (view.planned > 0) parts.push(`${count(view.planned)} to follow${held ? ', once moves are not held any more' : ''}`);
-  say(byID('moving'), parts.length > 0 ? parts.join(', ') : held ? 'Moves are held, and none is wanted.' : 'Every replica is where it belongs.');
+  const moves = open > 0 ? `${count(view.moving)} running, ${count(view.planned)} planned` : 'none';
+  say(byID('moving'), `Replica moves: ${moves}${held ? ' (paused)' : ''}`);
   byID('progress').value = most === 0 ? 1 : (most - open) / most;
   byID('progress').classList.toggle('idle', most === 0);
   showSettings(view);
   byID('moves').replaceChildren(...view.shards.filter((s) => s.move).map(moveRow));
   const hold = byID('hold');
   hold.disabled = false;
-  say(hold, held ? 'Let moves begin…' : 'Hold moves…');
+  say(hold, held ? 'Resume moves…' : 'Pause moves…');
   hold.onclick = () => propose({ setHold: { hold: !held } });
 }
 
 // showSettings shows the cluster's settings.
 function showSettings(view) {
   const s = view.settings;
-  const minutes = (s.deadAfter ?? 0) / 60e9 || 5; // the default
   const facts = {
-    'replicas of a shard': count(s.replicas),
-    'a silent node is replaced after': `${minutes} min`,
-    'changes of the cluster so far': count(view.epoch - 1),
+    'Cluster ID': view.cluster,
+    Version: [...new Set(view.nodes.map((n) => n.version).filter(Boolean))].join(', '),
+    'Feature level': view.featureLevel,
+    'Replication factor': s.replicas,
+    'Nodes are declared dead after': duration(s.deadAfter / 1e6 || defaultDeadAfterMs),
+    Archive: s.archive ?? 'off',
   };
+  if (s.follow) facts['Standby of'] = s.follow;
+  if (view.followedUntil) facts['Replicated until'] = timestamp(view.followedUntil);
+  if (view.sentinelMaster) facts['Sentinel master'] = node(view.sentinelMaster);
+  if (view.preferredNode) facts['Leaders are concentrated on'] = node(view.preferredNode);
   for (const { database, maxBytes, eviction } of s.limits ?? []) {
     if (maxBytes > 0) {
-      facts[database === 16 ? 'database 0 of the plain port' : `database ${database}`] = `up to ${bytes(maxBytes)}, ${eviction}`;
+      facts[database === 16 ? 'Database 0 of the plain port' : `Database ${database}`] = `up to ${bytes(maxBytes)}, ${eviction}`;
     }
   }
-  byID('settings').replaceChildren(...Object.entries(facts).map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value))));
+  fill(byID('settings'), ...Object.entries(facts).map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value))));
 }
 
 const dialog = byID('plan');
@@ -77,11 +83,11 @@ export async function propose(step) {
     const plan = await change(step, false);
     planned = plan.change;
     say(byID('plan-title'), `${plan.summary[0].toUpperCase()}${plan.summary.slice(1)}?`);
-    say(byID('plan-moves'), plan.moves.length === 0 ? 'No replica moves.' : `${plural(plan.moves.length, 'replica')} will move; fewer would not do.`);
+    say(byID('plan-moves'), plan.moves.length === 0 ? 'No replica moves.' : `${plural(plan.moves.length, 'replica')} will move.`);
     byID('plan-risks').replaceChildren(...plan.risks.map((risk) => el('li', {}, risk)));
     byID('plan-apply').disabled = false;
   } catch (problem) {
-    say(byID('plan-title'), 'This cannot be done');
+    say(byID('plan-title'), 'Change rejected');
     say(byID('plan-problem'), problem.message);
   }
 }

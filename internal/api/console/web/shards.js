@@ -6,15 +6,15 @@ const slots = 16384;
 
 let view = null;
 let chosen = -1; // index into the shards with slots; -1: none
-let keySlot = -1; // slot of the key in the explorer; -1: none
 
 const ranges = () => view.shards.filter((s) => s.slots);
 const range = (s) => [s.slots.first, s.slots.last];
 
 function role(s, replica, silent) {
   if (silent.has(replica.node)) return 'silent';
+  if (s.down) return 'down';
   if (replica.learner || replica.leaving) return 'moving';
-  return s.leader === replica.node && !s.down ? 'leader' : 'voter';
+  return s.leader === replica.node ? 'leader' : 'voter';
 }
 
 const mark = (kind) => el('rect', { class: kind, y: 0, height: 1, width: 0 });
@@ -36,9 +36,9 @@ function rowOf(n, silent) {
   const replica = meta?.replicas.find((r) => r.node === n.id);
   return [
     el('b', {}, node(n.id)),
-    el('i', { class: replica ? role(meta, replica, silent) : 'none', title: 'the cluster map itself, shard s0' }),
+    el('i', { class: replica ? role(meta, replica, silent) : 'none', title: 's0: cluster map' }),
     el('svg', { viewBox: `0 0 ${slots} 1`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
-      ...blocks(n.id, silent), mark('chosen'), mark('key')),
+      ...blocks(n.id, silent), mark('chosen')),
     el('span', {}, count(n.leads)),
     el('span', {}, count(n.replicas)),
   ];
@@ -51,7 +51,7 @@ function rows(silent) {
   const zones = [...new Set(view.nodes.map(zoneOf))].sort();
   if (zones.length < 2) return view.nodes.flatMap((n) => rowOf(n, silent));
   return zones.flatMap((zone) => [
-    el('h3', {}, zone ? `zone ${zone}` : 'without a zone'),
+    el('h3', {}, zone ? `zone ${zone}` : 'no zone'),
     ...view.nodes.filter((n) => zoneOf(n) === zone).flatMap((n) => rowOf(n, silent)),
   ]);
 }
@@ -67,11 +67,12 @@ function spread() {
   return crowded.length === 0 ? ', no two in one zone' : `, ${plural(crowded.length, 'shard')} with two in one zone`;
 }
 
-export function showShards(next, silent) {
+export function showShards(next) {
   view = next;
-  const head = ['', '', el('em', {}, `slots 0 to ${count(slots - 1)}`), 'leads', 'has'].map((text) => el('small', {}, text));
+  const silent = new Set(view.nodes.filter((n) => n.silent).map((n) => n.id));
+  const head = ['', '', el('em', {}, `Slots 0 to ${count(slots - 1)}`), 'Leaders', 'Replicas'].map((text) => el('small', {}, text));
   byID('shards').replaceChildren(...head, ...rows(silent));
-  say(byID('shards-count'), `${count(ranges().length)}, ${plural(view.settings.replicas, 'replica')} each${spread()}`);
+  say(byID('shards-count'), `${plural(ranges().length, 'data shard')}, ${plural(view.settings.replicas, 'replica')} each${spread()}`);
   place();
 }
 
@@ -84,26 +85,13 @@ function place() {
     rect.setAttribute('x', first);
     rect.setAttribute('width', last + 1 - first);
   }
-  for (const rect of document.querySelectorAll('#shards .key')) {
-    rect.setAttribute('x', keySlot - 20);
-    rect.setAttribute('width', keySlot < 0 ? 0 : 40);
-  }
   if (!s) {
-    say(byID('shard'), 'Point at a shard, or go from one to the next with the arrow keys.');
+    say(byID('shard'), 'Hover over a shard for details.');
     return;
   }
   const others = s.replicas.filter((r) => r.node !== s.leader).map((r) => node(r.node));
-  say(byID('shard'), `${shard(s.id)}: slots ${count(first)} to ${count(last)}, ${s.down ? 'takes no writes, last ' : ''}led by ${node(s.leader)}` +
-    (others.length > 0 ? `, also on ${others.join(' and ')}` : ''));
-}
-
-// showSlot marks the slot of a key, and chooses its shard.
-export function showSlot(slot) {
-  keySlot = slot;
-  if (view) {
-    chosen = ranges().findIndex((s) => range(s)[0] <= slot && slot <= range(s)[1]);
-    place();
-  }
+  say(byID('shard'), `${shard(s.id)}: slots ${count(first)} to ${count(last)}, ${s.down ? 'unavailable, last ' : ''}leader ${node(s.leader)}` +
+    (others.length > 0 ? `, followers ${others.join(', ')}` : ''));
 }
 
 const plot = byID('shards');

@@ -13,7 +13,7 @@ byID('signin').addEventListener('submit', async (event) => {
     await ask('v1/session', { method: 'POST', body: JSON.stringify({ user: form.get('user'), password: form.get('password') }) });
     location.replace(console);
   } catch (problem) {
-    say(byID('problem'), problem.code === 'auth' ? 'The user or the password is wrong.' : problem.message);
+    say(byID('problem'), problem.code === 'auth' ? 'Invalid user name or password.' : problem.message);
     byID('password').select();
   }
 });

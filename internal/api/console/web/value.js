@@ -92,7 +92,7 @@ byID('file').addEventListener('change', async (event) => {
   const [file] = event.target.files;
   if (!file) return;
   if (file.size > maxShownBytes) {
-    clearValue(`${file.name}, ${size(file.size)}: Put stores it.`);
+    clearValue(`${file.name}, ${size(file.size)}: press Save to store it.`);
     put = () => file;
   } else {
     showValue(new Uint8Array(await file.arrayBuffer()));
