@@ -27,7 +27,7 @@ type workspace struct {
 	multis [][]queuedCommand
 	// publishes is set if one of those is PUBLISH, which is executed when its reply is written.
 	publishes bool
-	picked picked
+	picked    picked
 	// firstArgs are those of the first call as the client sent them, for the slow log.
 	firstArgs [][]byte
 	// asksFrequency is set if one of the calls is OBJECT FREQ, which may wait for other nodes.
