@@ -64,6 +64,7 @@ type Node struct {
 	// moved has the peer addresses (NodeID to string) of nodes that have reported another one than the map has.
 	moved          sync.Map
 	traffic        traffic
+	fullDatabases  fullDatabases
 	survey         survey
 	clients        clients
 	limited        limited

@@ -65,6 +65,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		n.publishScripts(batch.Calls)
 	}
 	n.followScripts(batch.Calls)
+	n.fullDatabases.note(batch.Calls)
 	if batch.Waits() {
 		return // waiting does not count as latency
 	}

@@ -128,6 +128,7 @@ func (n *Node) measure() {
 	var load affinity.Meter
 	var sizes sizes
 	var now wire.Measured
+	var full uint64
 	for turn := 0; ; turn++ {
 		if turn%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -139,6 +140,10 @@ func (n *Node) measure() {
 		}
 		if turn%int(affinity.MeterInterval/copyInterval) == 0 {
 			n.measureLoad(&load)
+		}
+		if bits := n.fullDatabases.bits(); bits != full {
+			full = bits
+			n.machine.GossipSoon()
 		}
 		now.Copies, now.CopyRate = n.copies()
 		if before := n.measured(); !slices.Equal(before.Usages, now.Usages) ||

@@ -89,6 +89,8 @@ func (b *fakeBackend) VersionOf(id katakv.NodeID) string {
 
 func (b *fakeBackend) ClockOffsetOf(katakv.NodeID) time.Duration { return 0 }
 
+func (b *fakeBackend) FullDatabasesOf(katakv.NodeID) []int { return nil }
+
 func (b *fakeBackend) CertificateExpiryOf(katakv.NodeID) time.Time { return time.Time{} }
 
 func (b *fakeBackend) Checksums() ([]adminapi.Checksum, error) {

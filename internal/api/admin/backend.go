@@ -46,6 +46,8 @@ type Backend interface {
 	// certificate expires. Zero means unknown.
 	ClockOffsetOf(id katakv.NodeID) time.Duration
 	CertificateExpiryOf(id katakv.NodeID) time.Time
+	// FullDatabasesOf returns the databases that have recently rejected writes of a node's clients with OOM.
+	FullDatabasesOf(id katakv.NodeID) []int
 
 	// Checksums computes a checksum of every replica's state, all from one engine snapshot. It reads all data, which
 	// may take long.

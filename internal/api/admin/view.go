@@ -47,6 +47,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			ID: n.ID, Zone: n.Zone, State: n.State.String(), Weight: n.Weight, Addresses: n.Addresses,
 			Silent: slices.Contains(health.Suspects, n.ID), Version: backend.VersionOf(n.ID),
 			FeatureLevel: n.FeatureLevel, CertificateExpiry: backend.CertificateExpiryOf(n.ID),
+			FullDatabases:      backend.FullDatabasesOf(n.ID),
 			ClockOffsetSeconds: int64(backend.ClockOffsetOf(n.ID).Round(time.Second).Seconds()),
 			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
 		}

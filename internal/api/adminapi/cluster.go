@@ -66,6 +66,8 @@ type NodeRow struct {
 	ClockOffsetSeconds int64 `json:"clockOffsetSeconds,omitempty"`
 	// CertificateExpiry is when the node's TLS certificate chain expires; missing: it has reported none.
 	CertificateExpiry time.Time `json:"certificateExpiry,omitzero"`
+	// FullDatabases have rejected writes of the node's clients with OOM in the last minute.
+	FullDatabases []int `json:"fullDatabases,omitempty"`
 	// Version is the program version that the node last reported; missing: it has reported none. FeatureLevel is the
 	// highest that this program supports.
 	Version      string              `json:"version,omitempty"`

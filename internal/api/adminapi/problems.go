@@ -22,7 +22,7 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 			Dead: n.State == placement.NodeDead.String(), Draining: n.State == placement.NodeDraining.String(),
 			DiskNearlyFull: n.DiskNearlyFull, Replicas: n.Replicas, LaggingReplicas: n.Lagging,
 			ClockOffset: time.Duration(n.ClockOffsetSeconds) * time.Second, CertificateExpiry: n.CertificateExpiry,
-			ArchivedUntil: n.ArchivedUntil, ArchiveError: n.ArchiveProblem,
+			ArchivedUntil: n.ArchivedUntil, ArchiveError: n.ArchiveProblem, FullDatabases: n.FullDatabases,
 		}
 	}
 	for i := range v.Shards {

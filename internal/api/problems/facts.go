@@ -31,6 +31,8 @@ type Node struct {
 	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads.
 	ArchivedUntil time.Time
 	ArchiveError  string
+	// FullDatabases have recently rejected writes of the node's clients.
+	FullDatabases []int
 }
 
 func (n *Node) down() bool { return n.Unreachable || n.Dead }

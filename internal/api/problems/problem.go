@@ -54,6 +54,7 @@ var Rules = []Rule{
 	{"replicas-diverged", Critical, 0, replicasDiverged},
 	{"certificate-expired", Critical, 0, certificateExpired},
 	{"read-only", Critical, 0, readOnly},
+	{"database-full", Critical, 0, databaseFull},
 	{"node-down", Warning, 0, nodeDown},
 	{"under-replicated", Warning, 0, underReplicated},
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},

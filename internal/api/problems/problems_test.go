@@ -69,6 +69,9 @@ func TestFind(t *testing.T) {
 		{"quarantine", 3, 3, func(f *facts) { f.Shards[1].Replicas[0].Quarantined = true }, "under-replicated", "quarantined a replica of s1"},
 		{"diverged", 3, 3, func(f *facts) { f.Shards[2].Diverged = true }, "replicas-diverged", "katakv audit s2"},
 		{"read-only", 3, 3, func(f *facts) { f.Settings.ReadOnly = true }, "read-only", "read-only=false"},
+		{"full", 3, 3, func(f *facts) {
+			f.Nodes[0].FullDatabases, f.Nodes[1].FullDatabases = []int{3}, []int{0, 3}
+		}, "database-full", "Databases 0, 3 are full"},
 		{"locks", 3, 3, func(f *facts) {
 			f.Shards[1].LockedSince, f.Shards[2].LockedSince = now, now.Add(-time.Minute)
 		}, "stuck-locks", "14:04:00"},

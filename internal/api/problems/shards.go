@@ -3,6 +3,7 @@ package problems
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
@@ -126,5 +127,28 @@ func readOnly(c *cluster) *Problem {
 		Summary: "Read-only mode is on: all writes are rejected",
 		Risk:    "Applications get READONLY errors until it is turned off.",
 		Action:  "Unless a cutover or switchover is in progress, run 'katakv set read-only=false'.",
+	}
+}
+
+func databaseFull(c *cluster) *Problem {
+	var databases []int
+	for i := range c.Nodes {
+		if !c.Nodes[i].down() {
+			databases = append(databases, c.Nodes[i].FullDatabases...)
+		}
+	}
+	slices.Sort(databases)
+	var names []string
+	for _, db := range slices.Compact(databases) {
+		names = append(names, strconv.Itoa(db))
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: fmt.Sprintf(plural(len(names), "Database %s is full", "Databases %s are full"), join(names, ", ")),
+		Cause:   "Writes were rejected with OOM in the last minute.",
+		Risk:    "Commands that add data keep failing.",
+		Action:  "Raise max-bytes, delete keys, or set an eviction policy.",
 	}
 }

@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// DefaultRows and MaxRows are lengths of a summary's lists.
-	DefaultRows, MaxRows = 10, census.MaxBigKeys
+	// DefaultRows is the default length of a summary's lists.
+	DefaultRows = 10
+	// MaxRows is their maximum length.
+	MaxRows = census.MaxBigKeys
 	// minSamples keeps keys out of the list that are in the table by chance.
 	minSamples = 3
 )

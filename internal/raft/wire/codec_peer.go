@@ -158,7 +158,8 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 		dst = binary.AppendUvarint(dst, uint64(l.Shard))
 		dst = binary.AppendUvarint(dst, l.Since)
 	}
-	return binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
+	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
+	return binary.AppendUvarint(dst, m.FullDatabases)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -197,7 +198,7 @@ func decodeGossip(d *decoder) Message {
 		m.Clients = d.clients()
 	}
 	if d.more() {
-		m.CertificateExpiry = d.uvarint()
+		m.CertificateExpiry, m.FullDatabases = d.uvarint(), d.uvarint()
 	}
 	return m
 }

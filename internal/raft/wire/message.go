@@ -150,6 +150,8 @@ type Gossip struct {
 	// CertificateExpiry is when the sender's TLS certificate expires, in seconds since 1970; zero: it has none.
 	// Programs below feature level 11 ignore it.
 	CertificateExpiry uint64
+	// FullDatabases has a bit for each database that has recently rejected writes of the sender's clients with OOM.
+	FullDatabases uint64
 }
 
 // Locked says since when a transaction has locked keys of a shard.
