@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -313,14 +312,17 @@ func damageTables(t *testing.T, c *localcluster.Cluster, victim *localcluster.No
 	t.Helper()
 	filler := &harness.Bulk{Count: 100, ValueBytes: 10_000, Prefix: "filler:"}
 	flushed := regexp.MustCompile(`msg=flushed inputBytes=[0-9]{7,}`) // a table is in use only once it is whole
-	harness.Eventually(t, func() error {
+	const maxFillers = 1000                                           // a megabyte each: many memtables, however slow the machine is
+	for n := 0; ; n++ {
 		log, err := os.ReadFile(victim.Log)
-		if err == nil && !flushed.Match(log) {
-			filler.Write(t, victim) // until the first memtable is full: with one table only, nothing is compacted
-			err = errors.New("no memtable was flushed yet")
+		if err != nil || n == maxFillers {
+			t.Fatalf("no memtable was flushed after %d MB: %v", n, err)
 		}
-		return err
-	})
+		if flushed.Match(log) {
+			break
+		}
+		filler.Write(t, victim) // until the first memtable is full: with one table only, nothing is compacted
+	}
 	harness.KillAll(t, c)
 	tables, err := filepath.Glob(filepath.Join(victim.Data, "state", "*.sst"))
 	if err != nil {
