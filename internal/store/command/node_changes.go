@@ -354,7 +354,9 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 	c.Index = katakv.Index(d.number(math.MaxInt64))
 	if l[0]&hasCrossShard != 0 {
 		c.CrossShard.ID = TransactionID{katakv.NodeID(d.number(math.MaxUint64)), d.number(math.MaxUint64)}
-		c.CrossShard.Shards = int(d.number(katakv.SlotCount))
+		if c.CrossShard.Shards = int(d.number(katakv.SlotCount)); c.CrossShard.Shards == 0 {
+			return c, nil, malformed("change of a transaction without shards")
+		}
 	}
 	switch c.Effect {
 	case KeySet:
