@@ -37,11 +37,7 @@ func (f *httpFlags) notableKeys(ctx context.Context) (text string) {
 	}
 	if len(s.BigKeys) > 0 {
 		k := &s.BigKeys[0]
-		size := fmt.Sprintf("%d elements", k.Length)
-		if k.Type == "string" {
-			size = sizeText(k.Length)
-		}
-		text += fmt.Sprintf("Largest key: %s (database %d), %s, %s\n", k.Key, k.DB, k.Type, size)
+		text += fmt.Sprintf("Largest key: %s (database %d), %s, %s\n", k.Key, k.DB, k.Type, lengthText(k))
 	}
 	return text
 }

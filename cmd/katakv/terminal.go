@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"strings"
 
@@ -22,11 +23,22 @@ func terminalWidth(stream any) int {
 	if !isTerminal(stream) {
 		return 0
 	}
-	size, err := unix.IoctlGetWinsize(int(stream.(*os.File).Fd()), unix.TIOCGWINSZ)
-	if err != nil || size.Col == 0 {
-		return 80 // the traditional width
+	return cmp.Or(int(windowSize(stream).Col), 80) // the traditional width
+}
+
+// terminalHeight returns the number of rows of a terminal.
+func terminalHeight(terminal any) int {
+	return cmp.Or(int(windowSize(terminal).Row), 24) // the traditional height
+}
+
+// windowSize returns the size of a terminal, or zeros if it is unknown.
+func windowSize(stream any) unix.Winsize {
+	if f, ok := stream.(*os.File); ok {
+		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
+			return *size
+		}
 	}
-	return int(size.Col)
+	return unix.Winsize{}
 }
 
 // barWidth is the width of a progress bar in characters. With the figures behind the bar a line still fits 80 columns.

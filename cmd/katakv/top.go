@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
@@ -101,14 +99,4 @@ func (o *topOptions) watch(ctx context.Context, out io.Writer, summary *activity
 		}
 	}
 	return nil
-}
-
-// terminalHeight returns the number of rows of a terminal.
-func terminalHeight(terminal io.Writer) int {
-	if f, ok := terminal.(*os.File); ok {
-		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Row > 0 {
-			return int(size.Row)
-		}
-	}
-	return 24 // the traditional height
 }

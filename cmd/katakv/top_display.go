@@ -67,11 +67,7 @@ func hotKeysTable(s *activity.Summary) topTable {
 func bigKeysTable(s *activity.Summary) topTable {
 	t := topTable{list: "big_keys", rows: [][]string{{"BIG KEYS", "DB", "SHARD", "TYPE", "SIZE"}}}
 	for _, k := range s.BigKeys {
-		size := fmt.Sprintf("%d elements", k.Length)
-		if k.Type == "string" {
-			size = sizeText(k.Length)
-		}
-		t.rows = append(t.rows, append(locationCells(k.Location), k.Type, size))
+		t.rows = append(t.rows, append(locationCells(k.Location), k.Type, lengthText(&k)))
 	}
 	if age := s.BigKeysAgeSeconds; age < 0 {
 		t.empty = "scanning"
@@ -128,6 +124,13 @@ func argumentsText(args []string) string {
 		words[i] = cmp.Or(arg, `""`)
 	}
 	return strings.Join(words, " ")
+}
+
+func lengthText(k *activity.BigKey) string {
+	if k.Type == "string" {
+		return sizeText(k.Length)
+	}
+	return fmt.Sprintf("%d elements", k.Length)
 }
 
 func shareText(share float64) string { return rateText(100*share) + "%" }
