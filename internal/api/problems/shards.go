@@ -3,7 +3,6 @@ package problems
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
@@ -138,15 +137,11 @@ func databaseFull(c *cluster) *Problem {
 		}
 	}
 	slices.Sort(databases)
-	var names []string
-	for _, db := range slices.Compact(databases) {
-		names = append(names, strconv.Itoa(db))
-	}
-	if len(names) == 0 {
+	if databases = slices.Compact(databases); len(databases) == 0 {
 		return nil
 	}
 	return &Problem{
-		Summary: fmt.Sprintf(plural(len(names), "Database %s is full", "Databases %s are full"), join(names, ", ")),
+		Summary: fmt.Sprintf(plural(len(databases), "Database %s is full", "Databases %s are full"), List(databases)),
 		Cause:   "Writes were rejected with OOM in the last minute.",
 		Risk:    "Commands that add data keep failing.",
 		Action:  "Raise max-bytes, delete keys, or set an eviction policy.",
