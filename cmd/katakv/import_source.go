@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -163,14 +164,14 @@ func (s *importState) lock() (release func(), err error) {
 			return nil, fmt.Errorf("import: open its lock: %w", err)
 		}
 		// Other errors are ignored, since network file systems may not support locks.
-		if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		if err := filelock.Try(file); errors.Is(err, filelock.ErrHeld) {
 			_ = file.Close()
 			return nil, fmt.Errorf("import: another import runs, which has locked %s: end it with Ctrl-C first", name)
 		}
 		if !unlinked(file) {
 			return func() {
 				_ = os.Remove(name) // while it is locked, so that it is never another import's file
-				_ = file.Close()
+				_ = filelock.Close(file)
 			}, nil
 		}
 		_ = file.Close() // its holder released it between the two calls above

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
@@ -147,7 +148,7 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, lock.Close())
+		return nil, errors.Join(err, filelock.Close(lock))
 	}
 	for attempt := 1; ; attempt++ {
 		c, err := start(ctx, options, kept)
@@ -156,7 +157,7 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 			return c.joinAll(ctx, max(joining, 0)+len(c.Lost))
 		}
 		if kept != nil || options.RequirePorts || attempt == startAttempts || !errors.Is(err, errPortTaken) {
-			return nil, errors.Join(err, lock.Close())
+			return nil, errors.Join(err, filelock.Close(lock))
 		}
 	}
 }
@@ -378,7 +379,7 @@ func (c *Cluster) Stop() {
 		c.group.Wait()
 		c.spawner.stop()
 		if c.lock != nil {
-			_ = c.lock.Close()
+			_ = filelock.Close(c.lock)
 		}
 	})
 }

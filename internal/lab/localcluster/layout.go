@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"syscall"
 
+	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -54,9 +54,9 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open lock of %s: %w", dir, err)
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := filelock.Try(lock); err != nil {
 		_ = lock.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
+		if errors.Is(err, filelock.ErrHeld) {
 			return nil, fmt.Errorf("another local cluster runs in %s: stop it, or choose another directory", dir)
 		}
 		return nil, fmt.Errorf("lock %s: %w", dir, err)

@@ -97,27 +97,16 @@ func reserve(port int) bool {
 // outgoing connections: a connection could take a port of that range while its node is down.
 func freePorts(count int) ([]int, error) {
 	width := ephemeralStart() - firstPort
-	held := make([]net.Listener, 0, count) // held until the end, so that no port is found twice
-	defer func() {
-		for _, l := range held {
-			_ = l.Close()
-		}
-	}()
+	if width <= portAttempts {
+		width = maxPort - firstPort // the kernel's range leaves no room below it
+	}
 	ports := make([]int, 0, count)
 	for range portAttempts + count {
 		if len(ports) == count {
 			return ports, nil
 		}
-		port := 0 // lets the kernel choose, if its range begins too low
-		if width > 1000 {
-			port = firstPort + randomBelow(width)
-		}
-		l, err := net.Listen("tcp", loopback(port))
-		if err != nil {
-			continue
-		}
-		held = append(held, l)
-		if port = l.Addr().(*net.TCPAddr).Port; reserve(port) {
+		// Reserving comes first: a probe could keep a node of another cluster from restarting on its port.
+		if port := firstPort + randomBelow(width); reserve(port) && tryListen(loopback(port)) == nil {
 			ports = append(ports, port)
 		}
 	}
@@ -151,6 +140,10 @@ func tryListen(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("try to listen: %w", err)
+	}
+	// A child process that is just starting shares the socket, and would keep it listening after Close.
+	if raw, err := l.(*net.TCPListener).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
 	}
 	return l.Close()
 }

@@ -9,9 +9,10 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/filelock"
 )
 
 const (
@@ -108,7 +109,7 @@ func (d *Disk) format(sizeMiB int) error {
 		return err
 	}
 	d.lock = lock
-	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	err = filelock.Try(lock)
 	if err == nil {
 		err = lock.Truncate(int64(sizeMiB) << 20)
 	}
@@ -242,7 +243,7 @@ func (d *Disk) Close() error {
 // removeLocked removes the image.
 func (d *Disk) removeLocked() error {
 	d.mu.closed = true
-	return errors.Join(os.Remove(d.image), d.lock.Close())
+	return errors.Join(os.Remove(d.image), filelock.Close(d.lock))
 }
 
 // do calls f with the root of the disk. It checks first that the disk is mounted: otherwise f would affect the file

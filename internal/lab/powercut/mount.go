@@ -6,10 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/filelock"
 )
 
 const (
@@ -127,9 +128,9 @@ func sweep(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		if errors.Is(err, syscall.EWOULDBLOCK) {
+	defer func() { _ = filelock.Close(lock) }()
+	if err := filelock.Try(lock); err != nil {
+		if errors.Is(err, filelock.ErrHeld) {
 			return nil
 		}
 		return fmt.Errorf("lock %s: %w", image, err)

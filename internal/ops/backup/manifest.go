@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -183,9 +184,9 @@ func Lock(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := tryLock(d); err != nil {
+	if err := filelock.Try(d); errors.Is(err, filelock.ErrHeld) {
 		_ = d.Close() // a failure does not matter: nothing was written
 		return nil, fmt.Errorf("%s is in use: another katakv backup or restore works there", dir)
 	}
-	return func() { _ = d.Close() }, nil
+	return func() { _ = filelock.Close(d) }, nil
 }

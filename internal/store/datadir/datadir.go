@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -105,9 +106,9 @@ func (d *Dir) lockOrFail() error {
 	if err != nil {
 		return fmt.Errorf("open lock of data directory %s: %w%s", d.path, err, permissionAdvice(err))
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := filelock.Try(lock); err != nil {
 		_ = lock.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
+		if errors.Is(err, filelock.ErrHeld) {
 			return fmt.Errorf("data directory %s is in use by another process: stop it, or choose another --data",
 				d.path)
 		}
@@ -392,7 +393,7 @@ func (d *Dir) Space() (free, total uint64, err error) {
 
 // Close releases the directory.
 func (d *Dir) Close() error {
-	if err := d.lock.Close(); err != nil {
+	if err := filelock.Close(d.lock); err != nil {
 		return fmt.Errorf("release data directory: %w", err)
 	}
 	return nil

@@ -183,7 +183,7 @@ const (
 // osOwners start processes or use files outside the engine and the log.
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
-	"internal/base/secure", "internal/base/system",
+	"internal/base/secure", "internal/base/system", "internal/base/filelock",
 	"internal/store/engine/pebble", "internal/store/datadir",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual",
