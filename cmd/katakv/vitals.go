@@ -20,9 +20,7 @@ func (b *backend) vitalsReader() func() admin.Vitals {
 		}
 		v := admin.Vitals{CPU: clock.CPU(), MemoryBytes: residentBytes(), DiskBytes: diskBytes}
 		for _, port := range b.redis {
-			for _, c := range port.Figures().Commands {
-				v.Errors += c.Failed + c.Rejected
-			}
+			v.Errors += port.Figures().Errors
 		}
 		return v
 	}

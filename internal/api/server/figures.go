@@ -15,6 +15,8 @@ type Figures struct {
 	ReceivedBytes, SentBytes int64
 	// Hits and Misses count the keys that GET and MGET found, or did not find.
 	Hits, Misses int64
+	// Errors counts error replies other than MOVED and NOSCRIPT, which clients handle by themselves.
+	Errors int64
 	// Commands has an entry for each command that clients have sent.
 	Commands []CommandFigures
 }
@@ -50,7 +52,7 @@ func (s *Server) Figures() Figures {
 	f := Figures{
 		Connections: s.Connections(), Accepted: stats.accepted.Load(), Refused: stats.refused.Load(),
 		ReceivedBytes: stats.received.Load(), SentBytes: stats.sent.Load(),
-		Hits: stats.hits.Load(), Misses: stats.misses.Load(),
+		Hits: stats.hits.Load(), Misses: stats.misses.Load(), Errors: stats.unexpectedErrors.Load(),
 	}
 	stats.eachCommand(func(spec *command.Spec, of *commandStatistics) {
 		row := CommandFigures{

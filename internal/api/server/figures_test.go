@@ -59,3 +59,15 @@ func TestFigures(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectsAreNotErrors(t *testing.T) {
+	nodes := startCluster(t, router.Redirect, 3)
+	c := connect(t, nodes[0].address())
+	runSteps(t, c, []step{
+		{"GET foo", "-MOVED 12182 " + nodes[2].address()},
+		{"GET", "-ERR wrong number of arguments for 'get' command"},
+	})
+	if got := nodes[0].Figures().Errors; got != 1 {
+		t.Errorf("got %d errors, want 1", got)
+	}
+}

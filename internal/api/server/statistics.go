@@ -21,6 +21,7 @@ type statistics struct {
 	rate              commandRate
 	received, sent    atomic.Int64 // bytes
 	hits, misses      atomic.Int64
+	unexpectedErrors  atomic.Int64 // see Figures.Errors
 	// Commands, keys and channels that users were refused, and wrong passwords.
 	deniedAuth, deniedCommand, deniedKey, deniedChannel atomic.Int64
 
@@ -77,6 +78,9 @@ func (c *commandStatistics) countExecuted(calls, failed int, shared, took time.D
 
 // countError counts an error by its first word.
 func (s *statistics) countError(word string) {
+	if word != "MOVED" && word != "NOSCRIPT" {
+		s.unexpectedErrors.Add(1)
+	}
 	s.errors.Lock()
 	defer s.errors.Unlock()
 	if _, known := s.errors.counts[word]; known || len(s.errors.counts) < maxErrorKinds {
