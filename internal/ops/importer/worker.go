@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -23,9 +24,9 @@ const (
 	// batchBytes is about how many bytes of values a batch may have.
 	batchBytes = 1 << 20
 
-	// lateWrite is how long a write of unknown outcome may still take effect, with some time to spare: nodes propose a
-	// write within 1.5 s of last seeing its client connected, or never.
-	lateWrite = 3 * time.Second
+	// lateWrite is how long a write of unknown outcome may still take effect. A node that has not noticed the end of
+	// the connection, as behind a proxy, may propose it until shortly before the request timeout.
+	lateWrite = katakv.DefaultRequestTimeout + time.Second
 	// lastPause is the longest pause before something is tried again.
 	lastPause = 2 * time.Second
 )
