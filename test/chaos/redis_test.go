@@ -3,7 +3,6 @@ package chaos
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -84,7 +83,7 @@ func cutRedis(t *testing.T, server, appendfsync string) *chaos.Judgement {
 		}
 	})
 	log := filepath.Join(t.TempDir(), "log")
-	r := &redis{server: server, addr: freeAddr(t), dir: disk.Dir(), log: log, appendfsync: appendfsync}
+	r := &redis{server: server, addr: require.FreeAddr(t), dir: disk.Dir(), log: log, appendfsync: appendfsync}
 	r.start(t)
 	seed := require.Seed(t)
 	trial := chaos.StartTrial(r.addr, chaos.Options{Clients: 8, Rate: 1000, Seed: seed})
@@ -166,17 +165,4 @@ func (r *redis) tail() string {
 		return err.Error()
 	}
 	return string(log[max(0, len(log)-2000):])
-}
-
-// freeAddr returns an address of loopback that nobody listens on now.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprint(l.Addr())
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // target is a running system.
@@ -161,7 +162,7 @@ func redisTarget(t *testing.T) target {
 	server, cli := tool(t, "redis-server"), tool(t, "redis-cli")
 	to := target{masters: 3, redis: true}
 	for range 3 {
-		to.cluster = append(to.cluster, startRedis(t, server, "--cluster-enabled", "yes"))
+		to.cluster = append(to.cluster, startRedis(t, server, "--cluster-enabled", "yes", "--cluster-port", require.FreePort(t)))
 	}
 	to.plain = []string{startRedis(t, server)}
 	args := append(append([]string{"--cluster", "create"}, to.cluster...), "--cluster-yes")
@@ -177,26 +178,16 @@ func redisTarget(t *testing.T) target {
 	return to
 }
 
-// startRedis starts one process on a port that is free now, its cluster bus' port included.
+// startRedis starts one process, and returns its address.
 func startRedis(t *testing.T, server string, args ...string) string {
 	t.Helper()
-	for {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := listener.Addr().(*net.TCPAddr).Port
-		_ = listener.Close()
-		if port > 55535 { // the bus is 10000 above
-			continue
-		}
-		startProcess(t, exec.Command(server, append([]string{
-			"--port", fmt.Sprint(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "", "--logfile", "log",
-		}, args...)...))
-		addr := fmt.Sprintf("127.0.0.1:%d", port)
-		waitFor(t, addr, func(client *redis.Client) bool { return client.Ping(t.Context()).Err() == nil })
-		return addr
-	}
+	port := require.FreePort(t)
+	startProcess(t, exec.Command(server, append([]string{
+		"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "", "--logfile", "log",
+	}, args...)...))
+	addr := "127.0.0.1:" + port
+	waitFor(t, addr, func(client *redis.Client) bool { return client.Ping(t.Context()).Err() == nil })
+	return addr
 }
 
 func waitFor(t *testing.T, addr string, ready func(*redis.Client) bool) {

@@ -18,23 +18,20 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBenchmark")
 
 // startRedisSentinel starts a sentinel for a master, and returns its address.
 func startRedisSentinel(t *testing.T, master string, downAfter time.Duration) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address, dir := listener.Addr().String(), t.TempDir()
+	address, dir := require.FreeAddr(t), t.TempDir()
 	config := fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %s\nsentinel monitor mymaster 127.0.0.1 %d 2\nsentinel down-after-milliseconds mymaster %d\n"+
 		"sentinel failover-timeout mymaster 5000\n", split(t, address).Port, dir, split(t, master).Port, downAfter.Milliseconds())
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_ = listener.Close()
 	startProcess(t, exec.Command(tool(t, "redis-sentinel"), filepath.Join(dir, "conf")))
 	return address
 }

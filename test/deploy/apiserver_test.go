@@ -9,12 +9,13 @@ import (
 	"encoding/pem"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 var slow = flag.Bool("kubernetes", false, "also run the slow tests of the chart, one of which needs kube-apiserver")
@@ -25,15 +26,8 @@ type apiServer struct {
 	kubeconfig string
 }
 
-func freePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
-}
-
 func startAPIServer(t *testing.T) *apiServer {
-	dir, token, port := t.TempDir(), rand.Text(), freePort(t)
+	dir, token, port := t.TempDir(), rand.Text(), require.FreePort(t)
 	write := func(name, text string) string {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
@@ -43,7 +37,7 @@ func startAPIServer(t *testing.T) *apiServer {
 	der, err := x509.MarshalECPrivateKey(key)
 	must(t, err)
 	keyFile := write("accounts.key", string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
-	etcd, peer := "http://127.0.0.1:"+freePort(t), "http://127.0.0.1:"+freePort(t)
+	etcd, peer := "http://127.0.0.1:"+require.FreePort(t), "http://127.0.0.1:"+require.FreePort(t)
 	startProcess(t, "etcd", kubernetesTool(t, "etcd", "--data-dir="+dir+"/etcd", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer))
 	startProcess(t, "kube-apiserver", kubernetesTool(t, "kube-apiserver", "--etcd-servers="+etcd, "--cert-dir="+dir,

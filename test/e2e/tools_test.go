@@ -47,12 +47,7 @@ func TestExporter(t *testing.T) {
 // scrape starts the exporter for one Redis port, and reads what it tells until check returns nil.
 func scrape(t *testing.T, exporter, addr string, check func(page string) error) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	web := l.Addr().String()
-	_ = l.Close()
+	web := require.FreeAddr(t)
 	cmd := exec.Command(exporter, "--redis.addr=redis://"+addr, "--web.listen-address="+web, "--export-client-list")
 	var log bytes.Buffer
 	cmd.Stderr = &log

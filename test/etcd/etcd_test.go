@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/katakv/katakv/bench"
+	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
@@ -66,14 +66,9 @@ func startEtcd(t *testing.T) store {
 // freePorts returns ports of loopback that nobody listens on now.
 func freePorts(t *testing.T, count int) []int {
 	t.Helper()
-	var ports []int
-	for range count {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // when all are chosen
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+	ports, err := freeport.Reserve(count)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return ports
 }

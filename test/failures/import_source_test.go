@@ -170,7 +170,7 @@ func (m *migration) sentinelFailover(named bool, password string) {
 	url := old.url()
 	var run *importing
 	if named {
-		url = "redis+sentinel://" + freeAddr(m.T) + "," + sentinel + "/main/0" // the first one is down
+		url = "redis+sentinel://" + require.FreeAddr(m.T) + "," + sentinel + "/main/0" // the first one is down
 		m.start(url).wantFailure(m.T, "$KATAKV_SENTINEL_PASSWORD")
 		url += "?sentinel_password=" + password
 		run = m.start(url)
@@ -298,7 +298,7 @@ func startReplica(t *testing.T, master *redisServer, args ...string) *redisServe
 // startSentinel starts a sentinel that knows a master as "main", and returns its address.
 func startSentinel(t *testing.T, master *redisServer) string {
 	t.Helper()
-	s := &redisServer{program: require.Tool(t, "redis-server"), addr: freeAddr(t), dir: t.TempDir()}
+	s := &redisServer{program: require.Tool(t, "redis-server"), addr: require.FreeAddr(t), dir: t.TempDir()}
 	host, port, _ := net.SplitHostPort(s.addr)
 	config := filepath.Join(s.dir, "sentinel.conf")
 	text := fmt.Sprintf("bind %s\nport %s\ndir %q\nlogfile log\nsentinel monitor main %s 1\n", host, port, s.dir,

@@ -247,7 +247,7 @@ func startRedis(t *testing.T, args ...string) *redisServer {
 
 func startServer(t *testing.T, program string, args ...string) *redisServer {
 	t.Helper()
-	s := &redisServer{program: program, addr: freeAddr(t), dir: t.TempDir()}
+	s := &redisServer{program: program, addr: require.FreeAddr(t), dir: t.TempDir()}
 	host, port, _ := net.SplitHostPort(s.addr)
 	s.args = append([]string{"--bind", host, "--port", port, "--dir", s.dir, "--save", "", "--logfile", "log"}, args...)
 	s.run(t)
@@ -262,16 +262,6 @@ func (s *redisServer) run(t *testing.T) {
 		_ = s.process.Process.Kill()
 		_ = s.process.Wait()
 	})
-}
-
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func (s *redisServer) start(t *testing.T) {
@@ -321,7 +311,7 @@ func startRedisCluster(t *testing.T) (servers []*redisServer, places []redisPlac
 	t.Helper()
 	create := []string{"--cluster", "create", "--cluster-yes"}
 	for range 3 {
-		_, bus, _ := net.SplitHostPort(freeAddr(t))
+		bus := require.FreePort(t)
 		s := startSource(t, "--cluster-enabled", "yes", "--cluster-port", bus)
 		servers, places = append(servers, s), append(places, redisPlace{addr: s.addr})
 		create = append(create, s.addr)

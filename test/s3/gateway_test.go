@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -23,6 +22,7 @@ import (
 	"github.com/versity/versitygw/backend/posix"
 	"github.com/versity/versitygw/embedgw"
 
+	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/ops/archive"
 )
 
@@ -76,12 +76,11 @@ func run(m *testing.M) (code int, err error) {
 
 // serve starts the server with an empty bucket.
 func serve(backend backend.Backend) (stop func(), err error) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	free, err := freeport.Reserve(1)
 	if err != nil {
 		return nil, err
 	}
-	gateway = free.Addr().String()
-	_ = free.Close()
+	gateway = fmt.Sprint("127.0.0.1:", free[0])
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {

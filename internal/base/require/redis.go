@@ -5,8 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // redisTimeout is how long Redis may take to start on a busy machine.
@@ -56,16 +59,20 @@ func RedisTLS(t testing.TB, cert, key, ca string, args ...string) (addr string) 
 	})
 }
 
-// FreePort returns a port of the loopback interface on which nothing listens.
+// FreePort returns a port of the loopback interface on which nothing listens, and which no other test gets.
 func FreePort(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := freeport.Reserve(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = l.Close() }()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
+	return strconv.Itoa(ports[0])
+}
+
+// FreeAddr returns the address of a [FreePort].
+func FreeAddr(t testing.TB) string {
+	t.Helper()
+	return net.JoinHostPort("127.0.0.1", FreePort(t))
 }
 
 // redis starts the program server with the arguments that args returns for a port.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/filelock"
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // whileProcessesStart repeats an action while another goroutine starts processes. Each of them shares this process's
@@ -49,9 +50,9 @@ func TestChildrenDoNotKeepAProbedPort(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux can shut down a listening socket")
 	}
-	ports, err := freePorts(1)
+	ports, err := freeport.Reserve(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	whileProcessesStart(t, func() error { return tryListen(loopback(ports[0])) })
+	whileProcessesStart(t, func() error { return freeport.Probe(loopback(ports[0])) })
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // gateBufferBytes is how much a gate reads at a time. So much does it hold for a connection while it is shut, besides
@@ -190,7 +192,7 @@ func (c *Cluster) openGates() error {
 		if !slices.Contains(c.options.Gated, n.ID) {
 			continue
 		}
-		ports, err := freePorts(1)
+		ports, err := freeport.Reserve(1)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // echoServer answers everything with itself.
@@ -88,7 +90,7 @@ func TestGate(t *testing.T) {
 func TestGatedNode(t *testing.T) {
 	c := &Cluster{options: Options{Dir: t.TempDir(), Gated: []int{2}}}
 	for id := 1; id <= 2; id++ {
-		ports, err := freePorts(portsPerNode)
+		ports, err := freeport.Reserve(portsPerNode)
 		if err != nil {
 			t.Fatal(err)
 		}

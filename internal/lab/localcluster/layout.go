@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv/internal/base/filelock"
+	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -185,7 +186,7 @@ func (l *layout) checkPortsFree() error {
 			if !onLoopback(address) {
 				continue
 			}
-			if err := tryListen(address); err != nil {
+			if err := freeport.Probe(address); err != nil {
 				return fmt.Errorf("node %d needs %s as before, but cannot listen there (%w): stop what uses it, "+
 					"or start a new cluster in another directory", n.ID, address, err)
 			}

@@ -14,26 +14,6 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-func TestFreePortsAreDistinctAndFree(t *testing.T) {
-	ports, err := freePorts(100)
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := map[int]bool{}
-	for _, p := range ports {
-		if seen[p] {
-			t.Errorf("port %d was given twice", p)
-		}
-		seen[p] = true
-		if reserve(p) {
-			t.Errorf("another cluster may choose port %d while its node is down", p)
-		}
-		if start := ephemeralStart(); start > firstPort+1000 && p >= start {
-			t.Errorf("port %d can be taken by an outgoing connection: those begin at %d", p, start)
-		}
-	}
-}
-
 func TestAnotherNodeAnswers(t *testing.T) {
 	own := placement.Addresses{Peer: "127.0.0.1:1", Cluster: "127.0.0.1:2", Plain: "127.0.0.1:3", HTTP: "127.0.0.1:4"}
 	other := placement.Addresses{Peer: own.Peer, Cluster: "127.0.0.1:5", Plain: "127.0.0.1:6", HTTP: "127.0.0.1:7"}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 func TestPortsFollowTheFirst(t *testing.T) {
@@ -50,10 +52,13 @@ func TestFirstPort(t *testing.T) {
 // freeRange returns a first port from which on two nodes have room.
 func freeRange(t *testing.T) int {
 	t.Helper()
-	for range portAttempts {
-		first := firstPort + randomBelow(20_000)
+	candidates, err := freeport.Reserve(20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, first := range candidates {
 		if !slices.ContainsFunc(portsFrom(first, 1, 2), func(port int) bool {
-			return tryListen(loopback(port)) != nil
+			return freeport.Probe(loopback(port)) != nil
 		}) {
 			return first
 		}

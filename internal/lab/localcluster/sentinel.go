@@ -3,6 +3,8 @@ package localcluster
 import (
 	"net"
 	"strconv"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // assignSentinel gives a node a Sentinel port if the options ask for one. The node keeps the port that it had, or gets
@@ -21,8 +23,8 @@ func (n *layoutNode) assignSentinel(options *Options) error {
 	if port == 0 && portOf(n.HTTP) == portOf(n.Peer)+(portsPerNode-1)*portDistance {
 		port = portOf(n.HTTP) + portDistance
 	}
-	if port == 0 || tryListen(loopback(port)) != nil {
-		free, err := freePorts(1)
+	if port == 0 || freeport.Probe(loopback(port)) != nil {
+		free, err := freeport.Reserve(1)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -42,24 +41,13 @@ func serverPrograms(t *testing.T) map[string]string {
 	return programs
 }
 
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
-}
-
 // startTestServer starts a server. It skips the test if program is "", as for a version that is not installed.
 func startTestServer(t *testing.T, program string, args ...string) *testServer {
 	t.Helper()
 	if program == "" {
 		t.Skip("this server is not installed in .bin/servers")
 	}
-	port := freePort(t)
+	port := require.FreePort(t)
 	process := exec.Command(program, append([]string{
 		"--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "", "--repl-diskless-sync-delay", "0",
 	}, args...)...)
@@ -433,9 +421,9 @@ func TestReadingLeavesTheIdleTime(t *testing.T) {
 // other, which does not own their slot yet.
 func TestMigratingSlot(t *testing.T) {
 	program := serverPrograms(t)["valkey"]
-	bus := freePort(t)
+	bus := require.FreePort(t)
 	options := []string{"--cluster-enabled", "yes", "--cluster-databases", "16", "--cluster-port"}
-	a := startTestServer(t, program, append(slices.Clone(options), freePort(t))...)
+	a := startTestServer(t, program, append(slices.Clone(options), require.FreePort(t))...)
 	b := startTestServer(t, program, append(slices.Clone(options), bus)...)
 	a.do("CLUSTER ADDSLOTSRANGE 0 8191")     // with {b}
 	b.do("CLUSTER ADDSLOTSRANGE 8192 16383") // with {a}

@@ -183,7 +183,7 @@ const (
 // osOwners start processes or use files outside the engine and the log.
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
-	"internal/base/secure", "internal/base/system", "internal/base/filelock",
+	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual",
@@ -238,6 +238,7 @@ var Owners = []Owner{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
+		"internal/base/freeport",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
