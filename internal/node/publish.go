@@ -160,6 +160,8 @@ func (n *Node) Subscriptions(ctx context.Context, kind channels.Kind, pattern []
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
 		calls[i].ScriptReads = calls[i].Reply.ScriptReads()
-		calls[i].Reply.TakePublished(func(channel, data []byte) { n.Publish(channels.Channel, channel, data) })
+		if !calls[i].KeepsMessages {
+			calls[i].Reply.TakePublished(func(channel, data []byte) { n.Publish(channels.Channel, channel, data) })
+		}
 	}
 }

@@ -214,8 +214,11 @@ func TestPipelinedTransactions(t *testing.T) {
 
 	subscriber := dialPatiently(t, c.Nodes[0])
 	harness.Do(t, subscriber, "SUBSCRIBE", "news")
-	wantLast(t, conn, "PONG", parse("MULTI; INCR a; PUBLISH news 1; EXEC; GET a; EVAL redis.call('publish','news',2) 1 a; PING")...)
-	for n := 1; n <= 2; { // the client receives one value for each command
+	wantLast(t, conn, "PONG", parse("MULTI; INCR a; PUBLISH news 1; EXEC; GET a; EVAL redis.call('publish','news',2) 1 a;"+
+		"MULTI; PUBLISH news 3; EVAL redis.call('publish','news',4) 1 a; PUBLISH news 5; EXEC; SELECT 0;"+
+		"MULTI; EVAL redis.call('publish','news',6) 1 a; PUBLISH news 7; EVAL redis.call('publish','news',8) 1 b; EXEC;"+
+		"MULTI; PUBLISH news 9; EVAL redis.call('publish','news',redis.call('incrby','undeclared',10)) 1 a; EXEC; PING")...)
+	for n := 1; n <= 10; { // the client receives one value for each command
 		value, err := subscriber.Do(t.Context(), "PING")
 		if got := plainText(value); got == fmt.Sprintf("[message news %d]", n) {
 			n++

@@ -80,6 +80,8 @@ type spreadTransaction struct {
 	watched  []command.WatchedIn
 	// tracked is set if CLIENT TRACKING covers the keys that the commands read.
 	tracked bool
+	// publishes is set if PUBLISH is among the commands that do not run on shards.
+	publishes bool
 }
 
 // inOneDatabase returns the transaction for the shard of its database; false: it has several databases.
@@ -130,7 +132,7 @@ func (r *request) runSpread(
 			op = flushOfSlots(&op)
 		}
 		op.ScriptRules = r.scriptRules(&op)
-		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked}
+		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
 	}
 	if anyWrites(batch.Calls) {
 		batch.Atomic.Once = once

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -128,7 +129,7 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 		r.closing = true
 		return call, errStopping
 	}
-	calls := []router.Call{{Operation: op, Tracked: all.tracked}}
+	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if traced != nil {
 		r.runTraced(calls, traced)
 	} else {
@@ -159,6 +160,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 		if q.spec.FullName() == "client|caching" && r.tracking != nil && r.tracking.optIn {
 			tracks = true
 		}
+		t.publishes = t.publishes || q.spec.Name == "publish" || q.spec.Name == "spublish"
 		if q.runsOnShards() {
 			t.tracked = tracks
 			t.commands = append(t.commands, command.Operation{
@@ -180,6 +182,9 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 	answers, tracking := reply.Array, r.tracking
 	for _, q := range commands {
 		if q.runsOnShards() {
+			answers[0].TakePublished(func(channel, data []byte) {
+				r.server.config.Backend.Publish(channels.Channel, channel, data)
+			})
 			writeReply(r.w, topology, &answers[0])
 			answers = answers[1:]
 			if r.tracking != tracking {

@@ -30,8 +30,8 @@ func (c *conn) crossSlot() *katakv.Error {
 	return errCrossSlotPlain
 }
 
-// writeReply encodes a reply in the writer's protocol. It never gets a [command.ReplyPublishing]: the node has replaced
-// that by the actual reply.
+// writeReply encodes a reply in the writer's protocol. It never gets a [command.ReplyPublishing]: its messages are
+// taken out before.
 func writeReply(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
 	switch reply.Kind {
 	case command.ReplyNil:

@@ -90,7 +90,9 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 	stage.Calls = stage.Calls[:s.stage.length]
 	for i := range stage.Calls[:min(s.sent, len(stage.Calls))] {
 		call := &stage.Calls[i]
-		*call = router.Call{Operation: call.Operation, Tracked: call.Tracked, Multi: call.Multi}
+		*call = router.Call{
+			Operation: call.Operation, Tracked: call.Tracked, KeepsMessages: call.KeepsMessages, Multi: call.Multi,
+		}
 	}
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation

@@ -43,6 +43,8 @@ type Call struct {
 	Torn bool
 	// Tracked is set by the server if CLIENT TRACKING covers the keys that the operation reads.
 	Tracked bool
+	// KeepsMessages leaves the messages of scripts in the reply, for the caller to publish in order with its own.
+	KeepsMessages bool
 	// Multi is set and used by package pipeline.
 	Multi Multi
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
