@@ -60,6 +60,9 @@ func (n *Node) bootstrap(req *wire.BootstrapRequest) error {
 	if err != nil {
 		return fmt.Errorf("decode the cluster map: %w", err)
 	}
+	if req.Node == 0 {
+		return n.checkNewMap(clusterMap)
+	}
 	if clusterMap.Node(req.Node) == nil {
 		return fmt.Errorf("the cluster map has no node %v", req.Node)
 	}
@@ -82,12 +85,18 @@ func (n *Node) bootstrap(req *wire.BootstrapRequest) error {
 	}
 }
 
+// checkNewMap returns an error if this node is configured to form a different cluster.
+func (n *Node) checkNewMap(m *placement.Map) error {
+	if n.cfg.Formation == nil {
+		return nil
+	}
+	return bootstrap.CheckMap(m, *n.cfg.Formation)
+}
+
 // prepare writes the initial state of every replica that the map places on this node.
 func (n *Node) prepare(self katakv.NodeID, m *placement.Map) error {
-	if f := n.cfg.Formation; f != nil {
-		if err := bootstrap.CheckPeers(m, f.Peers); err != nil {
-			return err
-		}
+	if err := n.checkNewMap(m); err != nil {
+		return err
 	}
 	id := datadir.Identity{Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true}
 	return n.found(id, m, func(e *pebble.Engine) error { return kv.WriteInitialState(e, self, m) })

@@ -79,6 +79,7 @@ func (f *fakeNodes) handle(address string, n *fakeNode, request wire.Message) wi
 			f.t.Fatalf("%s was sent a broken map: %v", address, err)
 		}
 		switch {
+		case r.Node == 0:
 		case n.place != nil && (n.place.Cluster != m.Cluster || n.id != r.Node):
 			return &wire.BootstrapReply{Error: "belongs to another cluster"}
 		case r.Activate && n.place == nil:

@@ -55,6 +55,19 @@ type Result struct {
 // Create makes a cluster of the nodes, or finishes an earlier attempt. After an error some nodes may have prepared or
 // even been activated; calling it again is harmless and continues from there.
 func Create(ctx context.Context, ask Ask, options Options) (*Result, error) {
+	return create(ctx, ask, options, stepPrepare, stepActivate)
+}
+
+// step is one round of [wire.BootstrapRequest].
+type step int
+
+const (
+	stepCheck step = iota // nodes below feature level 11 refuse it
+	stepPrepare
+	stepActivate
+)
+
+func create(ctx context.Context, ask Ask, options Options, steps ...step) (*Result, error) {
 	nodes, err := askAll(ctx, ask, options.Peers)
 	if err != nil {
 		return nil, err
@@ -64,20 +77,25 @@ func Create(ctx context.Context, ask Ask, options Options) (*Result, error) {
 		return result, err
 	}
 	encoded := result.Map.Encode()
-	for _, activate := range []bool{false, true} {
+	for _, step := range steps {
 		var peers []string
 		var requests []wire.Message
 		for i := range nodes {
-			if nodes[i].status.Active || !activate && !nodes[i].status.Empty {
+			if nodes[i].status.Active || step != stepActivate && !nodes[i].status.Empty {
 				continue
 			}
-			peers = append(peers, nodes[i].peer)
-			requests = append(requests,
-				&wire.BootstrapRequest{Node: katakv.NodeID(i + 1), Map: encoded, Activate: activate})
+			request := &wire.BootstrapRequest{Map: encoded, Activate: step == stepActivate}
+			if step != stepCheck {
+				request.Node = katakv.NodeID(i + 1)
+			}
+			peers, requests = append(peers, nodes[i].peer), append(requests, request)
 		}
 		answers, errs := ask(ctx, peers, requests)
 		for i, peer := range peers {
-			if err := cmp.Or(errs[i], refusal(peer, answers[i])); err != nil {
+			switch err := cmp.Or(errs[i], refusal(peer, answers[i])); {
+			case err != nil && step == stepCheck:
+				return nil, err
+			case err != nil:
 				return nil, fmt.Errorf("%w; repeat the command to continue", err)
 			}
 		}

@@ -38,7 +38,7 @@ func decide(nodes []candidate, options Options) (*Result, error) {
 	}
 	if len(m.Nodes) != len(nodes) {
 		return nil, fmt.Errorf("cluster %v has %d nodes, but %d were named: name the same nodes as when it was "+
-			"created, in the same order",
+			"created, in the same order, or give a new cluster nodes with empty data directories",
 			m.Cluster, len(m.Nodes), len(nodes))
 	}
 	if active > 0 && empty > 0 {

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,7 +77,8 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 	case f.self != 0:
 		return Wait, fmt.Errorf("the first peer, %s, has not formed the cluster yet", peers[0])
 	}
-	if _, err := Create(ctx, ask, f.options); err != nil {
+	// A prepared node is bound to its map, so none prepares until all have accepted it.
+	if _, err := create(ctx, ask, f.options, stepCheck, stepPrepare, stepActivate); err != nil {
 		return Wait, err
 	}
 	return Done, nil
@@ -94,16 +96,21 @@ func follow(own *wire.NodeStatus, member candidate) (Action, error) {
 		"node with an empty data directory; it holds no keys", own.Cluster, member.peer, member.status.Cluster)
 }
 
-// CheckPeers returns an error unless a new cluster's map has exactly the nodes of a peer list. Each node checks this
-// before it prepares, so a first peer with an outdated, shorter list cannot form a cluster.
-func CheckPeers(m *placement.Map, peers []string) error {
+// CheckMap returns an error unless a new cluster's map has exactly a node's peers, and the settings and password that
+// the node asks for. So a first peer with an outdated, shorter list cannot form a cluster.
+func CheckMap(m *placement.Map, own Options) error {
 	proposed := make([]string, len(m.Nodes))
 	for i := range m.Nodes {
 		proposed[i] = m.Nodes[i].Addresses.Peer
 	}
-	if !slices.Equal(proposed, peers) {
+	switch {
+	case !slices.Equal(proposed, own.Peers):
 		return fmt.Errorf("its peers are %s, not %s: give all nodes the same list",
-			strings.Join(peers, ","), strings.Join(proposed, ","))
+			strings.Join(own.Peers, ","), strings.Join(proposed, ","))
+	case checkUser(m, own.User) != nil:
+		return errors.New("it expects another password: give all nodes the same initial-password-file")
+	case CheckSettings(m, own) != nil:
+		return errors.New("it expects other cluster settings: give all nodes the same initial-settings")
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func TestOnlyTheFirstPeerForms(t *testing.T) {
 
 // TestFormationResumes crashes the first peer before and after each of its requests.
 func TestFormationResumes(t *testing.T) {
-	const nodes, rounds = 3, 4 // status twice, prepare, activate
+	const nodes, rounds = 3, 5 // status twice, check, prepare, activate
 	for cut := range 2 * nodes * rounds {
 		f := newFormation(t, nodes)
 		f.cutAt, f.late = 1+cut/2, cut%2 == 1
@@ -131,11 +131,11 @@ func TestNodePreparedForAnotherClusterWaits(t *testing.T) {
 	}
 }
 
-func TestCheckPeers(t *testing.T) {
+func TestCheckMap(t *testing.T) {
 	f := newFormation(t, 2)
 	f.start(0)()
 	for list, want := range map[string]bool{"a:1,b:1": true, "b:1,a:1": false, "a:1,b:1,c:1": false, "a:1": false} {
-		if err := bootstrap.CheckPeers(f.nodes["a"].place, strings.Split(list, ",")); (err == nil) != want {
+		if err := bootstrap.CheckMap(f.nodes["a"].place, bootstrap.Options{Peers: strings.Split(list, ",")}); (err == nil) != want {
 			t.Errorf("%s: got %v", list, err)
 		}
 	}

@@ -87,7 +87,7 @@ func (*NodeStatus) Class() Class { return ClassControl }
 
 // BootstrapRequest makes an empty node a member of a new cluster: Node in Map. It is sent twice. First each node stores
 // its place. When all have done so, it is sent again with Activate set, and the nodes take part. Both steps can be
-// repeated.
+// repeated. With Node zero, the node only says whether it would accept the map.
 type BootstrapRequest struct {
 	Node     katakv.NodeID
 	Map      []byte // an encoded placement.Map; shares memory with the frame
