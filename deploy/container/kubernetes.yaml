@@ -183,7 +183,6 @@ spec:
               memory: 1Gi
             requests:
               cpu: "1"
-              memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: auth, mountPath: /secrets/auth, readOnly: true }

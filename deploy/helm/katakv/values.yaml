@@ -33,7 +33,7 @@ zones:
 antiAffinity: required
 
 resources:
-  requests: { cpu: "1", memory: 1Gi }
+  requests: { cpu: "1" } # Kubernetes uses the memory limit as the request
   limits: { memory: 1Gi } # a node uses up to three quarters of the limit
 
 # Kubernetes does not allow changing these after the installation.

@@ -29,7 +29,9 @@
   {{- $_ := set $settings "initial-settings" (join "," $initial) -}}
 {{- end -}}
 {{- range $key, $value := .Values.nodeSettings -}}
-  {{- if or (hasKey $settings $key) (regexMatch "^(peers|join|zone|data|tls-.*|.*-listen)$" $key) -}}
+  {{- if eq $key "tls-auth-clients" -}}
+    {{- fail "nodeSettings.tls-auth-clients is not supported: the probes have no client certificates" -}}
+  {{- else if or (hasKey $settings $key) (regexMatch "^(peers|join|zone|data|tls-.*|.*-listen)$" $key) -}}
     {{- fail (printf "nodeSettings.%s is managed by the chart: see values.yaml" $key) -}}
   {{- end -}}
   {{- $_ := set $settings $key (include "katakv.text" $value) -}}

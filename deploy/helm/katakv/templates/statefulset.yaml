@@ -8,10 +8,7 @@
 {{- with .Values.archive.encryptionSecret }}
   {{- $_ := set $secrets "archive" . }}
 {{- end }}
-{{- $memory := toString ((.Values.resources).limits).memory }}
-{{- if and (regexMatch "^[0-9]+Mi?$" $memory) (lt (regexFind "[0-9]+" $memory | atoi) 512) }}
-  {{- fail "resources.limits.memory must be at least 512Mi" }}
-{{- end }}
+{{- include "katakv.checkSizes" . }}
 {{- if and (hasPrefix "/" .Values.archive.url) (not .Values.extraVolumeMounts) }}
   {{- fail "archive.url is a directory: mount a shared volume there with extraVolumes and extraVolumeMounts" }}
 {{- end }}
