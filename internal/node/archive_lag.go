@@ -67,7 +67,7 @@ func (l *archiveLag) gossip() (since uint64, problem string) {
 	case l == nil || !l.behind:
 		return 0, ""
 	case l.problem == "":
-		return uint64(l.complete.Unix()), "writes come faster than the store takes them, or it does not answer"
+		return uint64(l.complete.Unix()), "a shard is unavailable, or the store is too slow or does not answer"
 	}
 	return uint64(l.complete.Unix()), l.problem
 }

@@ -149,3 +149,20 @@ func TestTracker(t *testing.T) {
 		}
 	}
 }
+
+func TestTrackerDatesEachNode(t *testing.T) {
+	var tracker problems.Tracker
+	for minute, step := range []struct {
+		down []int
+		want time.Duration
+	}{{[]int{0}, 0}, {[]int{0, 1}, 0}, {[]int{1}, time.Minute}, {[]int{2}, 3 * time.Minute}} {
+		f := healthy(5, 5)
+		for _, i := range step.down {
+			f.Nodes[i].Unreachable = true
+		}
+		p := tracker.Observe(now.Add(time.Duration(minute)*time.Minute), problems.Find(f))[0]
+		if got := p.Since.Sub(now); got != step.want {
+			t.Errorf("%s since %v, want %v", p.Summary, got, step.want)
+		}
+	}
+}

@@ -3,6 +3,8 @@ package problems
 import (
 	"slices"
 	"time"
+
+	"github.com/katakv/katakv"
 )
 
 // warmUp is how long a node needs after its start to learn the state of the others. Problems that it finds within that
@@ -12,17 +14,30 @@ const warmUp = 3 * time.Second
 // Tracker remembers when problems were first observed. The zero value is ready to use.
 type Tracker struct {
 	started time.Time
-	first   map[Kind]time.Time
+	first   map[subject]time.Time
+}
+
+// subject is a kind of problem on one node, or on none in particular.
+type subject struct {
+	kind Kind
+	node katakv.NodeID
 }
 
 // Observe takes the current result of [Find], and returns it with all start times set. It omits conditions that are
 // still within their grace period.
 func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
 	t.started = earliest(t.started, now)
-	first, reported := make(map[Kind]time.Time, len(found)), make([]Problem, 0, len(found))
+	first, reported := make(map[subject]time.Time, len(found)), make([]Problem, 0, len(found))
 	for _, p := range found {
-		began := earliest(t.first[p.Kind], now)
-		first[p.Kind] = began
+		began, nodes := now, p.Nodes
+		if len(nodes) == 0 {
+			nodes = []katakv.NodeID{0}
+		}
+		for _, node := range nodes {
+			s := subject{p.Kind, node}
+			first[s] = earliest(t.first[s], now)
+			began = earliest(began, first[s])
+		}
 		if p.Since.IsZero() || p.Since.After(began) { // a lagging copy still advances
 			p.Since, p.OrEarlier = began.UTC().Truncate(time.Second), began.Sub(t.started) < warmUp
 		}
