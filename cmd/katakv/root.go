@@ -25,6 +25,7 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
   katakv put user:101 Alice
   katakv status
   katakv get user:101 --addr 127.0.0.1:7302    # through any client port of any node`,
+		Version:       versionString(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(*cobra.Command, []string) {
