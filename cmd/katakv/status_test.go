@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -71,5 +72,39 @@ func TestStatusWaitsForLeaders(t *testing.T) {
 	code := run(t.Context(), []string{"status", "--wait", "--addr", node.URL}, strings.NewReader(""), &stdout, &stderr)
 	if first, _, _ := strings.Cut(stdout.String(), "\n"); code != exitOK || !strings.HasSuffix(first, ": ready") || looks.Load() != 4 {
 		t.Errorf("got exit code %d after %d looks, %q, %q", code, looks.Load(), first, stderr.String())
+	}
+}
+
+// TestStatusWaitsForTheReplicasOfADeadNode declares n1 dead.
+func TestStatusWaitsForTheReplicasOfADeadNode(t *testing.T) {
+	for _, c := range []struct {
+		voters []katakv.NodeID
+		waits  bool
+	}{
+		{[]katakv.NodeID{1, 2, 3}, true},
+		{[]katakv.NodeID{1, 2, 3, 4}, true},
+		{[]katakv.NodeID{1, 2, 3, 4, 5}, false},
+		{[]katakv.NodeID{2, 3, 4}, false},
+		{[]katakv.NodeID{2}, false},
+	} {
+		view := adminapi.ClusterView{Nodes: []adminapi.NodeRow{{ID: 1, State: "dead"}}, Shards: make([]adminapi.ShardRow, 1)}
+		for _, id := range c.voters {
+			view.Shards[0].Replicas = append(view.Shards[0].Replicas, placement.Replica{Node: id})
+		}
+		if reason := awaitedNodes(&view); (reason != "") != c.waits {
+			t.Errorf("replicas on %v: got the reason %q", c.voters, reason)
+		}
+	}
+}
+
+func TestStatusSaysWhyItGaveUp(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"message":"not part of a cluster yet"}`, http.StatusServiceUnavailable)
+	}))
+	defer node.Close()
+	var out strings.Builder
+	run(t.Context(), []string{"status", "--wait", "--timeout", "5s", "--addr", node.URL}, strings.NewReader(""), &out, &out)
+	if !strings.Contains(out.String(), "not part of a cluster yet") {
+		t.Errorf("got %s", &out)
 	}
 }
