@@ -28,8 +28,9 @@ const mutantSuffix = ".mutant"
 //	what takes its place
 //	@@ end
 //
-// A line "@@ rare" after the first sentence keeps it out of samples: finding it takes more than two seconds of
-// processor time on average (katasim mutants --finds 3).
+// A line "@@ rare" after the first sentence keeps it out of samples: finding it takes more than ten seconds of
+// processor time on average (katasim mutants --finds 3). A line such as "@@ needs splits power" after that skips the
+// seeds whose plans lack one of these features or faults: see [needs].
 //
 // Mutants are never in the source tree: the Go command reads the changed files from another directory (build -overlay).
 // So the product contains no trace of them. If the code at a mutant's place changes, its text is no longer found, and
@@ -37,6 +38,7 @@ const mutantSuffix = ".mutant"
 type mutant struct {
 	name, about string
 	rare        bool
+	needs       needs
 	edits       []edit
 }
 
@@ -71,8 +73,9 @@ func readMutants(ctx context.Context) (root string, all []mutant, err error) {
 // parseMutant parses the file of a mutant.
 func parseMutant(name, text string) (mutant, error) {
 	about, rest, _ := strings.Cut(text, "\n@@ file ")
+	about, needed, _ := strings.Cut(about, "@@ needs ")
 	about, _, rare := strings.Cut(about, "@@ rare")
-	m := mutant{name: name, about: strings.Join(strings.Fields(about), " "), rare: rare}
+	m := mutant{name: name, about: strings.Join(strings.Fields(about), " "), rare: rare, needs: strings.Fields(needed)}
 	for rest != "" {
 		var e edit
 		var ok [3]bool
@@ -130,7 +133,7 @@ func (m *mutant) build(ctx context.Context, root, dir string) (string, error) {
 		return "", err
 	}
 	exe := filepath.Join(dir, m.name)
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", exe, "./cmd/katasim")
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", exe, "./cmd/katasim")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mutant %s does not build: %w\n%s", m.name, err, out)

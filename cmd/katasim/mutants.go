@@ -114,7 +114,9 @@ func (h *hunt) look(ctx context.Context, m mutant, root, dir string, stderr io.W
 		return f, err
 	}
 	defer os.Remove(exe)
-	s := search{planChanges: h.planChanges, from: h.from, seeds: math.MaxInt, workers: h.workers, exe: exe}
+	s := search{
+		planChanges: h.planChanges, from: h.from, seeds: math.MaxInt, needs: m.needs, workers: h.workers, exe: exe,
+	}
 	err = s.runAll(ctx, stderr, func(r *seedResult) bool {
 		f.seeds++
 		f.cpu += r.CPU

@@ -17,6 +17,7 @@ type search struct {
 	planChanges
 	from          uint64
 	seeds         int
+	needs         needs // other seeds are skipped
 	fresh         bool
 	duration      time.Duration
 	cpu           time.Duration // stop once the seeds have taken this much processor time; zero means no limit

@@ -48,7 +48,9 @@ func work(c *planChanges, stdout io.Writer) error {
 		if err != nil {
 			return err
 		}
+		stop := limitCPU(processorTime, quit)
 		r, err := runSeed(c, seed)
+		stop()
 		if err != nil {
 			return err
 		}
@@ -90,10 +92,6 @@ func processorTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// seedTimeout is how long a seed may take in real time before its process counts as hanging. It is a hundred times what
-// a seed takes on an idle machine.
-const seedTimeout = 3 * time.Minute
-
 // runAll gives the seeds to worker processes and passes their results to report, one at a time, until that returns
 // false. If a worker ends or hangs, its seed counts as failed, and another worker replaces it.
 func (s *search) runAll(ctx context.Context, stderr io.Writer, report func(*seedResult) bool) error {
@@ -106,7 +104,7 @@ func (s *search) runAll(ctx context.Context, stderr io.Writer, report func(*seed
 			return fmt.Errorf("find this program: %w", err)
 		}
 	}
-	q := &seedQueue{next: s.from, left: s.seeds}
+	q := &seedQueue{search: s, next: s.from, left: s.seeds}
 	records := make(chan *seedResult)
 	var group sync.WaitGroup
 	for range s.workers {
@@ -125,14 +123,17 @@ func (s *search) runAll(ctx context.Context, stderr io.Writer, report func(*seed
 			cancel()
 		}
 	}
-	return nil
+	return q.err
 }
 
-// seedQueue hands out seeds in order.
+// seedQueue hands out the seeds of a search in order.
 type seedQueue struct {
+	search *search
+
 	mu   sync.Mutex
 	next uint64
 	left int
+	err  error // why it has ended early
 }
 
 func (q *seedQueue) hasMore() bool {
@@ -146,6 +147,10 @@ func (q *seedQueue) take() (uint64, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.left == 0 {
+		return 0, false
+	}
+	if q.next, q.err = q.search.needs.nextSeed(&q.search.planChanges, q.next); q.err != nil {
+		q.left = 0
 		return 0, false
 	}
 	q.left--

@@ -62,7 +62,7 @@ func Create(ctx context.Context, ask Ask, options Options) (*Result, error) {
 type step int
 
 const (
-	stepCheck step = iota // nodes below feature level 11 refuse it
+	stepCheck step = iota // nodes of earlier releases refuse it
 	stepPrepare
 	stepActivate
 )

@@ -106,13 +106,16 @@ const nearlyFullShare = 0.15
 // idleShare is the share of plans whose shards are idle most of the time.
 const idleShare = 0.1
 
+// IdleThink is the think time of clients in those plans.
+const IdleThink = 8 * time.Second
+
 // makeIdle makes clients so slow that shards quiesce between two commands, while links and nodes fail. A quiesced shard
 // must still notice that.
 func (p *Plan) makeIdle(rng *rand.Rand) {
 	o, w := &p.Options, &p.Workload
 	o.Shards, o.RequestRetention = pick(rng, 4, 8, 16), 0
 	w.Clients, w.Readers, w.Pipeline, w.Levels, w.LargeBytes = 4, 0, 1, 0, 0
-	w.Think, w.Generation = 8*time.Second, RunTime
+	w.Think, w.Generation = IdleThink, RunTime
 	waking := []string{"flap", "cut-pair", "cut-one-way", "lag", "loss", "reset", "kill", "power", "terminate", "pause"}
 	p.Faults = drawFaults(rng, kindsNamed(waking), 1+rng.IntN(2), slowestFactor)
 	if o.Replicas >= 3 {

@@ -30,7 +30,8 @@ const (
 	// each time.
 	readTime = 30 * time.Second
 	// historyCheckTime bounds the search of the linearizability checker, in real time. A timeout counts as a failure.
-	historyCheckTime = time.Minute
+	// It allows for a process that gets a few percent of a core.
+	historyCheckTime = 10 * time.Minute
 )
 
 // Result is the result of a run.

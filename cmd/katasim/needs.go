@@ -1,0 +1,46 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv/internal/testbed/sim"
+)
+
+// needs names what a plan must contain to reach a mutant's code: kinds of fault, and keys of planFeatures.
+type needs []string
+
+// planFeatures tells for each name whether a plan has the feature.
+var planFeatures = map[string]func(*sim.Plan) bool{
+	"contention":  func(p *sim.Plan) bool { return p.Workload.Contended },
+	"cuts":        func(p *sim.Plan) bool { return p.Options.Cuts },
+	"history":     func(p *sim.Plan) bool { return p.Options.History },
+	"idle-shards": func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
+	"late-maps":   func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },
+	"moves":       func(p *sim.Plan) bool { return p.Moves.Every > 0 },
+	"read-levels": func(p *sim.Plan) bool { return p.Workload.Levels > 0 },
+	"splits":      func(p *sim.Plan) bool { return p.Moves.Splits > 0 },
+	"standby":     func(p *sim.Plan) bool { return p.Options.Standby },
+}
+
+func (n needs) metBy(p *sim.Plan) bool {
+	return !slices.ContainsFunc(n, func(name string) bool {
+		if has := planFeatures[name]; has != nil {
+			return !has(p)
+		}
+		return !slices.ContainsFunc(p.Faults, func(f sim.Fault) bool { return f.Name == name })
+	})
+}
+
+// maxSkippedSeeds ends the search for a plan that cannot exist. The rarest fault is in about one plan of fifty.
+const maxSkippedSeeds = 100_000
+
+// nextSeed returns the first seed, starting at from, whose plan meets the needs.
+func (n needs) nextSeed(c *planChanges, from uint64) (uint64, error) {
+	for skipped := range uint64(maxSkippedSeeds) {
+		if p, err := c.plan(from + skipped); err != nil || n.metBy(&p) {
+			return from + skipped, err
+		}
+	}
+	return 0, fmt.Errorf("none of %d plans contains all of %v", maxSkippedSeeds, n)
+}
