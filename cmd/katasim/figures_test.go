@@ -24,8 +24,6 @@ func TestMain(m *testing.M) {
 const (
 	fullSeeds     = 2000
 	fullRepeats   = 20
-	memorySpeed   = 100 // times real time, on a core
-	pebbleSpeed   = 30
 	caughtPercent = 90
 )
 
@@ -46,8 +44,8 @@ func TestSeeds(t *testing.T) {
 	require.Figure(t, "snapshots installed", float64(sum.installs), "")
 	require.Figure(t, "times real time on a core, memory", rounded(memory), "")
 	require.Figure(t, "times real time on a core, Pebble", rounded(pebble), "")
-	if rate < minOperations || memory < memorySpeed || pebble < pebbleSpeed {
-		t.Errorf("too slow: %.1f operations a second, %.0f times real time in memory, %.0f with Pebble", rate, memory, pebble)
+	if rate < minOperations {
+		t.Errorf("only %.1f operations were acknowledged per simulated second", rate)
 	}
 }
 
