@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -26,6 +27,7 @@ var stateFaults = []faultKind{{damagedState, 5 * time.Second, func(s *strike) { 
 // damagedRecord is a record that was changed, with its key and values as they are in the engine.
 type damagedRecord struct {
 	shard               katakv.ShardID
+	slot                katakv.Slot
 	key, sound, damaged []byte
 }
 
@@ -67,7 +69,7 @@ func (n *Node) flipRecord(shard katakv.ShardID, key []byte) {
 	if !n.up || !slices.ContainsFunc(n.core.Status(), ofShard) {
 		return
 	}
-	d := damagedRecord{shard: shard}
+	d := damagedRecord{shard: shard, slot: slot.Of(key)}
 	c.fail(n.disk.engine.Scan(engine.Span{Start: []byte{'k'}, End: []byte{'l'}}, func(at, value []byte) bool {
 		if bytes.HasSuffix(at, key) {
 			d.key, d.sound, d.damaged = slices.Clone(at), slices.Clone(value), slices.Clone(value)
@@ -85,9 +87,20 @@ func (n *Node) flipRecord(shard katakv.ShardID, key []byte) {
 	c.damagedRecords = append(c.damagedRecords, d)
 }
 
-// isDamaged reports whether a replica of the shard has been damaged.
+// isDamaged reports whether a replica of the shard has been damaged, or has inherited a damaged record in a split.
 func (c *Cluster) isDamaged(shard katakv.ShardID) bool {
-	return slices.ContainsFunc(c.damagedRecords, func(d damagedRecord) bool { return d.shard == shard })
+	return slices.ContainsFunc(c.damagedRecords, func(d damagedRecord) bool { return d.hasBeenIn(shard, c.newest()) })
+}
+
+// hasBeenIn reports whether the shard has held the record since it was damaged.
+func (d *damagedRecord) hasBeenIn(shard katakv.ShardID, m *placement.Map) bool {
+	holds := func(s placement.Shard) bool { return s.Slots != nil && s.Slots.Contains(d.slot) }
+	for id := m.Shards[slices.IndexFunc(m.Shards, holds)].ID; id > d.shard; id = m.Shard(id).Parent {
+		if id == shard {
+			return true
+		}
+	}
+	return shard == d.shard
 }
 
 // soundReader returns damaged records as they were before. So the checkers ignore planted differences, and find all
