@@ -33,6 +33,8 @@ type Cluster struct {
 	// splitsEnded keeps controllers from splitting shards.
 	splitsEnded bool
 
+	// longestTransfer is the longest time that the chunks of one snapshot have needed.
+	longestTransfer time.Duration
 	// damagedRecords are the records that faults have changed on one node. damagePending are the shards of which a
 	// record is about to be changed.
 	damagedRecords []damagedRecord

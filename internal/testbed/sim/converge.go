@@ -104,11 +104,20 @@ func (c *Cluster) probe(rng *rand.Rand, s *placement.Shard, accepted func()) {
 	try()
 }
 
+// transfersToConverge is how many snapshots a replica can need in sequence: the one in transit when clients stop, a
+// current one, and that again if leadership moves meanwhile.
+const transfersToConverge = 3
+
+// convergeLimit adds the time for these transfers to convergeTime. With tiny chunks, each can take several seconds.
+func (c *Cluster) convergeLimit() time.Duration {
+	return convergeTime + transfersToConverge*c.longestTransfer
+}
+
 // AwaitConvergence simulates until all reachable replicas of each shard have applied the same index, and then compares
 // their contents. No client may write meanwhile.
 func (c *Cluster) AwaitConvergence(l *check.Liveness) error {
 	l.Quiet(c.queue.now)
-	err := c.RunUntil(convergeTime+probeInterval, func() bool {
+	err := c.RunUntil(c.convergeLimit()+probeInterval, func() bool {
 		together := c.converged()
 		for i := range c.nodes[0].savedMap.Shards {
 			if id := c.nodes[0].savedMap.Shards[i].ID; together {

@@ -150,7 +150,7 @@ func (r *run) execute() error {
 // checkLiveness checks that the cluster recovers once the faults have ended: every shard accepts writes, and the
 // replicas of all nodes that are not cut off become equal.
 func (r *run) checkLiveness() error {
-	l := check.NewLiveness(acceptTime, convergeTime)
+	l := check.NewLiveness(acceptTime, r.convergeLimit())
 	if err := r.AwaitWrites(l); err != nil {
 		return err
 	}

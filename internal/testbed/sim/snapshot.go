@@ -40,7 +40,9 @@ func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	}
 	n.cluster.logf("%v sends a snapshot of %v at %d to %v",
 		n.id, s.Shard, s.Message.GetSnapshot().GetMetadata().GetIndex(), s.To)
-	n.after(time.Duration(chunks)*chunkInterval+snapshotPatience, kindStream, func() { n.snapshotEnds(stream, false) })
+	transfer := time.Duration(chunks) * chunkInterval
+	n.cluster.longestTransfer = max(n.cluster.longestTransfer, transfer)
+	n.after(transfer+snapshotPatience, kindStream, func() { n.snapshotEnds(stream, false) })
 }
 
 // sendChunks schedules all chunks and returns their number.
