@@ -16,11 +16,20 @@ func (c *Cluster) movesTime() time.Duration {
 	return membersTime + time.Duration(3*turns)*c.opts.MapDelay
 }
 
+// membersInterval is the simulated time between two checks by AwaitMembers. Each scans the state of every node: after
+// every event, that can take minutes of CPU time with Pebble.
+const membersInterval = 100 * time.Millisecond
+
 // AwaitMembers simulates until every reachable node has exactly the replicas that the map assigns to it, and no data of
 // other shards. If leaders changed until the time limit, it starts again once.
 func (c *Cluster) AwaitMembers(patience time.Duration) error {
 	var mismatch error
+	var nextCheck time.Duration
 	settled := func() bool {
+		if c.Now() < nextCheck {
+			return false
+		}
+		nextCheck = c.Now() + membersInterval
 		mismatch = c.memberMismatch()
 		return mismatch == nil
 	}
