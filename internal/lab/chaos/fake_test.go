@@ -24,6 +24,7 @@ type fake struct {
 		writes int
 		conns  int
 		sick   sickness
+		twice  bool              // the next INCR or APPEND takes effect twice
 		old    map[string]string // what was there when it fell ill
 		oldAt  int               // and after how many writes
 		once   map[string][]byte // answers by request id
@@ -127,13 +128,15 @@ func (f *fake) execute(w *resp.Writer, c *fakeConn, text []string) {
 			case losesWrites:
 				data = maps.Clone(data)
 			case writesTwice:
-				if text[0] == "INCR" || text[0] == "APPEND" {
-					execute(resp.NewWriter(nil, 2), data, text)
-				}
+				f.mu.twice = true
 			case deaf:
 				w.Error("ERR something broke inside")
 				return
 			}
+		}
+		if f.mu.twice && (text[0] == "INCR" || text[0] == "APPEND") {
+			f.mu.twice = false
+			execute(resp.NewWriter(nil, 2), data, text)
 		}
 		c.last = fakeServed{index: f.mu.writes, level: "strong"}
 	}

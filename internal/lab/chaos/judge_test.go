@@ -2,14 +2,23 @@ package chaos
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
+)
+
+// The workload runs for these numbers of operations before and after the store becomes faulty. A single fault may leave
+// no trace, so the second phase is long enough for more than twenty.
+const (
+	soundOperations = 1000
+	sickOperations  = 6000
 )
 
 // TestJudgeSees lets the clients of a scenario work on a store that goes wrong in the middle: what they saw must be
@@ -37,7 +46,7 @@ func TestJudgeSees(t *testing.T) {
 			f := startFake(t)
 			violations, checked := workOn(t, f, test.sick)
 			found := strings.Join(violations, "\n")
-			if checked < 300 || (test.want == "") != (found == "") || !strings.Contains(found, test.want) {
+			if checked < sickOperations || (test.want == "") != (found == "") || !strings.Contains(found, test.want) {
 				t.Errorf("%d operations checked, and the violations are %q, want %q", checked, shorten(found), test.want)
 			}
 		})
@@ -52,9 +61,10 @@ func workOn(t *testing.T, f *fake, s sickness) (violations []string, checked int
 		addresses: []placement.Addresses{f.addresses()}, shards: fourShards(), clients: 24, rate: 4000, seed: 5, tally: tally,
 	})
 	w.start()
-	w.wait(500 * time.Millisecond)
+	defer w.halt()
+	awaitOperations(t, tally, soundOperations)
 	f.fallIll(s)
-	w.wait(1200 * time.Millisecond)
+	awaitOperations(t, tally, sickOperations)
 	w.halt()
 	seen, addr := w.observations(), f.addresses().Plain
 	read := func(through func(context.Context, string, []string, int) (check.History, error), keys []string) check.History {
@@ -70,6 +80,18 @@ func workOn(t *testing.T, f *fake, s sickness) (violations []string, checked int
 	r := &Result{}
 	checkObservations(r, seen, tally)
 	return tally.violations(), r.Checked
+}
+
+// awaitOperations waits until the clients have completed count more operations.
+func awaitOperations(t *testing.T, tally *tally, count int) {
+	t.Helper()
+	goal := tally.outcome(katakv.OutcomeApplied) + count
+	require.Eventually(t, 2*time.Minute, func() error {
+		if done := tally.outcome(katakv.OutcomeApplied); done < goal {
+			return fmt.Errorf("%d of %d operations have completed", done, goal)
+		}
+		return nil
+	})
 }
 
 func fourShards() []shardSlots {
