@@ -105,18 +105,37 @@ func (p *planner) place() [][]int {
 // shards would move every time, and the others would stay together on the first few nodes: if one of these died, the
 // few others would have to take over all its work.
 func (p *planner) placeGroup(g *group) [][]int {
+	order := rand.New(rand.NewPCG(uint64(p.m.NextNode), 0)).Perm(len(g.shards))
+	var before [][]int
+	for _, i := range order {
+		before = append(before, p.positions(p.m.nodesAfterMove(&g.shards[i])))
+	}
+	limits := p.heldByFull(before)
+	after, limited := p.solve(g, before, limits)
+	// A full node that has to give up replicas is below its limit, and may have been given others in their place.
+	for limited && deductNewReplicas(limits, before, after) {
+		var stricter [][]int
+		if stricter, limited = p.solve(g, before, limits); limited {
+			after = stricter
+		}
+	}
+	members := make([][]int, len(after))
+	for at, nodes := range after {
+		members[order[at]] = nodes
+	}
+	return members
+}
+
+// solve returns the nodes that each shard of before should be on. limits has the most replicas for each full node.
+// lowered reports whether they applied, which needs room on the other nodes.
+func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][]int, lowered bool) {
 	shards := len(g.shards)
 	s := newSharing(p.nodes, shards, g.replicas)
-	f := flow{want: g.replicas, zone: s.zone, zoneCap: s.zoneCap, full: make([]bool, len(p.nodes))}
-	order := rand.New(rand.NewPCG(uint64(p.m.NextNode), 0)).Perm(shards)
-	for _, i := range order {
-		f.before = append(f.before, p.positions(p.m.nodesAfterMove(&g.shards[i])))
-	}
-	held := p.heldByFull(f.before)
-	for at := range held {
+	f := flow{want: g.replicas, before: before, zone: s.zone, zoneCap: s.zoneCap, full: make([]bool, len(p.nodes))}
+	for at := range limits {
 		f.full[at] = true
 	}
-	lowered := s.lower(held, shards*g.replicas)
+	lowered = s.lower(limits, shards*g.replicas)
 	f.share = s.divide(shards * g.replicas)
 	for at := range f.share { // then full nodes may have less, which the others take
 		switch {
@@ -126,11 +145,20 @@ func (p *planner) placeGroup(g *group) [][]int {
 			f.share[at].most = min(f.share[at].most+1, shards)
 		}
 	}
-	members := make([][]int, shards)
-	for at, nodes := range f.solve() {
-		members[order[at]] = nodes
+	return f.solve(), lowered
+}
+
+// deductNewReplicas lowers each limit by the replicas that are new to its node, and reports whether there are any.
+func deductNewReplicas(limits map[int]int, before, after [][]int) (found bool) {
+	for shard, nodes := range after {
+		for _, at := range nodes {
+			if limits[at] > 0 && !slices.Contains(before[shard], at) {
+				limits[at]--
+				found = true
+			}
+		}
 	}
-	return members
+	return found
 }
 
 // heldByFull returns how many replicas each node in full has, by position. before has the nodes of each shard.

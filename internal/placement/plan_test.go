@@ -118,8 +118,9 @@ func TestPlanMovesAsLittleAsPossible(t *testing.T) {
 
 // A node whose disk is nearly full gets no replicas while the others can take them. All plans come to an end.
 func TestPlanSparesFullDisks(t *testing.T) {
+	const losesReplicas = 2839638164376 // a full node must give up replicas, and must not get others in their place
 	spared := 0
-	for _, seed := range require.Seeds(t, 600) {
+	for _, seed := range append(require.Seeds(t, 600), losesReplicas) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		m := drawMap(t, rng, 9, 12)
 		var full []katakv.NodeID
