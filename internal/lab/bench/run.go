@@ -105,6 +105,9 @@ func Run(ctx context.Context, config Config) (*Result, error) {
 		measured = config.Duration
 	}
 	result := newResult(tallies, measured)
+	if r.schedule != nil && !r.end.IsZero() {
+		result.Unsent += r.schedule.untaken(r.begin, r.end)
+	}
 	return result, result.addUsage(before, after, metered)
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -257,24 +258,47 @@ func TestExchange(t *testing.T) {
 	}
 }
 
-// TestRate asks for operations at a rate that the servers can, and then cannot, keep up with.
+// TestRate schedules 200 operations in virtual time. Each is reported as completed, failed or unsent, except those that
+// the three connections have in flight at the end.
 func TestRate(t *testing.T) {
-	c := startCluster(t, katakv.SlotCount)
-	config := config(c)
-	config.Operations, config.Duration, config.Rate, config.Pipeline = 0, 500*time.Millisecond, 400, 1
-	result := run(t, config)
-	if n := result.Operations + result.Unsent; n < 180 || n > 202 {
-		t.Errorf("400 a second for half a second: got %d, and %d not sent", result.Operations, result.Unsent)
+	const scheduled, connections = 200, 3
+	for _, test := range []struct {
+		name              string
+		latency           time.Duration
+		err               error
+		completed, failed int64
+	}{
+		{name: "fast server", latency: time.Millisecond, completed: scheduled},
+		{name: "slow server", latency: 60 * time.Millisecond, completed: 8 * connections},
+		{name: "slow errors", latency: 60 * time.Millisecond, err: errors.New("refused"), failed: 8 * connections},
+		{name: "hangs until after the end", latency: time.Second},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				result := run(t, bench.Config{
+					Addrs: []string{"nowhere"}, Connections: connections, Pipeline: 1, Keys: 500, ValueBytes: 16,
+					Duration: 500 * time.Millisecond, Rate: 2 * scheduled,
+					Exchange: func(context.Context, int, []bench.Operation) error {
+						time.Sleep(test.latency)
+						return test.err
+					},
+				})
+				completed, failed := result.Operations, result.Errors["EXCHANGE"]
+				if completed != test.completed || failed != test.failed {
+					t.Errorf("%d completed and %d failed, want %d and %d", completed, failed, test.completed, test.failed)
+				}
+				if missing := scheduled - completed - failed - result.Unsent; missing < 0 || missing > connections {
+					t.Errorf("%d unsent, which leaves %d operations unreported", result.Unsent, missing)
+				}
+			})
+		})
 	}
-	c.refuse = func(command string) string {
-		if command != "SET" {
-			return ""
-		}
-		time.Sleep(20 * time.Millisecond)
-		return "TRYAGAIN later"
-	}
-	result = run(t, config)
-	if refused := result.Errors["TRYAGAIN"]; refused == 0 || refused > 50 || result.Unsent < 100 || refused+result.Unsent > 202 {
-		t.Errorf("a slow server: %d refused, %d not sent", refused, result.Unsent)
+}
+
+func TestRateOverRESP(t *testing.T) {
+	config := config(startCluster(t, katakv.SlotCount))
+	config.Operations, config.Rate, config.Pipeline = 100, 400, 1
+	if result := run(t, config); result.Operations != 100 || len(result.Errors) > 0 {
+		t.Errorf("got %+v", result)
 	}
 }

@@ -24,11 +24,20 @@ type schedule struct {
 func (s *schedule) take(now time.Time, n int) (due time.Time, left int64) {
 	for {
 		next := s.next.Load()
-		first := max(next, int64((now.Sub(s.start)-maxConnectionWait).Seconds()*s.rate))
+		first := max(next, s.dueBefore(now.Add(-maxConnectionWait)))
 		if s.next.CompareAndSwap(next, first+int64(n)) {
 			return s.start.Add(time.Duration(float64(first+int64(n)-1) / s.rate * float64(time.Second))), first - next
 		}
 	}
+}
+
+// dueBefore returns the number of operations that are due before a time.
+func (s *schedule) dueBefore(at time.Time) int64 { return int64(at.Sub(s.start).Seconds() * s.rate) }
+
+// untaken returns how many operations between two times no worker has taken or dropped, as when a server hangs until
+// the end of the run.
+func (s *schedule) untaken(begin, end time.Time) int64 {
+	return max(0, s.dueBefore(end)-max(s.next.Load(), s.dueBefore(begin)))
 }
 
 // awaitDue waits until a round is due; false ends the worker. Without a schedule a round is due at once.
