@@ -2,10 +2,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,27 +40,29 @@ func TestNodesThatStoodStillIgnoreClientsThatHaveGone(t *testing.T) {
 	harness.WantGet(t, stopped.Plain, "visits", "")
 }
 
-// standStill pauses a node and returns once every thread of it has stopped: until then one of them may still answer.
+// standStill pauses a node. It skips the test on systems where the node may still answer afterwards.
 func standStill(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	require.Linux(t, "/proc")
 	if err := n.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, func() error {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.PID()))
-		if err != nil || len(threads) == 0 {
-			return fmt.Errorf("%d threads, %w", len(threads), err)
+}
+
+func TestPausedNodeDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1}).Nodes[0]
+	for round := range 200 {
+		conn := harness.Dial(t, n.Plain)
+		harness.Do(t, conn, "PING")
+		standStill(t, n)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
+		if value, err := conn.Do(ctx, "PING"); err == nil {
+			t.Errorf("round %d: got %v from a paused node", round, value)
 		}
-		for _, thread := range threads {
-			stat, err := os.ReadFile(thread)
-			if err != nil {
-				return err
-			}
-			if !strings.Contains(string(stat), ") T ") {
-				return fmt.Errorf("a thread runs: %s", stat)
-			}
+		cancel()
+		if err := n.Resume(); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	})
+	}
 }

@@ -248,12 +248,6 @@ func (n *Node) beginEnd(signal syscall.Signal) (*process, error) {
 	return p, nil
 }
 
-// Pause suspends the process, like a debugger or an overloaded machine.
-func (n *Node) Pause() error { return n.signal(syscall.SIGSTOP) }
-
-// Resume continues a paused process.
-func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
-
 func (n *Node) signal(signal syscall.Signal) error {
 	p := n.lastProcess()
 	if p == nil {
