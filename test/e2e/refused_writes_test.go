@@ -142,8 +142,12 @@ func TestRefusedWritesAsInRedis(t *testing.T) {
 		const ballast = 20 // keys, of which each shard gets some
 		for _, database := range []int{2, 1, 0} {
 			both("SELECT", database)
+			valueBytes := 64 << 10 // just over the limit, because SWAPDB copies all of it
+			if database == 0 {
+				valueBytes = 200 << 10 // each shard must exceed its share
+			}
 			for i := range ballast {
-				harness.Do(t, ours, "SET", fmt.Sprint("ballast", i), strings.Repeat("v", 200<<10))
+				harness.Do(t, ours, "SET", fmt.Sprint("ballast", i), strings.Repeat("v", valueBytes))
 			}
 			harness.Do(t, ours, "CONFIG", "SET", "maxmemory", "1mb")
 			harness.Eventually(t, func() error {

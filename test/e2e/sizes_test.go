@@ -15,7 +15,8 @@ func TestLongPipelines(t *testing.T) {
 	t.Parallel()
 	commands := harness.Sized(40_000, 200_000)
 	c := harness.Start(t, localcluster.Options{Shards: 4})
-	conn := harness.Dial(t, c.Nodes[0].Plain)
+	// The timeout covers a whole Flush, which returns only when the server has executed most of the pipeline.
+	conn := harness.DialWith(t, c.Nodes[0].Plain, client.Options{Timeout: harness.Patience})
 	key := func(i int) string { return fmt.Sprint("{pipeline}", i) }
 	value := func(i int) string { return fmt.Sprint(strings.Repeat("v", 500), i) }
 	pipeline := func(name string, command func(i int) []any, right func(i int, reply client.Value) bool) {

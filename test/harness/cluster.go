@@ -25,9 +25,13 @@ func CheckAlive(t *testing.T, c *localcluster.Cluster) {
 		if !n.Running() {
 			t.Fatalf("node %d has died: %s", n.ID, n.LogTail())
 		}
-		conn := Dial(t, n.Plain)
-		Do(t, conn, "SET", "alive", n.ID)
-		if got := Do(t, conn, "GET", "alive").Text(); got != strconv.Itoa(n.ID) {
+		// Each node has its own key, because a write that timed out may take effect later.
+		conn, key := Dial(t, n.Plain), fmt.Sprint("{alive}", n.ID)
+		Eventually(t, func() error {
+			_, err := conn.Do(t.Context(), "SET", key, n.ID)
+			return err
+		})
+		if got := Do(t, conn, "GET", key).Text(); got != strconv.Itoa(n.ID) {
 			t.Errorf("GET at node %d: got %q, want %d", n.ID, got, n.ID)
 		}
 	}
