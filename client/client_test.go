@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 func TestWritesAreSentAgainUnderTheirID(t *testing.T) {
@@ -94,6 +95,7 @@ func TestOutcomes(t *testing.T) {
 
 // What a shard itself answers to a command is the answer to all attempts: none of them took effect.
 func TestAnswersOfAShardEndDoubt(t *testing.T) {
+	require.Integration(t)
 	startCluster()
 	node, err := client.Dial(t.Context(), real.Nodes[0].Plain, client.Options{Timeout: patience})
 	if err != nil {

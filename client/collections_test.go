@@ -21,6 +21,7 @@ import (
 
 func openReal(t *testing.T) *client.Client {
 	t.Helper()
+	require.Integration(t)
 	startCluster()
 	c, err := client.Open(t.Context(), client.Config{Addresses: addresses})
 	if err != nil {
@@ -240,6 +241,7 @@ func TestCollectionsInBatches(t *testing.T) {
 
 // TestWaitForElements has callers wait at as many connections as there may be, while others go on.
 func TestWaitForElements(t *testing.T) {
+	require.Integration(t)
 	startCluster()
 	config := client.Config{Addresses: addresses, MaxConns: 3, CallTimeout: client.MaxCallTimeout}
 	c, err := client.Open(t.Context(), config)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // fakeServer accepts one connection and hands it to serve.
@@ -331,6 +332,7 @@ func TestDialFails(t *testing.T) {
 
 // Who asks another port of a node is told which one it is, and which one to ask.
 func TestWrongPorts(t *testing.T) {
+	require.Integration(t)
 	startCluster()
 	node := real.Nodes[0]
 	for _, tt := range []struct {

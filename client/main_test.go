@@ -3,8 +3,10 @@ package client_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -28,6 +30,14 @@ var real struct {
 }
 
 func TestMain(m *testing.M) {
+	if !require.IntegrationEnabled() {
+		// Every example needs the cluster, and an example cannot skip itself.
+		skip := flag.Lookup("test.skip").Value
+		if err := skip.Set(strings.TrimSuffix("^Example|"+skip.String(), "|")); err != nil {
+			panic(err)
+		}
+		os.Exit(m.Run())
+	}
 	code := require.Main(m, func(path string) { executable = path })
 	if real.Cluster != nil {
 		real.Stop()

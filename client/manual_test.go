@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // TestProgramOfTheManual runs the program that docs/go-client.md shows.
 func TestProgramOfTheManual(t *testing.T) {
+	require.Integration(t)
 	startCluster()
 	page, err := os.ReadFile("../docs/go-client.md")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // crowd is how many callers wait while a node is held up.
@@ -137,6 +138,7 @@ func TestSharedConnectionEnds(t *testing.T) {
 
 // TestManyCallers has many goroutines write and read values of all sizes at a time.
 func TestManyCallers(t *testing.T) {
+	require.Integration(t)
 	startCluster()
 	c, err := client.Open(t.Context(), client.Config{Addresses: addresses})
 	if err != nil {

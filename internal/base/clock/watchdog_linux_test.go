@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 func TestWatchdogKillsAStoppedProcess(t *testing.T) {
+	require.Integration(t)
 	if os.Getenv("WATCHDOG_CHILD") != "" {
 		w, err := clock.NewWatchdog()
 		if err != nil {

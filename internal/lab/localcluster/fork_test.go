@@ -8,12 +8,14 @@ import (
 
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/freeport"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // whileProcessesStart repeats an action while another goroutine starts processes. Each of them shares this process's
 // descriptors for a moment.
 func whileProcessesStart(t *testing.T, action func() error) {
 	t.Helper()
+	require.Integration(t)
 	ctx, done := context.WithCancel(t.Context())
 	result := make(chan error, 1)
 	go func() {

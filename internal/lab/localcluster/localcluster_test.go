@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -91,6 +92,7 @@ func TestOneClusterADirectory(t *testing.T) {
 
 // TestStartTellsWhyANodeEnded starts a program that ends at once: the error holds what it said.
 func TestStartTellsWhyANodeEnded(t *testing.T) {
+	require.Integration(t)
 	dir := t.TempDir()
 	script := filepath.Join(dir, "katakv")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho no such disk >&2\nexit 3\n"), 0o700); err != nil {
@@ -114,6 +116,7 @@ func TestStartTellsWhyANodeEnded(t *testing.T) {
 
 // TestPlacesOfTheirOwn gives nodes a host, a data directory and a wrapped command.
 func TestPlacesOfTheirOwn(t *testing.T) {
+	require.Integration(t)
 	dir := t.TempDir()
 	script := filepath.Join(dir, "katakv")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho \"$WRAPPED $*\" >&2\nexit 3\n"), 0o700); err != nil {

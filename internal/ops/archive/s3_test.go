@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
 )
@@ -200,6 +201,7 @@ func TestDeleteOfMissingObject(t *testing.T) {
 }
 
 func TestCredentialProcess(t *testing.T) {
+	require.Integration(t)
 	dir := t.TempDir()
 	const prints = `echo "{\"Version\": 1, \"AccessKeyId\": \"${1:-me}\", \"SecretAccessKey\": \"secret\"}"`
 	for name, script := range map[string]string{
