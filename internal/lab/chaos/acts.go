@@ -47,6 +47,7 @@ func (st *environment) start(n *localcluster.Node) error {
 	if n.Running() || st.lost(n.ID) {
 		return nil
 	}
+	st.awaitJudged(n)
 	var dark bool
 	st.change(n.ID, func(c *condition) { dark = c.noPower })
 	if dark {
@@ -57,7 +58,7 @@ func (st *environment) start(n *localcluster.Node) error {
 	var end func()
 	st.change(n.ID, func(c *condition) {
 		end = c.endFault
-		*c = condition{}
+		*c = condition{judged: c.judged}
 	})
 	if end != nil {
 		end()
@@ -91,7 +92,7 @@ func (st *environment) cutPower(n *localcluster.Node) error {
 
 // pause suspends a node until resume is called.
 func (st *environment) pause(n *localcluster.Node) (resume func() error, err error) {
-	if err := unlessEnded(n, n.Pause()); err != nil {
+	if err := unlessEnded(n, n.BeginPause()); err != nil {
 		return nil, err
 	}
 	end := st.faults.begin(FaultPause, n.ID, "node %d", n.ID)

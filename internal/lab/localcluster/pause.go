@@ -4,26 +4,43 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"os"
 	"syscall"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/system"
 )
 
 // maxPauseWait limits the wait for a pause to take effect, because the thread that receives the signal may be blocked
 // on a stalled disk.
-const maxPauseWait = 5 * time.Second
+const maxPauseWait = time.Minute
 
-// Pause suspends the process, like a debugger or an overloaded machine. The process answers requests until the thread
-// that receives the signal is scheduled, so Pause waits for that on systems with /proc.
+// Pause suspends the node's process, and waits as [PauseProcess] does.
 func (n *Node) Pause() error {
-	if err := n.signal(syscall.SIGSTOP); err != nil {
+	if err := n.BeginPause(); err != nil {
 		return err
 	}
-	proc, deadline := system.Proc(), clock.Monotonic()+maxPauseWait
-	for proc != nil && executes(proc, n.PID()) && clock.Monotonic() < deadline {
-		<-clock.After(time.Millisecond)
+	return awaitStop(system.Proc(), n.PID())
+}
+
+// BeginPause sends SIGSTOP without waiting for the process to stop.
+func (n *Node) BeginPause() error { return n.signal(syscall.SIGSTOP) }
+
+// PauseProcess suspends a process, like a debugger or an overloaded machine. The process answers requests until the
+// thread that receives the signal is scheduled. On systems with /proc, PauseProcess waits for that, and returns an
+// error if the process does not stop.
+func PauseProcess(p *os.Process) error {
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return fmt.Errorf("pause process %d: %w", p.Pid, err)
+	}
+	return awaitStop(system.Proc(), p.Pid)
+}
+
+func awaitStop(proc fs.FS, pid int) error {
+	for deadline := time.Now().Add(maxPauseWait); proc != nil && executes(proc, pid); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("process %d is still running %v after SIGSTOP", pid, maxPauseWait)
+		}
 	}
 	return nil
 }
