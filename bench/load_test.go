@@ -10,6 +10,7 @@ import (
 
 // TestChildProcessIsNoRest: a Redis that rewrites its file takes no processor time itself.
 func TestChildProcessIsNoRest(t *testing.T) {
+	require.Integration(t)
 	require.Linux(t, "/proc")
 	cmd := exec.Command("sh", "-c", "sh -c 'echo begun; read line'; echo ended; read line")
 	in, _ := cmd.StdinPipe()

@@ -2,8 +2,6 @@ package bench
 
 import (
 	"errors"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,11 +14,7 @@ func builtKataKV(t *testing.T) string {
 	t.Helper()
 	require.Tool(t, "redis-server")
 	require.Tool(t, "redis-cli")
-	binary := filepath.Join(t.TempDir(), "katakv")
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", binary, "../cmd/katakv").CombinedOutput(); err != nil {
-		t.Fatalf("build katakv: %v\n%s", err, out)
-	}
-	return binary
+	return require.Binary(t)
 }
 
 // TestMeasurePeers lets all systems have all loads for a moment.

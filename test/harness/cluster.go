@@ -27,10 +27,7 @@ func CheckAlive(t *testing.T, c *localcluster.Cluster) {
 		}
 		// Each node has its own key, because a write that timed out may take effect later.
 		conn, key := Dial(t, n.Plain), fmt.Sprint("{alive}", n.ID)
-		Eventually(t, func() error {
-			_, err := conn.Do(t.Context(), "SET", key, n.ID)
-			return err
-		})
+		DoIdempotent(t, conn, "SET", key, n.ID)
 		if got := Do(t, conn, "GET", key).Text(); got != strconv.Itoa(n.ID) {
 			t.Errorf("GET at node %d: got %q, want %d", n.ID, got, n.ID)
 		}

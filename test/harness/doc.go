@@ -1,7 +1,7 @@
 // Package harness starts clusters of the real binary for the tests of the packages beside it, writes to them while they are
 // hurt, and judges what they answer afterwards.
 //
-// The binary is built once for each package; the environment variable KATAKV_BIN names one that is there already.
+// `make integration` builds the binary once and names it in KATAKV_BIN. Without that variable, each package builds its own.
 // Clusters have directories of their own, so that tests may run side by side, within a package and in several.
 //
 // # Concurrency

@@ -3,7 +3,6 @@ package harness
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -22,22 +21,17 @@ const Patience = time.Minute
 // Executable is the path of the katakv binary under test.
 var Executable string
 
-// clustersAtOnce is how many tests with t.Parallel run at a time: most of the time they wait for timers and disks, not for a processor.
-const clustersAtOnce = "4"
-
 // memoryVariable sets the memory of all nodes, so that figures do not depend on the machine's.
 const memoryVariable = "KATAKV_MEMORY"
 
 // Main runs the tests of a package, and returns the exit code. The package's TestMain calls it.
 func Main(m *testing.M) int {
-	if err := flag.Set("test.parallel", clustersAtOnce); err != nil { // -parallel comes later, and wins
-		panic(err)
-	}
 	if os.Getenv(memoryVariable) == "" {
 		if err := os.Setenv(memoryVariable, "768MiB"); err != nil {
 			panic(err)
 		}
 	}
+	defer stopShared()
 	return require.Main(m, func(path string) { Executable = path })
 }
 
@@ -128,24 +122,41 @@ func DialWith(t *testing.T, addr string, options client.Options) *client.Conn {
 // other tests.
 func Do(t *testing.T, conn *client.Conn, args ...any) client.Value {
 	t.Helper()
-	for deadline := time.Now().Add(Patience); ; time.Sleep(retryPause) {
-		value, err := conn.Do(t.Context(), args...)
-		if err == nil {
-			return value
+	return doRetrying(t, conn, refusedForNow, args)
+}
+
+// DoIdempotent is [Do] for a command that may safely be applied twice. It also retries after UNKNOWN.
+func DoIdempotent(t *testing.T, conn *client.Conn, args ...any) client.Value {
+	t.Helper()
+	return doRetrying(t, conn, transient, args)
+}
+
+func doRetrying(t *testing.T, conn *client.Conn, retryable func(error) bool, args []any) (value client.Value) {
+	t.Helper()
+	Eventually(t, func() (err error) {
+		t.Helper()
+		if value, err = conn.Do(t.Context(), args...); err == nil {
+			return nil
 		}
-		if !refusedForNow(err) || time.Now().After(deadline) {
+		if !retryable(err) {
 			t.Fatalf("%v: %v", args, err)
 		}
 		t.Logf("%v is sent again: %v", args[0], err)
-	}
+		return err
+	})
+	return value
 }
-
-const retryPause = 50 * time.Millisecond
 
 // refusedForNow reports whether a command had no effect and may succeed later.
 func refusedForNow(err error) bool {
 	var reply *client.ReplyError
 	return errors.As(err, &reply) && (reply.Prefix == "CLUSTERDOWN" || reply.Prefix == "TRYAGAIN")
+}
+
+// transient reports whether a healthy cluster can give this reply during an election.
+func transient(err error) bool {
+	var reply *client.ReplyError
+	return refusedForNow(err) || errors.As(err, &reply) && reply.Prefix == "UNKNOWN"
 }
 
 // WantGet checks what a node's plain port says of a key; want "" means that it is missing.

@@ -37,9 +37,7 @@ func TestManual(t *testing.T) {
 	for _, tool := range manualTools {
 		require.Tool(t, tool)
 	}
-	if os.Getuid() != 0 {
-		t.Skip("needs the superuser, for a network of its own")
-	}
+	require.Root(t)
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -61,11 +59,12 @@ func TestManual(t *testing.T) {
 				return
 			}
 			t.Parallel()
+			env, dir := manualReader(t, readme)
 			ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c",
 				powercut.LeaveToOthers("")+s.text.String())
-			cmd.Env, cmd.Dir = manualReader(t, readme)
+			cmd.Env, cmd.Dir = env, dir
 			out, err := cmd.CombinedOutput()
 			s.check(t, string(out))
 			if err != nil {
@@ -107,10 +106,16 @@ func manualReader(t *testing.T, inClone bool) (env []string, dir string) {
 		t.Fatal(err)
 	}
 	modules, cache, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	env = append(os.Environ(), "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"), "GOCACHE="+cache, "GOFLAGS=-trimpath", // as in CI's build, whose packages are in the cache
+	env = append(os.Environ(), "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"), "GOCACHE="+cache,
 		"GOMODCACHE="+modules, "GOPROXY=file://"+modules+"/cache/download", "GONOSUMDB=*") // there is no network
 	if inClone {
 		dir = clone
+		// With an empty cache the README's first command compiles for minutes. Do that before the page's timeouts begin.
+		build := exec.CommandContext(t.Context(), "go", "run", "./cmd/katakv", "version")
+		build.Env, build.Dir = env, clone
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build the clone: %v: %s", err, out)
+		}
 	}
 	return env, dir
 }

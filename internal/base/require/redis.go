@@ -38,13 +38,14 @@ func Valkey(t testing.TB, args ...string) (addr string) {
 // installed starts a server that .ci/run has installed in .bin/servers, above the test's directory.
 func installed(t testing.TB, name string, args []string) (addr string) {
 	t.Helper()
+	Integration(t)
 	server := filepath.Join(".bin", "servers", name, "bin", name+"-server")
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if path, err := exec.LookPath(filepath.Join(dir, server)); err == nil {
 			return redis(t, path, func(port string) []string { return append([]string{"--port", port}, args...) })
 		}
 	}
-	missing(t, server+" is not installed: see other_servers in .ci/run")
+	missing(t, server+" is not installed: run .ci/install")
 	return ""
 }
 

@@ -29,6 +29,7 @@ const defaultSeed = 1
 // Tool returns the path of an executable in PATH. If there is none the test is skipped, or fails with StrictEnv.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
+	Integration(t)
 	path, err := exec.LookPath(name)
 	if err != nil {
 		missing(t, name+" is not installed")
@@ -47,6 +48,7 @@ func Linux(t testing.TB, feature string) {
 // Root skips the test unless it runs as the superuser on Linux. With StrictEnv, another user makes it fail instead.
 func Root(t testing.TB) {
 	t.Helper()
+	Integration(t)
 	Linux(t, "mounts and namespaces")
 	if os.Geteuid() != 0 {
 		missing(t, "needs to run as the superuser")
@@ -56,6 +58,7 @@ func Root(t testing.TB) {
 // Available skips the test if err is not nil, which says what is missing. With StrictEnv the test fails instead.
 func Available(t testing.TB, err error) {
 	t.Helper()
+	Integration(t)
 	if err != nil {
 		missing(t, err.Error())
 	}

@@ -1,6 +1,7 @@
 package require_test
 
 import (
+	"flag"
 	"fmt"
 	"runtime"
 	"slices"
@@ -49,6 +50,7 @@ func TestTool(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
+			t.Setenv(require.IntegrationEnv, "1")
 			t.Setenv(require.StrictEnv, test.strict)
 			got := record(func(tb testing.TB) { require.Tool(tb, test.tool) })
 			if got != test.want {
@@ -56,6 +58,43 @@ func TestTool(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestIntegration(t *testing.T) {
+	for _, test := range []struct{ name, variable, run, bench, want string }{
+		{name: "default", want: "skip"},
+		{name: "variable", variable: "1"},
+		{name: "selected test", run: "TestBackup"},
+		{name: "selected benchmark", bench: "."},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Setenv(require.IntegrationEnv, test.variable)
+			setFlag(t, "test.run", test.run)
+			setFlag(t, "test.bench", test.bench)
+			for name, need := range map[string]func(testing.TB){
+				"Integration": require.Integration,
+				"Tool":        func(tb testing.TB) { require.Tool(tb, "go") },
+				"Available":   func(tb testing.TB) { require.Available(tb, nil) },
+			} {
+				if got := record(need); got != test.want {
+					t.Errorf("%s: got end %q, want %q", name, got, test.want)
+				}
+			}
+		})
+	}
+}
+
+// setFlag changes a command-line flag until the test ends.
+func setFlag(t *testing.T, name, value string) {
+	t.Helper()
+	set := func(to string) {
+		if err := flag.Set(name, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { set(old) })
+	set(value)
 }
 
 func TestSeed(t *testing.T) {
