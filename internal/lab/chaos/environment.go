@@ -41,10 +41,16 @@ type environment struct {
 
 // condition is the effect of faults on a node.
 type condition struct {
-	mayStop  bool   // it may end by itself, because its disk fails or is full
+	mayStop  bool   // it may end by itself, because its disk fails or has an old copy
 	noPower  bool   // its disk has no power
 	lost     bool   // it can never start again
 	endFault func() // records the end of the fault that stopped it; nil while it is up
+
+	// diskFilled is set if the disk was filled during the current process. The log had logOffset bytes before that.
+	diskFilled bool
+	logOffset  int
+	// judged is the Done channel of the last process whose exit processEnded has handled.
+	judged <-chan struct{}
 }
 
 // openEnvironment builds the network, the disks and the cluster, and waits until the cluster is ready. If it fails, it
@@ -152,24 +158,6 @@ func (st *environment) close() error {
 		errs = append(errs, st.network.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// processEnded is called for each process that starts or ends. One that ends by itself, without a fault that explains
-// it, is a violation.
-func (st *environment) processEnded(e localcluster.Event) {
-	if e.Meant || e.Started {
-		return
-	}
-	st.mu.Lock()
-	excused := st.mu.condition[e.Node.ID].mayStop
-	st.mu.Unlock()
-	if excused {
-		st.faults.logf("node %d ended: %v", e.Node.ID, e.Err)
-		return
-	}
-	st.faults.logf("VIOLATION: node %d ended by itself: %v", e.Node.ID, e.Err)
-	st.tally.violate("node %d ended by itself (%v), and no fault explains that; the end of its log:\n%s",
-		e.Node.ID, e.Err, e.Node.LogTail())
 }
 
 // change calls f with the condition of a node, under the lock.

@@ -11,7 +11,7 @@ import (
 // readFinalState reads every key through every node, adds the reads to e, and compares the replicas.
 func (st *environment) readFinalState(ctx context.Context, e *observations) {
 	keys, ofStreams := keysOf(e.history), keysOfStreams(e.streams)
-	st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
+	complete := st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
 		read, err := readThrough(ctx, addr, keys, reader)
 		if err != nil {
 			return err
@@ -26,7 +26,9 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 		}
 		return err
 	})
-	st.faults.logf("%d keys are read through every node", len(keys)+len(ofStreams))
+	if complete {
+		st.faults.logf("%d keys are read through every node", len(keys)+len(ofStreams))
+	}
 	for _, s := range e.shared {
 		if b, ok := s.(*bank); ok && b.spread {
 			st.faults.logf("%d transfers between all shards", b.transfers())
@@ -40,10 +42,12 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 	})
 }
 
-// readThroughEach calls read for every node that is not lost. A node that does not answer is a violation.
+// readThroughEach calls read for every node that is not lost, and reports whether all answered. A node that does not
+// answer is a violation.
 func (st *environment) readThroughEach(
 	ctx context.Context, read func(ctx context.Context, addr string, reader int) error,
-) {
+) bool {
+	complete := true
 	for _, n := range st.cluster.Nodes {
 		if st.lost(n.ID) {
 			continue
@@ -51,10 +55,12 @@ func (st *environment) readThroughEach(
 		limit, cancel := context.WithTimeout(ctx, finalTimeout)
 		err := read(limit, n.Plain, finalClient+n.ID)
 		cancel()
+		complete = complete && err == nil
 		if err != nil && ctx.Err() == nil {
 			st.tally.violate("after healing, through node %d: %v", n.ID, err)
 		}
 	}
+	return complete
 }
 
 // keysOf returns the different keys of a history.

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 const (
@@ -45,9 +46,7 @@ func (st *environment) heal() error {
 		if n.Running() {
 			errs = append(errs, unlessEnded(n, n.Resume()))
 		}
-		if err := st.start(n); err != nil {
-			errs = append(errs, err)
-		}
+		errs = append(errs, st.restartAfterFullDisk(n), st.start(n))
 	}
 	st.faults.endAll()
 	if err := errors.Join(errs...); err != nil {
@@ -57,36 +56,54 @@ func (st *environment) heal() error {
 }
 
 // awaitWrites waits until every shard has accepted a write through every node that can run, and returns how long that
-// took. Exceeding LivenessLimit is a violation.
-func (st *environment) awaitWrites(ctx context.Context, shards []shardSlots) time.Duration {
+// took. Exceeding limit is a violation. Nodes are tried in parallel, so that a failed one uses up no other's time.
+func (st *environment) awaitWrites(ctx context.Context, shards []shardSlots, limit time.Duration) time.Duration {
 	began := clock.Monotonic()
-	limit, cancel := context.WithTimeout(ctx, LivenessLimit)
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for _, n := range st.cluster.Nodes {
+	err := inParallel(st.cluster.Nodes, func(n *localcluster.Node) error {
 		if st.lost(n.ID) {
-			continue
+			return nil
 		}
-		d := &plainConnection{
-			addrs: []string{n.Plain}, options: client.Options{Timeout: 2 * time.Second},
-			tally: newTally(),
+		err := st.writeToShards(limited, n, shards)
+		if err != nil && ctx.Err() == nil {
+			st.faults.logf("VIOLATION: %v", err)
+			st.tally.violate("%v after everything was healed, %v", limit, err)
 		}
-		for _, s := range shards {
-			key := s.slots.Key(fmt.Sprintf("life:%v:%d", s.id, n.ID))
-			if err := writeUntilTaken(limit, d, key); err != nil && ctx.Err() == nil {
-				st.tally.violate("%v after everything was healed, "+
-					"shard %v takes no write through node %d (running: %v): %v",
-					LivenessLimit, s.id, n.ID, n.Running(), err)
-				break
-			}
-		}
-		d.close()
+		return err
+	})
+	took := clock.Monotonic() - began
+	if err == nil {
+		st.faults.logf("every shard takes writes through every node, %.1f s after healing", took.Seconds())
 	}
-	return clock.Monotonic() - began
+	return took
 }
 
-// writeUntilTaken writes a key until a write succeeds or ctx ends.
-func writeUntilTaken(ctx context.Context, d *plainConnection, key string) error {
+// writeToShards writes to each shard through one node, and retries until ctx ends.
+func (st *environment) writeToShards(ctx context.Context, n *localcluster.Node, shards []shardSlots) error {
+	d := &plainConnection{
+		addrs: []string{n.Plain}, options: client.Options{Timeout: 2 * time.Second},
+		tally: newTally(),
+	}
+	defer d.close()
+	for _, s := range shards {
+		key := s.slots.Key(fmt.Sprintf("life:%v:%d", s.id, n.ID))
+		if err := st.writeUntilTaken(ctx, n, d, key); err != nil {
+			return fmt.Errorf("shard %v takes no write through node %d (running: %v): %w", s.id, n.ID, n.Running(), err)
+		}
+	}
+	st.change(n.ID, func(c *condition) { c.diskFilled = false }) // it has recovered, so nothing explains a later exit
+	return nil
+}
+
+// writeUntilTaken writes a key through a node until a write succeeds or ctx ends.
+func (st *environment) writeUntilTaken(
+	ctx context.Context, n *localcluster.Node, d *plainConnection, key string,
+) error {
 	for {
+		if err := st.restartAfterFullDisk(n); err != nil {
+			return err
+		}
 		c := &call{op: operation(check.Set, []string{key}, "1")}
 		if d.exchange(ctx, []*call{c}) && c.err == nil {
 			return nil

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -30,14 +31,11 @@ func fillDisk(ctx context.Context, h *injector) error {
 		return h.startAll(ctx)
 	}
 	var dark bool
-	h.change(n.ID, func(c *condition) {
-		if dark = c.noPower; !dark {
-			c.mayStop = true
-		}
-	})
+	h.change(n.ID, func(c *condition) { dark = c.noPower })
 	if dark {
 		return nil
 	}
+	h.allowFullDiskExit(n)
 	leave := []int64{0, 4 << 20, 60 << 20}[h.rng.IntN(3)]
 	end := h.faults.begin(FaultDiskFull, n.ID, "node %d has %d MiB left", n.ID, leave>>20)
 	defer end()
@@ -49,9 +47,8 @@ func fillDisk(ctx context.Context, h *injector) error {
 	if err := disk.Free(); err != nil {
 		return err
 	}
-	h.sleep(ctx, 0.5, 1.5) // it may still be about to stop
-	h.change(n.ID, func(c *condition) { c.mayStop = false })
-	if err := h.start(n); err != nil {
+	h.sleep(context.WithoutCancel(ctx), 0.5, 1.5) // it may be about to stop, also after the last fault
+	if err := errors.Join(h.restartAfterFullDisk(n), h.start(n)); err != nil {
 		return err
 	}
 	h.awaitReady(ctx, n)
@@ -147,6 +144,7 @@ func (h *injector) failSync(ctx context.Context, n *localcluster.Node) error {
 // expectRefusal starts a node whose data cannot be trusted. It must end at once, and say how to continue.
 func (h *injector) expectRefusal(n *localcluster.Node, why string) error {
 	const timeout = 30 * time.Second // a start takes long on a busy machine
+	h.awaitJudged(n)
 	if err := n.Start(); err != nil {
 		return err
 	}

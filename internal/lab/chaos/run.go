@@ -220,8 +220,7 @@ func (st *environment) runWorkload(
 	err = errors.Join(err, st.heal())
 	if err == nil && ctx.Err() == nil {
 		st.faults.logf("everything is healed")
-		r.Recovery = st.awaitWrites(ctx, shards)
-		st.faults.logf("every shard takes writes through every node, %.1f s after healing", r.Recovery.Seconds())
+		r.Recovery = st.awaitWrites(ctx, shards, LivenessLimit)
 		st.awaitUnlocked(ctx)
 		w.wait(calmTime)
 	}
