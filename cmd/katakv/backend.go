@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/server"
@@ -33,6 +34,10 @@ func (b redisBackend) TryRead(batch router.Batch) bool { return b.node.TryRead(b
 
 func (b redisBackend) Change(ctx context.Context, c placement.Change) error {
 	return b.node.Change(ctx, c)
+}
+
+func (b redisBackend) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
+	return b.node.AwaitEpoch(ctx, epoch)
 }
 
 func (b redisBackend) Topology() *router.Topology { return b.node.Topology() }

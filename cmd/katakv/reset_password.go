@@ -35,12 +35,27 @@ func readNewPassword(flag, file string) (string, error) {
 	return password, err
 }
 
+// resettingNode is the node through which the password is reset.
+type resettingNode struct {
+	*node.Node
+	logger *slog.Logger
+}
+
+// AwaitEpoch only logs a missing confirmation: retrying a committed reset would overwrite later password changes.
+func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
+	if err := n.Node.AwaitEpoch(ctx, epoch); err != nil {
+		n.logger.Warn("some nodes may still require the old password", "error", err)
+	}
+	return nil
+}
+
 // resetPassword gives the default user the password and all permissions. It tries again until the cluster accepts the
 // change, or ctx ends.
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {
-		err := entry.SetUser(ctx, n, katakv.DefaultUser, fullAccessRules(password), "by", "--reset-password-file")
+		err := entry.SetUser(ctx, resettingNode{n, logger}, katakv.DefaultUser, fullAccessRules(password),
+			"by", "--reset-password-file")
 		if err == nil {
 			logger.Warn("the default user has the password of --reset-password-file and may do everything: " +
 				"start the node without that flag from now on")

@@ -23,6 +23,8 @@ func (n *Node) runClock() {
 				expiry = renewed
 				n.machine.GossipSoon()
 			}
+		case <-n.announced:
+			routes.Reset(0)
 		case <-routes.C:
 			routes.Reset(n.machine.CheckDeadlines())
 		}

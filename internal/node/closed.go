@@ -106,17 +106,7 @@ func (n *Node) awaitLogged(ctx context.Context) error {
 
 // allKnow reports whether all nodes but some have the map of an epoch, or a newer one.
 func (n *Node) allKnow(epoch katakv.Epoch, but []katakv.NodeID) bool {
-	t := n.Topology()
-	for i := range t.Map.Nodes {
-		id := t.Map.Nodes[i].ID
-		if id == t.Self || slices.Contains(but, id) {
-			continue
-		}
-		if gossip := n.machine.LastGossip(id); gossip == nil || gossip.Epoch < epoch {
-			return false
-		}
-	}
-	return t.Map.Epoch >= epoch
+	return len(n.nodesBehind(epoch, but)) == 0
 }
 
 // keyInEach returns a key for each shard that holds keys. Nobody uses these keys.

@@ -80,6 +80,8 @@ type Node struct {
 	subscriptionQueries subscriptionQueries
 	// newMap has a token when there is a newer map than the controller has seen.
 	newMap chan struct{}
+	// announced has a token when gossip about a new map must be sent before the next timer.
+	announced chan struct{}
 	// membersChanged is the channel of MembersChanged.
 	membersChanged chan struct{}
 	// tasks passes the Done functions of finished tasks to the controller's loop.
@@ -110,14 +112,15 @@ func Open(cfg Config) (*Node, error) {
 		return nil, errors.Join(err, cfg.Listener.Close())
 	}
 	n := &Node{
-		cfg:      cfg,
-		dir:      dir,
-		inflight: semaphore.NewWeighted(int64(cfg.InflightBytes)),
-		backups:  make(chan struct{}, maxBackups),
-		group:    group.New(),
-		failed:   make(chan error, 1),
-		newMap:   make(chan struct{}, 1),
-		tasks:    make(chan func()),
+		cfg:       cfg,
+		dir:       dir,
+		inflight:  semaphore.NewWeighted(int64(cfg.InflightBytes)),
+		backups:   make(chan struct{}, maxBackups),
+		group:     group.New(),
+		failed:    make(chan error, 1),
+		newMap:    make(chan struct{}, 1),
+		announced: make(chan struct{}, 1),
+		tasks:     make(chan func()),
 
 		tracking:  tracking.New(tracking.MaxKeys),
 		scripts:   scripts{reading: make(chan struct{}, maxReadingScripts)},

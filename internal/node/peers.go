@@ -97,6 +97,7 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	}
 	n.machine.SetMap(clusterMap)
 	n.machine.Follow(before.Self, clusterMap)
+	n.announceEpoch(before.Map, clusterMap)
 	n.refreshConnections(before.Map, clusterMap)
 	n.signalMembersChanged()
 	logChanges(n.cfg.Logger, before.Map, clusterMap)

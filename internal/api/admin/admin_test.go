@@ -62,6 +62,8 @@ func (b *fakeBackend) Topology() *router.Topology {
 
 func (b *fakeBackend) Survey() usage.Survey { return b.survey }
 
+func (b *fakeBackend) AwaitEpoch(context.Context, katakv.Epoch) error { return nil }
+
 func (b *fakeBackend) Change(_ context.Context, c placement.Change) error {
 	changes := append(b.meanwhile, c)
 	b.meanwhile = nil

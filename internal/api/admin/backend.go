@@ -33,6 +33,9 @@ type Backend interface {
 	// Change changes the cluster map. Otherwise it returns a *katakv.Error.
 	Change(ctx context.Context, c placement.Change) error
 
+	// AwaitEpoch waits until every reachable node has the cluster map of an epoch. An error is a [*katakv.Error].
+	AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
+
 	// Replicas returns the status of each replica on this node; nil while the node waits for a cluster or stops.
 	Replicas() []core.Status
 

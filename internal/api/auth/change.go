@@ -20,7 +20,7 @@ const (
 	maxAttempts = 5
 	// mapWaitTimeout is how long to wait until this node has received the new cluster map, and mapWaitInterval how
 	// often to look for it.
-	mapWaitTimeout  = 2 * time.Second
+	mapWaitTimeout  = 5 * time.Second
 	mapWaitInterval = 2 * time.Millisecond
 )
 
@@ -31,6 +31,8 @@ var errLockedOut = errors.New("then nobody could change users any more: " +
 type Cluster interface {
 	Topology() *router.Topology
 	Run(ctx context.Context, batch router.Batch)
+	// AwaitEpoch waits until every reachable node has the cluster map of an epoch. An error is a [*katakv.Error].
+	AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 }
 
 // SetUser creates or changes a user by the rules of ACL SETUSER. See Change for by and the error.
@@ -54,9 +56,8 @@ func (a *Authenticator) SetUser(
 }
 
 // Change changes users of the cluster. plan gets the current users and returns the changes; it is called again if
-// another change came first. Change returns once this node has the new cluster map, or after mapWaitTimeout. by holds
-// key-value pairs for the log, which say who asked for the change. An error is a [*katakv.Error] if it comes from the
-// cluster.
+// another change came first. Change returns nil only once every reachable node enforces the result. by holds key-value
+// pairs for the log, which say who asked for the change. An error is a [*katakv.Error] if it comes from the cluster.
 func (a *Authenticator) Change(
 	ctx context.Context, cluster Cluster, plan func(*Users) ([]placement.UserChange, error), by ...any,
 ) error {
@@ -71,8 +72,11 @@ func (a *Authenticator) Change(
 			return err
 		}
 		users, err := plan(a.Users(m))
-		if err != nil || len(users) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(users) == 0 { // possibly the retry of a change that some node has not confirmed
+			return cluster.AwaitEpoch(ctx, m.Epoch)
 		}
 		change := placement.Change{ChangeUsers: &placement.ChangeUsers{Users: users, TokenKey: key}}
 		if next, err := m.Apply(change); err == nil && !manageable(next) {
@@ -85,17 +89,27 @@ func (a *Authenticator) Change(
 		failed := calls[0].Reply.Err
 		if failed == nil {
 			a.logger.Info("users were changed", append([]any{"change", change.String()}, by...)...)
-			awaitMap(ctx, cluster, func(now *placement.Map) bool {
-				_, err := now.Apply(change)
-				return errors.Is(err, placement.ErrNoChange) || now.Epoch > m.Epoch && err != nil
-			})
-			return nil
+			return awaitEnforced(ctx, cluster, change, m.Epoch)
 		}
 		if attempt == maxAttempts || !placement.IsOvertaken(failed) {
 			return failed
 		}
 		awaitMap(ctx, cluster, func(now *placement.Map) bool { return now.Epoch > m.Epoch })
 	}
+}
+
+// awaitEnforced waits until every reachable node has a committed change that was planned at an epoch. The meta shard's
+// reply has no epoch, so the first local map that contains or supersedes the change supplies it.
+func awaitEnforced(ctx context.Context, cluster Cluster, change placement.Change, planned katakv.Epoch) error {
+	m := awaitMap(ctx, cluster, func(now *placement.Map) bool {
+		_, err := now.Apply(change)
+		return errors.Is(err, placement.ErrNoChange) || now.Epoch > planned && err != nil
+	})
+	if m == nil {
+		return katakv.Errorf(katakv.CodeUnknown, "the change is committed, but this node has not received it: "+
+			"retry, and check the node's log and disk if this persists")
+	}
+	return cluster.AwaitEpoch(ctx, m.Epoch)
 }
 
 // manageable reports whether some user can sign in and change users. If there is none, the only way back in is to start
@@ -106,13 +120,14 @@ func manageable(m *placement.Map) bool {
 	})
 }
 
-// awaitMap waits until this node's cluster map satisfies wanted, for at most mapWaitTimeout.
-func awaitMap(ctx context.Context, cluster Cluster, wanted func(*placement.Map) bool) {
-	for end := clock.Monotonic() + mapWaitTimeout; clock.Monotonic() < end && !wanted(cluster.Topology().Map); {
-		select {
-		case <-clock.After(mapWaitInterval):
-		case <-ctx.Done():
-			return
+// awaitMap returns this node's cluster map once it satisfies wanted, or nil after mapWaitTimeout or the end of ctx.
+func awaitMap(ctx context.Context, cluster Cluster, wanted func(*placement.Map) bool) *placement.Map {
+	for end := clock.Monotonic() + mapWaitTimeout; ; <-clock.After(mapWaitInterval) {
+		if m := cluster.Topology().Map; wanted(m) {
+			return m
+		}
+		if ctx.Err() != nil || clock.Monotonic() >= end {
+			return nil
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -193,6 +194,9 @@ type Backend interface {
 
 	// Change changes the cluster map, and returns once this node has the new one. An error is a [*katakv.Error].
 	Change(ctx context.Context, change placement.Change) error
+
+	// AwaitEpoch waits until every reachable node has the cluster map of an epoch. An error is a [*katakv.Error].
+	AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 
 	// Topology returns the node's present view of the cluster. It is never nil.
 	Topology() *router.Topology

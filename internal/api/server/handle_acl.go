@@ -28,8 +28,8 @@ var aclHandlers = map[string]func(*request){
 	"acl|help":    (*request).help,
 }
 
-// changeUsers changes the cluster's users: plan gets the present ones and returns the changes. It returns once this
-// node has the new cluster map.
+// changeUsers changes the cluster's users: plan gets the present ones and returns the changes. It returns once every
+// reachable node enforces them.
 func (r *request) changeUsers(plan func(*auth.Users) ([]placement.UserChange, error)) error {
 	return r.server.auth.Change(r.server.ctx, r.server.config.Backend, plan, r.changedBy()...)
 }

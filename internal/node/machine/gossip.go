@@ -20,6 +20,7 @@ import (
 //	a node next to this one by id is silent        all nodes: they ask that node
 //	a newer cluster map                            all nodes, if this one has a replica of it, or if the map says that
 //	                                               clients may write no more, or may again: somebody waits for all
+//	a map that was passed to AnnounceEpoch         all nodes: one of them waits for all
 //	the rest                                       the nodes that may lead the meta shard, and those next to this one;
 //	                                               the others within spreadPause for each node
 
@@ -42,6 +43,8 @@ type ownGossip struct {
 	// spreadAt is when other nodes than those that need it at once get the latest gossip; zero: they have it.
 	spreadAt, lastSpread time.Duration
 	measuredSince        uint64 // the first version with the present measurements
+
+	announced katakv.Epoch // gossip is urgent until spread has this epoch
 }
 
 // writes says whether clients may write, and if not, why. It also has the limit on the values that they write.
@@ -65,6 +68,18 @@ func (m *Machine) GossipSoon() {
 	m.gossip.due = true
 }
 
+// AnnounceEpoch makes the next CheckDeadlines tell all nodes that this one has the cluster map of an epoch.
+func (m *Machine) AnnounceEpoch(epoch katakv.Epoch) {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	m.gossip.announced, m.gossip.due = epoch, true
+}
+
+// GossipDelay returns how long a node may delay gossip that is not urgent.
+func GossipDelay(clusterMap *placement.Map) time.Duration {
+	return spreadPause * time.Duration(len(clusterMap.Nodes))
+}
+
 // Gossip sends this node's gossip to the nodes that need it, and again to each until it has confirmed it.
 func (m *Machine) Gossip() {
 	t := m.host.Topology()
@@ -86,8 +101,8 @@ func (m *Machine) Gossip() {
 	g.latest = next
 	var only []katakv.NodeID
 	may := writes{t.Map.Settings.ReadOnly, t.Map.Settings.Follow, t.Map.Settings.MaxValueBytes}
-	if pause := spreadPause * time.Duration(len(t.Map.Nodes)); urgent(t.Map, t.Self, &g.spread, &next) ||
-		g.writes != may || now-g.lastSpread >= pause {
+	if pause := GossipDelay(t.Map); urgent(t.Map, t.Self, &g.spread, &next) ||
+		g.writes != may || g.spread.Epoch < g.announced || now-g.lastSpread >= pause {
 		g.spread, g.writes, g.lastSpread, g.spreadAt = next, may, now, 0
 	} else {
 		g.spreadAt = g.lastSpread + pause

@@ -1,0 +1,78 @@
+package auth_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// fakeCluster commits every change, and records the epochs that were awaited.
+type fakeCluster struct {
+	local       *placement.Map
+	stale       bool  // the local node never receives the new map
+	unconfirmed error // the result of AwaitEpoch
+	awaited     []katakv.Epoch
+}
+
+func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map: c.local} }
+
+func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
+	change, err := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
+	if err == nil && !c.stale {
+		c.local, err = c.local.Apply(change)
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+
+func (c *fakeCluster) AwaitEpoch(_ context.Context, epoch katakv.Epoch) error {
+	c.awaited = append(c.awaited, epoch)
+	return c.unconfirmed
+}
+
+func TestChangeAwaitsAllNodes(t *testing.T) {
+	m, err := placement.Bootstrap(1, make([]placement.Node, 3), 1, placement.Settings{Replicas: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.FeatureLevel = placement.UsersLevel
+	add := []placement.UserChange{{Name: "alice", User: &placement.User{Rules: [][]byte{[]byte("-@all")}}}}
+	late := katakv.Errorf(katakv.CodeUnknown, "n3 is late")
+	for _, test := range []struct {
+		name    string
+		cluster fakeCluster
+		changes []placement.UserChange
+		awaited []katakv.Epoch
+		unknown bool
+	}{
+		{"all confirm", fakeCluster{}, add, []katakv.Epoch{m.Epoch + 1}, false},
+		{"another node is late", fakeCluster{unconfirmed: late}, add, []katakv.Epoch{m.Epoch + 1}, true},
+		{"a retry changes nothing", fakeCluster{unconfirmed: late}, nil, []katakv.Epoch{m.Epoch}, true},
+		{"the local node is late", fakeCluster{stale: true}, add, nil, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &test.cluster
+				c.local = m
+				err := auth.New(slog.New(slog.DiscardHandler)).Change(t.Context(), c,
+					func(*auth.Users) ([]placement.UserChange, error) { return test.changes, nil })
+				coded, ok := errors.AsType[*katakv.Error](err)
+				if unknown := ok && coded.Code == katakv.CodeUnknown; unknown != test.unknown || !unknown && err != nil {
+					t.Errorf("got error %v, want UNKNOWN: %v", err, test.unknown)
+				}
+				if !slices.Equal(c.awaited, test.awaited) {
+					t.Errorf("got waits for epochs %v, want %v", c.awaited, test.awaited)
+				}
+			})
+		})
+	}
+}
