@@ -17,7 +17,7 @@ import (
 func config(c *fakeCluster) bench.Config {
 	return bench.Config{
 		Addrs: c.addrs, Cluster: true, Connections: 3, Pipeline: 4, ValueBytes: 16, Keys: 500, Operations: 1000,
-		Seed: 1, Timeout: 5 * time.Second,
+		Seed: 1, Timeout: time.Minute,
 	}
 }
 
@@ -89,14 +89,21 @@ func TestReadsAndWrites(t *testing.T) {
 	}
 }
 
+// TestMeasuredTime counts the operations that end after the warm-up and before the end: at 21, 24, ... 69 ms.
 func TestMeasuredTime(t *testing.T) {
-	c := startCluster(t, katakv.SlotCount)
-	config := config(c)
-	config.Operations, config.Warmup, config.Duration = 0, 20*time.Millisecond, 50*time.Millisecond
-	result := run(t, config)
-	if result.Operations == 0 || result.Operations > int64(c.sets) || result.Seconds < 0.02 {
-		t.Errorf("got %+v of %d writes", result, c.sets)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		result := run(t, bench.Config{
+			Addrs: []string{"nowhere"}, Connections: 1, Pipeline: 1, Keys: 500,
+			Warmup: 20 * time.Millisecond, Duration: 50 * time.Millisecond,
+			Exchange: func(context.Context, int, []bench.Operation) error {
+				time.Sleep(3 * time.Millisecond)
+				return nil
+			},
+		})
+		if result.Operations != 17 || result.Seconds != 0.05 {
+			t.Errorf("got %+v", result)
+		}
+	})
 }
 
 func TestRedirectsAreFollowed(t *testing.T) {
@@ -121,10 +128,12 @@ func TestWaitBelongsToEachPart(t *testing.T) {
 		t.Errorf("got %+v, %d waits", result, c.waits)
 	}
 	config.WaitReplicas = 2
-	result = run(t, config)
-	if result.Operations != 0 || result.Errors["WAIT"] != 1000 {
-		t.Errorf("too few replicas: got %+v", result)
-	}
+	synctest.Test(t, func(t *testing.T) { // skips the pauses after errors
+		result := run(t, config)
+		if result.Operations != 0 || result.Errors["WAIT"] != 1000 {
+			t.Errorf("too few replicas: got %+v", result)
+		}
+	})
 }
 
 func TestErrorsAreCountedByPrefix(t *testing.T) {
@@ -169,7 +178,13 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	config := config(c)
 	config.Operations, config.Duration = 0, time.Hour
 	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(20*time.Millisecond, cancel)
+	defer cancel()
+	c.refuse = func(command string) string {
+		if command == "SET" {
+			cancel()
+		}
+		return ""
+	}
 	if result, err := bench.Run(ctx, config); err == nil {
 		t.Errorf("got %+v", result)
 	}
@@ -299,6 +314,48 @@ func TestRateOverRESP(t *testing.T) {
 	config := config(startCluster(t, katakv.SlotCount))
 	config.Operations, config.Rate, config.Pipeline = 100, 400, 1
 	if result := run(t, config); result.Operations != 100 || len(result.Errors) > 0 {
+		t.Errorf("got %+v", result)
+	}
+}
+
+// TestTimedRateOverRESP schedules 200 operations after a warm-up. The server runs outside the bubble, so its replies
+// take no virtual time. The run is long because its end also sets the deadline of real sockets.
+func TestTimedRateOverRESP(t *testing.T) {
+	const scheduled = 200
+	for refusal, refused := range map[string]int64{"": 0, "TRYAGAIN later": scheduled} {
+		c := startCluster(t, katakv.SlotCount)
+		c.refuse = func(command string) string {
+			if command != "SET" {
+				return ""
+			}
+			return refusal
+		}
+		config := config(c)
+		config.Operations, config.Rate, config.Pipeline = 0, 1, 1
+		config.Warmup, config.Duration, config.Timeout = time.Second/2, scheduled*time.Second, time.Hour
+		synctest.Test(t, func(t *testing.T) {
+			result := run(t, config)
+			if result.Errors["TRYAGAIN"] != refused || result.Operations != scheduled-refused || result.Unsent != 0 {
+				t.Errorf("reply %q: got %+v", refusal, result)
+			}
+		})
+	}
+}
+
+// TestRateWithSlowErrorReplies schedules 400 operations a second for a server that refuses at most 50 a second.
+func TestRateWithSlowErrorReplies(t *testing.T) {
+	c := startCluster(t, katakv.SlotCount)
+	c.refuse = func(command string) string {
+		if command != "SET" {
+			return ""
+		}
+		time.Sleep(20 * time.Millisecond) // real time: the server's latency; more only adds unsent operations
+		return "TRYAGAIN later"
+	}
+	config := config(c)
+	config.Operations, config.Rate, config.Pipeline = 25, 400, 1
+	result := run(t, config)
+	if result.Errors["TRYAGAIN"] != 25 || len(result.Errors) != 1 || result.Operations != 0 || result.Unsent < 100 {
 		t.Errorf("got %+v", result)
 	}
 }
