@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -157,29 +158,31 @@ func TestTheContextEndsRetries(t *testing.T) {
 		{"perhaps", []string{"-UNKNOWN lost\r\n"}, client.ErrUnknown},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := startScripted(t, 2, false)
-			f.leader = 1 // to which no connection is made before
-			c := f.open(func(config *client.Config) {
-				config.CallTimeout, config.Addresses = short, config.Addresses[:1]
-			})
-			script := once("KATA ONCE", tt.answers...)
-			f.on(func(node int, command string) string {
-				if answer := script(node, command); answer != "" || !strings.HasPrefix(command, "KATA ONCE") {
-					return answer
+			synctest.Test(t, func(t *testing.T) {
+				f := startInMemory(t, 2, false)
+				f.leader = 1 // to which no connection is made before
+				c := f.open(func(config *client.Config) {
+					config.CallTimeout, config.Addresses = short, config.Addresses[:1]
+				})
+				script := once("KATA ONCE", tt.answers...)
+				f.on(func(node int, command string) string {
+					if answer := script(node, command); answer != "" || !strings.HasPrefix(command, "KATA ONCE") {
+						return answer
+					}
+					return "-CLUSTERDOWN no leader\r\n"
+				})
+				if tt.answers == nil {
+					f.nodes[1].stop() // nothing is ever sent
 				}
-				return "-CLUSTERDOWN no leader\r\n"
+				err := c.Set(context.WithoutCancel(t.Context()), "k", nil)
+				if !errors.Is(err, tt.want) || !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("got %v, want %v by the end of the context", err, tt.want)
+				}
+				var failure *client.Error
+				if errors.As(err, &failure) && failure.RequestID == "" {
+					t.Error("nobody could send it again: the error has no request id")
+				}
 			})
-			if tt.answers == nil {
-				f.nodes[1].stop() // nothing is ever sent
-			}
-			err := c.Set(context.WithoutCancel(t.Context()), "k", nil)
-			if !errors.Is(err, tt.want) || !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %v, want %v by the end of the context", err, tt.want)
-			}
-			var failure *client.Error
-			if errors.As(err, &failure) && failure.RequestID == "" {
-				t.Error("nobody could send it again: the error has no request id")
-			}
 		})
 	}
 	f := startScripted(t, 1, false)
@@ -196,28 +199,30 @@ func TestTheContextEndsRetries(t *testing.T) {
 
 // An attempt at a node that hangs ends, and the next one has more time.
 func TestAttemptsEnd(t *testing.T) {
-	f := startScripted(t, 1, false)
-	c := f.open(func(config *client.Config) { config.AttemptTimeout = 30 * time.Millisecond })
-	release := make(chan struct{})
-	hung := 0
-	f.on(func(_ int, command string) string {
-		if !strings.HasPrefix(command, "KATA ONCE") {
-			return ""
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1, false)
+		c := f.open(func(config *client.Config) { config.AttemptTimeout = 30 * time.Millisecond })
+		release := make(chan struct{})
+		hung := 0
+		f.on(func(_ int, command string) string {
+			if !strings.HasPrefix(command, "KATA ONCE") {
+				return ""
+			}
+			f.mu.Lock()
+			hung++
+			hang := hung <= 2
+			f.mu.Unlock()
+			if hang {
+				<-release
+			}
+			return ":1\r\n"
+		})
+		n, err := c.Incr(t.Context(), "k")
+		close(release)
+		if n != 1 || err != nil {
+			t.Errorf("got %d, %v", n, err)
 		}
-		f.mu.Lock()
-		hung++
-		hang := hung <= 2
-		f.mu.Unlock()
-		if hang {
-			<-release
-		}
-		return ":1\r\n"
 	})
-	n, err := c.Incr(t.Context(), "k")
-	close(release)
-	if n != 1 || err != nil {
-		t.Errorf("got %d, %v", n, err)
-	}
 }
 
 func TestRedirectsAreFollowedAndLearned(t *testing.T) {
@@ -245,45 +250,49 @@ func TestRedirectsAreFollowedAndLearned(t *testing.T) {
 
 // Nodes that name each other do not keep a call for ever, nor a processor busy.
 func TestRedirectsThatGoRound(t *testing.T) {
-	f := startScripted(t, 2, false)
-	c := f.open(nil)
-	f.on(func(node int, command string) string {
-		if strings.HasPrefix(command, "GET") {
-			return fmt.Sprintf("-MOVED 1 %s\r\n", f.nodes[1-node].addr)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 2, false)
+		c := f.open(nil)
+		f.on(func(node int, command string) string {
+			if strings.HasPrefix(command, "GET") {
+				return fmt.Sprintf("-MOVED 1 %s\r\n", f.nodes[1-node].addr)
+			}
+			return ""
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), short)
+		defer cancel()
+		if _, err := c.Get(ctx, "k"); !errors.Is(err, client.ErrNotApplied) {
+			t.Errorf("got %v", err)
 		}
-		return ""
+		if seen := f.take(); len(seen) > 40 {
+			t.Errorf("%d redirects were followed", len(seen))
+		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), short)
-	defer cancel()
-	if _, err := c.Get(ctx, "k"); !errors.Is(err, client.ErrNotApplied) {
-		t.Errorf("got %v", err)
-	}
-	if seen := f.take(); len(seen) > 40 {
-		t.Errorf("%d redirects were followed", len(seen))
-	}
 }
 
 // A leader that dies is replaced: the client asks the others for the map until they name the next one.
 func TestTheMapIsFollowedWhenALeaderDies(t *testing.T) {
-	f := startScripted(t, 3, false)
-	c := f.open(nil)
-	if err := c.Set(t.Context(), "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	f.nodes[0].stop()
-	go func() {
-		time.Sleep(100 * time.Millisecond)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.leader = 1
-	}()
-	if err := c.Set(t.Context(), "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	seen := f.take()
-	if last := seen[len(seen)-1]; !strings.HasPrefix(last, "1: ") {
-		t.Errorf("got %q, want the last one at node 1", seen)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3, false)
+		c := f.open(nil)
+		if err := c.Set(t.Context(), "k", nil); err != nil {
+			t.Fatal(err)
+		}
+		f.nodes[0].stop()
+		go func() {
+			time.Sleep(100 * time.Millisecond)
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.leader = 1
+		}()
+		if err := c.Set(t.Context(), "k", nil); err != nil {
+			t.Fatal(err)
+		}
+		seen := f.take()
+		if last := seen[len(seen)-1]; !strings.HasPrefix(last, "1: ") {
+			t.Errorf("got %q, want the last one at node 1", seen)
+		}
+	})
 }
 
 // A map older than the one that is known is not believed, nor one of another cluster.
@@ -309,88 +318,93 @@ func TestOldMapsAreRefused(t *testing.T) {
 
 // A thousand calls that fail together ask for the map a few times.
 func TestRefreshesAreShared(t *testing.T) {
-	f := startScripted(t, 1, false)
-	c := f.open(nil)
-	var down sync.Map
-	f.on(func(_ int, command string) string {
-		if _, again := down.LoadOrStore(command, true); strings.HasPrefix(command, "GET") && !again {
-			return "-CLUSTERDOWN no leader\r\n"
-		}
-		if strings.HasPrefix(command, "GET") {
-			return bulk("v")
-		}
-		return ""
-	})
-	var group sync.WaitGroup
-	for i := range 300 {
-		group.Go(func() {
-			if _, err := c.Get(t.Context(), fmt.Sprint("key:", i)); err != nil {
-				t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1, false)
+		c := f.open(nil)
+		var down sync.Map
+		f.on(func(_ int, command string) string {
+			if _, again := down.LoadOrStore(command, true); strings.HasPrefix(command, "GET") && !again {
+				return "-CLUSTERDOWN no leader\r\n"
 			}
+			if strings.HasPrefix(command, "GET") {
+				return bulk("v")
+			}
+			return ""
 		})
-	}
-	group.Wait()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.maps > 100 {
-		t.Errorf("the map was asked for %d times", f.maps)
-	}
+		var group sync.WaitGroup
+		for i := range 300 {
+			group.Go(func() {
+				if _, err := c.Get(t.Context(), fmt.Sprint("key:", i)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		group.Wait()
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.maps > 100 {
+			t.Errorf("the map was asked for %d times", f.maps)
+		}
+	})
 }
 
 func TestConnectionsAreBoundedAndReused(t *testing.T) {
-	f := startScripted(t, 1, false)
-	c := f.open(func(config *client.Config) { config.MaxConns = 3 })
-	var group sync.WaitGroup
-	for i := range 50 {
-		group.Go(func() {
-			for range 5 {
-				if err := c.Set(t.Context(), fmt.Sprint("key:", i), nil); err != nil {
-					t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1, false)
+		c := f.open(func(config *client.Config) { config.MaxConns = 3 })
+		var group sync.WaitGroup
+		for i := range 50 {
+			group.Go(func() {
+				for range 5 {
+					if err := c.Set(t.Context(), fmt.Sprint("key:", i), nil); err != nil {
+						t.Error(err)
+					}
 				}
-			}
-		})
-	}
-	group.Wait()
-	f.nodes[0].mu.Lock()
-	defer f.nodes[0].mu.Unlock()
-	if f.nodes[0].accepted > 3 {
-		t.Errorf("%d connections were made", f.nodes[0].accepted)
-	}
+			})
+		}
+		group.Wait()
+		f.nodes[0].mu.Lock()
+		defer f.nodes[0].mu.Unlock()
+		if f.nodes[0].accepted > 3 {
+			t.Errorf("%d connections were made", f.nodes[0].accepted)
+		}
+	})
 }
 
 // The end of a call's context must not touch the connection that another call has by then.
 func TestContextsEndWithTheirCalls(t *testing.T) {
-	f := startScripted(t, 1, false)
-	c := f.open(func(config *client.Config) { config.MaxConns = 1 })
-	for range 200 {
-		ctx, cancel := context.WithCancel(t.Context())
-		if err := c.Set(ctx, "k", nil); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1, false)
+		c := f.open(func(config *client.Config) { config.MaxConns = 1 })
+		for range 200 {
+			ctx, cancel := context.WithCancel(t.Context())
+			if err := c.Set(ctx, "k", nil); err != nil {
+				t.Fatal(err)
+			}
+			go cancel()
 		}
-		go cancel()
-	}
-	f.nodes[0].mu.Lock()
-	defer f.nodes[0].mu.Unlock()
-	if f.nodes[0].accepted != 1 {
-		t.Errorf("%d connections were made", f.nodes[0].accepted)
-	}
+		f.nodes[0].mu.Lock()
+		defer f.nodes[0].mu.Unlock()
+		if f.nodes[0].accepted != 1 {
+			t.Errorf("%d connections were made", f.nodes[0].accepted)
+		}
+	})
 }
 
 // A connection that rested while its node was restarted leaves no doubt about a command that cannot be sent again.
 func TestRestedConnectionsAreTried(t *testing.T) {
-	if testing.Short() {
-		t.Skip("rests for a second")
-	}
-	f := startScripted(t, 1, false)
-	c := f.open(nil)
-	if err := c.Set(t.Context(), "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	f.nodes[0].hangUp()
-	time.Sleep(1100 * time.Millisecond)
-	if err := c.With(client.WithoutRequestID()).Set(t.Context(), "k", nil); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1, false)
+		c := f.open(nil)
+		if err := c.Set(t.Context(), "k", nil); err != nil {
+			t.Fatal(err)
+		}
+		f.nodes[0].hangUp()
+		time.Sleep(1100 * time.Millisecond)
+		if err := c.With(client.WithoutRequestID()).Set(t.Context(), "k", nil); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestCloseEndsCallsAndLeavesNothing(t *testing.T) {
@@ -426,13 +440,12 @@ func TestCloseEndsCallsAndLeavesNothing(t *testing.T) {
 // wantGoroutines waits until no more goroutines are left than there were.
 func wantGoroutines(t *testing.T, before int) {
 	t.Helper()
-	for range 200 {
-		if runtime.NumGoroutine() <= before {
-			return
+	require.Eventually(t, patience, func() error {
+		if now := runtime.NumGoroutine(); now > before {
+			return fmt.Errorf("%d goroutines, %d before", now, before)
 		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	t.Errorf("%d goroutines, %d before", runtime.NumGoroutine(), before)
+		return nil
+	})
 }
 
 // countingContext counts who waits for its end.
@@ -502,35 +515,37 @@ func TestOpenWaits(t *testing.T) {
 
 // Plain ports are asked in turn, and one that is down is passed over.
 func TestPlainPorts(t *testing.T) {
-	f := startScripted(t, 3, true)
-	c := f.open(nil)
-	f.nodes[1].stop()
-	for range 12 {
-		if err := c.Set(t.Context(), "k", nil); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3, true)
+		c := f.open(nil)
+		f.nodes[1].stop()
+		for range 12 {
+			if err := c.Set(t.Context(), "k", nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	asked := f.asked()
-	if asked["0"] == 0 || asked["2"] == 0 {
-		t.Errorf("asked %v", asked)
-	}
-	f.on(func(node int, _ string) string {
-		if node == 2 {
-			return hangUp
+		asked := f.asked()
+		if asked["0"] == 0 || asked["2"] == 0 {
+			t.Errorf("asked %v", asked)
 		}
-		return ""
+		f.on(func(node int, _ string) string {
+			if node == 2 {
+				return hangUp
+			}
+			return ""
+		})
+		for range 60 {
+			if err := c.Set(t.Context(), "k", nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if asked := f.asked(); asked["2"] > 15 {
+			t.Errorf("a node that fails is asked again and again: %v", asked)
+		}
+		f.on(once("MGET", "*2\r\n$1\r\n1\r\n$-1\r\n"))
+		values, err := c.MGet(t.Context(), "a", "b")
+		if err != nil || len(values) != 2 || string(values[0]) != "1" || values[1] != nil {
+			t.Errorf("got %q, %v", values, err)
+		}
 	})
-	for range 60 {
-		if err := c.Set(t.Context(), "k", nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if asked := f.asked(); asked["2"] > 15 {
-		t.Errorf("a node that fails is asked again and again: %v", asked)
-	}
-	f.on(once("MGET", "*2\r\n$1\r\n1\r\n$-1\r\n"))
-	values, err := c.MGet(t.Context(), "a", "b")
-	if err != nil || len(values) != 2 || string(values[0]) != "1" || values[1] != nil {
-		t.Errorf("got %q, %v", values, err)
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -49,13 +50,25 @@ type scriptedNode struct {
 // startScripted starts a fake cluster.
 func startScripted(t *testing.T, nodes int, plain bool) *scripted {
 	t.Helper()
-	f := &scripted{t: t, plain: plain, epoch: 1}
-	var group sync.WaitGroup
-	for i := range nodes {
+	return startScriptedOn(t, nodes, plain, func() net.Listener {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
+		return listener
+	})
+}
+
+// startInMemory starts a fake cluster for a test in virtual time.
+func startInMemory(t *testing.T, nodes int, plain bool) *scripted {
+	return startScriptedOn(t, nodes, plain, memnet.Listen)
+}
+
+func startScriptedOn(t *testing.T, nodes int, plain bool, listen func() net.Listener) *scripted {
+	f := &scripted{t: t, plain: plain, epoch: 1}
+	var group sync.WaitGroup
+	for i := range nodes {
+		listener := listen()
 		n := &scriptedNode{addr: listener.Addr().String(), listener: listener, conns: map[net.Conn]bool{}}
 		f.nodes = append(f.nodes, n)
 		group.Go(func() { f.accept(&group, i, n) })
@@ -216,7 +229,7 @@ func (f *scripted) asked() map[string]int {
 // open opens a client that names the nodes.
 func (f *scripted) open(change func(*client.Config)) *client.Client {
 	f.t.Helper()
-	config := client.Config{}
+	config := client.Config{AttemptTimeout: client.DefaultCallTimeout} // a slow machine must not cause retries
 	for _, n := range f.nodes {
 		config.Addresses = append(config.Addresses, n.addr)
 	}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -397,35 +398,37 @@ func TestWaitsUnderACallersID(t *testing.T) {
 // TestWaitsOutlastTimeouts has a server answer commands that wait for elements after more time than anything else may
 // take.
 func TestWaitsOutlastTimeouts(t *testing.T) {
-	const timeout = 500 * time.Millisecond
-	f := startScripted(t, 1, false)
-	f.on(func(_ int, command string) string {
-		if !strings.Contains(strings.ToUpper(command), "BLPOP") {
-			return ""
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 500 * time.Millisecond
+		f := startInMemory(t, 1, false)
+		f.on(func(_ int, command string) string {
+			if !strings.Contains(strings.ToUpper(command), "BLPOP") {
+				return ""
+			}
+			time.Sleep(timeout + timeout/4)
+			return "*2\r\n" + bulk("q") + bulk("job")
+		})
+		for _, command := range [][]any{{"BLPOP", "q", 60}, {"kata", "once", "an id", "blpop", "q", 0}} {
+			conn := dial(t, f.nodes[0].addr, client.Options{Timeout: timeout})
+			if v, err := conn.Do(t.Context(), command...); err != nil || len(v.Elems) != 2 {
+				t.Errorf("%v: got %v, %v", command, v, err)
+			}
 		}
-		time.Sleep(timeout + timeout/4)
-		return "*2\r\n" + bulk("q") + bulk("job")
+		unhurried, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		config := client.Config{Addresses: []string{f.nodes[0].addr}, AttemptTimeout: timeout, CallTimeout: timeout}
+		c, err := client.Open(unhurried, config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if key, element, err := c.BLPop(t.Context(), 0, "q"); key != "q" || string(element) != "job" || err != nil {
+			t.Errorf("got %q, %q, %v", key, element, err)
+		}
+		if seen := f.take(); len(seen) != 3 {
+			t.Errorf("sent %q: want each command once", seen)
+		}
 	})
-	for _, command := range [][]any{{"BLPOP", "q", 60}, {"kata", "once", "an id", "blpop", "q", 0}} {
-		conn := dial(t, f.nodes[0].addr, client.Options{Timeout: timeout})
-		if v, err := conn.Do(t.Context(), command...); err != nil || len(v.Elems) != 2 {
-			t.Errorf("%v: got %v, %v", command, v, err)
-		}
-	}
-	unhurried, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	config := client.Config{Addresses: []string{f.nodes[0].addr}, AttemptTimeout: timeout, CallTimeout: timeout}
-	c, err := client.Open(unhurried, config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if key, element, err := c.BLPop(t.Context(), 0, "q"); key != "q" || string(element) != "job" || err != nil {
-		t.Errorf("got %q, %q, %v", key, element, err)
-	}
-	if seen := f.take(); len(seen) != 3 {
-		t.Errorf("sent %q: want each command once", seen)
-	}
 }
 
 // TestWaitsForStreamsMissNothing has XREAD wait for new entries in several rounds, at two nodes. All must begin behind the entry that was the

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -113,53 +114,57 @@ func TestOptionsHoldForTheirCommands(t *testing.T) {
 
 // Reads that any replica may answer are spread over those that live.
 func TestReplicasShareReads(t *testing.T) {
-	f := startScripted(t, 3, false)
-	c := f.open(nil)
-	f.on(func(_ int, command string) string {
-		if strings.HasPrefix(command, "KATA WITH") {
-			return with(bulk("v"), 1, 1, 1)
-		}
-		return ""
-	})
-	read := func() map[string]int {
-		for range 60 {
-			if _, err := c.With(client.Eventual()).Get(t.Context(), "k"); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3, false)
+		c := f.open(nil)
+		f.on(func(_ int, command string) string {
+			if strings.HasPrefix(command, "KATA WITH") {
+				return with(bulk("v"), 1, 1, 1)
 			}
+			return ""
+		})
+		read := func() map[string]int {
+			for range 60 {
+				if _, err := c.With(client.Eventual()).Get(t.Context(), "k"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return f.asked()
 		}
-		return f.asked()
-	}
-	if asked := read(); len(asked) != 3 {
-		t.Errorf("asked %v", asked)
-	}
-	f.nodes[2].stop()
-	if asked := read(); asked["0"] == 0 || asked["1"] == 0 {
-		t.Errorf("with one down, asked %v", asked)
-	}
+		if asked := read(); len(asked) != 3 {
+			t.Errorf("asked %v", asked)
+		}
+		f.nodes[2].stop()
+		if asked := read(); asked["0"] == 0 || asked["1"] == 0 {
+			t.Errorf("with one down, asked %v", asked)
+		}
+	})
 }
 
 // A newer epoch in an answer makes the client fetch the map.
 func TestEpochsAreFollowed(t *testing.T) {
-	f := startScripted(t, 2, false)
-	c := f.open(nil)
-	time.Sleep(10 * time.Millisecond)
-	f.on(func(_ int, command string) string {
-		if strings.HasPrefix(command, "KATA WITH") {
-			return with(bulk("v"), 1, 1, 9)
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 2, false)
+		c := f.open(nil)
+		time.Sleep(10 * time.Millisecond)
+		f.on(func(_ int, command string) string {
+			if strings.HasPrefix(command, "KATA WITH") {
+				return with(bulk("v"), 1, 1, 9)
+			}
+			return ""
+		})
+		f.mu.Lock()
+		f.epoch, f.leader, f.maps = 9, 1, 0
+		f.mu.Unlock()
+		for range 2 {
+			if _, err := c.With(client.Strong()).Get(t.Context(), "k"); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return ""
+		if seen := f.take(); len(seen) != 2 || seen[0][0] != '0' || seen[1][0] != '1' || f.maps != 1 {
+			t.Errorf("sent %q, and asked for the map %d times", seen, f.maps)
+		}
 	})
-	f.mu.Lock()
-	f.epoch, f.leader, f.maps = 9, 1, 0
-	f.mu.Unlock()
-	for range 2 {
-		if _, err := c.With(client.Strong()).Get(t.Context(), "k"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if seen := f.take(); len(seen) != 2 || seen[0][0] != '0' || seen[1][0] != '1' || f.maps != 1 {
-		t.Errorf("sent %q, and asked for the map %d times", seen, f.maps)
-	}
 }
 
 // A batch goes out in pieces that sockets can hold, each command in it fails alone, and what may be is sent again.

@@ -8,10 +8,12 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/require"
 )
 
@@ -22,6 +24,11 @@ func fakeServer(t *testing.T, serve func(net.Conn)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveOne(t, listener, serve)
+}
+
+// serveOne is fakeServer on a given listener.
+func serveOne(t *testing.T, listener net.Listener, serve func(net.Conn)) string {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -218,19 +225,21 @@ func TestBrokenConnectionsStayClosed(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			conn := dial(t, fakeServer(t, test.serve), test.options)
-			_, err := conn.Do(t.Context(), "SET", "k", "v")
-			var broken *client.ConnError
-			if !errors.As(err, &broken) || !strings.Contains(err.Error(), test.says) || broken.Timeout() != test.timeout {
-				t.Fatalf("got %v, want %q", err, test.says)
-			}
-			if client.OutcomeOf(err) != katakv.OutcomeUnknown {
-				t.Error("a write without a reply may have happened")
-			}
-			again, err2 := conn.Do(t.Context(), "PING")
-			if err2 == nil || client.OutcomeOf(err2) != katakv.OutcomeNotApplied || !strings.Contains(err2.Error(), test.says) {
-				t.Errorf("a broken connection answered %v, %v", again, err2)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				conn := dial(t, serveOne(t, memnet.Listen(), test.serve), test.options)
+				_, err := conn.Do(t.Context(), "SET", "k", "v")
+				var broken *client.ConnError
+				if !errors.As(err, &broken) || !strings.Contains(err.Error(), test.says) || broken.Timeout() != test.timeout {
+					t.Fatalf("got %v, want %q", err, test.says)
+				}
+				if client.OutcomeOf(err) != katakv.OutcomeUnknown {
+					t.Error("a write without a reply may have happened")
+				}
+				again, err2 := conn.Do(t.Context(), "PING")
+				if err2 == nil || client.OutcomeOf(err2) != katakv.OutcomeNotApplied || !strings.Contains(err2.Error(), test.says) {
+					t.Errorf("a broken connection answered %v, %v", again, err2)
+				}
+			})
 		})
 	}
 }
@@ -287,22 +296,17 @@ func TestEndOfAnOldContextIsHarmless(t *testing.T) {
 // TestWaitsLastUntilTheContextEnds has a context end a little later than the first command may take: what is sent late has all the time that
 // is left.
 func TestWaitsLastUntilTheContextEnds(t *testing.T) {
-	const timeout, later = 800 * time.Millisecond, 90 * time.Millisecond
-	conn := dial(t, fakeServer(t, func(nc net.Conn) {
-		for buffer := make([]byte, 64); ; {
-			if _, err := nc.Read(buffer); err != nil {
-				return
+	synctest.Test(t, func(t *testing.T) {
+		const timeout, later = 800 * time.Millisecond, 90 * time.Millisecond
+		conn := dial(t, startInMemory(t, 1, false).nodes[0].addr, client.Options{Timeout: timeout})
+		ctx, stop := context.WithTimeout(t.Context(), timeout+later)
+		defer stop()
+		for end := time.Now().Add(timeout + later/2); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+			if _, err := conn.Do(ctx, "PING"); err != nil {
+				t.Fatal(err)
 			}
-			_, _ = io.WriteString(nc, "+PONG\r\n")
 		}
-	}), client.Options{Timeout: timeout})
-	ctx, stop := context.WithTimeout(t.Context(), timeout+later)
-	defer stop()
-	for end := time.Now().Add(timeout + later/2); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if _, err := conn.Do(ctx, "PING"); err != nil && time.Now().Before(end) {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 func TestCloseEndsWaits(t *testing.T) {

@@ -21,7 +21,7 @@ func Dial(ctx context.Context, addr string, options Options) (*Conn, error) {
 	if timeout == 0 {
 		timeout = DefaultTimeout
 	}
-	socket, err := connect(ctx, timeout, addr, options.TLS)
+	socket, err := openSocket(ctx, timeout, addr, options.TLS)
 	if err != nil {
 		return nil, &ConnError{Addr: addr, Doing: "dial", Unsent: true, Err: err}
 	}
@@ -35,6 +35,9 @@ func Dial(ctx context.Context, addr string, options Options) (*Conn, error) {
 	}
 	return c, nil
 }
+
+// openSocket is a variable so that tests in virtual time can use in-memory connections.
+var openSocket = connect
 
 // connect opens the connection: TCP or a Unix socket, with or without TLS.
 func connect(ctx context.Context, timeout time.Duration, addr string, config *tls.Config) (net.Conn, error) {

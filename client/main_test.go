@@ -30,6 +30,7 @@ var real struct {
 }
 
 func TestMain(m *testing.M) {
+	client.DialInMemory()
 	if !require.IntegrationEnabled() {
 		// Every example needs the cluster, and an example cannot skip itself.
 		skip := flag.Lookup("test.skip").Value
@@ -81,7 +82,7 @@ const patience = 5 * time.Minute
 // insist sends a command that may be repeated until the answer is none that a busy machine gives.
 func insist(conn *client.Conn, args ...any) error {
 	passing := []katakv.Code{katakv.CodeClusterDown, katakv.CodeTryAgain, katakv.CodeUnknown}
-	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // real time: retry pause; examples have no T
 		_, err := conn.Do(context.Background(), args...)
 		passes := slices.ContainsFunc(passing, func(code katakv.Code) bool {
 			return errors.Is(err, &katakv.Error{Code: code})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -27,7 +28,7 @@ type held struct {
 
 // hold starts a node that holds up commands which begin so.
 func hold(t *testing.T, prefix string, answer func(command string) string) *held {
-	h := &held{scripted: startScripted(t, 1, false), release: make(chan struct{}), came: make(chan struct{}, 1)}
+	h := &held{scripted: startInMemory(t, 1, false), release: make(chan struct{}), came: make(chan struct{}, 1)}
 	h.on(func(_ int, command string) string {
 		if !strings.HasPrefix(command, prefix) {
 			return ""
@@ -50,59 +51,63 @@ func valueOf(command string) string {
 func oneConnection(config *client.Config) { config.MaxConns = 1 }
 
 func TestCallsThatWaitGoTogether(t *testing.T) {
-	h := hold(t, "GET", valueOf)
-	c := h.open(oneConnection)
-	before := h.nodes[0].reads.Load()
-	var group sync.WaitGroup
-	for i := range crowd {
-		group.Go(func() {
-			key := fmt.Sprint("key:", i)
-			if got, err := c.Get(t.Context(), key); err != nil || string(got) != "value of "+key {
-				t.Errorf("%s: got %q, %v", key, got, err)
-			}
-		})
-	}
-	<-h.came
-	time.Sleep(50 * time.Millisecond) // until most wait
-	close(h.release)
-	group.Wait()
-	if reads := h.nodes[0].reads.Load() - before; reads > crowd/2 {
-		t.Errorf("the node read %d times for %d commands", reads, crowd)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := hold(t, "GET", valueOf)
+		c := h.open(oneConnection)
+		before := h.nodes[0].reads.Load()
+		var group sync.WaitGroup
+		for i := range crowd {
+			group.Go(func() {
+				key := fmt.Sprint("key:", i)
+				if got, err := c.Get(t.Context(), key); err != nil || string(got) != "value of "+key {
+					t.Errorf("%s: got %q, %v", key, got, err)
+				}
+			})
+		}
+		<-h.came
+		time.Sleep(50 * time.Millisecond) // until all wait
+		close(h.release)
+		group.Wait()
+		if reads := h.nodes[0].reads.Load() - before; reads > crowd/2 {
+			t.Errorf("the node read %d times for %d commands", reads, crowd)
+		}
+	})
 }
 
 // TestWhoLeavesHoldsNobodyUp has callers give up while they share a connection. The memory of their values is theirs again at once.
 func TestWhoLeavesHoldsNobodyUp(t *testing.T) {
-	h := hold(t, "KATA ONCE", func(command string) string {
-		if strings.Contains(command, "changed") {
-			return "-ERR this value was never set\r\n"
+	synctest.Test(t, func(t *testing.T) {
+		h := hold(t, "KATA ONCE", func(command string) string {
+			if strings.Contains(command, "changed") {
+				return "-ERR this value was never set\r\n"
+			}
+			return "+OK\r\n"
+		})
+		c := h.open(oneConnection)
+		ctx, cancel := context.WithCancel(t.Context())
+		var leave, stay sync.WaitGroup
+		for i := range crowd {
+			leave.Go(func() {
+				value := []byte("as it was")
+				err := c.Set(ctx, fmt.Sprint("left:", i), value)
+				copy(value, "changed!!")
+				if !errors.Is(err, context.Canceled) {
+					t.Errorf("got %v", err)
+				}
+			})
+			stay.Go(func() {
+				if err := c.Set(t.Context(), fmt.Sprint("stays:", i), []byte("as it was")); err != nil {
+					t.Error(err)
+				}
+			})
 		}
-		return "+OK\r\n"
+		<-h.came
+		time.Sleep(50 * time.Millisecond)
+		cancel()
+		leave.Wait() // although the node answers nobody yet
+		close(h.release)
+		stay.Wait()
 	})
-	c := h.open(oneConnection)
-	ctx, cancel := context.WithCancel(t.Context())
-	var leave, stay sync.WaitGroup
-	for i := range crowd {
-		leave.Go(func() {
-			value := []byte("as it was")
-			err := c.Set(ctx, fmt.Sprint("left:", i), value)
-			copy(value, "changed!!")
-			if !errors.Is(err, context.Canceled) {
-				t.Errorf("got %v", err)
-			}
-		})
-		stay.Go(func() {
-			if err := c.Set(t.Context(), fmt.Sprint("stays:", i), []byte("as it was")); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	<-h.came
-	time.Sleep(50 * time.Millisecond)
-	cancel()
-	leave.Wait() // although the node answers nobody yet
-	close(h.release)
-	stay.Wait()
 }
 
 // TestSharedConnectionEnds ends connections again and again while calls share them: each is sent again, and gets its own answer.

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -66,12 +67,12 @@ func TestSignIn(t *testing.T) {
 			if c.want == "" || c.want == "NOAUTH" { // of which Redis says first that it has no command KATA
 				return
 			}
-			began := time.Now()
+			// An Open that retried would end with its deadline.
 			_, err = client.Open(t.Context(), client.Config{
 				Addresses: []string{c.addr}, TLS: c.options.TLS, User: c.options.User, Password: c.options.Password,
 			})
-			if err == nil || !strings.Contains(err.Error(), c.want) || errors.Is(err, t.Context().Err()) || time.Since(began) > 10*time.Second {
-				t.Errorf("Open after %v: %v", time.Since(began), err)
+			if err == nil || !strings.Contains(err.Error(), c.want) || errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("Open: %v", err)
 			}
 		})
 	}

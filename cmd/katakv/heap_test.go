@@ -1,9 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // TestGrowth: a small heap stays small, and a large one within its limit.
@@ -31,14 +35,14 @@ func TestGrowth(t *testing.T) {
 }
 
 func TestAfterCollection(t *testing.T) {
-	collected := make(chan struct{}, 100)
-	afterCollection(func() { collected <- struct{}{} })
-	for i := range 3 {
+	var calls atomic.Int64
+	afterCollection(func() { calls.Add(1) })
+	// A collection that starts before the finalizer is set again does not call it, so it may take more than three.
+	require.Eventually(t, time.Minute, func() error {
 		runtime.GC()
-		select {
-		case <-collected:
-		case <-time.After(10 * time.Second):
-			t.Fatalf("nothing was called after collection %d", i+1)
+		if n := calls.Load(); n < 3 {
+			return fmt.Errorf("%d calls, want 3", n)
 		}
-	}
+		return nil
+	})
 }

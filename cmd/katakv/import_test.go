@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/authority"
@@ -73,26 +74,28 @@ func TestImportShowsACertificateToTheRedis(t *testing.T) {
 }
 
 func TestImportsOfTheSameProgressExcludeEachOther(t *testing.T) {
-	state := importState{path: filepath.Join(t.TempDir(), "state")}
-	release, err := state.lock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var stdout, stderr bytes.Buffer
-	args := []string{"import", "redis://127.0.0.1:1", "--addr", "127.0.0.1:1", "--switch", "--state", state.path}
-	code := run(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
-	if out := stderr.String(); code != exitFailure || !strings.Contains(out, "another import runs") {
-		t.Errorf("got exit code %d and %q", code, out)
-	}
-	release()
-	if release, err = state.lock(); err != nil {
-		t.Fatalf("after the other import has ended: %v", err)
-	}
-	release()
-	run(t.Context(), args, strings.NewReader(""), &stdout, &stderr) // refused: nothing listens there
-	if left, err := os.ReadDir(filepath.Dir(state.path)); err != nil || len(left) > 0 {
-		t.Errorf("a refused import leaves %v, %v", left, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		state := importState{path: filepath.Join(t.TempDir(), "state")}
+		release, err := state.lock()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var stdout, stderr bytes.Buffer
+		args := []string{"import", "redis://127.0.0.1:1", "--addr", "127.0.0.1:1", "--switch", "--state", state.path}
+		code := run(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
+		if out := stderr.String(); code != exitFailure || !strings.Contains(out, "another import runs") {
+			t.Errorf("got exit code %d and %q", code, out)
+		}
+		release()
+		if release, err = state.lock(); err != nil {
+			t.Fatalf("after the other import has ended: %v", err)
+		}
+		release()
+		run(t.Context(), args, strings.NewReader(""), &stdout, &stderr) // refused: nothing listens there
+		if left, err := os.ReadDir(filepath.Dir(state.path)); err != nil || len(left) > 0 {
+			t.Errorf("a refused import leaves %v, %v", left, err)
+		}
+	})
 }
 
 // A Redis that asks for a certificate may close the connection before its alert arrives.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -103,7 +104,9 @@ func TestStatusSaysWhyItGaveUp(t *testing.T) {
 	}))
 	defer node.Close()
 	var out strings.Builder
-	run(t.Context(), []string{"status", "--wait", "--timeout", "5s", "--addr", node.URL}, strings.NewReader(""), &out, &out)
+	synctest.Test(t, func(t *testing.T) { // the node runs outside the bubble, so its replies take no virtual time
+		run(t.Context(), []string{"status", "--wait", "--timeout", "5s", "--addr", node.URL}, strings.NewReader(""), &out, &out)
+	})
 	if !strings.Contains(out.String(), "not part of a cluster yet") {
 		t.Errorf("got %s", &out)
 	}

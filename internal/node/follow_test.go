@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -32,7 +34,7 @@ func TestWritesAfterOpening(t *testing.T) {
 // TestBecomeFirstWithoutANode lets a cluster take writes that has followed another one, while one of its own nodes is
 // down.
 func TestBecomeFirstWithoutANode(t *testing.T) {
-	c := newCluster(t)
+	c := newClusterWithTimeout(t, katakv.DefaultRequestTimeout)
 	c.bootstrap()
 	other, err := net.Listen("tcp", "127.0.0.1:0") // it never answers
 	if err != nil {
@@ -85,7 +87,7 @@ func TestClosedWhileTransactionsEnd(t *testing.T) {
 		c.awaitReady(i)
 	}
 	run := func(i int, ops ...command.Operation) []command.Reply {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		replies := make([]command.Reply, len(ops))
 		calls := make([]router.Call, len(ops))
@@ -110,6 +112,7 @@ func TestClosedWhileTransactionsEnd(t *testing.T) {
 	for range 3 {
 		c.change(placement.Change{SetReadOnly: &placement.SetReadOnly{}})
 		var group sync.WaitGroup
+		var moved atomic.Int64
 		stop := make(chan struct{})
 		for w := range 8 {
 			group.Go(func() {
@@ -118,12 +121,20 @@ func TestClosedWhileTransactionsEnd(t *testing.T) {
 					case <-stop:
 						return
 					default:
-						run(w%len(c.nodes), command.New("lmove", name(i), name(i+1+w%(lists-1)), []byte("left"), []byte("right")))
+						move := command.New("lmove", name(i), name(i+1+w%(lists-1)), []byte("left"), []byte("right"))
+						if run(w%len(c.nodes), move)[0].Err == nil {
+							moved.Add(1)
+						}
 					}
 				}
 			})
 		}
-		time.Sleep(200 * time.Millisecond)
+		require.Eventually(t, patience, func() error {
+			if n := moved.Load(); n < elements/2 {
+				return fmt.Errorf("only %d moves have succeeded", n)
+			}
+			return nil
+		})
 		c.change(placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: true}})
 		var lengths [2]string
 		for round := range lengths {

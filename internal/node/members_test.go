@@ -6,10 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -85,15 +83,7 @@ func (c *cluster) awaitReplicas() {
 		}
 		return nil
 	}
-	for deadline := clock.Monotonic() + patience; ; <-clock.After(10 * time.Millisecond) {
-		err := apart()
-		if err == nil {
-			return
-		}
-		if clock.Monotonic() > deadline {
-			c.t.Fatal(err)
-		}
-	}
+	require.Eventually(c.t, patience, apart)
 }
 
 // writeOn lets a client of each node write and read until the function that it returns is called.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
@@ -31,13 +30,20 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	return newClusterWithTimeout(t, patience)
+}
+
+// newClusterWithTimeout is newCluster for a test that has to wait until requests expire.
+func newClusterWithTimeout(t *testing.T, requestTimeout time.Duration) *cluster {
+	t.Helper()
 	c := &cluster{t: t, id: 99}
 	dir := t.TempDir()
 	for i := range founders {
 		c.cfgs = append(c.cfgs, node.Config{
-			Dir:          filepath.Join(dir, fmt.Sprint(i+1)),
-			Cores:        1 + i, // what peers send is sorted to them, and a split makes replicas for other ones
-			TickInterval: 20 * time.Millisecond,
+			Dir:            filepath.Join(dir, fmt.Sprint(i+1)),
+			Cores:          1 + i, // what peers send is sorted to them, and a split makes replicas for other ones
+			TickInterval:   20 * time.Millisecond,
+			RequestTimeout: requestTimeout,
 		})
 		c.nodes = append(c.nodes, nil)
 		c.start(i)
@@ -143,16 +149,12 @@ func (c *cluster) bootstrapNode(i int, m *placement.Map, activate bool) {
 
 func (c *cluster) awaitReady(i int) {
 	c.t.Helper()
-	for deadline := clock.Monotonic() + patience; ; {
-		err := c.nodes[i].Ready()
-		if err == nil {
-			return
+	require.Eventually(c.t, patience, func() error {
+		if err := c.nodes[i].Ready(); err != nil {
+			return fmt.Errorf("node %d: %w", i+1, err)
 		}
-		if clock.Monotonic() > deadline {
-			c.t.Fatalf("node %d: %v", i+1, err)
-		}
-		<-clock.After(10 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func (c *cluster) do(i int, ops ...command.Operation) []command.Reply {
@@ -248,21 +250,14 @@ func TestAddressesAreAnnounced(t *testing.T) {
 	c.cfgs[1].Advertised.Peer = "" // another port
 	c.start(1)
 	want := c.cfgs[1].Advertised.Peer
-	for deadline := clock.Monotonic() + patience; ; {
-		known := 0
-		for _, n := range c.nodes {
-			if n.Topology().Map.Node(2).Addresses.Peer == want {
-				known++
+	require.Eventually(t, patience, func() error {
+		for i, n := range c.nodes {
+			if got := n.Topology().Map.Node(2).Addresses.Peer; got != want {
+				return fmt.Errorf("node %d has the address %s, want %s", i+1, got, want)
 			}
 		}
-		if known == len(c.nodes) {
-			break
-		}
-		if clock.Monotonic() > deadline {
-			t.Fatalf("%d of %d nodes know the new address", known, len(c.nodes))
-		}
-		<-clock.After(10 * time.Millisecond)
-	}
+		return nil
+	})
 	c.write(1, "x", 20)
 	c.check(0, "x", 20)
 }

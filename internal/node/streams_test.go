@@ -112,7 +112,7 @@ func TestStreamsInSeveralSlots(t *testing.T) {
 	}
 	for i := range added {
 		run(i%len(c.nodes), "xadd", streams[i%len(streams)], "*", "n", fmt.Sprint(i))
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond) // real time: paces the writer, so that readers block between entries
 	}
 	group.Wait()
 	for id, times := range delivered {

@@ -16,7 +16,7 @@ import (
 type slowScripts struct{ Backend }
 
 func (slowScripts) Run(_ context.Context, batch router.Batch) {
-	<-clock.After(time.Second)
+	time.Sleep(time.Second) // virtual time
 	for i := range batch.Calls {
 		reply := command.BulkReply([]byte("return 1"))
 		if batch.Calls[i].Operation.Spec.Name == "scan" {

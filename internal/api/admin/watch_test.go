@@ -4,15 +4,22 @@ import (
 	"bufio"
 	"encoding/json"
 	"log/slog"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/memnet"
 )
+
+func TestMain(m *testing.M) {
+	admin.DialPeers(memnet.Dial)
+	m.Run()
+}
 
 // event is one server-sent event.
 type event struct{ name, data string }
@@ -24,7 +31,8 @@ func events(t *testing.T, address string) <-chan event {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := http.DefaultClient.Do(r)
+	client := http.Client{Transport: &http.Transport{DialContext: memnet.Dial}}
+	response, err := client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +66,7 @@ func next(t *testing.T, stream <-chan event, name string, into any) {
 		if err := json.Unmarshal([]byte(e.data), into); err != nil || e.name != name {
 			t.Fatalf("got event %q with %.200s, %v; want %q", e.name, e.data, err, name)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatalf("no event %q", name)
 	}
 }
@@ -69,49 +77,50 @@ func histogram(below1, below2, count uint64) admin.Histogram {
 
 // TestWatch: a node tells how all nodes do, one that does not answer included.
 func TestWatch(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := testMap(t)
-	m.Nodes[1].Addresses.HTTP = listener.Addr().String() // node 2 is the one that answers
-	m.Nodes[0].Addresses.HTTP = listener.Addr().String() // and not node 1
-	m.Nodes[2].Addresses.HTTP = "127.0.0.1:1"
-	backend := &fakeBackend{clusterMap: m, traffic: admin.Traffic{Reads: histogram(1, 3, 4)}}
-	s := admin.New(admin.Config{Listener: listener, Backend: backend, KV: kvOf(backend), Logger: slog.New(slog.DiscardHandler)})
-	s.Start()
-	defer s.Stop()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(-clock.Monotonic()) // virtual time begins long before the start of the process
+		listener, closed := memnet.Listen(), memnet.Listen()
+		_ = closed.Close()
+		m := testMap(t)
+		m.Nodes[1].Addresses.HTTP = listener.Addr().String() // node 2 is the one that answers
+		m.Nodes[0].Addresses.HTTP = listener.Addr().String() // and not node 1
+		m.Nodes[2].Addresses.HTTP = closed.Addr().String()
+		backend := &fakeBackend{clusterMap: m, traffic: admin.Traffic{Reads: histogram(1, 3, 4)}}
+		s := admin.New(admin.Config{Listener: listener, Backend: backend, KV: kvOf(backend), Logger: slog.New(slog.DiscardHandler)})
+		s.Start()
+		defer s.Stop()
 
-	stream := events(t, listener.Addr().String())
-	var view adminapi.ClusterView
-	next(t, stream, "cluster", &view)
-	if view.Self != 2 || len(view.Shards) != 3 {
-		t.Errorf("got %+v", view)
-	}
-	for round := range 2 {
-		var rows []admin.NodeLoad
-		next(t, stream, "load", &rows)
-		if len(rows) != 3 || !strings.Contains(rows[0].Problem, "n2 answers") || rows[1].Problem != "" || rows[2].Problem == "" {
-			t.Fatalf("got %+v", rows)
+		stream := events(t, listener.Addr().String())
+		var view adminapi.ClusterView
+		next(t, stream, "cluster", &view)
+		if view.Self != 2 || len(view.Shards) != 3 {
+			t.Errorf("got %+v", view)
 		}
-		if rows[1].Data == nil || rows[1].Data.Bytes != 4096 || (rows[1].Reads != nil) != (round == 1) {
-			t.Errorf("round %d: got %+v", round, rows[1])
+		for round := range 2 {
+			var rows []admin.NodeLoad
+			next(t, stream, "load", &rows)
+			if len(rows) != 3 || !strings.Contains(rows[0].Problem, "n2 answers") || rows[1].Problem != "" || rows[2].Problem == "" {
+				t.Fatalf("got %+v", rows)
+			}
+			if rows[1].Data == nil || rows[1].Data.Bytes != 4096 || (rows[1].Reads != nil) != (round == 1) {
+				t.Errorf("round %d: got %+v", round, rows[1])
+			}
 		}
-	}
 
-	reserve, err := net.Dial("tcp", listener.Addr().String()) // as HTTP clients do
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reserve.Close()
-	time.Sleep(50 * time.Millisecond) // until it is accepted
-	began := time.Now()
-	s.Stop()
-	for range stream { // until it ends
-	}
-	if took := time.Since(began); took > 1500*time.Millisecond {
-		t.Errorf("Stop waited %v for who watches", took)
-	}
+		reserve, err := memnet.Dial(t.Context(), "tcp", listener.Addr().String()) // as HTTP clients do
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reserve.Close()
+		synctest.Wait() // until it is accepted
+		began := time.Now()
+		s.Stop()
+		for range stream { // until it ends
+		}
+		if took := time.Since(began); took > 1500*time.Millisecond {
+			t.Errorf("Stop waited %v for who watches", took)
+		}
+	})
 }
 
 func TestWatchWithoutCluster(t *testing.T) {

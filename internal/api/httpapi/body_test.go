@@ -12,10 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -80,7 +82,7 @@ func TestFormsAreRefused(t *testing.T) {
 // raw sends bytes as they are and returns the connection.
 func (d *testAPI) raw(request string) (net.Conn, *bufio.Reader) {
 	d.t.Helper()
-	c, err := net.Dial("tcp", strings.TrimPrefix(d.url, "http://"))
+	c, err := memnet.Dial(d.t.Context(), "tcp", strings.TrimPrefix(d.url, "http://"))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -107,101 +109,112 @@ func status(t *testing.T, r *bufio.Reader) int {
 }
 
 func TestContentLengthIsNotBelieved(t *testing.T) {
-	d := open(t, httpapi.Config{Stall: 100 * time.Millisecond})
-	const head = "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: "
-	for name, c := range map[string]struct {
-		request string
-		status  int
-	}{
-		"too large, and nothing of it sent": {head + "99999999999\r\n\r\n", 413},
-		"too large, waits for a word":       {head + "99999999999\r\nExpect: 100-continue\r\n\r\n", 413},
-		"promised and not sent":             {head + "1000000\r\n\r\nabc", 408},
-		"broken chunks":                     {"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
-	} {
-		_, answer := d.raw(c.request)
-		if got := status(t, answer); got != c.status {
-			t.Errorf("%s: got %d, want %d", name, got, c.status)
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{Stall: 100 * time.Millisecond})
+		const head = "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: "
+		for name, c := range map[string]struct {
+			request string
+			status  int
+		}{
+			"too large, and nothing of it sent": {head + "99999999999\r\n\r\n", 413},
+			"too large, waits for a word":       {head + "99999999999\r\nExpect: 100-continue\r\n\r\n", 413},
+			"promised and not sent":             {head + "1000000\r\n\r\nabc", 408},
+			"broken chunks":                     {"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
+		} {
+			_, answer := d.raw(c.request)
+			if got := status(t, answer); got != c.status {
+				t.Errorf("%s: got %d, want %d", name, got, c.status)
+			}
 		}
-	}
-	d.ask("GET", "/v1/kv/k", "").want(t, "nothing was stored", 404, "")
+		d.ask("GET", "/v1/kv/k", "").want(t, "nothing was stored", 404, "")
+	})
 }
 
 // TestDripsAreNotServed has a client that never stops sending, and never gets anywhere.
 func TestDripsAreNotServed(t *testing.T) {
-	d := open(t, httpapi.Config{Stall: 200 * time.Millisecond})
-	c, answer := d.raw("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n")
-	go func() {
-		for {
-			if _, err := io.WriteString(c, "x"); err != nil {
-				return
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{Stall: 200 * time.Millisecond})
+		c, answer := d.raw("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n")
+		var dripping sync.WaitGroup
+		defer dripping.Wait()
+		defer c.Close()
+		dripping.Go(func() {
+			for {
+				if _, err := io.WriteString(c, "x"); err != nil {
+					return
+				}
+				time.Sleep(20 * time.Millisecond)
 			}
-			time.Sleep(20 * time.Millisecond)
+		})
+		if got := status(t, answer); got != 408 {
+			t.Errorf("got %d, want 408", got)
 		}
-	}()
-	if got := status(t, answer); got != 408 {
-		t.Errorf("got %d, want 408", got)
-	}
+	})
 }
 
 // TestSlowClientsAreServed has clients that are slower than the deadlines of the server, and not than those of the API.
 func TestSlowClientsAreServed(t *testing.T) {
-	d := open(t, httpapi.Config{Stall: 10 * time.Second})
-	c, answer := d.raw("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\n")
-	for _, b := range "abcdef" {
-		time.Sleep(serverTimeout / 4)
-		if _, err := io.WriteString(c, string(b)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{Stall: 10 * time.Second})
+		c, answer := d.raw("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\n")
+		for _, b := range "abcdef" {
+			time.Sleep(serverTimeout / 4)
+			if _, err := io.WriteString(c, string(b)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := status(t, answer); got != 200 {
+			t.Fatalf("a slow PUT: got %d", got)
+		}
+		d.node.before = func(op *command.Operation) *command.Reply {
+			time.Sleep(serverTimeout * 3 / 2)
+			return nil
+		}
+		if _, err := io.WriteString(c, "GET /v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if got := status(t, answer); got != 200 {
-		t.Fatalf("a slow PUT: got %d", got)
-	}
-	d.node.before = func(op *command.Operation) *command.Reply {
-		time.Sleep(serverTimeout * 3 / 2)
-		return nil
-	}
-	if _, err := io.WriteString(c, "GET /v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	if got := status(t, answer); got != 200 {
-		t.Errorf("a GET that takes its time, on the same connection: got %d", got)
-	}
+		if got := status(t, answer); got != 200 {
+			t.Errorf("a GET that takes its time, on the same connection: got %d", got)
+		}
+	})
 }
 
 // TestMemoryIsBounded lets bodies take all memory: others are refused and change nothing, until there is room again.
 func TestMemoryIsBounded(t *testing.T) {
-	d := open(t, httpapi.Config{MaxMemoryBytes: katakv.MaxValueBytes, MemoryWait: 20 * time.Millisecond})
-	large := strings.Repeat("x", maxValueBytes)
-	d.ask("PUT", "/v1/kv/large", large).want(t, "PUT", 200, "")
-	const holders = katakv.MaxValueBytes / maxValueBytes
-	arrived, release := make(chan struct{}), make(chan struct{})
-	d.node.before = func(op *command.Operation) *command.Reply {
-		if op.Writes() && strings.HasPrefix(string(op.Key(0)), "held") {
-			arrived <- struct{}{}
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{MaxMemoryBytes: katakv.MaxValueBytes, MemoryWait: 20 * time.Millisecond})
+		large := strings.Repeat("x", maxValueBytes)
+		d.ask("PUT", "/v1/kv/large", large).want(t, "PUT", 200, "")
+		const holders = katakv.MaxValueBytes / maxValueBytes
+		arrived, release := make(chan struct{}), make(chan struct{})
+		d.node.before = func(op *command.Operation) *command.Reply {
+			if op.Writes() && strings.HasPrefix(string(op.Key(0)), "held") {
+				arrived <- struct{}{}
+				<-release
+			}
+			return nil
 		}
-		return nil
-	}
-	var group sync.WaitGroup
-	for i := range holders {
-		group.Go(func() {
-			d.ask("PUT", fmt.Sprintf("/v1/kv/held%d", i), large[:maxValueBytes-1]).want(t, "a holder", 200, "")
-		})
-	}
-	for range holders {
-		select {
-		case <-arrived:
-		case <-time.After(time.Minute):
-			t.Fatal("a holder did not arrive")
+		var group sync.WaitGroup
+		for i := range holders {
+			group.Go(func() {
+				d.ask("PUT", fmt.Sprintf("/v1/kv/held%d", i), large[:maxValueBytes-1]).want(t, "a holder", 200, "")
+			})
 		}
-	}
-	d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT without room", 503, "busy with large values")
-	d.ask("GET", "/v1/kv/large", "").want(t, "GET without room", 503, "busy with large values")
-	d.ask("HEAD", "/v1/kv/small", "").want(t, "HEAD of nothing", 404, "")
-	close(release)
-	group.Wait()
-	d.ask("GET", "/v1/kv/k", "").want(t, "what was refused", 404, "")
-	d.ask("GET", "/v1/kv/large", "").want(t, "GET with room", 200, "xxx")
+		for range holders {
+			select {
+			case <-arrived:
+			case <-time.After(time.Minute):
+				t.Fatal("a holder did not arrive")
+			}
+		}
+		d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT without room", 503, "busy with large values")
+		d.ask("GET", "/v1/kv/large", "").want(t, "GET without room", 503, "busy with large values")
+		d.ask("HEAD", "/v1/kv/small", "").want(t, "HEAD of nothing", 404, "")
+		close(release)
+		group.Wait()
+		d.ask("GET", "/v1/kv/k", "").want(t, "what was refused", 404, "")
+		d.ask("GET", "/v1/kv/large", "").want(t, "GET with room", 200, "xxx")
+	})
 }
 
 // hold lets the next operation tell that it has arrived, and wait until release is closed.
@@ -216,24 +229,27 @@ func (d *testAPI) hold() (arrived, release chan struct{}) {
 }
 
 func TestStop(t *testing.T) {
-	d := open(t, httpapi.Config{StopGrace: time.Minute})
-	arrived, release := d.hold()
-	var group sync.WaitGroup
-	group.Go(func() { d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT while it stops", 200, "") })
-	<-arrived
-	stopped := make(chan struct{})
-	group.Go(func() { d.api.Stop(); close(stopped) })
-	for d.ask("GET", "/v1/kv/k", "").status != 503 {
-		t.Error("served after Stop")
-	}
-	select {
-	case <-stopped:
-		t.Error("Stop did not wait for what runs")
-	default:
-	}
-	close(release)
-	group.Wait()
-	d.api.Stop()
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{StopGrace: time.Minute})
+		arrived, release := d.hold()
+		var group sync.WaitGroup
+		group.Go(func() { d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT while it stops", 200, "") })
+		<-arrived
+		stopped := make(chan struct{})
+		group.Go(func() { d.api.Stop(); close(stopped) })
+		synctest.Wait()
+		if d.ask("GET", "/v1/kv/k", "").status != 503 {
+			t.Error("served after Stop")
+		}
+		select {
+		case <-stopped:
+			t.Error("Stop did not wait for what runs")
+		default:
+		}
+		close(release)
+		group.Wait()
+		d.api.Stop()
+	})
 }
 
 func TestStopDoesNotWaitForEver(t *testing.T) {
@@ -249,25 +265,27 @@ func TestStopDoesNotWaitForEver(t *testing.T) {
 
 // TestSlowReaderLosesItsConnection lets a client not read a large value.
 func TestSlowReaderLosesItsConnection(t *testing.T) {
-	const stall = 300 * time.Millisecond
-	d, patient := open(t, httpapi.Config{Stall: stall}), open(t, httpapi.Config{})
-	value := bytes.Repeat([]byte("x"), 60<<20) // more than the kernel's buffers
-	d.node.before = func(op *command.Operation) *command.Reply {
-		if string(op.Key(0)) != "large" {
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		const stall = 300 * time.Millisecond
+		d, patient := openInMemory(t, httpapi.Config{Stall: stall}), openInMemory(t, httpapi.Config{})
+		value := bytes.Repeat([]byte("x"), 4<<20) // more than the connection buffers
+		d.node.before = func(op *command.Operation) *command.Reply {
+			if string(op.Key(0)) != "large" {
+				return nil
+			}
+			reply := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{command.RevisionReply(1 << 20), command.BulkReply(value)}}
+			return &reply
 		}
-		reply := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{command.RevisionReply(1 << 20), command.BulkReply(value)}}
-		return &reply
-	}
-	c, _ := d.raw("GET /v1/kv/large HTTP/1.1\r\nHost: x\r\n\r\n")
-	d.ask("PUT", "/v1/kv/k", "x").want(t, "another client", 200, "")
-	time.Sleep(2 * stall)
-	n, err := io.Copy(io.Discard, c)
-	if n >= int64(len(value)) || errors.Is(err, io.EOF) {
-		t.Errorf("a client that did not read for long got all %d bytes, %v", n, err)
-	}
-	patient.node.before = d.node.before
-	if a := patient.ask("GET", "/v1/kv/large", ""); len(a.body) != len(value) {
-		t.Errorf("a client that reads got %d bytes", len(a.body))
-	}
+		c, _ := d.raw("GET /v1/kv/large HTTP/1.1\r\nHost: x\r\n\r\n")
+		d.ask("PUT", "/v1/kv/k", "x").want(t, "another client", 200, "")
+		time.Sleep(2 * stall)
+		n, err := io.Copy(io.Discard, c)
+		if n >= int64(len(value)) || errors.Is(err, io.EOF) {
+			t.Errorf("a client that did not read for long got all %d bytes, %v", n, err)
+		}
+		patient.node.before = d.node.before
+		if a := patient.ask("GET", "/v1/kv/large", ""); len(a.body) != len(value) {
+			t.Errorf("a client that reads got %d bytes", len(a.body))
+		}
+	})
 }

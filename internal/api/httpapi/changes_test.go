@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/session"
@@ -54,7 +55,7 @@ func (d *testAPI) follow(query string) *openFeed {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := (&http.Client{Transport: d.transport}).Do(r)
 	if err != nil || answer.StatusCode != 200 {
 		d.t.Fatalf("%s: got %v, %v", query, answer, err)
 	}
@@ -145,39 +146,41 @@ func TestChangesHaveThePresentValue(t *testing.T) {
 }
 
 func TestFeedsThatAreRefused(t *testing.T) {
-	d := open(t, httpapi.Config{})
-	d.ask("GET", "/v1/changes", "").want(t, "without a feed", 409, "no-feed")
-	d.node.topology.Map.Settings.Feed = true
-	d.ask("GET", "/v1/changes", "").want(t, "before there is a history", 503, "try-again")
-	d.node.store.KeepHistory(t)
-	f := d.follow("")
-	f.want()
-	d.ask("PUT", "/v1/kv/a", "1")
-	for _, wrong := range []string{"after=x", "after=" + f.position[1:], "database=16", "type=word", "values=1", "limit=3", "values=true&values=true"} {
-		d.ask("GET", "/v1/changes?"+wrong, "").want(t, wrong, 400, "invalid")
-	}
-	gone := func(position, reason string) {
-		t.Helper()
-		answer := d.ask("GET", "/v1/changes?after="+position, "")
-		if answer.want(t, reason, 410, "gone"); !strings.Contains(answer.body, `"reason":"`+reason+`"`) {
-			t.Errorf("got %s, want the reason %s", answer.body, reason)
+	synctest.Test(t, func(t *testing.T) {
+		d := openInMemory(t, httpapi.Config{})
+		d.ask("GET", "/v1/changes", "").want(t, "without a feed", 409, "no-feed")
+		d.node.topology.Map.Settings.Feed = true
+		d.ask("GET", "/v1/changes", "").want(t, "before there is a history", 503, "try-again")
+		d.node.store.KeepHistory(t)
+		f := d.follow("")
+		f.want()
+		d.ask("PUT", "/v1/kv/a", "1")
+		for _, wrong := range []string{"after=x", "after=" + f.position[1:], "database=16", "type=word", "values=1", "limit=3", "values=true&values=true"} {
+			d.ask("GET", "/v1/changes?"+wrong, "").want(t, wrong, 400, "invalid")
 		}
-	}
-	position, cluster, _ := session.ParsePosition(f.position)
-	gone(position.Text(cluster+1), "cluster")
-	for shard, place := range position {
-		position[shard] = session.Place{Next: place.Next, Timeline: 7}
-	}
-	gone(position.Text(cluster), "abandoned")
-	d.node.store.KeepHistory(t) // deletes what there was
-	gone(f.position, "trimmed")
-	d.ask("POST", "/v1/changes", "").want(t, "POST", 405, "method")
-	running := d.follow("")
-	running.want()
-	d.api.Stop()
-	if l := running.next(); l.Error == nil || l.Error.Code != "try-again" {
-		t.Errorf("a node that stops tells its readers %+v", l)
-	}
+		gone := func(position, reason string) {
+			t.Helper()
+			answer := d.ask("GET", "/v1/changes?after="+position, "")
+			if answer.want(t, reason, 410, "gone"); !strings.Contains(answer.body, `"reason":"`+reason+`"`) {
+				t.Errorf("got %s, want the reason %s", answer.body, reason)
+			}
+		}
+		position, cluster, _ := session.ParsePosition(f.position)
+		gone(position.Text(cluster+1), "cluster")
+		for shard, place := range position {
+			position[shard] = session.Place{Next: place.Next, Timeline: 7}
+		}
+		gone(position.Text(cluster), "abandoned")
+		d.node.store.KeepHistory(t) // deletes what there was
+		gone(f.position, "trimmed")
+		d.ask("POST", "/v1/changes", "").want(t, "POST", 405, "method")
+		running := d.follow("")
+		running.want()
+		d.api.Stop()
+		if l := running.next(); l.Error == nil || l.Error.Code != "try-again" {
+			t.Errorf("a node that stops tells its readers %+v", l)
+		}
+	})
 }
 
 // TestChangesWithDumps reads the payloads that a feed has of small values.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/placement"
@@ -120,30 +122,47 @@ func served(op *command.Operation, read katakv.Consistency, shard katakv.ShardID
 
 // testAPI is an API behind a real HTTP server, as admin serves it.
 type testAPI struct {
-	t    *testing.T
-	node *fakeNode
-	api  *httpapi.API
-	url  string
+	t         *testing.T
+	node      *fakeNode
+	api       *httpapi.API
+	url       string
+	transport *http.Transport
 	// taken is how many bytes of bodies the API has read.
 	taken atomic.Int64
 }
 
 func open(t *testing.T, config httpapi.Config) *testAPI {
 	t.Helper()
-	d := &testAPI{t: t, node: newFakeNode(t)}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return openOn(t, listener, time.Minute, config)
+}
+
+// openInMemory is open for a test in virtual time. The server's own deadlines are as short as serverTimeout.
+func openInMemory(t *testing.T, config httpapi.Config) *testAPI {
+	t.Helper()
+	return openOn(t, memnet.Listen(), serverTimeout, config)
+}
+
+func openOn(t *testing.T, listener net.Listener, timeout time.Duration, config httpapi.Config) *testAPI {
+	t.Helper()
+	d := &testAPI{t: t, node: newFakeNode(t), transport: &http.Transport{DialContext: memnet.Dial}}
 	config.Backend = d.node
 	d.api = httpapi.New(config)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !httpapi.Owns(r) {
 			t.Errorf("%s %s is not the API's", r.Method, r.URL)
 		}
 		counting := r.WithContext(r.Context()) // the server needs its own body afterwards
 		counting.Body = counted{r.Body, &d.taken}
 		d.api.ServeHTTP(w, counting)
-	}))
+	})
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
 	server.Config.MaxHeaderBytes = 512 << 10
 	server.Config.ReadHeaderTimeout, server.Config.IdleTimeout = time.Minute, time.Minute
-	server.Config.ReadTimeout, server.Config.WriteTimeout = serverTimeout, serverTimeout // the API sets its own
+	server.Config.ReadTimeout, server.Config.WriteTimeout = timeout, timeout // the API sets its own
 	server.Start()
 	d.url = server.URL
 	t.Cleanup(server.Close)
@@ -173,7 +192,7 @@ func (d *testAPI) send(method, target string, body io.Reader, headers ...string)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Add(headers[i], headers[i+1])
 	}
-	response, err := (&http.Client{CheckRedirect: func(*http.Request, []*http.Request) error {
+	response, err := (&http.Client{Transport: d.transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		d.t.Errorf("%s %s was redirected", method, target)
 		return http.ErrUseLastResponse
 	}}).Do(r)

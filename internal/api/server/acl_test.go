@@ -5,8 +5,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -212,23 +214,26 @@ func TestNothingSecretIsShown(t *testing.T) {
 }
 
 func TestGuessingIsSlow(t *testing.T) {
-	n := startNode(t, router.Forward, nil)
-	run(t, n.address(), "ACL SETUSER u on >right ~* +@all => +OK\nACL SETUSER v on >right => +OK")
-	c, begun := connect(t, n.address()), time.Now()
-	for range 6 {
-		if got := c.do("AUTH", "u", "wrong"); !strings.HasPrefix(got, "-WRONGPASS invalid") {
-			t.Errorf("got %s", got)
+	synctest.Test(t, func(t *testing.T) {
+		n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
+		run(t, n.address(), "ACL SETUSER u on >right ~* +@all => +OK\nACL SETUSER v on >right => +OK")
+		c, begun := connect(t, n.address()), time.Now()
+		for range 6 {
+			if got := c.do("AUTH", "u", "wrong"); !strings.HasPrefix(got, "-WRONGPASS invalid") {
+				t.Errorf("got %s", got)
+			}
 		}
-	}
-	if took := time.Since(begun); took < 700*time.Millisecond {
-		t.Errorf("six guesses took %v", took)
-	}
-	for range 3 { // which wait for more than four seconds, all together
-		connect(t, n.address()).send(encode("AUTH", "u", "wrong"))
-	}
-	begun = time.Now()
-	run(t, n.address(), "AUTH v right => +OK\n---\nAUTH u right => +OK\nPING => +PONG")
-	if took := time.Since(begun); took > 3*time.Second {
-		t.Errorf("others waited %v", took)
-	}
+		if took := time.Since(begun); took < 700*time.Millisecond {
+			t.Errorf("six guesses took %v", took)
+		}
+		for range 3 { // which wait for more than four seconds, all together
+			connect(t, n.address()).send(encode("AUTH", "u", "wrong"))
+		}
+		synctest.Wait()
+		begun = time.Now()
+		run(t, n.address(), "AUTH v right => +OK\n---\nAUTH u right => +OK\nPING => +PONG")
+		if took := time.Since(begun); took > 3*time.Second {
+			t.Errorf("others waited %v", took)
+		}
+	})
 }

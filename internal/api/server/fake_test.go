@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
@@ -106,6 +107,8 @@ func (b *fakeBackend) Peers() []server.Peer {
 	defer b.mu.Unlock()
 	return []server.Peer{{Node: 2, Connected: true, QueuedBytes: 5, Suspected: b.silent == 2}, {Node: 3, Suspected: b.silent == 3}}
 }
+
+func (b *fakeBackend) AwaitEpoch(context.Context, katakv.Epoch) error { return nil }
 
 func (b *fakeBackend) Change(_ context.Context, c placement.Change) error {
 	call := router.Call{Operation: command.ChangeMap(placement.EncodeChange(c))}
@@ -270,7 +273,12 @@ func listen(t testing.TB) net.Listener {
 // startNode starts one node on which change may change the config; alone in its cluster, with 8 shards.
 func startNode(t testing.TB, mode router.Mode, change func(*server.Config, *fakeBackend)) fakeNode {
 	t.Helper()
-	l := listen(t)
+	return startNodeOn(t, listen(t), mode, change)
+}
+
+// startNodeOn is startNode on a given listener.
+func startNodeOn(t testing.TB, l net.Listener, mode router.Mode, change func(*server.Config, *fakeBackend)) fakeNode {
+	t.Helper()
 	b := &fakeBackend{store: newStore(t)}
 	b.topo = router.NewTopology(1, fakeMap([]string{l.Addr().String()}, 8), noLeader)
 	config := server.Config{
@@ -311,12 +319,12 @@ func startCluster(t testing.TB, mode router.Mode, shards int) []fakeNode {
 // dial connects a raw client whose reads fail rather than hang.
 func dial(t testing.TB, address string) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", address)
+	c, err := memnet.Dial(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	return c

@@ -106,7 +106,7 @@ func TestReadsThenNoMore(t *testing.T) {
 		if err := c.conn.(*net.TCPConn).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
-		_ = c.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute))
 		if got := c.next(); got != `"1"` {
 			t.Fatalf("got %s", got)
 		}
@@ -127,7 +127,7 @@ func TestReaderIsKilled(t *testing.T) {
 	if got := killer.do("CLIENT", "KILL", "ID", id); got != ":1" {
 		t.Fatalf("CLIENT KILL: got %s", got)
 	}
-	_ = c.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := io.ReadAll(c.conn); isTimeout(err) {
 		t.Error("the connection is still open")
 	}

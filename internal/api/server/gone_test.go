@@ -25,7 +25,7 @@ func (b *watchingBackend) Run(ctx context.Context, batch router.Batch) {
 }
 
 func TestClientsThatCloseHaveGone(t *testing.T) {
-	b := &watchingBackend{clients: make(chan router.Client), goOn: make(chan struct{})}
+	b := &watchingBackend{clients: make(chan router.Client, 2), goOn: make(chan struct{})}
 	n := startNode(t, router.Forward, func(config *server.Config, fake *fakeBackend) {
 		b.fakeBackend, config.Backend = fake, b
 	})

@@ -5,8 +5,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -62,55 +65,58 @@ func TestInfoCountsWhatClientsDo(t *testing.T) {
 }
 
 func TestSlowRequests(t *testing.T) {
-	n := startNode(t, router.Forward, nil)
-	c := connect(t, n.address())
-	long := strings.Repeat("x", 200)
-	runSteps(t, c, []step{
-		{"SLOWLOG LEN", ":0"},
-		{"CLIENT SETNAME me", "+OK"},
-		{"CONFIG SET slowlog-log-slower-than 0 latency-monitor-threshold 1", "+OK"},
-		{"SET a " + long, "+OK"},
-		{"MGET" + strings.Repeat(" k", 40), "[" + strings.TrimSpace(strings.Repeat("nil ", 40)) + "]"},
-		{"DEBUG SLEEP 0.002", "+OK"},
-		{"CONFIG SET slowlog-log-slower-than -1", "+OK"},
-		{"SLOWLOG GET -2", "-ERR count should be greater than or equal to -1"},
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(-clock.Monotonic()) // virtual time begins long before the start of the process
+		n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
+		c := connect(t, n.address())
+		long := strings.Repeat("x", 200)
+		runSteps(t, c, []step{
+			{"SLOWLOG LEN", ":0"},
+			{"CLIENT SETNAME me", "+OK"},
+			{"CONFIG SET slowlog-log-slower-than 0 latency-monitor-threshold 1", "+OK"},
+			{"SET a " + long, "+OK"},
+			{"MGET" + strings.Repeat(" k", 40), "[" + strings.TrimSpace(strings.Repeat("nil ", 40)) + "]"},
+			{"DEBUG SLEEP 0.002", "+OK"},
+			{"CONFIG SET slowlog-log-slower-than -1", "+OK"},
+			{"SLOWLOG GET -2", "-ERR count should be greater than or equal to -1"},
+		})
+		got := c.value("SLOWLOG", "GET", "-1").Elems
+		if len(got) != 4 {
+			t.Fatalf("got %d entries, want 4: %s", len(got), showAll(got))
+		}
+		if e := got[0].Elems; e[2].Int < 2000 || show(e[3]) != `["DEBUG" "SLEEP" "0.002"]` || show(e[5]) != `"me"` || len(e) != 6 {
+			t.Errorf("got %s", show(got[0]))
+		}
+		if args := got[1].Elems[3].Elems; len(args) != 32 || show(args[31]) != `"... (10 more arguments)"` {
+			t.Errorf("got %s", showAll(args))
+		}
+		if args := got[2].Elems[3].Elems; show(args[2]) != fmt.Sprintf("%q", long[:128]+"... (72 more bytes)") {
+			t.Errorf("got %s", showAll(args))
+		}
+		if got := c.value("LATENCY", "LATEST").Elems; len(got) != 1 || got[0].Elems[3].Int < 2 {
+			t.Errorf("LATENCY LATEST: got %s", showAll(got))
+		}
+		if got := c.value("LATENCY", "HISTORY", "command").Elems; len(got) == 0 {
+			t.Error("LATENCY HISTORY is empty")
+		}
+		if got := c.do("LATENCY", "DOCTOR"); !strings.Contains(got, "took 1 ms or longer") {
+			t.Errorf("LATENCY DOCTOR: got %s", got)
+		}
+		runSteps(t, c, []step{
+			{"LATENCY RESET nope", ":0"},
+			{"LATENCY RESET", ":1"},
+			{"LATENCY LATEST", "[]"},
+			{"CONFIG SET slowlog-max-len 1", "+OK"},
+			{"SLOWLOG LEN", ":1"},
+			{"SLOWLOG RESET", "+OK"},
+			{"SLOWLOG GET", "[]"},
+		})
+		c.do("HELLO", "3")
+		if got := c.do("LATENCY", "HISTOGRAM", "set", "nope", "getset"); !regexp.MustCompile(
+			`^{"set": {"calls": :1 "histogram_usec": {:\d+: :1}}}$`).MatchString(got) {
+			t.Errorf("got %s", got)
+		}
 	})
-	got := c.value("SLOWLOG", "GET", "-1").Elems
-	if len(got) != 4 {
-		t.Fatalf("got %d entries, want 4: %s", len(got), showAll(got))
-	}
-	if e := got[0].Elems; e[2].Int < 2000 || show(e[3]) != `["DEBUG" "SLEEP" "0.002"]` || show(e[5]) != `"me"` || len(e) != 6 {
-		t.Errorf("got %s", show(got[0]))
-	}
-	if args := got[1].Elems[3].Elems; len(args) != 32 || show(args[31]) != `"... (10 more arguments)"` {
-		t.Errorf("got %s", showAll(args))
-	}
-	if args := got[2].Elems[3].Elems; show(args[2]) != fmt.Sprintf("%q", long[:128]+"... (72 more bytes)") {
-		t.Errorf("got %s", showAll(args))
-	}
-	if got := c.value("LATENCY", "LATEST").Elems; len(got) != 1 || got[0].Elems[3].Int < 2 {
-		t.Errorf("LATENCY LATEST: got %s", showAll(got))
-	}
-	if got := c.value("LATENCY", "HISTORY", "command").Elems; len(got) == 0 {
-		t.Error("LATENCY HISTORY is empty")
-	}
-	if got := c.do("LATENCY", "DOCTOR"); !strings.Contains(got, "took 1 ms or longer") {
-		t.Errorf("LATENCY DOCTOR: got %s", got)
-	}
-	runSteps(t, c, []step{
-		{"LATENCY RESET nope", ":0"},
-		{"LATENCY RESET", ":1"},
-		{"LATENCY LATEST", "[]"},
-		{"CONFIG SET slowlog-max-len 1", "+OK"},
-		{"SLOWLOG LEN", ":1"},
-		{"SLOWLOG RESET", "+OK"},
-		{"SLOWLOG GET", "[]"},
-	})
-	c.do("HELLO", "3")
-	if got := c.do("LATENCY", "HISTOGRAM", "set", "nope", "getset"); !regexp.MustCompile(
-		`^{"set": {"calls": :1 "histogram_usec": {:\d+: :1}}}$`).MatchString(got) {
-		t.Errorf("got %s", got)
-	}
 }
 
 func TestConfigSet(t *testing.T) {

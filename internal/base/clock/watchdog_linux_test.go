@@ -21,7 +21,7 @@ func TestWatchdogKillsAStoppedProcess(t *testing.T) {
 		}
 		w.Reset(200 * time.Millisecond)
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
-		time.Sleep(time.Hour) // the signal may stop this thread last
+		time.Sleep(time.Hour) // real time: until killed; the signal may stop this thread last
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -42,7 +42,7 @@ func TestReceiveInOrder(t *testing.T) {
 		from, to := socket.Wrap(a), socket.Wrap(b)
 		failed := make(chan error, 1)
 		go func() {
-			err := from.WriteWithin(10*time.Second, sent)
+			err := from.WriteWithin(patience, sent)
 			failed <- errors.Join(err, from.Close())
 		}()
 		got, err := collect(to, 1<<20) // and leaves, to go on in another way
@@ -78,8 +78,8 @@ func TestReceiveSeesTheEnd(t *testing.T) {
 		if err := peer.(*net.TCPConn).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(20 * time.Millisecond) // both are there; if not, the test shows less
-		_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		time.Sleep(20 * time.Millisecond) // real time: a late reader; the result must be the same for any delay
+		_ = conn.SetReadDeadline(time.Now().Add(patience))
 		if got, err := collect(conn, endless); string(got) != "last" || !errors.Is(err, io.EOF) {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -110,7 +110,7 @@ func TestReceiveMissesNothing(t *testing.T) {
 			}
 		}
 	}()
-	_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
+	_ = conn.SetReadDeadline(time.Now().Add(patience))
 	got, err := collect(conn, messages)
 	if err != nil || len(got) != messages {
 		t.Fatalf("got %d of %d bytes: %v", len(got), messages, err)
@@ -139,7 +139,7 @@ func TestReceiveEnds(t *testing.T) {
 			_, err := collect(conn, endless)
 			ended <- err
 		}()
-		time.Sleep(10 * time.Millisecond) // mostly it waits by then
+		awaitBlocked(t)
 		if err := c.end(conn); err != nil {
 			t.Fatal(err)
 		}

@@ -7,12 +7,31 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/socket"
 )
+
+// patience bounds a wait for something that must happen.
+const patience = time.Minute
+
+// awaitBlocked waits until a goroutine that the test has started is blocked on a socket.
+func awaitBlocked(t *testing.T) {
+	t.Helper()
+	stacks := make([]byte, 1<<20)
+	require.Eventually(t, patience, func() error {
+		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+			if strings.Contains(stack, "[IO wait") && strings.Contains(stack, t.Name()) {
+				return nil
+			}
+		}
+		return errors.New("no goroutine is blocked on a socket")
+	})
+}
 
 // pair returns the two ends of a connection over TCP.
 func pair(t *testing.T) (a, b net.Conn) {
@@ -50,7 +69,7 @@ func TestBytesArriveInOrder(t *testing.T) {
 			if n != half {
 				err = errors.Join(err, fmt.Errorf("written %d of %d bytes", n, half))
 			}
-			failed <- errors.Join(err, from.WriteWithin(10*time.Second, sent[half:]), from.Close())
+			failed <- errors.Join(err, from.WriteWithin(patience, sent[half:]), from.Close())
 		}()
 		got, err := io.ReadAll(to)
 		if err = errors.Join(err, <-failed); err != nil || !bytes.Equal(got, sent) {
@@ -97,12 +116,10 @@ func TestWriteToNobody(t *testing.T) {
 	a, peer := pair(t)
 	_ = peer.Close()
 	conn := socket.Wrap(a)
-	var err error
-	for range 1000 { // until the system has heard that nobody takes it
-		if err = conn.WriteWithin(time.Second, []byte("x")); err != nil {
-			return
+	require.Eventually(t, patience, func() error {
+		if conn.WriteWithin(patience, []byte("x")) == nil {
+			return errors.New("written to a closed connection without an error")
 		}
-		time.Sleep(time.Millisecond)
-	}
-	t.Error("written to a closed connection without an error")
+		return nil
+	})
 }

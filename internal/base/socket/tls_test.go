@@ -71,7 +71,7 @@ func TestWriteNowGoesOn(t *testing.T) {
 		}
 		if n == 0 && len(left) > 0 { // what comes next may be small
 			next := left[:min(len(left), 5)]
-			if err := out.WriteWithin(10*time.Second, next); err != nil {
+			if err := out.WriteWithin(patience, next); err != nil {
 				t.Fatal(err)
 			}
 			left = left[len(next):]
@@ -104,7 +104,7 @@ func TestSecureWriteGivesUp(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Error("Close waits for a peer that never reads")
 	}
 }
@@ -114,15 +114,15 @@ func TestCloseEndsSecureWrite(t *testing.T) {
 	server, _ := securePair(t)
 	out := socket.Wrap(server)
 	ended := make(chan error, 1)
-	go func() { ended <- out.WriteWithin(time.Minute, make([]byte, 64<<20)) }()
-	time.Sleep(50 * time.Millisecond) // until it waits; if it does not yet, the test shows less
+	go func() { ended <- out.WriteWithin(time.Hour, make([]byte, 64<<20)) }()
+	awaitBlocked(t)
 	_ = out.Close()
 	select {
 	case err := <-ended:
 		if err == nil {
 			t.Error("a write to nobody succeeded")
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Error("the writer still waits")
 	}
 }

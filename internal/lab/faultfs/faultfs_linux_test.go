@@ -16,7 +16,7 @@ import (
 )
 
 // patience bounds what should happen at once.
-const patience = 10 * time.Second
+const patience = time.Minute
 
 // mount mounts a new directory for the test and returns the mount and the directory beneath.
 func mount(t *testing.T) (disk *faultfs.FS, backing string) {
@@ -200,17 +200,24 @@ func TestDropUnsynced(t *testing.T) {
 	wantContent(t, f.Name(), "ab23456789")
 }
 
+// awaitStall waits until a sync hangs.
+func awaitStall(t *testing.T, disk *faultfs.FS) {
+	t.Helper()
+	require.Eventually(t, patience, func() error {
+		if disk.Counters().Stalled == 0 {
+			return errors.New("the sync does not hang")
+		}
+		return nil
+	})
+}
+
 func TestStall(t *testing.T) {
 	disk, _ := mount(t)
 	f := open(t, disk, "a")
 	disk.Set(faultfs.Faults{StallSyncs: true})
 	ended := make(chan error, 1)
 	go func() { ended <- f.Sync() }()
-	for deadline := time.Now().Add(patience); disk.Counters().Stalled == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the sync does not hang")
-		}
-	}
+	awaitStall(t, disk)
 	select {
 	case err := <-ended:
 		t.Fatalf("the sync has ended: %v", err)

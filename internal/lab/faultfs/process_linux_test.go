@@ -88,14 +88,10 @@ func TestKillDuringStall(t *testing.T) {
 	disk, _ := mount(t)
 	disk.Set(faultfs.Faults{StallSyncs: true})
 	process := play(t, "sync "+filepath.Join(disk.Dir(), "file"))
-	for deadline := time.Now().Add(patience); disk.Counters().Stalled == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the sync does not hang")
-		}
-	}
+	awaitStall(t, disk)
 	// A signal that does not end it, such as those of Go's runtime, does not end the sync either.
 	must(t, process.Process.Signal(syscall.SIGURG))
-	time.Sleep(5 * killCheck)
+	time.Sleep(5 * killCheck) // real time: the duration of the stall after the signal
 	if disk.Counters().Stalled != 1 {
 		t.Error("a signal ended the sync")
 	}

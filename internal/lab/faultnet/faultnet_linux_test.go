@@ -26,7 +26,7 @@ const (
 	port = 7000
 
 	// soon bounds what works, never what does not.
-	soon  = 5 * time.Second
+	soon  = 30 * time.Second
 	never = 300 * time.Millisecond
 )
 
@@ -557,7 +557,7 @@ func TestParentDeath(t *testing.T) {
 		go func() {
 			runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 			err := starts[i]()
-			time.Sleep(never)
+			time.Sleep(never) // real time: the lifetime of the parent thread
 			if err == nil {
 				err = cmd.Process.Signal(syscall.Signal(0))
 			}

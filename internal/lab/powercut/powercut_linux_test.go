@@ -229,6 +229,7 @@ func TestRestoreSeesOtherMounts(t *testing.T) {
 	}
 	must(t, stdin.Close())
 	_ = cmd.Wait()
+	powercut.SetCopiesTimeout(before)
 	must(t, d.Restore())
 	must(t, create(t, d, "file", "x").Sync())
 }

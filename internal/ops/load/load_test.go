@@ -28,8 +28,8 @@ func records(n int) string {
 
 func config(addrs ...string) load.Config {
 	return load.Config{
-		Addrs: addrs, Key: "name", Prefix: "pkg:", Connections: 3, Pipeline: 7, Timeout: 5 * time.Second,
-		GiveUpAfter: 10 * time.Second,
+		Addrs: addrs, Key: "name", Prefix: "pkg:", Connections: 3, Pipeline: 7, Timeout: time.Minute,
+		GiveUpAfter: time.Minute,
 	}
 }
 

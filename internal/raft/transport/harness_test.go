@@ -15,7 +15,7 @@ import (
 )
 
 // failsafe ends a test that would otherwise wait for ever; nothing is ever decided by it.
-const failsafe = 30 * time.Second
+const failsafe = time.Minute
 
 const testCluster = katakv.ClusterID(77)
 
@@ -169,7 +169,10 @@ func startNode(t testing.TB, id katakv.NodeID, where *addresses, change func(*Co
 		Handler:  n.recorder,
 		Logger:   slog.New(slog.NewTextHandler(n.log, nil)),
 		Seed:     uint64(id),
-		Limits:   Limits{MinBackoff: time.Millisecond, MaxBackoff: 5 * time.Millisecond},
+		Limits: Limits{
+			MinBackoff: time.Millisecond, MaxBackoff: 5 * time.Millisecond,
+			DialTimeout: failsafe / 2, HandshakeTimeout: failsafe / 2,
+		},
 	}
 	if change != nil {
 		change(&cfg)

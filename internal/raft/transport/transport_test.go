@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -23,14 +23,14 @@ import (
 // answered before the write of it has returned.
 func writtenStats(t *testing.T, stats func() []PeerStats) []PeerStats {
 	t.Helper()
-	for deadline := time.Now().Add(failsafe); time.Now().Before(deadline); runtime.Gosched() {
-		now := stats()
-		if !slices.ContainsFunc(now, func(s PeerStats) bool { return s.QueuedBytes > 0 }) {
-			return now
+	var now []PeerStats
+	require.Eventually(t, failsafe, func() error {
+		if now = stats(); slices.ContainsFunc(now, func(s PeerStats) bool { return s.QueuedBytes > 0 }) {
+			return errors.New("messages stay queued")
 		}
-	}
-	t.Fatal("messages stay queued")
-	return nil
+		return nil
+	})
+	return now
 }
 
 func TestExchange(t *testing.T) {

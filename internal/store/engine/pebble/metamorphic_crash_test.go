@@ -184,7 +184,10 @@ func (r *runner) fault(rng *rand.Rand) error {
 		work = work[1:]
 	}
 	if err == nil && !dead && closed(broken) {
-		if err, dead = r.guard(waitForFatal); !dead {
+		select {
+		case err = <-r.fatal:
+			dead = true
+		case <-time.After(time.Minute):
 			return errors.New("a write or sync failed, and the engine went on")
 		}
 	}
@@ -255,12 +258,6 @@ func (r *runner) guard(f func() error) (err error, dead bool) {
 	case <-time.After(time.Minute):
 		return errors.New("the engine hangs"), false
 	}
-}
-
-// waitForFatal gives Pebble's goroutines time to tell.
-func waitForFatal() error {
-	time.Sleep(5 * time.Second)
-	return nil
 }
 
 func closed(c <-chan struct{}) bool {
