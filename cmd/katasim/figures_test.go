@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
 )
@@ -22,9 +21,8 @@ func TestMain(m *testing.M) {
 
 // What the simulation must show at its full size.
 const (
-	fullSeeds     = 2000
-	fullRepeats   = 20
-	caughtPercent = 90
+	fullSeeds   = 2000
+	fullRepeats = 20
 )
 
 func newSearch(t *testing.T, seeds int) *search {
@@ -67,13 +65,14 @@ func full(t *testing.T) {
 	if !require.Full() {
 		t.Skip("make check and .ci/run do it, with katasim")
 	}
+	require.Integration(t)
 }
 
 // passSeeds goes through seeds and wants them to pass.
 func passSeeds(t *testing.T, s *search) *tally {
 	t.Helper()
 	sum := &tally{}
-	err := s.runAll(t.Context(), os.Stderr, func(r *seedResult) bool {
+	err := s.runAll(t.Context(), func(r *seedResult) bool {
 		sum.add(r)
 		if r.Error != "" {
 			t.Errorf("seed %d: %s\n%s\nrepeat it with: katasim replay %d%s", r.Seed, r.Error, r.Plan, r.Seed, s.flags())
@@ -96,11 +95,11 @@ func rounded(v float64) float64 { return float64(int(v*10+0.5)) / 10 }
 func TestRepeatsInAnotherProcess(t *testing.T) {
 	full(t)
 	s := newSearch(t, fullRepeats)
-	first, err := s.traceHashes(t.Context(), 1, os.Stderr)
+	first, err := s.traceHashes(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := s.traceHashes(t.Context(), otherProcessors, os.Stderr)
+	second, err := s.traceHashes(t.Context(), otherProcessors)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +117,7 @@ func TestRepeatsInAnotherProcess(t *testing.T) {
 // TestMutants plants all bugs and wants them found.
 func TestMutants(t *testing.T) {
 	full(t)
-	root, all, err := readMutants(t.Context())
+	root, all, err := readMutants()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +127,7 @@ func TestMutants(t *testing.T) {
 // TestCollectionMutants plants those of lists, ranks, scripts and waiting clients that samples draw from.
 func TestCollectionMutants(t *testing.T) {
 	full(t)
-	root, all, err := readMutants(t.Context())
+	root, all, err := readMutants()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,25 +140,26 @@ func TestCollectionMutants(t *testing.T) {
 // huntAll looks for mutants, and reports how many were found.
 func huntAll(t *testing.T, root string, all []mutant) {
 	t.Helper()
-	h := hunt{from: require.Seed(t), cpu: time.Minute, finds: 1, workers: runtime.NumCPU()}
+	h := hunt{from: require.Seed(t), seeds: mutantSeeds, finds: 1, workers: runtime.NumCPU()}
 	h.severed = true
-	found, slowest := 0, time.Duration(0)
-	dir := t.TempDir()
-	for _, m := range all {
-		f, err := h.look(t.Context(), m, root, dir, os.Stderr)
-		if err != nil {
-			t.Fatal(err)
+	if err := h.prepare(root, t.TempDir(), all); err != nil {
+		t.Fatal(err)
+	}
+	finds, byTests := 0, 0
+	if _, err := h.run(t.Context(), all, func(f *finding) {
+		if f.verdict != found {
+			t.Error(f.line())
+			return
 		}
-		t.Logf("%s: %s, %d seeds, %v of processor time: %s", f.name, f.verdict(), f.seeds, f.cpu, f.by)
-		if f.finds > 0 {
-			found++
-			slowest = max(slowest, f.cpu)
+		t.Log(f.line())
+		finds++
+		if f.test != "" {
+			byTests++
 		}
+	}); err != nil {
+		t.Fatal(err)
 	}
 	require.Figure(t, "mutants planted", float64(len(all)), "")
-	require.Figure(t, "mutants found", float64(found), "")
-	require.Figure(t, "longest processor time to find one", rounded(slowest.Seconds()), "s")
-	if 100*found < caughtPercent*len(all) {
-		t.Errorf("%d of %d mutants were found, want %d %%", found, len(all), caughtPercent)
-	}
+	require.Figure(t, "mutants found", float64(finds), "")
+	require.Figure(t, "found by a Go test instead of a seed", float64(byTests), "")
 }

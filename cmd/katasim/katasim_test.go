@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 
-// Every mutant still fits the code that it changes.
 func TestCommandLine(t *testing.T) {
 	tests := []struct {
 		name string
@@ -28,7 +28,12 @@ func TestCommandLine(t *testing.T) {
 		{"no seed", "replay", exitUsage, "want SEED"},
 		{"no such fault", "replay 1 --without rain", exitUsage, "no fault is named"},
 		{"no seeds", "run --seeds 0", exitUsage, "positive"},
-		{"processor time", "run --cpu 1ms --workers 1 --safety 1s", exitOK, "1 passed, 0 failed"},
+		{"faults and loads", "replay 1 --safety 1s --faults lag/2s --loads jobs --about loads", exitOK, "[lag/2s]"},
+		{"fault without interval", "replay 1 --faults kill", exitUsage, "as in kill/2s"},
+		{"no such load", "mutants --loads x", exitUsage, "no load is named"},
+		{"two sets of mutants", "mutants --quick --rare", exitUsage, "only one of"},
+		{"no workers", "mutants --workers 0", exitUsage, "positive"},
+		{"hints for other plans", "mutants --rewrite --contend", exitUsage, "remove --contend"},
 		{"no such mutant", "mutants --only x", exitUsage, "no mutant is named"},
 		{"no such flag", "run --sedes 5", exitUsage, "sedes"},
 		{"pebble or not", "replay 1 --pebble maybe", exitUsage, "not \"maybe\""},
@@ -43,6 +48,15 @@ func TestCommandLine(t *testing.T) {
 				t.Errorf("got %q, want it to contain %q", &out, test.want)
 			}
 		})
+	}
+}
+
+func TestRunStopsAtItsCPULimit(t *testing.T) {
+	require.Integration(t)
+	var out bytes.Buffer
+	code := run(t.Context(), strings.Fields("run --cpu 1ns --workers 1 --safety 1s"), &out, &out)
+	if code != exitOK || !strings.Contains(out.String(), "\n1 passed, 0 failed") {
+		t.Errorf("got exit code %d and %q, want one passed seed", code, &out)
 	}
 }
 

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,25 +25,30 @@ const mutantSuffix = ".mutant"
 //	what takes its place
 //	@@ end
 //
-// A line "@@ rare" after the first sentence keeps it out of samples: finding it takes more than ten seconds of
-// processor time on average (katasim mutants --finds 3). A line such as "@@ needs splits power" after that skips the
-// seeds whose plans lack one of these features or faults: see [needs].
+// Outside function bodies, an edit may only add lines, such as an import, a field or a method. They are present with
+// every mutant, and must have no effect by themselves. These optional lines precede the first edit:
 //
-// Mutants are never in the source tree: the Go command reads the changed files from another directory (build -overlay).
-// So the product contains no trace of them. If the code at a mutant's place changes, its text is no longer found, and
-// that is reported.
+//	@@ rare                       not part of --quick: a find takes over ten CPU seconds on average (see --finds)
+//	@@ needs splits power         skip seeds whose plans lack one of these features or faults: see [needs]
+//	@@ plan --contend --safety 9s change each plan, with the flags of katasim run
+//	@@ test internal/x TestName   run this deterministic Go test instead of seeds
+//
+// The product contains no trace of mutants: see [writeOverlay]. If the code that a mutant edits changes, its text is no
+// longer found, and that is reported.
 type mutant struct {
-	name, about string
-	rare        bool
-	needs       needs
-	edits       []edit
+	name, about       string
+	rare              bool
+	needs             needs
+	plan              string
+	testPackage, test string
+	edits             []edit
 }
 
 type edit struct{ file, was, is string }
 
 // readMutants finds the repository of the working directory, and reads all its mutants, sorted by name.
-func readMutants(ctx context.Context) (root string, all []mutant, err error) {
-	root, err = repository(ctx)
+func readMutants() (root string, all []mutant, err error) {
+	root, err = repository()
 	if err != nil {
 		return "", nil, err
 	}
@@ -72,10 +74,14 @@ func readMutants(ctx context.Context) (root string, all []mutant, err error) {
 
 // parseMutant parses the file of a mutant.
 func parseMutant(name, text string) (mutant, error) {
-	about, rest, _ := strings.Cut(text, "\n@@ file ")
-	about, needed, _ := strings.Cut(about, "@@ needs ")
-	about, _, rare := strings.Cut(about, "@@ rare")
-	m := mutant{name: name, about: strings.Join(strings.Fields(about), " "), rare: rare, needs: strings.Fields(needed)}
+	head, rest, _ := strings.Cut(text, "\n@@ file ")
+	parts := strings.Split(head, "\n@@ ")
+	m := mutant{name: name, about: strings.Join(strings.Fields(parts[0]), " ")}
+	for _, option := range parts[1:] {
+		if err := m.parseOption(strings.TrimSpace(option)); err != nil {
+			return m, err
+		}
+	}
 	for rest != "" {
 		var e edit
 		var ok [3]bool
@@ -94,59 +100,33 @@ func parseMutant(name, text string) (mutant, error) {
 	return m, nil
 }
 
-// plant writes the changed files to dir and returns the path of the overlay file for a build with them.
-func (m *mutant) plant(root, dir string) (string, error) {
-	replace := make(map[string]string)
-	for i, e := range m.edits {
-		path := filepath.Join(root, e.file)
-		from := path
-		if already, ok := replace[path]; ok {
-			from = already
-		}
-		source, err := os.ReadFile(from)
-		if err != nil {
-			return "", fmt.Errorf("mutant %s: %w", m.name, err)
-		}
-		if n := strings.Count(string(source), e.was); n != 1 {
-			return "", fmt.Errorf(
-				"mutant %s: its text stands %d times in %s: the code has changed, change the mutant as well",
-				m.name, n, e.file)
-		}
-		changed := filepath.Join(dir, fmt.Sprintf("%s-%d.go", m.name, i))
-		if err := os.WriteFile(changed, []byte(strings.Replace(string(source), e.was, e.is, 1)), 0o600); err != nil {
-			return "", fmt.Errorf("mutant %s: %w", m.name, err)
-		}
-		replace[path] = changed
+// parseOption parses one of the lines before the first edit, without its "@@ ".
+func (m *mutant) parseOption(line string) error {
+	name, rest, _ := strings.Cut(line, " ")
+	switch args := strings.Fields(rest); {
+	case line == "rare":
+		m.rare = true
+	case name == "needs":
+		m.needs = args
+	case name == "plan":
+		m.plan = rest
+		_, err := parsePlanChanges(rest)
+		return err
+	case name == "test" && len(args) == 2:
+		m.testPackage, m.test = args[0], args[1]
+	default:
+		return fmt.Errorf("got %q, want rare, needs NAMES, plan FLAGS, or test PACKAGE NAME", line)
 	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return "", fmt.Errorf("mutant %s: %w", m.name, err)
-	}
-	path := filepath.Join(dir, m.name+".json")
-	return path, os.WriteFile(path, overlay, 0o600)
+	return nil
 }
 
-// build builds a katasim with the mutant in it and returns its path.
-func (m *mutant) build(ctx context.Context, root, dir string) (string, error) {
-	overlay, err := m.plant(root, dir)
-	if err != nil {
-		return "", err
+// repository returns the root of the Go module that contains the working directory.
+func repository() (string, error) {
+	dir, err := os.Getwd()
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir, nil
+		}
 	}
-	exe := filepath.Join(dir, m.name)
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", exe, "./cmd/katasim")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("mutant %s does not build: %w\n%s", m.name, err, out)
-	}
-	return exe, nil
-}
-
-// repository returns the root of the repository of the working directory.
-func repository(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
-	path := strings.TrimSpace(string(out))
-	if err != nil || path == "" || path == os.DevNull {
-		return "", errors.New("find the source: run it inside the repository, with Go installed")
-	}
-	return filepath.Dir(path), nil
+	return "", errors.Join(err, errors.New("find the source: run it inside the repository"))
 }

@@ -2,101 +2,130 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 )
 
-// hunt configures the search for mutants.
-type hunt struct {
-	planChanges
-	from     uint64
-	cpu      time.Duration
-	workers  int
-	sample   int
-	finds    int // stop once this many seeds have failed
-	markdown bool
-}
+// mutantSeeds is the default seed limit. A mutant that one seed in 50 finds is missed once in 600 million searches.
+const mutantSeeds = 1000
 
-// finding is the result for one mutant.
-type finding struct {
-	mutant
-	finds int    // how many seeds failed
-	by    string // the first line of the first violation
-	seeds int
-	cpu   time.Duration
-}
-
-// mutants plants bugs one by one and reports which are found.
-func mutants(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+// mutants activates planted bugs one by one and reports which are found.
+func mutants(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	var h hunt
+	var s selection
 	h.register(flags)
-	flags.Uint64Var(&h.from, "from", 1, "the first seed, and the seed of --sample")
-	flags.DurationVar(&h.cpu, "cpu", time.Minute, "processor time for each mutant")
-	flags.IntVar(&h.workers, "workers", runtime.NumCPU(), "how many processes work at a time")
-	flags.IntVar(&h.sample, "sample", 0, "take this many by chance of those that are found soon; 0 takes all")
+	s.register(flags)
+	flags.Uint64Var(&h.from, "from", 1, "the first seed; also selects the --sample, and the order with --for")
+	flags.IntVar(&h.seeds, "seeds", mutantSeeds, "a mutant is missed after its recorded seed and this many others")
+	flags.DurationVar(&h.cpu, "cpu", 0, "a mutant is also missed after this much CPU time (default: no limit)")
+	flags.DurationVar(&h.duration, "for", 0, "stop this long after the build; the remaining mutants do not fail")
+	flags.IntVar(&h.workers, "workers", runtime.NumCPU(), "how many mutants run at a time")
 	flags.IntVar(&h.finds, "finds", 1,
-		"go on until this many seeds have failed, and print how long each took on average")
-	flags.BoolVar(&h.markdown, "markdown", false, "print the table in Markdown")
+		"continue until this many seeds have failed, and print the average per find; above 1, ignores recorded seeds")
+	markdown := flags.Bool("markdown", false, "print the table in Markdown")
 	list := flags.Bool("list", false, "only list the mutants, and what each does")
-	only := flags.String("only", "", "names of mutants, separated by commas")
+	rewrite := flags.Bool("rewrite", false, "record the seed that finds each mutant in "+hintFile)
 	if _, err := parse(flags, args, stdout); err != nil {
 		return err
 	}
-	root, all, err := readMutants(ctx)
+	if h.workers <= 0 || h.finds <= 0 || h.seeds < 0 || s.sample < 0 || h.cpu < 0 || h.duration < 0 {
+		return usagef("--workers and --finds are positive; --seeds, --sample, --cpu and --for are not negative")
+	}
+	if _, err := h.plan(h.from); err != nil {
+		return err
+	}
+	if *rewrite && h.flags() != "" {
+		return usagef("--rewrite records seeds for the mutants' own plans: remove%s", h.flags())
+	}
+	root, all, err := readMutants()
 	if err != nil {
 		return err
 	}
-	chosen, err := h.choose(all, *only)
+	s.seed, s.shuffled = h.from, h.duration > 0
+	chosen, err := s.choose(all)
 	if err != nil {
 		return err
 	}
 	if *list {
 		for i := range chosen {
-			fmt.Fprintf(stdout, "%-28s %s\n", chosen[i].name, chosen[i].about)
+			fmt.Fprintf(stdout, "%-29s %s\n", chosen[i].name, chosen[i].about)
 		}
 		return nil
 	}
 	dir, err := os.MkdirTemp("", "katasim-mutants-")
 	if err != nil {
-		return fmt.Errorf("make room for mutants: %w", err)
+		return fmt.Errorf("create the build directory: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	var findings []finding
-	for i := range chosen {
-		f, err := h.look(ctx, chosen[i], root, dir, stderr)
-		if err != nil {
-			return err
-		}
-		findings = append(findings, f)
-		h.print(stdout, &f, i == 0)
+	if err := h.prepare(root, dir, all); err != nil {
+		return err
+	}
+	format := (*finding).line
+	if *markdown {
+		format = (*finding).row
+		fmt.Fprint(stdout, tableHead)
+	}
+	findings, err := h.run(ctx, chosen, func(f *finding) { fmt.Fprint(stdout, format(f)) })
+	if *rewrite {
+		err = errors.Join(err, rewriteHints(filepath.Join(root, hintFile), all, findings))
+	}
+	if err != nil {
+		return err
 	}
 	return conclude(stdout, findings)
 }
 
-// choose returns the named mutants, or a sample, or all.
-func (h *hunt) choose(all []mutant, only string) ([]mutant, error) {
-	if only == "" {
-		if h.sample > 0 {
-			all = slices.DeleteFunc(all, func(m mutant) bool { return m.rare })
-		}
-		if h.sample > 0 && h.sample < len(all) {
-			rng := rand.New(rand.NewPCG(h.from, 0))
-			rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-			all = all[:h.sample]
-		}
-		return all, nil
+// selection determines which mutants run, and in which order.
+type selection struct {
+	only        string
+	quick, rare bool
+	sample      int
+	shuffled    bool
+	seed        uint64 // of the sample and the order
+}
+
+func (s *selection) register(flags *flag.FlagSet) {
+	flags.StringVar(&s.only, "only", "", "names of mutants, separated by commas")
+	flags.BoolVar(&s.quick, "quick", false, "only the mutants that are not marked as rare")
+	flags.BoolVar(&s.rare, "rare", false, "only the mutants that are marked as rare")
+	flags.IntVar(&s.sample, "sample", 0, "this many quick mutants at random, or rare ones with --rare; 0 takes all")
+}
+
+// choose returns the selected mutants.
+func (s *selection) choose(all []mutant) ([]mutant, error) {
+	if s.quick && s.rare || s.only != "" && (s.quick || s.rare) {
+		return nil, usagef("use only one of --quick, --rare and --only")
 	}
+	if s.only != "" {
+		return named(all, strings.Split(s.only, ","))
+	}
+	chosen := slices.Clone(all)
+	if s.quick || s.rare || s.sample > 0 {
+		chosen = slices.DeleteFunc(chosen, func(m mutant) bool { return m.rare != s.rare })
+	}
+	if s.shuffled || s.sample > 0 {
+		rng := rand.New(rand.NewPCG(s.seed, 0))
+		rng.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
+	}
+	if s.sample > 0 {
+		chosen = chosen[:min(s.sample, len(chosen))]
+	}
+	return chosen, nil
+}
+
+// named returns the mutants with the given names.
+func named(all []mutant, names []string) ([]mutant, error) {
 	var chosen []mutant
-	for _, name := range strings.Split(only, ",") {
+	for _, name := range names {
 		at := slices.IndexFunc(all, func(m mutant) bool { return m.name == name })
 		if at < 0 {
 			return nil, usagef("no mutant is named %q; %s holds them", name, mutantDir)
@@ -104,84 +133,4 @@ func (h *hunt) choose(all []mutant, only string) ([]mutant, error) {
 		chosen = append(chosen, all[at])
 	}
 	return chosen, nil
-}
-
-// look runs seeds with a mutant until enough have failed or the processor time is used up.
-func (h *hunt) look(ctx context.Context, m mutant, root, dir string, stderr io.Writer) (finding, error) {
-	f := finding{mutant: m}
-	exe, err := m.build(ctx, root, dir)
-	if err != nil {
-		return f, err
-	}
-	defer os.Remove(exe)
-	s := search{
-		planChanges: h.planChanges, from: h.from, seeds: math.MaxInt, needs: m.needs, workers: h.workers, exe: exe,
-	}
-	err = s.runAll(ctx, stderr, func(r *seedResult) bool {
-		f.seeds++
-		f.cpu += r.CPU
-		if r.Error != "" {
-			f.finds++
-			if f.finds == 1 {
-				f.by, _, _ = strings.Cut(r.Error, "\n")
-			}
-		}
-		return f.finds < h.finds && f.cpu < h.cpu
-	})
-	if f.finds > 1 {
-		f.seeds /= f.finds
-		f.cpu /= time.Duration(f.finds)
-	}
-	return f, err
-}
-
-// longestReason keeps the table readable.
-const longestReason = 160
-
-func (h *hunt) print(w io.Writer, f *finding, first bool) {
-	if !h.markdown {
-		fmt.Fprintf(w, "%-28s %-6s %5d seeds %7.2f s  %s\n", f.name, f.verdict(), f.seeds, f.cpu.Seconds(), f.reason())
-		return
-	}
-	if first {
-		fmt.Fprint(w, tableHead)
-	}
-	fmt.Fprint(w, f.row())
-}
-
-func (f *finding) verdict() string {
-	if f.finds > 0 {
-		return "found"
-	}
-	return "MISSED"
-}
-
-func (f *finding) reason() string {
-	if len(f.by) > longestReason {
-		return f.by[:longestReason] + "..."
-	}
-	return f.by
-}
-
-const tableHead = "| mutant | what it does | | seeds | CPU s | by |\n| --- | --- | --- | --- | --- | --- |\n"
-
-// row returns the finding as a row of a Markdown table.
-func (f *finding) row() string {
-	return fmt.Sprintf("| %s | %s | %s | %d | %.2f | %s |\n", f.name, f.about, f.verdict(), f.seeds, f.cpu.Seconds(),
-		strings.ReplaceAll(f.reason(), "|", "\\|"))
-}
-
-// conclude prints how many mutants were found. The last line has the form of a test runner's.
-func conclude(w io.Writer, findings []finding) error {
-	missed := 0
-	for i := range findings {
-		if findings[i].finds == 0 {
-			missed++
-		}
-	}
-	fmt.Fprintf(w, "\n%d passed, %d failed\n", len(findings)-missed, missed)
-	if missed > 0 {
-		return errFailed
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 
@@ -12,15 +13,34 @@ type needs []string
 
 // planFeatures tells for each name whether a plan has the feature.
 var planFeatures = map[string]func(*sim.Plan) bool{
-	"contention":  func(p *sim.Plan) bool { return p.Workload.Contended },
-	"cuts":        func(p *sim.Plan) bool { return p.Options.Cuts },
-	"history":     func(p *sim.Plan) bool { return p.Options.History },
-	"idle-shards": func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
-	"late-maps":   func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },
-	"moves":       func(p *sim.Plan) bool { return p.Moves.Every > 0 },
-	"read-levels": func(p *sim.Plan) bool { return p.Workload.Levels > 0 },
-	"splits":      func(p *sim.Plan) bool { return p.Moves.Splits > 0 },
-	"standby":     func(p *sim.Plan) bool { return p.Options.Standby },
+	"contention":      func(p *sim.Plan) bool { return p.Workload.Contended },
+	"cuts":            func(p *sim.Plan) bool { return p.Options.Cuts },
+	"history":         func(p *sim.Plan) bool { return p.Options.History },
+	"idle-shards":     func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
+	"late-maps":       func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },
+	"moves":           func(p *sim.Plan) bool { return p.Moves.Every > 0 },
+	"read-levels":     func(p *sim.Plan) bool { return p.Workload.Levels > 0 },
+	"splits":          func(p *sim.Plan) bool { return p.Moves.Splits > 0 },
+	"standby":         func(p *sim.Plan) bool { return p.Options.Standby },
+	"transactions":    func(p *sim.Plan) bool { return p.Workload.Transactions },
+	"databases":       func(p *sim.Plan) bool { return p.Workload.Database > 0 },
+	"leases":          func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsLease },
+	"read-index":      func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsIndex },
+	"pebble":          func(p *sim.Plan) bool { return p.Options.Pebble },
+	"request-ids":     func(p *sim.Plan) bool { return p.Workload.Once > 0 },
+	"short-retention": func(p *sim.Plan) bool { return p.Options.RequestRetention > 0 },
+	"single-replica":  func(p *sim.Plan) bool { return p.Options.Replicas == 1 },
+	"five-replicas":   func(p *sim.Plan) bool { return p.Options.Replicas == 5 },
+	"sweeping":        func(p *sim.Plan) bool { return p.Workload.Sweeping },
+	"snapshots":       func(p *sim.Plan) bool { return p.Options.WindowBytes == sim.SmallestWindow },
+	"small":           isSmall,
+}
+
+// isSmall reports whether a plan has a replicated cluster that is cheap to simulate.
+func isSmall(p *sim.Plan) bool {
+	o, w := &p.Options, &p.Workload
+	return o.Replicas == 3 && o.Nodes <= 4 && o.Shards <= 4 && !o.Pebble && w.LargeBytes == 0 && !w.Contended &&
+		w.Think < sim.IdleThink
 }
 
 func (n needs) metBy(p *sim.Plan) bool {

@@ -16,6 +16,8 @@ import (
 
 // planChanges are the changes that the command line makes to a seed's plan.
 type planChanges struct {
+	faults  string
+	loads   string
 	without string
 	clients int
 	safety  time.Duration
@@ -27,6 +29,10 @@ type planChanges struct {
 
 // register defines the flags of the changes.
 func (c *planChanges) register(flags *flag.FlagSet) {
+	flags.StringVar(&c.faults, "faults", "",
+		"kinds of fault and their mean intervals, such as kill/2s,lag/5s (default: as drawn)")
+	flags.StringVar(&c.loads, "loads", "", "additional groups of clients: \"none\", or some of "+
+		strings.Join(sim.LoadNames(), ",")+" (default: as drawn)")
 	flags.StringVar(&c.without, "without", "",
 		"kinds of fault to leave out, separated by commas; \"all\" leaves out every kind")
 	flags.IntVar(&c.clients, "clients", 0, "number of clients (default: as drawn)")
@@ -38,11 +44,23 @@ func (c *planChanges) register(flags *flag.FlagSet) {
 	flags.BoolVar(&c.contend, "contend", false, "let transactions over shards hold locks most of the time")
 }
 
+// parsePlanChanges is the inverse of [planChanges.flags]. If a flag is repeated, the last value counts.
+func parsePlanChanges(text string) (planChanges, error) {
+	var c planChanges
+	flags := flag.NewFlagSet("plan", flag.ContinueOnError)
+	c.register(flags)
+	_, err := parse(flags, strings.Fields(text), io.Discard)
+	return c, err
+}
+
 // plan draws a seed's plan and applies the changes.
 func (c *planChanges) plan(seed uint64) (sim.Plan, error) {
 	p := sim.Draw(seed)
 	if c.contend && !p.Workload.Contended {
 		p.Contend(rand.New(rand.NewPCG(seed, 1)))
+	}
+	if err := errors.Join(c.replaceFaults(&p), c.replaceLoads(&p)); err != nil {
+		return p, err
 	}
 	if c.without == "all" {
 		p.Faults = nil
@@ -88,9 +106,48 @@ func (c *planChanges) plan(seed uint64) (sim.Plan, error) {
 	return p, nil
 }
 
+func (c *planChanges) replaceFaults(p *sim.Plan) error {
+	if c.faults == "" {
+		return nil
+	}
+	// A short retention of request ids is safe only with the faults that were drawn for it.
+	p.Faults, p.Options.RequestRetention = nil, 0
+	for fault := range strings.SplitSeq(c.faults, ",") {
+		name, interval, _ := strings.Cut(fault, "/")
+		mean, err := time.ParseDuration(interval)
+		if err != nil || mean <= 0 || !slices.Contains(sim.FaultNames(), name) {
+			return usagef("--faults: got %q, want a name from 'katasim faults' and an interval, as in kill/2s", fault)
+		}
+		p.Faults = append(p.Faults, sim.Fault{Name: name, Mean: mean})
+	}
+	return nil
+}
+
+func (c *planChanges) replaceLoads(p *sim.Plan) error {
+	switch c.loads {
+	case "":
+	case "none":
+		p.Options.Loads = []string{}
+	default:
+		p.Options.Loads = strings.Split(c.loads, ",")
+	}
+	for _, name := range p.Options.Loads {
+		if !slices.Contains(sim.LoadNames(), name) {
+			return usagef("no load is named %q: the names are %v", name, sim.LoadNames())
+		}
+	}
+	return nil
+}
+
 // flags returns the flags that make the changes.
 func (c *planChanges) flags() string {
 	var b strings.Builder
+	if c.faults != "" {
+		fmt.Fprintf(&b, " --faults %s", c.faults)
+	}
+	if c.loads != "" {
+		fmt.Fprintf(&b, " --loads %s", c.loads)
+	}
 	if c.without != "" {
 		fmt.Fprintf(&b, " --without %s", c.without)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // repeat runs seeds in two processes with different settings and compares the hashes of all events.
-func repeat(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+func repeat(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	flags := flag.NewFlagSet("repeat", flag.ContinueOnError)
 	var s search
 	s.register(flags)
@@ -20,11 +20,11 @@ func repeat(ctx context.Context, args []string, stdout, stderr io.Writer) error 
 	if s.seeds <= 0 {
 		return usagef("--seeds is positive")
 	}
-	first, err := s.traceHashes(ctx, 1, stderr)
+	first, err := s.traceHashes(ctx, 1)
 	if err != nil {
 		return err
 	}
-	second, err := s.traceHashes(ctx, otherProcessors, stderr)
+	second, err := s.traceHashes(ctx, otherProcessors)
 	if err != nil {
 		return err
 	}
@@ -52,11 +52,11 @@ const otherProcessors = 4
 
 // traceHashes runs the seeds in one process with the given number of processors, and returns the trace hash of each
 // seed that has a result.
-func (s *search) traceHashes(ctx context.Context, processors int, stderr io.Writer) (map[uint64]uint64, error) {
+func (s *search) traceHashes(ctx context.Context, processors int) (map[uint64]uint64, error) {
 	in := *s
 	in.workers, in.processors = 1, processors
 	traces := make(map[uint64]uint64)
-	err := in.runAll(ctx, stderr, func(r *seedResult) bool {
+	err := in.runAll(ctx, func(r *seedResult) bool {
 		traces[r.Seed] = r.Trace
 		return true
 	})

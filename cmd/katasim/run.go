@@ -25,6 +25,7 @@ type search struct {
 	quiet         bool
 	stopAtFailure bool   // stop at the first failure
 	exe           string // the program to run as workers; "" means this one
+	mutant        string // the active mutant in exe; "" means none
 	// processors is the number of processors that each worker uses; zero means one.
 	processors int
 	ledger     string
@@ -35,7 +36,7 @@ type search struct {
 const freshBits = 48
 
 // runSeeds runs many seeds in several processes, because a process can run only one cluster at a time.
-func runSeeds(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+func runSeeds(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	flags := flag.NewFlagSet("run", flag.ContinueOnError)
 	var s search
 	s.register(flags)
@@ -70,14 +71,14 @@ func runSeeds(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 		_, _ = rand.Read(b[:]) // never fails
 		s.from = binary.LittleEndian.Uint64(b[:]) >> (64 - freshBits)
 	}
-	return s.report(ctx, stdout, stderr)
+	return s.report(ctx, stdout)
 }
 
 // report runs the seeds and prints the result of each.
-func (s *search) report(ctx context.Context, stdout, stderr io.Writer) error {
+func (s *search) report(ctx context.Context, stdout io.Writer) error {
 	var t tally
 	began := time.Now()
-	err := s.runAll(ctx, stderr, func(r *seedResult) bool {
+	err := s.runAll(ctx, func(r *seedResult) bool {
 		t.add(r)
 		switch {
 		case r.Error != "":

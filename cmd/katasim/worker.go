@@ -33,6 +33,8 @@ type seedResult struct {
 	Strikes      int           `json:"strikes"`
 	Installs     int           `json:"installs"`
 	Moved        int           `json:"moved"`
+
+	killed bool // the worker did not exit by itself, as it does after a panic
 }
 
 // gcPercent lets the heap of a worker grow to five times its live data before a garbage collection. That takes a few
@@ -94,7 +96,7 @@ func processorTime() time.Duration {
 
 // runAll gives the seeds to worker processes and passes their results to report, one at a time, until that returns
 // false. If a worker ends or hangs, its seed counts as failed, and another worker replaces it.
-func (s *search) runAll(ctx context.Context, stderr io.Writer, report func(*seedResult) bool) error {
+func (s *search) runAll(ctx context.Context, report func(*seedResult) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	exe := s.exe
@@ -110,7 +112,9 @@ func (s *search) runAll(ctx context.Context, stderr io.Writer, report func(*seed
 	for range s.workers {
 		group.Go(func() {
 			for ctx.Err() == nil && q.hasMore() {
-				s.worker(ctx, exe, q, records, stderr)
+				if err := s.worker(ctx, exe, q, records); err != nil && ctx.Err() == nil {
+					q.fail(fmt.Errorf("start a worker: %w", err))
+				}
 			}
 		})
 	}
@@ -142,6 +146,13 @@ func (q *seedQueue) hasMore() bool {
 	return q.left > 0
 }
 
+// fail ends the search with an error.
+func (q *seedQueue) fail(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.left, q.err = 0, err
+}
+
 // take returns the next seed, and false if none is left.
 func (q *seedQueue) take() (uint64, bool) {
 	q.mu.Lock()
@@ -158,25 +169,24 @@ func (q *seedQueue) take() (uint64, bool) {
 	return q.next - 1, true
 }
 
-// worker runs one process until there are no more seeds, ctx ends, or a seed makes the process fail.
-func (s *search) worker(ctx context.Context, exe string, q *seedQueue, records chan<- *seedResult, stderr io.Writer) {
+// worker runs one process until there are no more seeds, ctx ends, or a seed makes the process fail. It returns an
+// error if the process cannot start.
+func (s *search) worker(ctx context.Context, exe string, q *seedQueue, records chan<- *seedResult) error {
 	cmd := exec.CommandContext(ctx, exe, append([]string{"run", "--worker"}, strings.Fields(s.flags())...)...)
 	// A seed runs on one goroutine. With more processors, the CPU time would include more garbage collection.
-	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", max(1, s.processors)))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", max(1, s.processors)), mutantVariable+"="+s.mutant)
 	tail := &tailWriter{}
 	cmd.Stderr = tail
 	in, err := cmd.StdinPipe()
 	if err != nil {
-		fmt.Fprintf(stderr, "katasim: %v\n", err)
-		return
+		return err
 	}
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "katasim: start a worker: %v\n", err)
-		return
+		return err
 	}
 	decoder := json.NewDecoder(out)
 	for ctx.Err() == nil {
@@ -188,7 +198,10 @@ func (s *search) worker(ctx context.Context, exe string, q *seedQueue, records c
 		if err != nil {
 			if ctx.Err() == nil {
 				_ = cmd.Wait()
-				records <- &seedResult{Seed: seed, Error: fmt.Sprintf("the process ended: %v\n%s", err, tail)}
+				records <- &seedResult{
+					Seed: seed, Error: fmt.Sprintf("the process ended: %v\n%s", err, tail),
+					killed: cmd.ProcessState.ExitCode() < 0,
+				}
 			}
 			break
 		}
@@ -196,6 +209,7 @@ func (s *search) worker(ctx context.Context, exe string, q *seedQueue, records c
 	}
 	_ = in.Close()
 	_ = cmd.Wait()
+	return nil
 }
 
 // ask lets a worker run a seed.

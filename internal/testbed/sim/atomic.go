@@ -50,7 +50,7 @@ const (
 func newSpreadLedger(c *Cluster, contended bool) *ledger {
 	rng := newRand(c.opts.Seed, "ledger over slots")
 	l := &ledger{load: load{cluster: c, level: command.PartsLevel}, databases: make(map[string]uint8)}
-	if !chance(rng, spreadLedgerShare) && !contended {
+	if !c.runsLoad("spread-ledger", rng, spreadLedgerShare) && !contended {
 		return l
 	}
 	if contended {

@@ -40,7 +40,7 @@ const (
 func newCaching(c *Cluster) *caching {
 	rng := newRand(c.opts.Seed, "caching")
 	g := &caching{load: load{cluster: c, level: command.TrackingLevel}, db: pick(rng, uint8(0), 0, 2)}
-	if !chance(rng, cachingShare) {
+	if !c.runsLoad("caching", rng, cachingShare) {
 		return g
 	}
 	for i := range cachingClients {

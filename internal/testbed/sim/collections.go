@@ -42,7 +42,7 @@ const (
 
 // newCollectionClients draws whether the run has clients that use hashes and lists, and starts them.
 func newCollectionClients(c *Cluster) (all []*collectionClient) {
-	if !chance(newRand(c.opts.Seed, "gathering"), collectionsShare) {
+	if !c.runsLoad("collections", newRand(c.opts.Seed, "gathering"), collectionsShare) {
 		return nil
 	}
 	for i := range collectionClients {

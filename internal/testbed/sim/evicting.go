@@ -54,7 +54,7 @@ func newEvicting(c *Cluster) *evicting {
 	l := &evicting{load: load{cluster: c, level: placement.LimitsLevel}, sizes: map[reporter][]kv.DatabaseSize{}}
 	l.eviction = pick(rng, placement.NoEviction, placement.AllKeysLRU, placement.AllKeysLFU, placement.AllKeysRandom,
 		placement.VolatileLRU, placement.VolatileTTL)
-	if !chance(rng, evictingShare) {
+	if !c.runsLoad("evicting", rng, evictingShare) {
 		return l
 	}
 	c.evicting = l

@@ -60,7 +60,7 @@ func newExpiring(c *Cluster, faults []Fault) *expiring {
 			x.exact, share = false, 0.8
 		}
 	}
-	if chance(x.rng, share) {
+	if c.runsLoad("expiring", x.rng, share) {
 		x.next()
 	}
 	return x

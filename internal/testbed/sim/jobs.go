@@ -48,7 +48,7 @@ func newJobs(c *Cluster, faults []Fault) *jobs {
 	j := &jobs{load: load{cluster: c}}
 	j.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
 	rng := newRand(c.opts.Seed, "jobs")
-	if !chance(rng, jobsShare) {
+	if !c.runsLoad("jobs", rng, jobsShare) {
 		return j
 	}
 	for i := range 1 + rng.IntN(jobQueues) {

@@ -34,7 +34,7 @@ func newLeaderboard(c *Cluster) *leaderboard {
 	rng := newRand(c.opts.Seed, "leaderboard")
 	l := &leaderboard{load: load{cluster: c}, key: []byte("leaderboard"), db: pick(rng, uint8(0), 0, 3)}
 	l.players = pick(rng, 10, 400) // 400 are more than fit into one record, or are counted in one node of the index
-	if !chance(rng, leaderboardShare) {
+	if !c.runsLoad("leaderboard", rng, leaderboardShare) {
 		l.key = nil
 		return l
 	}

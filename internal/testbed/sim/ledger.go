@@ -42,7 +42,7 @@ const (
 func newLedger(c *Cluster) *ledger {
 	rng := newRand(c.opts.Seed, "ledger")
 	l := &ledger{load: load{cluster: c}, db: pick(rng, uint8(0), 1, 15)}
-	if !chance(rng, ledgerShare) {
+	if !c.runsLoad("ledger", rng, ledgerShare) {
 		return l
 	}
 	tag := ""

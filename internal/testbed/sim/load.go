@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -20,6 +21,22 @@ type load struct {
 }
 
 const defaultThink = 400 * time.Millisecond
+
+// LoadNames returns the valid elements of [Options.Loads].
+func LoadNames() []string {
+	return []string{
+		"caching", "collections", "evicting", "expiring", "jobs", "leaderboard", "ledger", "spread-ledger", "streams",
+		"watching", "workers",
+	}
+}
+
+// runsLoad reports whether the named load is part of this run. By default it is in the given share of all runs.
+func (c *Cluster) runsLoad(name string, rng *rand.Rand, share float64) bool {
+	if drawn := chance(rng, share); c.opts.Loads == nil {
+		return drawn
+	}
+	return slices.Contains(c.opts.Loads, name)
+}
 
 // idle reports whether no client is working.
 func (l *load) idle() bool { return l.busy == 0 }

@@ -55,6 +55,9 @@ type Options struct {
 	Standby bool
 	// Pebble keeps the state in real Pebble on the simulated disk, instead of the in-memory engine.
 	Pebble bool
+	// Loads names the groups of clients that run in addition to the workload: see [LoadNames]. If it is nil, the seed
+	// selects them.
+	Loads []string
 
 	Network Network
 	Disk    Disk

@@ -232,7 +232,7 @@ func (p *Plan) drawTransactions(rng *rand.Rand) {
 func (p *Plan) drawRetries(rng *rand.Rand) {
 	p.Workload.Once = pick(rng, 0, 0.5, 1)
 	p.Workload.RetryFor = RunTime // shards remember request ids for longer
-	if p.Options.Pebble && p.Options.WindowBytes == smallestWindow {
+	if p.Options.Pebble && p.Options.WindowBytes == SmallestWindow {
 		// frequent snapshots with all remembered requests, in small chunks, would take Pebble minutes
 		p.Workload.Once = 0
 	}
@@ -280,8 +280,8 @@ func (p *Plan) drawLeases(rng *rand.Rand) {
 	p.Faults = []Fault{{Name: "crash-loop", Mean: 3 * time.Second}, {Name: "cut-pair", Mean: 2 * time.Second}}
 }
 
-// smallestWindow leaves almost no room beyond what a window must hold: a replica that misses a second needs a snapshot.
-const smallestWindow = 1 << 10
+// SmallestWindow leaves almost no room beyond what a window must hold: a replica that misses a second needs a snapshot.
+const SmallestWindow = 1 << 10
 
 // drawOptions draws the size, thresholds and delays of a cluster.
 func drawOptions(rng *rand.Rand) Options {
@@ -289,7 +289,7 @@ func drawOptions(rng *rand.Rand) Options {
 		Nodes:         pick(rng, 3, 3, 3, 3, 3, 4, 5, 5, 7),
 		Shards:        pick(rng, 1, 1, 2, 2, 3, 4, 6, 8, 16),
 		Timeout:       between(rng, 300*time.Millisecond, 4*time.Second),
-		WindowBytes:   pick(rng, smallestWindow, smallestWindow, smallestWindow, 1<<14, 1<<16, 1<<21),
+		WindowBytes:   pick(rng, SmallestWindow, SmallestWindow, SmallestWindow, 1<<14, 1<<16, 1<<21),
 		SegmentBytes:  1 << (12 + rng.IntN(6)),
 		ChunkBytes:    1 << (8 + rng.IntN(8)),
 		FlushInterval: between(rng, 100*time.Millisecond, 6*time.Second),
@@ -382,6 +382,9 @@ func (p Plan) String() string {
 		o.FlushInterval.Round(time.Millisecond), o.Timeout.Round(time.Millisecond),
 		p.Workload.Clients, p.Workload.Readers, 100*p.Workload.Levels, strings.Join(faults, " "), p.Safety)
 	s += "; strong reads by " + string(cmp.Or(o.StrongReads, placement.StrongReadsLease))
+	if o.Loads != nil {
+		s += fmt.Sprintf("; loads %v", o.Loads)
+	}
 	if p.Workload.Transactions {
 		s += "; transactions"
 	}

@@ -33,7 +33,7 @@ func (p *Plan) deposeLeaders(rng *rand.Rand) {
 // In half of these plans that state is tiny.
 func (p *Plan) replaceBySnapshots(rng *rand.Rand) {
 	o, w := &p.Options, &p.Workload
-	o.WindowBytes = smallestWindow
+	o.WindowBytes = SmallestWindow
 	o.Shards = 1 + rng.IntN(4)
 	o.Pebble = chance(rng, 0.3)
 	o.ChunkBytes = 1 << (7 + rng.IntN(5))

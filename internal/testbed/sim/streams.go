@@ -43,7 +43,7 @@ func newStreams(c *Cluster, faults []Fault) *streams {
 	s := &streams{load: load{cluster: c, level: streamsLevel}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
 	s.quiet = chance(rng, 0.4)
 	s.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
-	if !chance(rng, streamsShare) {
+	if !c.runsLoad("streams", rng, streamsShare) {
 		return s
 	}
 	s.key = []byte("stream")

@@ -24,7 +24,7 @@ type watcher struct {
 // newWatchers starts the clients in a share of the plans.
 func newWatchers(c *Cluster) *load {
 	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: command.AbsenceLevel}
-	if !chance(rng, watchingShare) {
+	if !c.runsLoad("watching", rng, watchingShare) {
 		return l
 	}
 	for i := range watchers {

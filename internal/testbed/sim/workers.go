@@ -33,7 +33,7 @@ type worker struct {
 // newWorkers starts workers in a share of the plans.
 func newWorkers(c *Cluster) *load {
 	rng, l := newRand(c.opts.Seed, "workers"), &load{cluster: c}
-	if chance(rng, workersShare) {
+	if c.runsLoad("workers", rng, workersShare) {
 		for i := range workers {
 			w := &worker{loadClient: newLoadClient(l, firstWorker+i, pick(rng, uint8(0), 0, 3))}
 			w.takeNewKey()
