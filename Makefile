@@ -9,7 +9,7 @@ PKGS     ?= ./...
 ONLY     ?= .
 SEED     ?= 1
 SEEDS    ?= 300
-HUNT     ?=
+HUNT     ?= 20m
 BIN      := .bin
 LINT     := $(BIN)/golangci-lint
 GOFUMPT  := $(BIN)/gofumpt
@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build release package image kubernetes check format vet lint test tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -44,9 +44,8 @@ kubernetes:
 		kubernetes-helm kubernetes-server kubernetes-client etcd
 	KATAKV_REQUIRE=1 $(GO) -C test/deploy test -count=1 -run 'Chart|Pods|APIServer' . -kubernetes
 
-## check: fastest first; under two minutes
+## check: formatter, linters and the first tier of tests, fastest first
 check: format vet tidy lint test
-	$(GO) run ./cmd/katasim run --quiet --seeds 50
 
 format: $(GOFUMPT)
 	@files=$$($(GOFUMPT) -l $$(git ls-files --cached --others --exclude-standard '*.go')); \
@@ -62,12 +61,17 @@ tidy:
 lint: $(LINT)
 	$(LINT) run ./...
 
+## test: the first tier: unit tests, fixed simulator seeds and one smoke test on a real cluster
 test:
-	$(GO) test -short -timeout=2m ./...
+	$(GO) test ./...
+
+## integration: the second tier: all tests that start processes, or those in the directories DIRS
+integration:
+	.ci/integration $(DIRS)
 
 ## race: everything under the race detector (needs a C compiler)
 race:
-	CGO_ENABLED=1 $(GO) test -race ./...
+	KATAKV_INTEGRATION=1 CGO_ENABLED=1 $(GO) test -race -p 1 -timeout=0 ./...
 
 ## fuzz: each fuzz target in turn, TIME each
 fuzz:
@@ -77,7 +81,7 @@ fuzz:
 sim:
 	$(GO) run ./cmd/katasim run --quiet --from $(SEED) --seeds $(SEEDS)
 
-## hunt: the same with fresh seeds for HUNT, or until stopped; failures and a ledger of simulated time go to .hunt/
+## hunt: new seeds, fuzz inputs, the large models and the long mutants, for HUNT in total; logs go to .hunt/
 hunt:
 	tools/hunt $(HUNT)
 

@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 	"flag"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
 )
@@ -19,10 +19,6 @@ import (
 const (
 	// sources is the directory with the models, seen from this one.
 	sources = "../../docs/models"
-
-	// patience bounds one run of the checker on a plain run, fullPatience where figures are measured.
-	patience     = 4 * time.Minute
-	fullPatience = 10 * time.Minute
 
 	// refuteDepth bounds the length of the histories among which a counterexample is looked for.
 	refuteDepth = "-m400"
@@ -35,17 +31,14 @@ var (
 	statesStored = regexp.MustCompile(`(?m)^\s*(\d+(?:\.\d+e\+\d+)?) states, stored`)
 )
 
-var shares = flag.Uint64("shares", 1, "divide the bounds and rules into this many shares, and check the one that the seed selects")
-
-// inShare reports whether this run checks the bound or rule at a position.
-func inShare(t *testing.T, position int) bool { return (require.Seed(t)+uint64(position))%*shares == 0 }
+var hunt = flag.Duration("hunt", 0, "how long TestLargeBounds searches")
 
 // bound is one size at which the model is verified.
 type bound struct {
 	name    string
 	defines []string
 	compile []string // options of the compiler that builds the checker
-	full    bool     // only where figures are measured
+	full    bool     // only in a hunt, and where figures are measured
 	partial bool     // hashed and bounded in time: a search for counterexamples, no verification
 }
 
@@ -152,26 +145,48 @@ var executorRules = []rule{
 func TestRightModelHolds(t *testing.T) {
 	spin, compiler := tools(t)
 	for _, m := range models {
-		for i, b := range m.bounds {
-			if !inShare(t, i) {
-				continue
-			}
-			t.Run(m.file+" "+b.name, func(t *testing.T) { b.verify(t, spin, compiler, m.file) })
+		for _, b := range m.bounds {
+			t.Run(m.file+" "+b.name, func(t *testing.T) {
+				if b.full && !require.Full() {
+					t.Skipf("takes long: `make hunt` or %s=1 runs it", require.FullEnv)
+				}
+				b.verify(t.Context(), t, spin, compiler, m.file)
+			})
 		}
 	}
 }
 
-// verify wants no counterexample within the bound.
-func (b *bound) verify(t *testing.T, spin, compiler, file string) {
-	if b.full && !require.Full() {
-		t.Skipf("takes long: %s=1 runs it", require.FullEnv)
+// TestLargeBounds verifies the large bounds, in an order that the seed selects, until the time of -hunt is up.
+func TestLargeBounds(t *testing.T) {
+	if *hunt == 0 {
+		t.Skip("run by `make hunt`")
 	}
+	spin, compiler := tools(t)
+	ctx, cancel := context.WithTimeout(t.Context(), *hunt)
+	defer cancel()
+	var large []func()
+	for _, m := range models {
+		for _, b := range m.bounds {
+			if b.full {
+				large = append(large, func() {
+					t.Run(m.file+" "+b.name, func(t *testing.T) { b.verify(ctx, t, spin, compiler, m.file) })
+				})
+			}
+		}
+	}
+	for _, i := range rand.New(rand.NewPCG(require.Seed(t), 0)).Perm(len(large)) {
+		large[i]()
+	}
+}
+
+// verify wants no counterexample within the bound.
+func (b *bound) verify(ctx context.Context, t *testing.T, spin, compiler, file string) {
 	options := append([]string{"-O2"}, b.compile...)
 	args := []string{verifyDepth, "-w23"}
 	if b.partial {
 		args = []string{"-m20000", "-w30", "-Q3"} // minutes
 	}
-	report := check(t, build(t, spin, compiler, file, b.defines, options), args)
+	report := check(ctx, t, build(ctx, t, spin, compiler, file, b.defines, options), args)
 	if n := found(t, report); n != 0 {
 		t.Fatalf("%d counterexamples, want none:\n%s", n, report)
 	}
@@ -189,13 +204,10 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, r := range m.rules {
-			if !inShare(t, i) {
-				continue
-			}
+		for _, r := range m.rules {
 			t.Run(r.name+" "+strings.Join(r.defines, " "), func(t *testing.T) {
-				checker := build(t, spin, compiler, m.file, append([]string{r.name}, r.defines...), []string{"-O0"})
-				if report := check(t, checker, []string{refuteDepth, "-w20"}); found(t, report) == 0 {
+				checker := build(t.Context(), t, spin, compiler, m.file, append([]string{r.name}, r.defines...), []string{"-O0"})
+				if report := check(t.Context(), t, checker, []string{refuteDepth, "-w20"}); found(t, report) == 0 {
 					t.Fatalf("%s goes unpunished:\n%s", r.name, report)
 				}
 			})
@@ -222,7 +234,7 @@ func tools(t *testing.T) (spin, compiler string) {
 }
 
 // build makes a checker of the model with some definitions and returns its path.
-func build(t *testing.T, spin, compiler, file string, defines, options []string) string {
+func build(ctx context.Context, t *testing.T, spin, compiler, file string, defines, options []string) string {
 	t.Helper()
 	dir := t.TempDir()
 	model, err := filepath.Abs(filepath.Join(sources, file))
@@ -233,16 +245,16 @@ func build(t *testing.T, spin, compiler, file string, defines, options []string)
 	for _, d := range defines {
 		args = append(args, "-D"+d)
 	}
-	run(t, dir, spin, append(args, model)...)
+	run(ctx, t, dir, spin, append(args, model)...)
 	options = append(options, "-w", "-DSAFETY", "-DMEMLIM=3500", "-o", "pan", "pan.c")
-	run(t, dir, compiler, options...)
+	run(ctx, t, dir, compiler, options...)
 	return filepath.Join(dir, "pan")
 }
 
 // check runs a checker and returns its report. It fails the test when the search ended early.
-func check(t *testing.T, checker string, args []string) string {
+func check(ctx context.Context, t *testing.T, checker string, args []string) string {
 	t.Helper()
-	report := run(t, filepath.Dir(checker), checker, args...)
+	report := run(ctx, t, filepath.Dir(checker), checker, args...)
 	if strings.Contains(report, "reached -DMEMLIM") {
 		t.Fatalf("the search ran out of memory:\n%s", report)
 	}
@@ -250,17 +262,14 @@ func check(t *testing.T, checker string, args []string) string {
 }
 
 // run calls a tool in dir and returns what it said.
-func run(t *testing.T, dir, tool string, args ...string) string {
+func run(ctx context.Context, t *testing.T, dir, tool string, args ...string) string {
 	t.Helper()
-	limit := patience
-	if require.Full() {
-		limit = fullPatience
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
 	command := exec.CommandContext(ctx, tool, args...)
 	command.Dir = dir
 	out, err := command.CombinedOutput()
+	if err != nil && ctx.Err() != nil {
+		t.Skip("not finished within the time of -hunt") // a checker exits at its first counterexample
+	}
 	if err != nil {
 		t.Fatalf("%s %s: %v\n%s", filepath.Base(tool), strings.Join(args, " "), err, out)
 	}
