@@ -49,6 +49,13 @@ func TestBrokenTrees(t *testing.T) {
 		{"syntax", tidy.Parsed, files{"internal/store/kv/a.go": "package"}, `does not parse: internal/store/kv/a.go`},
 		{"test data is not source", tidy.Parsed, files{"internal/store/kv/testdata/a.go": "package"}, ""},
 
+		{"sleep: in a test", tidy.Sleeps, files{"a_test.go": "package a\nfunc f() { time.Sleep(1) }"}, `a_test.go:2: sleeps in real time`},
+		{"sleep: nested module", tidy.Sleeps, files{"test/a/go.mod": "module a", "test/a/a.go": "package a\nfunc f() { time.Sleep(1) }"}, `a.go:2: sleeps`},
+		{"sleep: empty reason", tidy.Sleeps, files{"a_test.go": "package a\nfunc f() { time.Sleep(1) } // real time: "}, `a_test.go:2: sleeps`},
+		{"sleep: with a reason", tidy.Sleeps, files{"a_test.go": "package a\nfunc f() { time.Sleep(1) } // real time: paces the load"}, ""},
+		{"sleep: virtual", tidy.Sleeps, files{"a_test.go": "package a\nfunc f() { time.Sleep(1); synctest.Wait() }"}, ""},
+		{"sleep: product", tidy.Sleeps, files{"a.go": "package a\nfunc f() { time.Sleep(1) }"}, ""},
+
 		{"imports: down", tidy.Imports, files{"internal/store/kv/a.go": imports("kv", "internal/base/slot")}, ""},
 		{"imports: beside", tidy.Imports, files{"internal/store/kv/a.go": imports("kv", "internal/store/engine")}, ""},
 		{"imports: up", tidy.Imports, files{"internal/store/kv/a.go": imports("kv", "internal/raft/core")}, `a.go:2: imports internal/raft/core: imports go down, and internal/store is below internal/raft`},

@@ -35,6 +35,7 @@ func TestTree(t *testing.T) {
 		{"map of packages", tidy.Mapped},
 		{"sizes", tidy.Sizes},
 		{"lengths", tidy.Lengths},
+		{"sleeps", tidy.Sleeps},
 		{"widths", tidy.Widths},
 		{"words", func(tree *tidy.Tree) []string { return tidy.Words(tree, registryHosts()...) }},
 	}
