@@ -157,7 +157,11 @@ func TestLoad(t *testing.T) {
 
 // TestLocate asks nodes that are not there, but for one that has no data.
 func TestLocate(t *testing.T) {
-	address := serve(t, &fakeBackend{clusterMap: testMap(t)})
+	m := testMap(t)
+	for i := range m.Nodes {
+		m.Nodes[i].Addresses.HTTP = require.FreeAddr(t) // refuses connections, without a DNS lookup
+	}
+	address := serve(t, &fakeBackend{clusterMap: m})
 	_, body := request(t, "GET", address, "/v1/locate?key=%7Ba%7Dx")
 	var place admin.Place
 	if err := json.Unmarshal([]byte(body), &place); err != nil {
