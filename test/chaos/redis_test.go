@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -19,16 +20,16 @@ import (
 )
 
 const (
-	// redisCalm is how long clients work before the power may go, redisSpread within what time it then goes.
-	redisCalm   = 2 * time.Second
-	redisSpread = 2 * time.Second
+	// The power is cut after redisCalm commands and a random number of further ones, below redisSpread.
+	redisCalm   = 2000
+	redisSpread = 2000
 
 	// redisCuts is how often the power goes at most until a Redis that loses has something to lose: a cut may come
 	// right after a sync.
 	redisCuts = 3
 
 	// redisPatience bounds a start of Redis, and reading everything.
-	redisPatience = 20 * time.Second
+	redisPatience = time.Minute
 )
 
 // TestFindsWhatRedisLoses drives a store written by others. A Redis that syncs its log once a second loses in a power
@@ -89,7 +90,7 @@ func cutRedis(t *testing.T, server, appendfsync string) *chaos.Judgement {
 	trial := chaos.StartTrial(r.addr, chaos.Options{Clients: 8, Rate: 1000, Seed: seed})
 	defer trial.Stop()
 	rng := rand.New(rand.NewPCG(seed, 0))
-	time.Sleep(redisCalm + time.Duration(rng.Int64N(int64(redisSpread))))
+	r.awaitCommands(t, redisCalm+rng.IntN(redisSpread))
 	// The power goes from processor and disk in one moment. The signal is first, and nobody waits for its effect: a
 	// process that ran on would be told of success by a sync in flight whose bytes the cut then takes (package powercut).
 	_ = r.cmd.Process.Kill()
@@ -133,12 +134,39 @@ func (r *redis) start(t *testing.T) {
 	t.Cleanup(r.end)
 	ctx, cancel := context.WithTimeout(t.Context(), redisPatience)
 	defer cancel()
-	for err := r.ping(ctx); err != nil; err = r.ping(ctx) {
-		if ctx.Err() != nil {
-			t.Fatalf("start Redis: %v\n%s", err, r.tail())
+	require.Eventually(t, redisPatience, func() error {
+		if err := r.ping(ctx); err != nil {
+			return fmt.Errorf("start Redis: %w\n%s", err, r.tail())
 		}
-		time.Sleep(20 * time.Millisecond)
+		return nil
+	})
+}
+
+// awaitCommands waits until Redis has processed so many commands of other clients.
+func (r *redis) awaitCommands(t *testing.T, want int) {
+	t.Helper()
+	conn, err := client.Dial(t.Context(), r.addr, client.Options{Timeout: redisPatience})
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer conn.Close()
+	own := 0
+	require.Eventually(t, redisPatience, func() error {
+		own++
+		info, err := conn.Do(t.Context(), "INFO", "stats")
+		if err != nil {
+			return err
+		}
+		_, field, _ := strings.Cut(info.Text(), "total_commands_processed:")
+		var total int
+		if _, err := fmt.Sscan(field, &total); err != nil {
+			return err
+		}
+		if total-own < want {
+			return fmt.Errorf("got %d commands, want %d", total-own, want)
+		}
+		return nil
+	})
 }
 
 func (r *redis) ping(ctx context.Context) error {

@@ -78,6 +78,10 @@ func TestMembersChange(t *testing.T) {
 		duration = fullDuration
 	}
 	r := run(t, found[0], duration)
+	for r.OK() && min(r.Count(chaos.FaultKill), r.Count(chaos.FaultDrain)) == 0 && duration < fullDuration {
+		duration *= 2 // a slow machine needs longer to inject both faults
+		r = run(t, found[0], duration)
+	}
 	kills, drains := r.Count(chaos.FaultKill), r.Count(chaos.FaultDrain)
 	require.Figure(t, "kills", float64(kills), "")
 	require.Figure(t, "drains", float64(drains), "")

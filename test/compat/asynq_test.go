@@ -42,7 +42,7 @@ func runAsynq(t *testing.T, c *course, home place) {
 		case <-c.stop:
 			awaitAsynq(c, connection, queues, &done)
 			return
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond): // real time: paces the load
 		}
 		id, kind, queue := fmt.Sprint("task-", i), "works", "default"
 		options := []asynq.Option{asynq.TaskID(id), asynq.Retention(time.Hour)} // the id makes a repetition harmless
@@ -60,7 +60,7 @@ func runAsynq(t *testing.T, c *course, home place) {
 				break
 			}
 			c.tell("error", err.Error())
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond) // real time: retry backoff
 		}
 		queues[id] = queue
 		c.tell("added", id)
@@ -72,13 +72,11 @@ func awaitAsynq(c *course, connection asynq.RedisClientOpt, queues map[string]st
 	inspector := asynq.NewInspector(connection)
 	defer func() { _ = inspector.Close() }()
 	for id, queue := range queues {
-		for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-			if _, ok := done.Load(id); ok {
-				break
-			}
-			if time.Since(began) < 5*time.Second {
-				continue
-			}
+		isDone := func() bool {
+			_, ok := done.Load(id)
+			return ok
+		}
+		for !holdsWithin(5*time.Second, isDone) {
 			info, err := inspector.GetTaskInfo(queue, id)
 			if err == nil && info.State == asynq.TaskStateActive {
 				c.tell("kept", id)

@@ -123,11 +123,8 @@ func cacheOn(t *testing.T, c cachingClient, s setup, name string, to target, kil
 		return latest
 	}
 	await := func(when string) {
-		for began := time.Now(); !readAll(); time.Sleep(10 * time.Millisecond) {
-			if time.Since(began) > 30*time.Second {
-				t.Errorf("%s %s: after 30 s the cache has %v, not %v; the last error: %v", name, when, seen, counts, failed)
-				return
-			}
+		if !holdsWithin(callTimeout, readAll) {
+			t.Errorf("%s %s: after %v the cache has %v, not %v; the last error: %v", name, when, callTimeout, seen, counts, failed)
 		}
 	}
 	await("before a node dies")
@@ -138,8 +135,9 @@ func cacheOn(t *testing.T, c cachingClient, s setup, name string, to target, kil
 	}
 	before := slices.Clone(counts)
 	for i := range counts { // each once more, at the leaders that follow
-		for began := time.Now(); counts[i] == before[i] && time.Since(began) < 30*time.Second; {
-			raise(i)
+		if !holdsWithin(stallTimeout, func() bool { raise(i); return counts[i] > before[i] }) {
+			t.Errorf("%s: counter %d cannot be incremented after a node died", name, i)
+			return
 		}
 	}
 	await("after a node died")

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -194,10 +193,5 @@ func waitFor(t *testing.T, addr string, ready func(*redis.Client) bool) {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	defer func() { _ = client.Close() }()
-	for began := time.Now(); !ready(client); {
-		if time.Since(began) > 30*time.Second {
-			t.Fatalf("%s is not ready after 30 s", addr)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	waitUntil(t, addr+" to be ready", func() bool { return ready(client) })
 }

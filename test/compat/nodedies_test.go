@@ -87,14 +87,11 @@ func countOn(t *testing.T, c client, s setup, name, prefix string, killed *atomi
 		round()
 	}
 	began := time.Now()
-	for complete := 0; complete < 2; {
-		if round() {
-			complete++
-		} else if time.Since(began) > 30*time.Second {
-			t.Errorf("%s: still fails 30 s after a node died: %v", name, failed)
+	for range 2 {
+		if !holdsWithin(stallTimeout, round) {
+			t.Errorf("%s: still fails %v after a node died: %v", name, stallTimeout, failed)
 			return
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 	t.Logf("%s: all keys %.1f s after a node died, %d failures, the last: %v", name, time.Since(began).Seconds(), failures, failed)
 }

@@ -153,7 +153,7 @@ func (b *queueBenchmark) compare(t *testing.T, to target, queues []*queue, inFli
 		}
 	}
 	for _, c := range all {
-		c.signal(syscall.SIGSTOP)
+		suspend(t, -c.pid)
 	}
 	for range turns {
 		for _, c := range all {
@@ -182,10 +182,10 @@ func (b *queueBenchmark) compare(t *testing.T, to target, queues []*queue, inFli
 
 func (c *contestant) takeTurn(t *testing.T, to target) {
 	c.signal(syscall.SIGCONT)
-	defer c.signal(syscall.SIGSTOP)
+	defer suspend(t, -c.pid)
 	c.await(c.combination.inFlight, time.Second) // replies that arrived during the pause must not count
 	began, jobs, cpu := time.Now(), c.queue.done(), cpuTime(t, to.pids)
-	time.Sleep(*benchDuration / turns)
+	time.Sleep(*benchDuration / turns) // real time: the benchmark's duration
 	jobs = c.queue.done() - jobs
 	c.rates, c.jobs, c.cpu = append(c.rates, float64(jobs)/time.Since(began).Seconds()), c.jobs+jobs, c.cpu+cpuTime(t, to.pids)-cpu
 }

@@ -256,24 +256,17 @@ func (w *workers) stop() {
 // await waits until more jobs have run. It returns false if the workers have exited or the timeout has passed.
 func (w *workers) await(jobs int, timeout time.Duration) bool {
 	goal := w.queue.done() + jobs
-	for began := time.Now(); w.queue.done() < goal; time.Sleep(5 * time.Millisecond) {
-		if !w.running() || time.Since(began) > timeout {
-			return false
-		}
-	}
-	return true
+	holdsWithin(timeout, func() bool { return w.queue.done() >= goal || !w.running() })
+	return w.queue.done() >= goal
 }
 
 // checkNothingLost checks that every job is still stored, or runs. The workers are suspended while the queue is read.
 func (w *workers) checkNothingLost(t *testing.T) {
 	t.Helper()
-	w.signal(syscall.SIGSTOP)
+	suspend(t, -w.pid)
 	missing := w.queue.missing(t)
 	w.signal(syscall.SIGCONT)
-	for began := time.Now(); len(missing) > 0; time.Sleep(5 * time.Millisecond) {
-		if missing = w.queue.notRun(missing); len(missing) > 0 && time.Since(began) > time.Minute {
-			t.Errorf("%s: %d jobs are lost, such as %q", w.queue.id, len(missing), missing[:min(len(missing), 5)])
-			return
-		}
+	if !holdsWithin(time.Minute, func() bool { missing = w.queue.notRun(missing); return len(missing) == 0 }) {
+		t.Errorf("%s: %d jobs are lost, such as %q", w.queue.id, len(missing), missing[:min(len(missing), 5)])
 	}
 }

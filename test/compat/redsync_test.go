@@ -18,7 +18,8 @@ func runRedsync(t *testing.T, c *course, home place) {
 	defer func() { _ = client.Close() }()
 	locks := redsync.New(goredis.NewPool(client))
 	var group sync.WaitGroup
-	var holder, rounds atomic.Int64
+	var rounds atomic.Int64
+	var held atomic.Pointer[time.Time] // when the lock of the current holder expires
 	for me := range int64(8) {
 		group.Go(func() {
 			for {
@@ -31,14 +32,15 @@ func runRedsync(t *testing.T, c *course, home place) {
 				if err := mutex.LockContext(t.Context()); err != nil {
 					continue // somebody else has it
 				}
-				if !holder.CompareAndSwap(0, me+1) {
-					c.tell("wrong", fmt.Sprintf("%d has the lock, and so has %d", me+1, holder.Load()))
+				until := mutex.Until() // a client that is delayed beyond this no longer holds the lock
+				if other := held.Swap(&until); other != nil && min(time.Until(until), time.Until(*other)) > 0 {
+					c.tell("wrong", fmt.Sprintf("%d has the lock, and so has another client until %v", me+1, *other))
 				}
 				round := fmt.Sprint(rounds.Add(1))
 				c.tell("added", round)
-				time.Sleep(2 * time.Millisecond)
+				time.Sleep(2 * time.Millisecond) // real time: how long the lock is held
 				c.tell("done", round)
-				holder.Store(0)
+				held.CompareAndSwap(&until, nil)
 				if ok, err := mutex.UnlockContext(t.Context()); !ok || err != nil {
 					c.tell("error", fmt.Sprintf("unlock: %v, %v", ok, err)) // it expires
 				}

@@ -29,16 +29,16 @@ type localNode struct {
 // waitUntil waits until a condition holds.
 func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for began := time.Now(); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > stallTimeout {
-			t.Fatalf("waited %v for %s", stallTimeout, what)
-		}
+	if !holdsWithin(stallTimeout, holds) {
+		t.Fatalf("waited %v for %s", stallTimeout, what)
 	}
 }
 
 func signal(t *testing.T, pid int, s syscall.Signal) {
 	t.Helper()
-	if err := syscall.Kill(pid, s); err != nil {
+	if s == syscall.SIGSTOP {
+		suspend(t, pid)
+	} else if err := syscall.Kill(pid, s); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -181,7 +181,7 @@ func (c *counter) run(t *testing.T, a app, done <-chan struct{}) {
 		select {
 		case <-done:
 			return
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(10 * time.Millisecond): // real time: paces the load
 		}
 	}
 }

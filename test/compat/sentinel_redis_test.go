@@ -76,15 +76,12 @@ func TestSentinelRepliesAsRedis(t *testing.T) {
 	} {
 		for _, hello := range []string{"HELLO 2; ", "HELLO 3; "} {
 			ask := func(address string) string { return variable.ReplaceAllString(converse(address, hello+commands), "~") }
-			for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // until the sentinels have found each other
-				got, want := ask(to.nodes[0].Sentinel), ask(theirs)
-				if got == want && want != "" {
-					break
+			require.Eventually(t, time.Minute, func() error { // until the sentinels have found each other
+				if got, want := ask(to.nodes[0].Sentinel), ask(theirs); got != want || want == "" {
+					return fmt.Errorf("%s:\n got %q\nwant %q", hello+commands, got, want)
 				}
-				if time.Since(began) > time.Minute {
-					t.Fatalf("%s:\n got %q\nwant %q", hello+commands, got, want)
-				}
-			}
+				return nil
+			})
 		}
 	}
 }

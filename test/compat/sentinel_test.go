@@ -176,10 +176,7 @@ func (u sentinelUsers) stuck() (names []string) {
 	for _, c := range u.counters {
 		watch(c.name, func() bool {
 			goal := c.acknowledged() + 3
-			for began := time.Now(); c.acknowledged() < goal && time.Since(began) < stuckAfter; {
-				time.Sleep(50 * time.Millisecond)
-			}
-			return c.acknowledged() >= goal
+			return holdsWithin(stuckAfter, func() bool { return c.acknowledged() >= goal })
 		})
 	}
 	for _, w := range u.workers {

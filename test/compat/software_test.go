@@ -101,12 +101,10 @@ func progress(t *testing.T, courses []*course) {
 	var group sync.WaitGroup
 	for _, c := range courses {
 		group.Go(func() {
-			began := time.Now()
-			for before := c.count("done"); c.count("done") < before+20; time.Sleep(10 * time.Millisecond) {
-				if c.ended() || c.stalled() {
-					t.Errorf("%s: no progress after %v", c.name, time.Since(began))
-					break
-				}
+			began, goal := time.Now(), c.count("done")+20
+			poll(func() bool { return c.count("done") >= goal || c.ended() || c.stalled() })
+			if c.count("done") < goal {
+				t.Errorf("%s: no progress after %v", c.name, time.Since(began))
 			}
 		})
 	}
@@ -155,7 +153,7 @@ func separately(command ...string) func(*testing.T, *course, place) {
 				select {
 				case <-ended:
 					return
-				case <-time.After(time.Second):
+				case <-time.After(time.Second): // real time: the watchdog's polling interval
 				}
 			}
 			c.tell("wrong", fmt.Sprint("nothing was done for ", stallTimeout))

@@ -53,9 +53,10 @@ func runWatermill(t *testing.T, c *course, home place) {
 	}
 	defer func() { _ = publisher.Close() }()
 	for _, id := range publishOrders(c, publisher) { // the course names what is never done
-		for _, ok := done.Load(id); !ok && !c.stalled(); _, ok = done.Load(id) {
-			time.Sleep(50 * time.Millisecond)
-		}
+		poll(func() bool {
+			_, ok := done.Load(id)
+			return ok || c.stalled()
+		})
 	}
 }
 
@@ -71,13 +72,13 @@ func publishOrders(c *course, publisher *redisstream.Publisher) (added []string)
 			if len(added) >= fewest {
 				return added
 			}
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond): // real time: paces the load
 		}
 		id := fmt.Sprint("order-", i)
 		if err := publisher.Publish("orders", message.NewMessage(id, []byte("\x00\xff"))); err != nil {
 			c.tell("unsure", id)
 			c.tell("error", err.Error())
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond) // real time: retry backoff
 			continue
 		}
 		added = append(added, id)

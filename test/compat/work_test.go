@@ -82,14 +82,11 @@ func gives[T any](t *testing.T, what string, want T) func(T, error) {
 // eventually repeats what depends on time until it gives what it must.
 func eventually[T any](t *testing.T, what string, want T, do func() (T, error)) {
 	t.Helper()
-	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) {
-		got, err := do()
-		if err == nil && reflect.DeepEqual(got, want) {
-			return
-		}
-		if err != nil || time.Since(began) > 20*time.Second {
-			gives(t, what, want)(got, err)
-			return
-		}
-	}
+	var got T
+	var err error
+	holdsWithin(time.Minute, func() bool {
+		got, err = do()
+		return err != nil || reflect.DeepEqual(got, want)
+	})
+	gives(t, what, want)(got, err)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // patience bounds every wait: far longer than anything takes on a busy machine.
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // tab is a page in a browser.
 type tab struct {
@@ -146,7 +146,7 @@ func (p *tab) isTrue(expression string) bool {
 // wait waits until a JavaScript expression is true.
 func (p *tab) wait(what, expression string) {
 	p.t.Helper()
-	for began := time.Now(); !p.isTrue(expression); time.Sleep(50 * time.Millisecond) {
+	for began := time.Now(); !p.isTrue(expression); time.Sleep(50 * time.Millisecond) { // real time: polling interval
 		if time.Since(began) > patience {
 			p.t.Fatalf("not within %v: %s\nThe page says:\n%s\n%s", patience, what, evaluate[string](p, "document.body.innerText"), p.log())
 		}

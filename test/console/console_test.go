@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -197,7 +197,10 @@ func testForeignPage(t *testing.T, page *tab, c *cluster) {
 		`fetch('http://%s/v1/cluster/apply', {method: 'POST', mode: 'no-cors', body: '{"setHold":{"hold":false}}'}).then(() => { window.sent = true }), true`,
 		c.nodes[0].HTTP)))
 	page.wait("it is answered", `window.sent`)
-	time.Sleep(100 * time.Millisecond) // a change would be seen by now
+	// Changes are applied in order: a node that shows a later one would show the page's too.
+	c.waitScreen(t, []string{"set", "moves=7"})
+	fetch := c.nodes[0].fetcher(t, "/v1/cluster")
+	waitOutput(t, func() string { return strings.ReplaceAll(fetch(), " ", "") }, `"moves":7`)
 	if !c.nodes[0].held(t) {
 		t.Error("a foreign page changed the cluster")
 	}

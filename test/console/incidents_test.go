@@ -141,7 +141,7 @@ func hammer(t *testing.T, n node) {
 	group.Go(func() { _, _ = io.Copy(io.Discard, conn) })
 	group.Go(func() {
 		_, err := fmt.Fprintf(conn, "CLIENT SETNAME %s\r\n", hotClient)
-		for pace := time.Tick(20 * time.Millisecond); err == nil; <-pace {
+		for pace := time.Tick(20 * time.Millisecond); err == nil; <-pace { // real time: paces the load
 			_, err = io.WriteString(conn, strings.Repeat(fmt.Sprintf("GET %q\r\n", hotKey), 100))
 		}
 	})
@@ -214,7 +214,7 @@ func (n node) fetcher(t *testing.T, path string) func() string {
 // waitOutput waits until one result of get contains all texts.
 func waitOutput(t *testing.T, get func() string, texts ...string) {
 	t.Helper()
-	for began := time.Now(); ; time.Sleep(300 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(300 * time.Millisecond) { // real time: polling interval
 		got, missing := get(), ""
 		for _, text := range texts {
 			if !strings.Contains(got, text) {

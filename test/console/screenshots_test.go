@@ -59,7 +59,7 @@ func exercise(page *tab, c *cluster) {
 	ctx, cancel := context.WithCancel(page.t.Context())
 	defer work(ctx, c)()
 	defer cancel()
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // real time: the time span of the charts
 	page.do("open the console", chromedp.Navigate("http://"+c.nodes[0].HTTP+"/"))
 	page.waitText("#tile-ops", "ops/s")
 	page.inspect("healthy")
@@ -84,7 +84,7 @@ func work(ctx context.Context, c *cluster) func() {
 					_, _ = io.Copy(io.Discard, response.Body)
 					_ = response.Body.Close()
 				}
-				time.Sleep(time.Duration(20+10*worker) * time.Millisecond)
+				time.Sleep(time.Duration(20+10*worker) * time.Millisecond) // real time: paces the load
 			}
 		})
 	}

@@ -54,6 +54,7 @@ type tally struct {
 	key                                string
 	applied, notApplied, unknown, asks int
 	shared                             []int64
+	acknowledged                       atomic.Int64 // applied, for other goroutines
 }
 
 // TestClientCountsThroughKilledLeaders kills and stops nodes under clients that count. With request ids every count is
@@ -69,11 +70,14 @@ func TestClientCountsThroughKilledLeaders(t *testing.T) {
 	}
 	var stop atomic.Bool
 	var group sync.WaitGroup
+	defer group.Wait()
+	defer stop.Store(true)
 	var tallies []*tally
+	var acknowledged []*atomic.Int64
 	for name, through := range clients {
 		for i := range clientCounters {
 			w := &tally{key: fmt.Sprintf("count:%s:%d", name, i)}
-			tallies = append(tallies, w)
+			tallies, acknowledged = append(tallies, w), append(acknowledged, &w.acknowledged)
 			group.Go(func() {
 				for !stop.Load() {
 					w.count(t, through, name != "no-id")
@@ -82,11 +86,10 @@ func TestClientCountsThroughKilledLeaders(t *testing.T) {
 		}
 	}
 	for i := range clientKills {
-		time.Sleep(time.Second)
-		killAndRestart(t, c.Nodes[i%len(c.Nodes)])
+		killAndRestart(t, c, c.Nodes[i%len(c.Nodes)], acknowledged...)
 	}
 	for _, n := range c.Nodes { // one that hangs keeps its connections
-		hang(t, n)
+		hang(t, c, n)
 	}
 	stop.Store(true)
 	group.Wait()
@@ -125,6 +128,7 @@ func (w *tally) count(t *testing.T, through *client.Client, ids bool) {
 	switch {
 	case err == nil:
 		w.applied++
+		w.acknowledged.Add(1)
 		if ids && n != int64(before)+1 {
 			t.Errorf("%s: increment %d was answered %d", w.key, before+1, n)
 		}
@@ -148,23 +152,27 @@ func (w *tally) count(t *testing.T, through *client.Client, ids bool) {
 	w.shared = append(w.shared, all)
 }
 
-// killAndRestart kills a node, lets the others take over, and waits until it is back.
-func killAndRestart(t *testing.T, n *localcluster.Node) {
+// killAndRestart kills a node, lets the others take over, and waits until it is back. Each counter of acknowledged
+// writes must grow before the kill, and again while the node is down.
+func killAndRestart(t *testing.T, c *localcluster.Cluster, n *localcluster.Node, acknowledged ...*atomic.Int64) {
 	t.Helper()
+	harness.WaitForMore(t, 20, "writes before the kill", acknowledged...)
 	if err := n.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(time.Second)
+	harness.WaitForFailover(t, c, n)
+	harness.WaitForMore(t, 20, "writes after the kill", acknowledged...)
 	restart(t, n)
 }
 
 // hang stops a node's process for longer than the others wait for it.
-func hang(t *testing.T, n *localcluster.Node) {
+func hang(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
 	if err := n.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * time.Second)
+	time.Sleep(3 * time.Second) // real time: the fault's minimum duration
+	harness.WaitForFailover(t, c, n)
 	if err := n.Resume(); err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +267,7 @@ func wantSession(t *testing.T, s *client.Session, want string) {
 // remember nothing of it.
 func TestClientLevels(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	through := open(t, ports(c, clusterPort))
 	s := through.NewSession()
 	var served []katakv.Served
@@ -369,7 +377,7 @@ func TestClientCompareAndSet(t *testing.T) {
 // TestClientManyKeys: commands over all slots, in one exchange a node.
 func TestClientManyKeys(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	for name, addrs := range map[string][]string{"cluster": ports(c, clusterPort), "plain": ports(c, plainPort)} {
 		through := open(t, addrs)
 		values := map[string][]byte{}

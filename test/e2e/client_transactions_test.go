@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -119,7 +119,7 @@ func listAll(t *testing.T, c *client.Client, keys *harness.Bulk) {
 // TestExpiryAtEveryDoor lets keys expire through one door, and looks at them through the others. A listing takes that along.
 func TestExpiryAtEveryDoor(t *testing.T) {
 	t.Parallel()
-	nodes := harness.Start(t, localcluster.Options{})
+	nodes := harness.Borrow(t)
 	c := open(t, ports(nodes, clusterPort))
 	in := nodes.Nodes[0]
 	if r := harness.RunKatakv(t, "put", "cli", "v", "--ttl", "1h", "--database", "2", "--addr", in.Plain); r.Code != 0 {
@@ -156,11 +156,7 @@ func TestExpiryAtEveryDoor(t *testing.T) {
 // TestExpiredKeysInTransactions depends on a key that expires: to whom it was there it has changed, and to others it is absent.
 func TestExpiredKeysInTransactions(t *testing.T) {
 	t.Parallel()
-	c := open(t, ports(harness.Start(t, localcluster.Options{}), clusterPort))
-	seen, err := c.With(client.ExpireIn(300*time.Millisecond)).SetIf(t.Context(), "{u}lease", []byte("me"), client.IfAbsent())
-	if err != nil || !seen.Applied {
-		t.Fatalf("got %+v, %v", seen, err)
-	}
+	c := open(t, ports(harness.Borrow(t), clusterPort))
 	transact := func(condition client.Unchanged) bool {
 		var b client.Batch
 		b.Incr("{u}n")
@@ -170,17 +166,32 @@ func TestExpiredKeysInTransactions(t *testing.T) {
 		}
 		return done
 	}
-	if !transact(client.Unchanged{Key: "{u}lease", Revision: seen.Revision}) {
-		t.Error("the key has changed before it expires")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
-	defer cancel()
-	for value := []byte("me"); value != nil && ctx.Err() == nil; {
-		if value, err = c.Get(ctx, "{u}lease"); err != nil {
-			t.Fatal(err)
+	var lease client.Unchanged
+	for ttl := 300 * time.Millisecond; ; ttl *= 2 { // until a transaction runs within the TTL
+		key, began := "{u}lease:"+ttl.String(), time.Now()
+		seen, err := c.With(client.ExpireIn(ttl)).SetIf(t.Context(), key, []byte("me"), client.IfAbsent())
+		if err != nil || !seen.Applied {
+			t.Fatalf("got %+v, %v", seen, err)
+		}
+		lease = client.Unchanged{Key: key, Revision: seen.Revision}
+		if transact(lease) {
+			break
+		}
+		if time.Since(began) < ttl-time.Millisecond { // expiry times are whole milliseconds
+			t.Fatal("the key has changed before it expires")
 		}
 	}
-	if transact(client.Unchanged{Key: "{u}lease", Revision: seen.Revision}) || !transact(client.Unchanged{Key: "{u}lease"}) {
+	harness.Eventually(t, func() error {
+		value, err := c.Get(t.Context(), lease.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if value != nil {
+			return errors.New("the key has not expired")
+		}
+		return nil
+	})
+	if transact(lease) || !transact(client.Unchanged{Key: lease.Key}) {
 		t.Error("once it has expired, it is not absent")
 	}
 }

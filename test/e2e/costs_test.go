@@ -150,7 +150,7 @@ func measureCost(t *testing.T, c *localcluster.Cluster, config bench.Config) cos
 		}
 		took := time.Since(start)
 		afterLoad := allocations(t, c)
-		time.Sleep(took)
+		time.Sleep(took) // real time: measures idle allocations for an equal duration
 		afterPause := allocations(t, c)
 		loaded, idle = loaded.least(afterLoad.minus(before)), idle.least(afterPause.minus(afterLoad))
 		before = afterPause

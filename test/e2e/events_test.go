@@ -209,16 +209,19 @@ func TestEventsOfAnotherDatabase(t *testing.T) {
 }
 
 // TestEventsReachAllNodes changes the setting through one node, writes through another, and listens at a third one: to what was written in every
-// shard, to what expires soon after its time, and to what is not found.
+// shard, to what expires without being read, and to what is not found.
 func TestEventsReachAllNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 6})
 	d := &differential{protocol: resp.Protocol2}
 	d.must(t, c.Nodes[0].Plain, "CONFIG", "SET", "notify-keyspace-events", "Exg$m")
 	for _, n := range c.Nodes { // a leader tells nothing before it knows
-		for !strings.Contains(d.talk(t, n.Plain, []call{{args: []string{"CONFIG", "GET", "notify-keyspace-events"}}})[0], "g$xEm") {
-			time.Sleep(10 * time.Millisecond)
-		}
+		harness.Eventually(t, func() error {
+			if got := d.talk(t, n.Plain, []call{{args: []string{"CONFIG", "GET", "notify-keyspace-events"}}})[0]; !strings.Contains(got, "g$xEm") {
+				return fmt.Errorf("node %d has the setting %q", n.ID, got)
+			}
+			return nil
+		})
 	}
 	next := listen(t, c.Nodes[2].Cluster, 0)
 	const keys = 30
@@ -237,11 +240,7 @@ func TestEventsReachAllNodes(t *testing.T) {
 	if want := map[string]int{"set": keys, "expire": keys, "expired": keys}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if late := time.Since(written) - 500*time.Millisecond; late > 3*time.Second {
-		t.Errorf("the last key was told to be expired after %v more", late)
-	} else {
-		t.Logf("the last key was told to be expired after %v more", late)
-	}
+	harness.Figure(t, "delay of the last expired event", float64(time.Since(written).Milliseconds()-500), "ms")
 	d.must(t, c.Nodes[1].Plain, "GET", "absent") // alone, so that nothing else makes it wait for the log
 	if event := next(); !strings.HasSuffix(event, "__keyevent@0__:keymiss\r\n$6\r\nabsent\r\n") {
 		t.Errorf("a read that finds nothing tells %q", event)

@@ -32,11 +32,11 @@ func TestNodesThatStoodStillIgnoreClientsThatHaveGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	after := harness.Dial(t, stopped.Plain)
+	awaitClients(t, after, "connected_clients", 1) // the node has finished with the abandoned connection
 	harness.Eventually(t, func() error {
 		_, err := after.Do(t.Context(), "SET", "through", "it")
 		return err
 	})
-	time.Sleep(200 * time.Millisecond) // for what it may do all the same
 	harness.WantGet(t, stopped.Plain, "visits", "")
 }
 

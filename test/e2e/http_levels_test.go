@@ -1,11 +1,12 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 // of HTTP and of the Redis ports are the same.
 func TestHTTPLevels(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	token, elsewhere := "", map[string]bool{}
 	for i := range 60 {
 		value := fmt.Sprint("value ", i)
@@ -69,43 +70,33 @@ func TestHTTPLevels(t *testing.T) {
 func TestHTTPRetriesThroughKilledNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for i := range 3 {
-			victim := c.Nodes[i]
-			time.Sleep(time.Second)
-			if err := victim.Kill(); err != nil {
-				t.Error(err)
-			}
-			time.Sleep(time.Second)
-			if err := errors.Join(victim.Start(), victim.WaitReady(t.Context())); err != nil {
-				t.Error(err)
-			}
-		}
-	}()
-	attempts, requests := 0, 0
-	for killing := true; killing; requests++ {
-		select {
-		case <-done:
-			killing = false
-		default:
-		}
-		path, id := harness.KeyPath(fmt.Sprint("once:", requests)), fmt.Sprint("id ", requests)
-		harness.Eventually(t, func() error {
-			attempts++
+	var stop atomic.Bool
+	var acknowledged atomic.Int64
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop.Store(true)
+	attempts := 0
+	writer.Go(func() {
+		for ; !stop.Load(); attempts++ {
+			path, id := harness.KeyPath(fmt.Sprint("once:", acknowledged.Load())), fmt.Sprint("id ", acknowledged.Load())
 			a, err := harness.HTTPDo("PUT", c.Nodes[attempts%3].HTTP, path, []byte(id), "Idempotency-Key", id, "If-None-Match", "*")
-			switch {
-			case err != nil:
-				return err
-			case a.Status == 503 || a.Status == 504:
-				return fmt.Errorf("PUT: %d %s", a.Status, a.Body)
-			case a.Status != 200:
+			if err != nil || a.Status == 503 || a.Status == 504 {
+				time.Sleep(20 * time.Millisecond) // real time: retry backoff
+				continue
+			}
+			if a.Status != 200 {
 				t.Errorf("PUT %s: got %d %s", path, a.Status, a.Body)
 			}
-			return nil
-		})
+			acknowledged.Add(1)
+		}
+	})
+	for _, victim := range c.Nodes {
+		killAndRestart(t, c, victim, &acknowledged)
 	}
+	harness.WaitForMore(t, 1, "writes after the last restart", &acknowledged)
+	stop.Store(true)
+	writer.Wait()
+	requests := int(acknowledged.Load())
 	t.Logf("%d requests took %d attempts", requests, attempts)
 	for i := range requests {
 		if got := ask(t, 200, "GET", c.Nodes[i%3].HTTP, harness.KeyPath(fmt.Sprint("once:", i)), nil); string(got.Body) != fmt.Sprint("id ", i) {

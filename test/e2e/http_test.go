@@ -41,7 +41,7 @@ func ask(t *testing.T, status int, method, address, target string, body []byte, 
 // TestHTTPAnyNodeAnswersAnyKey writes through each node and reads through each, over HTTP and as a Redis client.
 func TestHTTPAnyNodeAnswersAnyKey(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	keys := []string{"plain", "a/b//c", "../x", "\x00\xff", "é ?#%+", "{tag}1", strings.Repeat("k", katakv.MaxKeyBytes), strings.Repeat("\xff", katakv.MaxKeyBytes)}
 	for i := range 24 {
 		keys = append(keys, harness.Key(i))
@@ -121,7 +121,7 @@ func (n *counter) value(t *testing.T, address string) int64 {
 func TestHTTPCompareAndSetCountsExactly(t *testing.T) {
 	t.Parallel()
 	const clients, each = 4, 40 // of each node, and tries of each client at each counter
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	counters := []*counter{{path: "/v1/kv/counter/a"}, {path: "/v1/kv/counter/b"}}
 	for _, n := range counters {
 		ask(t, 200, "PUT", c.Nodes[0].HTTP, n.path, []byte("0"))
@@ -183,7 +183,9 @@ func TestHTTPOutcomesThroughAFailover(t *testing.T) {
 			})
 		}
 	}
-	time.Sleep(500 * time.Millisecond)
+	for _, n := range counters {
+		harness.WaitForMore(t, 20, "writes before the kill", &n.applied)
+	}
 	if err := victim.Kill(); err != nil {
 		t.Error(err)
 	}
@@ -241,7 +243,7 @@ func TestHTTPThroughAPlannedStop(t *testing.T) {
 			})
 		}
 	}
-	time.Sleep(300 * time.Millisecond)
+	harness.WaitForMore(t, 20, "writes before the stop", &n.applied)
 	began := time.Now()
 	if err := stopping.Terminate(); err != nil {
 		t.Error(err)
@@ -333,7 +335,7 @@ func readListing(t *testing.T, address, target string) (records map[string]strin
 // TestHTTPListing lists what was written, through every node, while other keys come and go.
 func TestHTTPListing(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	written := map[string]string{}
 	prefixes := []string{"stay:text:", "stay:bin\xff:", "stay:{tag}:", "stay:é\n:"}
@@ -402,7 +404,7 @@ func TestHTTPListing(t *testing.T) {
 // TestHTTPGarbage sends what no client should. Each answer says what is wrong, and the node lives on.
 func TestHTTPGarbage(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	address := c.Nodes[0].HTTP
 	large := make([]byte, 9<<20)
 	for name, r := range map[string]struct {

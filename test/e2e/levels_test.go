@@ -44,7 +44,7 @@ func last(t *testing.T, conn *client.Conn) map[string]client.Value {
 // TestReadLevels: what one connection wrote, connections to other nodes see at once, by its token or at level strong.
 func TestReadLevels(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	writer := harness.Dial(t, c.Nodes[0].Plain)
 	elsewhere := map[string]bool{}
 	for i := range 100 {
@@ -190,7 +190,7 @@ func TestReadLevelsRefuseTokens(t *testing.T) {
 // TestReadLevelsOnTheClusterPort: without READONLY a node redirects as ever; with it, it answers what it has.
 func TestReadLevelsOnTheClusterPort(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "SET", "key", "value")
 	for _, n := range c.Nodes {
 		conn := dialAt(t, n.Cluster, "", "EVENTUAL")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -16,7 +15,7 @@ import (
 // large collection.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Borrow(t)
 	dial := func(addr string) *client.Conn {
 		conn, err := client.Dial(t.Context(), addr, client.Options{})
 		if err != nil {
@@ -69,7 +68,7 @@ func TestMigrate(t *testing.T) {
 		keys := []any{"KEYS", "string", "hash", "list", "set", "zset", "stream", "large", "absent"}
 		move := func(from *client.Conn, host, port string, database int, options ...any) {
 			t.Helper()
-			args := append([]any{"MIGRATE", host, port, "", database, 20_000}, append(options, keys...)...)
+			args := append([]any{"MIGRATE", host, port, "", database, harness.Patience.Milliseconds()}, append(options, keys...)...)
 			if got := harness.Do(t, from, args...).Text(); got != "OK" {
 				t.Fatalf("MIGRATE answers %q", got)
 			}

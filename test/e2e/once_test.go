@@ -17,7 +17,7 @@ import (
 // onceCounters are how many clients count, each on a key of its own and all on a shared one.
 const onceCounters = 8
 
-// oncePatience is how long a client waits for one attempt: shorter than an election, so that attempts overlap.
+// oncePatience is how long a client waits for its first attempts: shorter than an election, so that attempts overlap.
 const oncePatience = 400 * time.Millisecond
 
 // onceKills are how often a node is killed meanwhile.
@@ -39,34 +39,24 @@ func TestOnceThroughKilledLeaders(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{})
 	var stop atomic.Bool
 	var group sync.WaitGroup
+	defer group.Wait()
+	defer stop.Store(true)
 	counters := make([]*onceCounter, onceCounters)
+	acknowledged := make([]*atomic.Int64, onceCounters)
 	for i := range counters {
 		counter := &onceCounter{number: i, at: i}
 		for _, n := range c.Nodes {
 			counter.addrs = append(counter.addrs, n.Plain)
 		}
-		counters[i] = counter
+		counters[i], acknowledged[i] = counter, new(atomic.Int64)
 		group.Go(func() {
 			for !stop.Load() && counter.count(t) {
+				acknowledged[i].Add(1)
 			}
 		})
 	}
 	for i := range onceKills {
-		victim := c.Nodes[i%len(c.Nodes)]
-		time.Sleep(time.Second)
-		if err := victim.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second)
-		if err := victim.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
-		err := victim.WaitReady(ctx)
-		cancel()
-		if err != nil {
-			t.Fatal(err)
-		}
+		killAndRestart(t, c, c.Nodes[i%len(c.Nodes)], acknowledged...)
 	}
 	stop.Store(true)
 	group.Wait()
@@ -109,10 +99,10 @@ func (o *onceCounter) count(t *testing.T) bool {
 
 // request sends an INCR through one node after the other until it is answered.
 func (o *onceCounter) request(t *testing.T, id, key string) (int64, bool) {
-	deadline := time.Now().Add(harness.Patience)
-	for time.Now().Before(deadline) {
+	for began := time.Now(); time.Since(began) < harness.Patience; {
 		o.attempts++
-		if value, err := o.try(t.Context(), id, key); err == nil {
+		timeout := max(oncePatience, time.Since(began)/4) // grows until it suffices on a slow machine
+		if value, err := o.try(t.Context(), timeout, id, key); err == nil {
 			return value, true
 		}
 		if o.conn != nil {
@@ -125,8 +115,8 @@ func (o *onceCounter) request(t *testing.T, id, key string) (int64, bool) {
 	return 0, false
 }
 
-func (o *onceCounter) try(ctx context.Context, id, key string) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, oncePatience)
+func (o *onceCounter) try(ctx context.Context, timeout time.Duration, id, key string) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if o.conn == nil {
 		conn, err := client.Dial(ctx, o.addrs[o.at%len(o.addrs)], client.Options{})

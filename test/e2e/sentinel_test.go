@@ -319,7 +319,7 @@ func TestLeadersFollowThePlainPort(t *testing.T) {
 			for _ = conn.Flush(ctx); conn.Pending() > 0 && conn.Err() == nil && ctx.Err() == nil; {
 				_, _ = conn.Receive(ctx)
 			}
-			time.Sleep(10 * time.Millisecond) // paces the load
+			time.Sleep(10 * time.Millisecond) // real time: paces the load
 		}
 	}()
 	awaitLeads := func(want int) {

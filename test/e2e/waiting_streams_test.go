@@ -43,11 +43,11 @@ func TestWaitingForStreams(t *testing.T) {
 	send(c.Nodes[victim], 2, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
 	send(others[0], 3, "XREAD", "BLOCK", 0, "COUNT", 1, "STREAMS", "s", "$")
 	send(others[1], 2, "XREADGROUP", "GROUP", "g", "a", "BLOCK", 0, "STREAMS", "s", ">")
-	wantBlocked(t, others[1], 1)
-	wantBlocked(t, others[0], 1)
-	wantBlocked(t, c.Nodes[victim], 1)
+	wantBlocked(t, others[1], "s", 1)
+	wantBlocked(t, others[0], "s", 1)
+	wantBlocked(t, c.Nodes[victim], "s", 1)
 	send(others[0], 2, "XREADGROUP", "GROUP", "g", "b", "BLOCK", 0, "STREAMS", "s", ">")
-	wantBlocked(t, others[0], 2)
+	wantBlocked(t, others[0], "s", 2)
 	harness.Do(t, writer, "XADD", "s", "2-1", "f", "x")
 	for i := range 3 {
 		receive(i, "[s [[2-1 [f x]]]]")
@@ -55,8 +55,8 @@ func TestWaitingForStreams(t *testing.T) {
 
 	send(others[0], 2, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
 	send(others[1], 2, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
-	wantBlocked(t, others[0], 2)
-	wantBlocked(t, others[1], 1)
+	wantBlocked(t, others[0], "s", 2)
+	wantBlocked(t, others[1], "s", 1)
 	if err := c.Nodes[victim].Kill(); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -70,7 +69,9 @@ func TestWaitingClientsOutliveTheLeader(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(300 * time.Millisecond) // now they wait
+	for _, n := range others {
+		wantBlocked(t, n, "jobs", 12)
+	}
 	if err := victim.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -120,11 +121,11 @@ func TestWaitingInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		waiting = append(waiting, conn)
-		wantBlocked(t, c.Nodes[i%3], 1+i/3)
+		wantBlocked(t, c.Nodes[i%3], "q", 1+i/3)
 	}
 	for i, gone := range waiting[:3] { // one at each node
 		_ = gone.Close()
-		wantBlocked(t, c.Nodes[i], 1)
+		wantBlocked(t, c.Nodes[i], "q", 1)
 	}
 	for i, conn := range waiting[3:] {
 		harness.Do(t, pusher, "RPUSH", "q", i)
@@ -146,17 +147,27 @@ func TestWaitingInOrder(t *testing.T) {
 	}
 }
 
-// wantBlocked waits until so many clients of a node wait, and their leader knows of them.
-func wantBlocked(t *testing.T, n *localcluster.Node, want int) {
+// wantBlocked waits until so many clients of a node are blocked, and the leader of the hash tag's shard knows of them.
+func wantBlocked(t *testing.T, n *localcluster.Node, tag string, want int) {
 	t.Helper()
 	conn := harness.Dial(t, n.Plain)
+	awaitClients(t, conn, "blocked_clients", want)
+	// The leader does not report its blocked clients, so send writes along the same route. One is not enough: the node
+	// counts a client before it forwards the command.
+	for range 20 {
+		harness.Do(t, conn, "SET", "{"+tag+"}barrier", 1)
+	}
+}
+
+// awaitClients waits until a field of INFO clients has a value.
+func awaitClients(t *testing.T, conn *client.Conn, field string, want int) {
+	t.Helper()
 	harness.Eventually(t, func() error {
-		if info := harness.Do(t, conn, "INFO", "clients").Text(); !strings.Contains(info, fmt.Sprintf("blocked_clients:%d\r\n", want)) {
-			return fmt.Errorf("%d clients should wait at node %d, which says %s", want, n.ID, info)
+		if info := harness.Do(t, conn, "INFO", "clients").Text(); !strings.Contains(info, fmt.Sprintf("\n%s:%d\r\n", field, want)) {
+			return fmt.Errorf("got %q, want %s:%d", info, field, want)
 		}
 		return nil
 	})
-	time.Sleep(100 * time.Millisecond) // what another node leads hears of it a moment later
 }
 
 // unblock has a client of a node wait for a list and wait no more, and then for another one that gets an element.
@@ -167,7 +178,7 @@ func unblock(t *testing.T, address, how string) {
 	if err := errors.Join(conn.Send("BLPOP", "none", 0), conn.Flush(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	require.Eventually(t, 10*time.Second, func() error {
+	harness.Eventually(t, func() error {
 		if n := harness.Do(t, operator, "CLIENT", "UNBLOCK", id, how).Int; n != 1 {
 			return fmt.Errorf("%d clients are unblocked", n)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
 // etcdStore is etcd. It has one group.
@@ -102,7 +103,7 @@ func (m *member) Start() error {
 
 func (m *member) Kill() error      { return m.end(syscall.SIGKILL) }
 func (m *member) Terminate() error { return m.end(syscall.SIGTERM) }
-func (m *member) Pause() error     { return m.cmd.Process.Signal(syscall.SIGSTOP) }
+func (m *member) Pause() error     { return localcluster.PauseProcess(m.cmd.Process) }
 func (m *member) Resume() error    { return m.cmd.Process.Signal(syscall.SIGCONT) }
 
 // end ends the process and waits until it has ended.

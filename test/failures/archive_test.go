@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,23 +32,24 @@ func TestArchiveHoldsEveryWrite(t *testing.T) {
 	acknowledged := map[string]bool{"before the archive": true}
 	var mu sync.Mutex
 	var writers sync.WaitGroup
+	var written atomic.Int64
 	stop := make(chan struct{})
 	for w := range 4 {
 		writers.Go(func() {
-			mine := writeUntil(t, c.Nodes[w%len(c.Nodes)].Plain, fmt.Sprint("writer", w), stop)
+			mine := writeUntil(t, c.Nodes[w%len(c.Nodes)].Plain, fmt.Sprint("writer", w), &written, stop)
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(acknowledged, mine)
 		})
 	}
 	for _, n := range c.Nodes[1:] {
-		time.Sleep(archivePause)
+		awaitArchiveProgress(t, dir, &written)
 		if err := errors.Join(n.Kill(), n.Start()); err != nil {
 			t.Fatal(err)
 		}
 		harness.WaitReady(t, c)
 	}
-	time.Sleep(archivePause)
+	awaitArchiveProgress(t, dir, &written)
 	close(stop)
 	writers.Wait()
 	if len(acknowledged) < 100 {
@@ -91,11 +93,16 @@ func TestArchiveHoldsEveryWrite(t *testing.T) {
 	t.Logf("%d writes were acknowledged", len(acknowledged))
 }
 
-// archivePause is how long clients write between two kills: some pieces of the archive.
-const archivePause = 3 * time.Second
+// awaitArchiveProgress waits for a new restore point, and then for more writes, so that a fault finds both archived and
+// unarchived ones.
+func awaitArchiveProgress(t *testing.T, dir string, written *atomic.Int64) {
+	t.Helper()
+	harness.ArchivedAfter(t, dir, time.Now())
+	harness.WaitForMore(t, 200, "writes", written)
+}
 
-// writeUntil writes new keys until stop is closed, and returns those that were acknowledged.
-func writeUntil(t *testing.T, addr, name string, stop <-chan struct{}) map[string]bool {
+// writeUntil writes new keys until stop is closed, and returns those that were acknowledged. written counts them.
+func writeUntil(t *testing.T, addr, name string, written *atomic.Int64, stop <-chan struct{}) map[string]bool {
 	acknowledged := make(map[string]bool)
 	var conn *client.Conn
 	for i := 0; ; i++ {
@@ -108,7 +115,7 @@ func writeUntil(t *testing.T, addr, name string, stop <-chan struct{}) map[strin
 			var err error
 			if conn, err = client.Dial(t.Context(), addr, client.Options{}); err != nil {
 				conn = nil
-				time.Sleep(10 * time.Millisecond) // the node is being started
+				time.Sleep(10 * time.Millisecond) // real time: retry backoff
 				continue
 			}
 			defer conn.Close()
@@ -116,6 +123,7 @@ func writeUntil(t *testing.T, addr, name string, stop <-chan struct{}) map[strin
 		key := fmt.Sprint(name, ":", i)
 		if _, err := conn.Do(t.Context(), "SET", key, strings.Repeat("v", i%500)); err == nil {
 			acknowledged[key] = true
+			written.Add(1)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (r *changeReader) followStream(t *testing.T, n *localcluster.Node, acked *s
 	defer cancel()
 	conn, err := client.Dial(ctx, n.Plain, client.Options{})
 	if err != nil {
-		time.Sleep(10 * time.Millisecond) // the node is being started
+		time.Sleep(10 * time.Millisecond) // real time: retry backoff
 		return
 	}
 	defer conn.Close()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/localcluster"
@@ -114,7 +115,7 @@ func TestChangesAreToldOnceWhateverFails(t *testing.T) {
 	var writers, reader sync.WaitGroup
 	acknowledged := make([]map[string]bool, len(c.Nodes))
 	for i, n := range c.Nodes {
-		writers.Go(func() { acknowledged[i] = writeUntil(t, n.Plain, fmt.Sprint("writer", i), stop) })
+		writers.Go(func() { acknowledged[i] = writeUntil(t, n.Plain, fmt.Sprint("writer", i), new(atomic.Int64), stop) })
 	}
 	reader.Go(func() {
 		for i := 0; ; i++ {

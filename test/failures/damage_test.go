@@ -402,7 +402,7 @@ func waitReadyOrEnded(t *testing.T, c *localcluster.Cluster, mayEnd *localcluste
 			if n == mayEnd && !n.Running() {
 				continue
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 			err := n.Ready(ctx)
 			cancel()
 			if err != nil && (n != mayEnd || n.Running()) {

@@ -71,7 +71,8 @@ func (fault failoverFault) measure(t *testing.T, c *localcluster.Cluster) {
 			t.Fatal(err)
 		}
 		harness.WaitReady(t, c)
-		time.Sleep(time.Second) // A fault before all connections are there again is a second one at a time.
+		waitConnected(t, c) // A fault before all connections are there again is a second one at a time.
+		ws.WaitProgress(t, 20)
 		ws.Halt()
 		if fault.planned && ws.Failures() > 0 {
 			t.Errorf("%d writes through other nodes failed when node %d was stopped in order", ws.Failures(), victim.ID)
@@ -112,6 +113,19 @@ func leadsNow(t *testing.T, n *localcluster.Node) (led []katakv.ShardID, all int
 		}
 	}
 	return led, all
+}
+
+// waitConnected waits until every node has all its connections to its peers.
+func waitConnected(t *testing.T, c *localcluster.Cluster) {
+	t.Helper()
+	harness.Eventually(t, func() error {
+		for _, n := range c.Nodes {
+			if up := harness.MetricRows(t, n, "katakv_peer_connected"); slices.Contains(up, 0) {
+				return fmt.Errorf("node %d lacks peer connections: %v", n.ID, up)
+			}
+		}
+		return nil
+	})
 }
 
 // waitBalanced waits until a node leads its share again.

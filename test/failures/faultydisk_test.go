@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ type counting struct {
 	addr  string
 	acked []int
 	next  int
+	count atomic.Int64 // len(acked), for other goroutines
 }
 
 // run writes until stop is closed, over a connection anew after each that broke.
@@ -36,7 +38,7 @@ func (c *counting) run(t *testing.T, stop <-chan struct{}) {
 		if conn == nil || conn.Err() != nil {
 			fresh, err := client.Dial(t.Context(), c.addr, client.Options{Timeout: harness.Patience})
 			if err != nil {
-				time.Sleep(20 * time.Millisecond)
+				time.Sleep(20 * time.Millisecond) // real time: retry backoff
 				continue
 			}
 			conn = fresh
@@ -44,6 +46,7 @@ func (c *counting) run(t *testing.T, stop <-chan struct{}) {
 		}
 		if _, err := conn.Do(t.Context(), "SET", c.key(c.next), c.next); err == nil {
 			c.acked = append(c.acked, c.next)
+			c.count.Add(1)
 		}
 	}
 }
@@ -65,8 +68,8 @@ func (c *counting) check(t *testing.T, n *localcluster.Node) {
 	}
 }
 
-// during writes through a node while f runs, and returns what was written.
-func during(t *testing.T, n *localcluster.Node, f func()) *counting {
+// during writes through a node while f runs, and returns what was written. progress waits for more acknowledged writes.
+func during(t *testing.T, n *localcluster.Node, f func(progress func())) *counting {
 	t.Helper()
 	c := &counting{addr: n.Plain}
 	stop, done := make(chan struct{}), make(chan struct{})
@@ -76,7 +79,7 @@ func during(t *testing.T, n *localcluster.Node, f func()) *counting {
 	}()
 	defer func() { <-done }()
 	defer close(stop)
-	f()
+	f(func() { harness.WaitForMore(t, 500, "writes", &c.count) })
 	return c
 }
 
@@ -94,12 +97,18 @@ func TestFaultyDisk(t *testing.T) {
 	disk := faultyDisk(t, filepath.Join(dir, "node-2", "data"))
 	c := harness.Start(t, localcluster.Options{Dir: dir, Shards: 6})
 	sound, faulty := c.Nodes[0], c.Nodes[1]
-	written := during(t, sound, func() {
-		time.Sleep(time.Second)
+	written := during(t, sound, func(progress func()) {
+		progress()
 		disk.Set(faultfs.Faults{StallSyncs: true})
-		time.Sleep(time.Second)
+		harness.Eventually(t, func() error {
+			if disk.Counters().Stalled == 0 {
+				return errors.New("no sync hangs")
+			}
+			return nil
+		})
+		time.Sleep(time.Second) // real time: the fault's duration
 		disk.Clear()
-		time.Sleep(time.Second)
+		progress()
 		if !faulty.Running() {
 			t.Fatalf("the node did not survive a disk that hung for a second: %s", faulty.LogTail())
 		}
@@ -110,7 +119,7 @@ func TestFaultyDisk(t *testing.T) {
 			t.Fatal("the node runs on although its disk does not sync")
 		}
 		disk.Clear()
-		time.Sleep(time.Second)
+		progress()
 	})
 	t.Logf("acknowledged %d writes; the disk: %+v; the node's last words: %s", len(written.acked), disk.Counters(), lastLine(faulty))
 	for range 2 {
@@ -178,8 +187,8 @@ func TestPowerCut(t *testing.T) {
 	}
 	c := harness.Start(t, localcluster.Options{Dir: dir, Shards: 6})
 	for range 2 {
-		written := during(t, c.Nodes[0], func() {
-			time.Sleep(2 * time.Second)
+		written := during(t, c.Nodes[0], func(progress func()) {
+			progress()
 			cutPower(t, c, disks)
 		})
 		harness.StartAll(t, c)

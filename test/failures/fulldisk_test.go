@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/require"
@@ -218,8 +217,8 @@ func fullDiskOfOne(t *testing.T) {
 
 	// All shards go on. The poor node follows as long as it can, then stops in good order.
 	rounds := []*filling{f}
-	for deadline := time.Now().Add(harness.Patience); poor.Running(); {
-		if time.Now().After(deadline) {
+	for poor.Running() {
+		if len(rounds) > 400 { // twice the size of the disk
 			t.Fatal("the node with the full disk runs still")
 		}
 		more := &filling{Bulk: &harness.Bulk{Count: 100, ValueBytes: 16 << 10, Prefix: fmt.Sprintf("more:%d:", len(rounds)), Seed: 5}}

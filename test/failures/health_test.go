@@ -36,9 +36,16 @@ func TestHealthIsWhatWritesFind(t *testing.T) {
 			if r := harness.RunKatakv(t, "audit", "--addr", survivors[0].HTTP); r.Code != 1 || !strings.Contains(r.Stdout, "Not everything was compared") {
 				t.Errorf("an audit without node 1: %+v", r)
 			}
-			if r := harness.RunKatakv(t, "status", "--wait", "--timeout", "1s", "--addr", survivors[0].HTTP); r.Code != 1 || !strings.Contains(r.Stderr, "no answer from n1") {
-				t.Errorf("a rolling upgrade would go on without node 1: %+v", r)
-			}
+			harness.Eventually(t, func() error { // the timeout may expire before the first answer
+				r := harness.RunKatakv(t, "status", "--wait", "--timeout", "1s", "--addr", survivors[0].HTTP)
+				if r.Code != 1 {
+					t.Fatalf("a rolling upgrade would go on without node 1: %+v", r)
+				}
+				if !strings.Contains(r.Stderr, "no answer from n1") {
+					return fmt.Errorf("status does not name node 1: %+v", r)
+				}
+				return nil
+			})
 			for _, n := range c.Nodes[:size.nodes/2] {
 				if err := n.Start(); err != nil {
 					t.Fatal(err)

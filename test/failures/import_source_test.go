@@ -114,7 +114,9 @@ func (m *migration) failsOver() {
 	}
 
 	replica := startReplica(m.T, master)
-	replica.signal(m.T, syscall.SIGSTOP)
+	if err := localcluster.PauseProcess(replica.process.Process); err != nil {
+		m.Fatal(err)
+	}
 	m.wantCopied(master.addr, "before")
 	harness.Do(m.T, conn, "FAILOVER")
 	harness.Eventually(m.T, func() error { // the import has acknowledged everything

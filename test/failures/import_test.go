@@ -471,7 +471,7 @@ func (w *redisWriters) write(ctx context.Context, at redisPlace, random *rand.Ra
 	for ctx.Err() == nil {
 		conn, err := client.Dial(ctx, at.addr, client.Options{})
 		if err != nil {
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) // real time: retry backoff
 			continue
 		}
 		for ctx.Err() == nil && conn.Err() == nil {
@@ -485,7 +485,7 @@ func (w *redisWriters) write(ctx context.Context, at redisPlace, random *rand.Ra
 				}
 			}
 			w.written.Add(1)
-			time.Sleep(3 * time.Millisecond) // the machine has other things to do, too
+			time.Sleep(3 * time.Millisecond) // real time: paces the load
 		}
 		_ = conn.Close()
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,7 +53,7 @@ func lastStep(key, n int) int {
 }
 
 // takeSteps takes steps until stop is closed. It sends each until it is acknowledged, through any node.
-func takeSteps(ctx context.Context, c *localcluster.Cluster, stop <-chan struct{}) (steps []orderedStep) {
+func takeSteps(ctx context.Context, c *localcluster.Cluster, taken *atomic.Int64, stop <-chan struct{}) (steps []orderedStep) {
 	var conn *client.Conn
 	defer func() {
 		if conn != nil {
@@ -75,7 +76,7 @@ func takeSteps(ctx context.Context, c *localcluster.Cluster, stop <-chan struct{
 				var err error
 				if conn, err = client.Dial(ctx, c.Nodes[attempt%len(c.Nodes)].Plain, client.Options{}); err != nil {
 					conn = nil
-					time.Sleep(10 * time.Millisecond) // the node is being started
+					time.Sleep(10 * time.Millisecond) // real time: retry backoff
 					continue
 				}
 			}
@@ -86,6 +87,7 @@ func takeSteps(ctx context.Context, c *localcluster.Cluster, stop <-chan struct{
 			}
 		}
 		steps = append(steps, step)
+		taken.Add(1)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,9 +46,10 @@ func TestRestoredMoments(t *testing.T) {
 	dir := t.TempDir()
 	harness.Change(t, c, "set", "archive="+dir)
 	stop, done := make(chan struct{}), make(chan []orderedStep, 1)
-	go func() { done <- takeSteps(t.Context(), c, stop) }()
+	var taken atomic.Int64
+	go func() { done <- takeSteps(t.Context(), c, &taken, stop) }()
 	for began, i := time.Now(), 0; i < len(c.Nodes) || time.Since(began) < *faultsFor; i++ {
-		time.Sleep(archivePause)
+		awaitArchiveProgress(t, dir, &taken)
 		switch kind := rng.IntN(3); {
 		case disks != nil && kind == 0:
 			cutPower(t, c, disks)
@@ -63,7 +65,7 @@ func TestRestoredMoments(t *testing.T) {
 		}
 		harness.WaitReady(t, c)
 	}
-	time.Sleep(archivePause)
+	awaitArchiveProgress(t, dir, &taken)
 	close(stop)
 	steps := <-done
 

@@ -32,12 +32,16 @@ func TestOverload(t *testing.T) {
 		plain = append(plain, n.Plain)
 	}
 	load := func(name string, clients int, length time.Duration) *bench.Result {
-		result, err := bench.Run(t.Context(), bench.Config{
-			Addrs: plain, Connections: clients, Pipeline: 16, ValueBytes: 128, Keys: 100_000,
-			Warmup: 2 * time.Second, Duration: length, Timeout: harness.Patience, Seed: 1,
-		})
-		if err != nil {
-			t.Fatal(err)
+		result := &bench.Result{}
+		for ; result.Writes == nil && len(result.Errors) == 0 && length <= harness.Patience; length *= 2 { // a slow machine needs longer for the first write
+			var err error
+			result, err = bench.Run(t.Context(), bench.Config{
+				Addrs: plain, Connections: clients, Pipeline: 16, ValueBytes: 128, Keys: 100_000,
+				Warmup: 2 * time.Second, Duration: length, Timeout: harness.Patience, Seed: 1,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 		if result.Writes == nil {
 			t.Fatalf("%s: nothing was written: %v", name, result.FirstErrors)

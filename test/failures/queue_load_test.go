@@ -50,7 +50,7 @@ func startQueueLoad(t *testing.T, addr string) (done *atomic.Int64, stop func())
 				if n%2 == 1 {
 					args = []any{"LPUSH", "queue", queueJob(n)}
 				}
-				time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / queueRate)))
+				time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / queueRate))) // real time: paces the load
 				if _, err := conn.Do(t.Context(), args...); err == nil {
 					done.Add(1)
 				}
@@ -76,7 +76,7 @@ func TestStandbyUnderQueueLoad(t *testing.T) {
 		awaitFollowed(t, other.Cluster, time.Now())
 		before := cpuSeconds(t, r.Cluster)
 		done, stop := startQueueLoad(t, r.plain())
-		for end := time.Now().Add(roundTime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		for end := time.Now().Add(roundTime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) { // real time: the benchmark's sampling interval
 			sample()
 		}
 		stop()

@@ -207,7 +207,7 @@ func (s *staleStage) readForAWhile(t *testing.T, cut string) {
 					return
 				}
 				s.judge(t, r, &a, sent)
-				time.Sleep(5 * time.Millisecond) // the other readers want the machine too
+				time.Sleep(5 * time.Millisecond) // real time: paces the load
 			}
 		})
 	}

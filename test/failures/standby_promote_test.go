@@ -119,7 +119,7 @@ func loseAndPromote(t *testing.T, primary, other region, run int, random *rand.R
 	}
 	acknowledged := w.Advance(t)
 	awaitFollowed(t, other.Cluster, time.Now())
-	time.Sleep(time.Duration(random.Int64N(int64(link.CutInterval)))) // to any phase of a cut
+	time.Sleep(time.Duration(random.Int64N(int64(link.CutInterval)))) // real time: puts the fault at a random phase of a cut
 	w.ExpectLost()
 	for _, n := range primary.Nodes {
 		_ = n.BeginKill() // one may be down already
@@ -175,7 +175,7 @@ func startTicks(t *testing.T, addr, key string) (check func(addr string, instant
 	conn := harness.Dial(t, addr)
 	t.Cleanup(running.Wait)
 	running.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) { // real time: paces the load
 			sent := time.Now()
 			_, err := conn.Do(ctx, "SADD", key, len(ticks))
 			ticks = append(ticks, tick{sent, time.Now(), err})

@@ -36,7 +36,7 @@ func TestStandbyReadsWholeTransactions(t *testing.T) {
 	writer := harness.Dial(t, primary.Nodes[0].Plain)
 	clients.Go(func() {
 		for round := 0; !stopped.Load(); round++ {
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond)                      // real time: paces the load
 			mset := []any{"MSET", "ballast", make([]byte, 64<<10)} // a cut then takes several batches
 			for _, key := range keys {
 				mset = append(mset, key, round)
@@ -54,7 +54,7 @@ func TestStandbyReadsWholeTransactions(t *testing.T) {
 					last = values[0]
 					cuts.Add(1)
 				}
-				time.Sleep(time.Millisecond)
+				time.Sleep(time.Millisecond) // real time: paces the load
 			}
 		})
 	}

@@ -93,8 +93,8 @@ func (l *Link) forward(from, to net.Conn) {
 	l.running.Go(func() {
 		defer to.Close()
 		for p := range packets {
-			time.Sleep(time.Until(p.due))
-			_, _ = to.Write(p.data) // after a failure, the other direction closes from
+			time.Sleep(time.Until(p.due)) // real time: the link's latency
+			_, _ = to.Write(p.data)       // after a failure, the other direction closes from
 		}
 	})
 }

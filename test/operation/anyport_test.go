@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,7 +51,7 @@ func TestAnyPortForEveryCommand(t *testing.T) {
 		}
 	}
 
-	for i, addr := range []string{c.Nodes[0].Cluster, c.Nodes[1].Plain, c.Nodes[2].HTTP, mapPort(t, c.Nodes[0].HTTP)} {
+	for i, addr := range []string{c.Nodes[0].Cluster, c.Nodes[1].Plain, c.Nodes[2].HTTP, mapPort(t, c.Nodes[0].HTTP, new(atomic.Int64))} {
 		run := func(user string, args ...string) string {
 			t.Helper()
 			r := harness.RunKatakv(t, slices.Concat(args,
@@ -107,8 +108,8 @@ func TestAnyPortForEveryCommand(t *testing.T) {
 	harness.WantFailure(t, 1, "--tls-ca", "get", "shop:1", "--addr", c.Nodes[0].HTTP)
 }
 
-// mapPort forwards connections from a new port to target, and returns the new address.
-func mapPort(t *testing.T, target string) string {
+// mapPort forwards connections from a new port to target, and returns the new address. accepted counts them.
+func mapPort(t *testing.T, target string, accepted *atomic.Int64) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -125,6 +126,7 @@ func mapPort(t *testing.T, target string) string {
 			if err != nil {
 				return
 			}
+			accepted.Add(1)
 			inner, err := net.Dial("tcp", target)
 			if err != nil {
 				_ = outer.Close()

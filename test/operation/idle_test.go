@@ -21,7 +21,7 @@ func TestIdleShards(t *testing.T) {
 	for _, c := range idle {
 		c.begin(t)
 	}
-	time.Sleep(30 * time.Second)
+	time.Sleep(30 * time.Second) // real time: the benchmark's duration
 	for _, c := range idle {
 		c.end(t)
 	}

@@ -34,7 +34,7 @@ func TestMillionKeysMove(t *testing.T) {
 	all.Write(t, founders...)
 	s := &shift{cluster: c, traffic: harness.StartTraffic(all, founders...), bytes: size(t, founders)}
 	defer s.traffic.Halt()
-	time.Sleep(15 * time.Second)
+	time.Sleep(15 * time.Second) // real time: the duration of the benchmark's baseline
 	s.traffic.Take().Report(t, "before")
 
 	s.joins(t, 4)

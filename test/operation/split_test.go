@@ -72,8 +72,8 @@ func TestNodeDiesDuringSplit(t *testing.T) {
 	ws.WaitProgress(t, 10)
 	for i, n := range c.Nodes {
 		harness.Change(t, c, "split", fmt.Sprintf("s%d", i+1))
-		time.Sleep(time.Duration(i*15) * time.Millisecond)
-		if err := n.Restart(); err != nil { // with kill -9
+		time.Sleep(time.Duration(i*15) * time.Millisecond) // real time: varies the phase of the split at the kill
+		if err := n.Restart(); err != nil {                // with kill -9
 			t.Fatal(err)
 		}
 		harness.Settled(t, c.Nodes[0])

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,8 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/secure"
@@ -130,19 +129,27 @@ func TestStrangersAreRefused(t *testing.T) {
 		{"of another authority", theirs.files("node"), "refuses this one's certificate", "not of the authority"},
 	} {
 		t.Run(stranger.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // it asks twice a second
-			defer cancel()
-			args := []string{"serve", "--data", t.TempDir(), "--join", n.Peer}
+			var attempts atomic.Int64
+			args := []string{"serve", "--data", t.TempDir(), "--join", mapPort(t, n.Peer, &attempts)}
 			for _, port := range []string{"peer", "cluster", "plain", "http"} {
 				args = append(args, "--"+port+"-listen", "127.0.0.1:0")
 			}
-			out, _ := exec.CommandContext(ctx, harness.Executable, append(args, stranger.args...)...).CombinedOutput()
+			var out strings.Builder
+			cmd := exec.CommandContext(t.Context(), harness.Executable, append(args, stranger.args...)...)
+			cmd.Stdout, cmd.Stderr = &out, &out
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			harness.WaitForMore(t, 8, "attempts to join", &attempts)
+			harness.WaitForLog(t, n, stranger.here)
+			_ = cmd.Process.Kill()
+			_ = cmd.Wait()
 			log, err := os.ReadFile(n.Log)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if strings.Count(string(log), stranger.here) != 1 || strings.Count(string(out), stranger.told) != 1 {
-				t.Errorf("want one line with %q in\n%s\nand one with %q in\n%s", stranger.here, log, stranger.told, out)
+			if strings.Count(string(log), stranger.here) != 1 || strings.Count(out.String(), stranger.told) != 1 {
+				t.Errorf("want one line with %q in\n%s\nand one with %q in\n%s", stranger.here, log, stranger.told, &out)
 			}
 		})
 	}

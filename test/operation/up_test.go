@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -185,7 +186,8 @@ func TestUpGoesOnWithoutLostData(t *testing.T) {
 func TestNoNodeOutlivesUp(t *testing.T) {
 	t.Parallel()
 	u := startUp(t, "--data", t.TempDir())
-	if err := syscall.Kill(u.Nodes[1].PID, syscall.SIGSTOP); err != nil {
+	node, _ := os.FindProcess(u.Nodes[1].PID) // never fails on Unix
+	if err := localcluster.PauseProcess(node); err != nil {
 		t.Fatal(err)
 	}
 	if err := u.cmd.Process.Kill(); err != nil {

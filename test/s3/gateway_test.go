@@ -104,7 +104,7 @@ func makeBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) { // real time: retry backoff, before any test runs
 		err = client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{Region: "us-east-1"})
 		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
