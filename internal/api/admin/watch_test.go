@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/memnet"
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 func TestMain(m *testing.M) {
