@@ -89,6 +89,9 @@ func (a *Authenticator) Change(
 		failed := calls[0].Reply.Err
 		if failed == nil {
 			a.logger.Info("users were changed", append([]any{"change", change.String()}, by...)...)
+			if reply := calls[0].Reply; reply.Kind == command.ReplyInt {
+				return cluster.AwaitEpoch(ctx, katakv.Epoch(reply.Int))
+			}
 			return awaitEnforced(ctx, cluster, change, m.Epoch)
 		}
 		if attempt == maxAttempts || !placement.IsOvertaken(failed) {
@@ -98,8 +101,9 @@ func (a *Authenticator) Change(
 	}
 }
 
-// awaitEnforced waits until every reachable node has a committed change that was planned at an epoch. The meta shard's
-// reply has no epoch, so the first local map that contains or supersedes the change supplies it.
+// awaitEnforced waits until every reachable node has a committed change that was planned at an epoch. It is for a meta
+// shard leader of an earlier release, whose reply has no epoch: the first local map that contains or supersedes the
+// change supplies it.
 func awaitEnforced(ctx context.Context, cluster Cluster, change placement.Change, planned katakv.Epoch) error {
 	m := awaitMap(ctx, cluster, func(now *placement.Map) bool {
 		_, err := now.Apply(change)

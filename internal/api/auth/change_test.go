@@ -12,12 +12,15 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // fakeCluster commits every change, and records the epochs that were awaited.
 type fakeCluster struct {
 	local       *placement.Map
 	stale       bool  // the local node never receives the new map
+	undone      bool  // another client reverts the change before the local node sees it
+	oldLeader   bool  // the reply has no epoch
 	unconfirmed error // the result of AwaitEpoch
 	awaited     []katakv.Epoch
 }
@@ -26,7 +29,14 @@ func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map:
 
 func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
 	change, err := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
-	if err == nil && !c.stale {
+	if !c.oldLeader {
+		batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch + 1))
+	}
+	if c.undone {
+		reverted := *c.local
+		reverted.Epoch += 2
+		c.local = &reverted
+	} else if err == nil && !c.stale {
 		c.local, err = c.local.Apply(change)
 	}
 	if err != nil {
@@ -57,7 +67,9 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 		{"all confirm", fakeCluster{}, add, []katakv.Epoch{m.Epoch + 1}, false},
 		{"another node is late", fakeCluster{unconfirmed: late}, add, []katakv.Epoch{m.Epoch + 1}, true},
 		{"a retry changes nothing", fakeCluster{unconfirmed: late}, nil, []katakv.Epoch{m.Epoch}, true},
-		{"the local node is late", fakeCluster{stale: true}, add, nil, true},
+		{"undone at once", fakeCluster{undone: true}, add, []katakv.Epoch{m.Epoch + 1}, false},
+		{"old leader", fakeCluster{oldLeader: true}, add, []katakv.Epoch{m.Epoch + 1}, false},
+		{"old leader, and the local node is late", fakeCluster{oldLeader: true, stale: true}, add, nil, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

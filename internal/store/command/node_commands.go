@@ -72,5 +72,6 @@ func HoldsKeys(database uint8, from katakv.Slot) Operation {
 }
 
 // ChangeMap returns the operation that applies a change to the cluster map. change is an encoded placement.Change. The
-// operation is for the meta shard.
+// operation is for the meta shard. Its reply is the epoch of a map that contains the change. Releases up to feature
+// level 11 reply OK instead, and check only whether the reply is an error.
 func ChangeMap(change []byte) Operation { return New("changemap", change) }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -227,7 +228,8 @@ func TestMapChange(t *testing.T) {
 	}
 	bad := command.ChangeMap([]byte("nonsense"))
 	got := texts(apply(t, w, m, change(1, "uno"), bad, change(99, "nobody"), change(2, "due")))
-	if strings.Count(got, "OK") != 2 || strings.Count(got, "error invalid") != 2 {
+	if !strings.HasPrefix(got, fmt.Sprintf("%d; ", first.Epoch+1)) || !strings.HasSuffix(got, fmt.Sprintf("; %d; ", first.Epoch+2)) ||
+		strings.Count(got, "error invalid") != 2 {
 		t.Errorf("got %s", got)
 	}
 	encoded := w.MapChanged()

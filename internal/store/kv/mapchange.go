@@ -20,7 +20,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	if !present {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "there is no cluster map yet"))
 	}
-	next, refusal, err := changedMap(encoded, change)
+	next, epoch, refusal, err := changedMap(encoded, change)
 	switch {
 	case err != nil:
 		t.fail(err, "change the cluster map")
@@ -29,26 +29,26 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	case next != nil:
 		t.writer.draft.put(write{effect: effectPut, key: key, value: next})
 	}
-	return command.OKReply()
+	return command.IntReply(int64(epoch))
 }
 
 // changedMap applies an encoded change to an encoded map. It returns nil if the map already is as the change wants it,
-// perhaps because an earlier attempt has succeeded.
-func changedMap(encoded, change []byte) (next []byte, refusal *katakv.Error, err error) {
+// perhaps because an earlier attempt has succeeded. Either way, the map of epoch contains the change.
+func changedMap(encoded, change []byte) (next []byte, epoch katakv.Epoch, refusal *katakv.Error, err error) {
 	old, err := placement.Decode(encoded)
 	if err != nil {
-		return nil, nil, err
+		return nil, 0, nil, err
 	}
 	step, err := placement.DecodeChange(change)
 	if err != nil {
-		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err), nil
+		return nil, 0, katakv.Errorf(katakv.CodeInvalid, "%v", err), nil
 	}
 	m, err := old.Apply(step)
 	switch {
 	case errors.Is(err, placement.ErrNoChange):
-		return nil, nil, nil
+		return nil, old.Epoch, nil, nil
 	case err != nil:
-		return nil, old.Refusal(err), nil
+		return nil, 0, old.Refusal(err), nil
 	}
-	return m.Encode(), nil, nil
+	return m.Encode(), m.Epoch, nil, nil
 }

@@ -291,7 +291,7 @@ func (w *Writer) changeMap(changes [][]byte) error {
 				return err
 			}
 		}
-		next, _, err := changedMap(encoded, change)
+		next, _, _, err := changedMap(encoded, change)
 		if err != nil {
 			return err
 		}
