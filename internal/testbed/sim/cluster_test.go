@@ -71,6 +71,7 @@ func TestSurvivesFaults(t *testing.T) {
 
 // Each kind of fault alone, on every tenth of its shortest interval, so that none is there in name only.
 func TestEveryKindOfFaultStrikes(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for _, name := range sim.FaultNames() {
 		t.Run(name, func(t *testing.T) {
 			p := quiet(7)
@@ -85,6 +86,7 @@ func TestEveryKindOfFaultStrikes(t *testing.T) {
 }
 
 func TestRepeatsFromSeed(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for seed := uint64(1); seed <= 4; seed++ {
 		p := sim.Draw(seed)
 		p.Options.Pebble = seed%2 == 0

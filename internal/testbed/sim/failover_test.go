@@ -14,6 +14,7 @@ import (
 // A node that is cut off under load has successors in all the shards that it led within 1.5 s of simulated time, also where
 // a sync takes up to 120 ms and a message up to 50: an election needs two of each.
 func TestSuccessorsOfACutNodeComeInTime(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	seeds := 60
 	if testing.Short() {
 		seeds = 12

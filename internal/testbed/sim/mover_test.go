@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
@@ -58,6 +59,7 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 
 // TestControllerSplits lets the real controller find out by itself what to split, and where.
 func TestControllerSplits(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for seed := uint64(1); seed <= 3; seed++ {
 		p := quiet(seed)
 		p.Options.Shards, p.Options.Controlled, p.Safety = 1, true, 45*time.Second

@@ -1,9 +1,14 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
+)
 
 // TestShardsForgetSoon carries out the plans that the first seeds draw with a small retention.
 func TestShardsForgetSoon(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	const plans = 4
 	retries := 0
 	for seed, found := uint64(1), 0; found < plans; seed++ {
