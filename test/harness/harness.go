@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,9 +108,10 @@ func Dial(t *testing.T, addr string) *client.Conn {
 	return DialWith(t, addr, client.Options{})
 }
 
-// DialWith is [Dial] with options.
+// DialWith is [Dial] with options. The default timeout is [Patience].
 func DialWith(t *testing.T, addr string, options client.Options) *client.Conn {
 	t.Helper()
+	options.Timeout = cmp.Or(options.Timeout, Patience)
 	conn, err := client.Dial(t.Context(), addr, options)
 	if err != nil {
 		t.Fatal(err)
