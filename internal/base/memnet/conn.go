@@ -93,7 +93,8 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return c.change(func() { c.readDeadline, c.writeDeadline = t, t })
 }
 
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.change(func() { c.readDeadline = t }) }
+func (c *conn) SetReadDeadline(t time.Time) error { return c.change(func() { c.readDeadline = t }) }
+
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.change(func() { c.writeDeadline = t }) }
 func (c *conn) LocalAddr() net.Addr                { return c.addr }
 func (c *conn) RemoteAddr() net.Addr               { return c.peer.addr }
