@@ -18,7 +18,7 @@ func changeMap(t *testing.T, c *sim.Cluster, change placement.Change) {
 	done := false
 	c.Node(0).Execute(&e.Batch, func() { done = true })
 	must(t, c.RunUntil(10*time.Second, func() bool { return done }))
-	if r := &e.Batch.Calls[0].Reply; r.Kind != command.ReplyOK {
+	if r := &e.Batch.Calls[0].Reply; r.Kind != command.ReplyInt {
 		t.Fatalf("%v: %+v", change, r.Err)
 	}
 }
