@@ -124,7 +124,7 @@ func TestMutants(t *testing.T) {
 	huntAll(t, root, all)
 }
 
-// TestCollectionMutants plants those of lists, ranks, scripts and waiting clients that samples draw from.
+// TestCollectionMutants plants those of lists, ranks, scripts and blocked clients.
 func TestCollectionMutants(t *testing.T) {
 	full(t)
 	root, all, err := readMutants()
@@ -133,7 +133,7 @@ func TestCollectionMutants(t *testing.T) {
 	}
 	huntAll(t, root, slices.DeleteFunc(all, func(m mutant) bool {
 		kind, _, _ := strings.Cut(m.name, "-")
-		return m.rare || !slices.Contains([]string{"list", "rank", "script", "wait"}, kind)
+		return !slices.Contains([]string{"list", "rank", "script", "wait"}, kind)
 	}))
 }
 

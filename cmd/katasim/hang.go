@@ -1,8 +1,11 @@
 package main
 
 import (
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/katakv/katakv/internal/lab/check"
 )
 
 const (
@@ -28,6 +31,11 @@ func limitCPU(used func() time.Duration, exceeded func()) (stop func()) {
 		exceeded()
 	}()
 	return func() { close(stopped) }
+}
+
+// timedOut reports whether the seed exceeded seedCPULimit, seedTimeout or the limit of the linearizability checker.
+func (r *seedResult) timedOut() bool {
+	return strings.Contains(r.Error, "SIGQUIT: quit") || strings.Contains(r.Error, check.TimedOutMessage)
 }
 
 // quit ends this process with a dump of its goroutines.

@@ -124,7 +124,7 @@ func (h *hunt) try(ctx context.Context, s search, from uint64, f *finding) (next
 	}
 	f.seeds++
 	f.cpu += r.CPU
-	if r.Error == "" {
+	if r.Error == "" || r.timedOut() { // a timeout depends on the machine, and proves nothing
 		return r.Seed + 1, nil
 	}
 	replay := fmt.Sprintf("katasim replay %d%s", r.Seed, s.flags())

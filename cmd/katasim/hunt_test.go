@@ -18,6 +18,7 @@ read seed
 case $KATASIM_MUTANT/$seed in
 bug/3 | bug/50 | */9) error=violation ;;
 panics/*) exit 2 ;;
+slow/*) echo "SIGQUIT: quit" >&2; exit 2 ;;
 killed/*) kill -9 $$ ;;
 esac
 echo "{\"seed\": $seed, \"error\": \"$error\"}"
@@ -46,6 +47,7 @@ func TestVerdictsOfSeeds(t *testing.T) {
 		{"hint", exe, "bug", hints{"bug": 50}, 3, found, 50},
 		{"stale hint", exe, "bug", hints{"bug": 51}, 3, found, 3},
 		{"panic", exe, "panics", nil, 1, found, 1},
+		{"timeout", exe, "slow", nil, 1, missed, 0},
 		{"fails without the mutant", exe, "harmless", nil, 9, broken, 0},
 		{"worker is killed", exe, "killed", nil, 1, broken, 0},
 		{"worker cannot start", exe + "-missing", "bug", nil, 3, broken, 0},

@@ -28,7 +28,7 @@ const mutantSuffix = ".mutant"
 // Outside function bodies, an edit may only add lines, such as an import, a field or a method. They are present with
 // every mutant, and must have no effect by themselves. These optional lines precede the first edit:
 //
-//	@@ rare                       not part of --quick: a find takes over ten CPU seconds on average (see --finds)
+//	@@ rare                       not part of --quick: a find can take over 1.5 CPU seconds (see --finds), or a build
 //	@@ needs splits power         skip seeds whose plans lack one of these features or faults: see [needs]
 //	@@ plan --contend --safety 9s change each plan, with the flags of katasim run
 //	@@ test internal/x TestName   run this deterministic Go test instead of seeds

@@ -19,9 +19,12 @@ func (g GroupVerdict) String() string {
 	return text.String()
 }
 
+// TimedOutMessage describes the result [TimedOut] in errors.
+const TimedOutMessage = "the search ran out of time"
+
 func (g GroupVerdict) headline() string {
 	shown := g.Keys[:min(8, len(g.Keys))]
-	result := [...]string{"linearizable", "not linearizable", "the search ran out of time"}[g.Result]
+	result := [...]string{"linearizable", "not linearizable", TimedOutMessage}[g.Result]
 	return fmt.Sprintf("keys %q: %s (%d operations, %d of unknown outcome)", shown, result, g.Operations, g.Indefinite)
 }
 
