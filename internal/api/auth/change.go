@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// maxAttempts is how often a change of users is planned again because another change came first.
-	maxAttempts = 5
+	// maxAttempts is how often a change of users is planned again because another change came first. One change
+	// wins each round, so this many clients can change the same user at once.
+	maxAttempts = 256
 	// mapWaitTimeout is how long to wait until this node has received the new cluster map, and mapWaitInterval how
 	// often to look for it.
 	mapWaitTimeout  = 5 * time.Second
@@ -84,12 +85,11 @@ func (a *Authenticator) Change(
 		} else if err != nil && !errors.Is(err, placement.ErrNoChange) {
 			return err
 		}
-		calls := []router.Call{{Operation: command.ChangeMap(placement.EncodeChange(change))}}
-		cluster.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls, Meta: true})
-		failed := calls[0].Reply.Err
+		reply := propose(ctx, cluster, change, m.Epoch)
+		failed := reply.Err
 		if failed == nil {
 			a.logger.Info("users were changed", append([]any{"change", change.String()}, by...)...)
-			if reply := calls[0].Reply; reply.Kind == command.ReplyInt {
+			if reply.Kind == command.ReplyInt {
 				return cluster.AwaitEpoch(ctx, katakv.Epoch(reply.Int))
 			}
 			return awaitEnforced(ctx, cluster, change, m.Epoch)
@@ -97,8 +97,30 @@ func (a *Authenticator) Change(
 		if attempt == maxAttempts || !placement.IsOvertaken(failed) {
 			return failed
 		}
-		awaitMap(ctx, cluster, func(now *placement.Map) bool { return now.Epoch > m.Epoch })
+		if awaitMap(ctx, cluster, func(now *placement.Map) bool { return now.Epoch > m.Epoch }) == nil {
+			return failed
+		}
 	}
+}
+
+// propose sends a change that was planned at an epoch to the meta shard, and once more if its leader is lost meanwhile.
+func propose(ctx context.Context, cluster Cluster, change placement.Change, planned katakv.Epoch) command.Reply {
+	send := func() command.Reply {
+		calls := []router.Call{{Operation: command.ChangeMap(placement.EncodeChange(change))}}
+		cluster.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls, Meta: true})
+		return calls[0].Reply
+	}
+	first := send()
+	if first.Err == nil || first.Err.Code != katakv.CodeUnknown {
+		return first
+	}
+	// If the first attempt took effect, the epoch has risen and the second is refused. So a refusal leaves the outcome
+	// unknown.
+	change.Epoch = planned
+	if second := send(); second.Err == nil {
+		return second
+	}
+	return first
 }
 
 // awaitEnforced waits until every reachable node has a committed change that was planned at an epoch. It is for a meta

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// fakeCluster commits every change, and records the epochs that were awaited.
+// fakeCluster commits changes, and records the epochs that were awaited.
 type fakeCluster struct {
 	local       *placement.Map
 	stale       bool  // the local node never receives the new map
@@ -23,25 +23,44 @@ type fakeCluster struct {
 	oldLeader   bool  // the reply has no epoch
 	unconfirmed error // the result of AwaitEpoch
 	awaited     []katakv.Epoch
+
+	failures []katakv.Code // of the first proposals
+	lost     bool          // a proposal has failed with UNKNOWN
 }
 
 func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map: c.local} }
 
 func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
 	change, err := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
+	if c.lost && change.Epoch != c.local.Epoch {
+		panic("a change that may have been applied is repeated without its epoch")
+	}
+	if len(c.failures) > 0 {
+		code := c.failures[0]
+		c.failures, c.lost = c.failures[1:], code == katakv.CodeUnknown
+		batch.Calls[0].Reply = command.ErrorReply(katakv.Errorf(code, "failed"))
+		if code == katakv.CodeOvertaken {
+			c.advance(1)
+		}
+		return
+	}
 	if !c.oldLeader {
 		batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch + 1))
 	}
 	if c.undone {
-		reverted := *c.local
-		reverted.Epoch += 2
-		c.local = &reverted
+		c.advance(2)
 	} else if err == nil && !c.stale {
 		c.local, err = c.local.Apply(change)
 	}
 	if err != nil {
 		panic(err)
 	}
+}
+
+func (c *fakeCluster) advance(epochs katakv.Epoch) {
+	next := *c.local
+	next.Epoch += epochs
+	c.local = &next
 }
 
 func (c *fakeCluster) AwaitEpoch(_ context.Context, epoch katakv.Epoch) error {
@@ -68,6 +87,9 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 		{"another node is late", fakeCluster{unconfirmed: late}, add, []katakv.Epoch{m.Epoch + 1}, true},
 		{"a retry changes nothing", fakeCluster{unconfirmed: late}, nil, []katakv.Epoch{m.Epoch}, true},
 		{"undone at once", fakeCluster{undone: true}, add, []katakv.Epoch{m.Epoch + 1}, false},
+		{"leader lost", fakeCluster{failures: []katakv.Code{katakv.CodeUnknown}}, add, []katakv.Epoch{m.Epoch + 1}, false},
+		{"leader lost, then refused", fakeCluster{failures: []katakv.Code{katakv.CodeUnknown, katakv.CodeClusterDown}}, add, nil, true},
+		{"contention", fakeCluster{failures: slices.Repeat([]katakv.Code{katakv.CodeOvertaken}, 25)}, add, []katakv.Epoch{m.Epoch + 26}, false},
 		{"old leader", fakeCluster{oldLeader: true}, add, []katakv.Epoch{m.Epoch + 1}, false},
 		{"old leader, and the local node is late", fakeCluster{oldLeader: true, stale: true}, add, nil, true},
 	} {
