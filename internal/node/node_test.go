@@ -36,6 +36,7 @@ func newCluster(t *testing.T) *cluster {
 // newClusterWithTimeout is newCluster for a test that has to wait until requests expire.
 func newClusterWithTimeout(t *testing.T, requestTimeout time.Duration) *cluster {
 	t.Helper()
+	require.Integration(t) // leases and failure detection run in real time
 	c := &cluster{t: t, id: 99}
 	dir := t.TempDir()
 	for i := range founders {
