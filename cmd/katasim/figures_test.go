@@ -59,11 +59,11 @@ func TestSimulatedMoves(t *testing.T) {
 	}
 }
 
-// full skips what `make check` and .ci/run do with the command itself, unless figures are measured.
+// full skips what .ci/run does with the command itself, unless figures are measured.
 func full(t *testing.T) {
 	t.Helper()
 	if !require.Full() {
-		t.Skip("make check and .ci/run do it, with katasim")
+		t.Skip(".ci/run does it, with katasim")
 	}
 	require.Integration(t)
 }
