@@ -21,7 +21,11 @@ package katakv
 //	11     consistent backups; timelines of the history of changes; WATCH of absent keys; flushes in cross-slot
 //	       transactions; cross-slot writes that a full database accepts; tracking of scripts' undeclared keys; raising
 //	       max-value-bytes; standbys that apply key patches; annotations for change feeds
+//	12     see docs/formats.md
 type FeatureLevel uint32
 
+// FeatureLevel12 gates every format and message that release 0.4.0 does not understand.
+const FeatureLevel12 FeatureLevel = 12
+
 // MaxFeatureLevel is the highest level that this program supports.
-const MaxFeatureLevel FeatureLevel = 11
+const MaxFeatureLevel = FeatureLevel12
