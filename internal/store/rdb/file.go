@@ -49,6 +49,9 @@ const (
 	maxInfoBytes = 1 << 10
 )
 
+// ErrAOF is returned for the commands or the manifest of an append-only file.
+var ErrAOF = errors.New("this is part of an append-only file (AOF), not an RDB file")
+
 // Record is a key of a file, or something else that the file holds.
 type Record struct {
 	Database int
@@ -88,6 +91,10 @@ func NewReader(in io.Reader, maxBytes int) (*Reader, error) {
 	if err != nil || version == 0 {
 		if err := r.d.source.err; err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, fmt.Errorf("read the head of the RDB file: %w", err)
+		}
+		// An AOF starts with SELECT or a timestamp, and its manifest with the name of a file.
+		if strings.HasPrefix(head, "*2\r\n") || strings.HasPrefix(head, "#TS:") || strings.HasPrefix(head, "file ") {
+			return nil, ErrAOF
 		}
 		return nil, fmt.Errorf("this is no RDB file: it begins with %.9q, not with REDIS or VALKEY and a version", head)
 	}
@@ -203,6 +210,11 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	}
 	if form == formModule {
 		record.Skipped = d.unsupported("value of a module: " + d.module()).Message
+		return record, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
+	}
+	if form == formArray && r.version < valkeyVersion {
+		d.skipArray()
+		record.Skipped = d.unsupported(unreadForms[form]).Message
 		return record, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
 	}
 	value, err := d.value(form, r.version)

@@ -105,7 +105,7 @@ EOF`,
 		{"of Redis 2.4", []byte("REDIS0002\x09\x01h\x0e\x02\x01a\x01\x001\x01b\x01\x022..\xff\xff"), "0 h = [\"a\" \"1\" \"b\" \"2\"]\nEOF"},
 
 		{"no file", []byte("{\"key\": 1}"), `this is no RDB file: it begins with "{\"key\": 1", not with REDIS or VALKEY and a version`},
-		{"a form of later versions", file("REDIS0014", "\x1c\x01k\x01"), `key "k" before byte 12 of the RDB file: the file holds a value of type 28 of RDB version 14, which is not supported`},
+		{"a form of later versions", file("REDIS0014", "\x40\x01k\x01"), `key "k" before byte 12 of the RDB file: the file holds a value of type 64 of RDB version 14, which is not supported`},
 		{"a record of later versions", file("REDIS0014", "\xf6\x01k\x01"), `byte 10 of the RDB file: the file holds a record of kind 246 of RDB version 14, which is not supported`},
 		{"a wrong length", file("REDIS0011", "\x00\x01k\xc4"), `the RDB file is damaged: the value of key "k" before byte 13 has a wrong form`},
 		{"half of it", file("REDIS0011", "\x00\x01k\x05value")[:15], `the RDB file ends within the value of key "k": copy it again`},

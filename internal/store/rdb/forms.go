@@ -73,11 +73,14 @@ var forms = map[byte]form{
 	formExpiringHashPacked: {of: Hash, read: expiringListpack, expires: true},
 	formTemplateListpack:   {of: Hash, read: templatedListpack},
 	formTemplateValues:     {of: Hash, read: templatedValues},
+
+	formInlineTemplateListpack: {of: Hash, read: inlineTemplateListpack},
+	formInlineTemplateValues:   {of: Hash, read: inlineTemplateValues},
 }
 
 // unreadForms names what else a payload can hold.
 var unreadForms = map[byte]string{
-	6: "value of a module", formModule: "value of a module",
+	6: "value of a module", formModule: "value of a module", formArray: "value of the array type",
 }
 
 // formOf returns the form of a collection, by its number and an RDB version.

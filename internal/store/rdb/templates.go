@@ -6,9 +6,20 @@ package rdb
 //	record 242   number  names { name }
 //	form 30      a string with a listpack: number { value }
 //	form 32      number { value }
+//
+// A DUMP payload includes its template, and the number in it means nothing:
+//
+//	form 29      template  a string with a listpack: number { value }
+//	form 31      template  { value }
+//	template     0 and a string with a listpack: { name }, or 1 names { name }
 const (
-	formTemplateListpack = 30
-	formTemplateValues   = 32
+	formInlineTemplateListpack = 29
+	formTemplateListpack       = 30
+	formInlineTemplateValues   = 31
+	formTemplateValues         = 32
+
+	inlineNamesPacked = 0
+	inlineNamesPlain  = 1
 
 	// maxTemplateBytes bounds the names in memory. Redis holds them there, too, and a hash with so many would be large.
 	maxTemplateBytes = 64 << 20
@@ -38,8 +49,36 @@ func templatedListpack(d *decoder) [][]byte {
 		return nil
 	}
 	number, ok := parseInt(values[0])
-	names := d.templates[uint64(number)]
-	if values = values[1:]; !ok || len(values) != len(names) {
+	d.failed = d.failed || !ok
+	return d.pairFields(d.templates[uint64(number)], values[1:])
+}
+
+func inlineTemplateListpack(d *decoder) [][]byte {
+	names := d.inlineTemplate()
+	values := packed((*packedDecoder).listpack)(d)
+	if d.failed || d.tooLong || len(values) == 0 {
+		return nil
+	}
+	return d.pairFields(names, values[1:])
+}
+
+func inlineTemplateValues(d *decoder) [][]byte { return d.fieldValues(d.inlineTemplate()) }
+
+// inlineTemplate reads the field names of a DUMP payload.
+func (d *decoder) inlineTemplate() [][]byte {
+	switch d.integer() {
+	case inlineNamesPacked:
+		return packed((*packedDecoder).listpack)(d)
+	case inlineNamesPlain:
+		return texts(1)(d)
+	}
+	d.failed = true
+	return nil
+}
+
+// pairFields interleaves field names and their values.
+func (d *decoder) pairFields(names, values [][]byte) [][]byte {
+	if len(values) != len(names) {
 		d.failed = true
 		return nil
 	}
@@ -50,9 +89,14 @@ func templatedListpack(d *decoder) [][]byte {
 	return elements
 }
 
-func templatedValues(d *decoder) (elements [][]byte) {
+func templatedValues(d *decoder) [][]byte {
 	names, known := d.templates[d.integer()]
 	d.failed = d.failed || !known
+	return d.fieldValues(names)
+}
+
+// fieldValues reads one value for each name, and interleaves them.
+func (d *decoder) fieldValues(names [][]byte) (elements [][]byte) {
 	for _, name := range names {
 		if d.failed {
 			break
