@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // defaultImportRate lets a Redis serve its clients beside the import.
@@ -26,6 +27,7 @@ type importFlags struct {
 	copyFlags
 	look     bool
 	events   bool
+	aofBase  bool
 	database int
 }
 
@@ -79,6 +81,8 @@ writable again.`,
 		"target for the database in the URL (default: the same number)")
 	flags.BoolVar(&f.overwrite, "overwrite", false,
 		"allow non-empty target databases and delete their extra keys")
+	flags.BoolVar(&f.aofBase, "aof-base", false,
+		"import the base RDB file of an AOF, although it lacks later writes")
 	flags.StringVar(&f.rate, "rate", defaultImportRate,
 		"maximum bytes per second to copy from each server, excluding live changes")
 	flags.StringVar(&f.statePath, "state", "", "progress file (default katakv-import-HOST-PORT.state)")
@@ -162,6 +166,8 @@ func (f *importFlags) source(url string) (importer.Source, error) {
 		return source, usagef("--writers-stopped goes with --switch")
 	case f.withoutRefused && !f.switchOver:
 		return source, usagef("--without-refused goes with --switch")
+	case f.aofBase:
+		return source, usagef("--aof-base goes with a file, not with the URL of a server")
 	case f.database == importer.AllDatabases:
 	case source.Database == importer.AllDatabases:
 		return source, usagef("--database: name the source's database in the URL, as redis://HOST:PORT/0")
@@ -208,6 +214,10 @@ func (f *importFlags) maxValueBytes(ctx context.Context) int64 {
 	return limit
 }
 
+// completeRDBAdvice follows the refusal of other files from a Redis data directory.
+const completeRDBAdvice = "Get a complete RDB file from the running server with 'redis-cli --rdb dump.rdb', " +
+	"or import from its redis:// URL"
+
 // runFile imports an RDB file.
 func (f *importFlags) runFile(
 	ctx context.Context, name string, c importer.Config, display *importDisplay, stdout io.Writer,
@@ -219,17 +229,27 @@ func (f *importFlags) runFile(
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
+	if info.IsDir() {
+		return fmt.Errorf("import: %s is a directory. %s", name, completeRDBAdvice)
+	}
 	target, err := openTarget(ctx, f.addrs)
 	if err != nil {
 		return err
 	}
 	defer target.Close()
 	c.Target, c.Source.Database = importer.ToCluster(target), importer.AllDatabases
-	file := importer.File{Size: info.Size(), Open: func() (io.ReadCloser, error) { return os.Open(name) }}
+	file := importer.File{
+		Size: info.Size(), AllowAOFBase: f.aofBase, Open: func() (io.ReadCloser, error) { return os.Open(name) },
+	}
 	progress, err := importer.LoadFile(ctx, file, c)
 	display.end()
-	if interrupted(ctx) {
+	switch {
+	case interrupted(ctx):
 		err = errors.New("interrupted; it begins anew when it is started again")
+	case errors.Is(err, importer.ErrAOFBase):
+		err = fmt.Errorf("%w. %s. To import this file anyway, add --aof-base", err, completeRDBAdvice)
+	case errors.Is(err, rdb.ErrAOF):
+		err = fmt.Errorf("%w. %s", err, completeRDBAdvice)
 	}
 	return reportImport("import", nil, progress, err, f.asJSON, stdout)
 }

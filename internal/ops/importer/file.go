@@ -23,7 +23,13 @@ type File struct {
 	Open func() (io.ReadCloser, error)
 	// Size is the length of the file in bytes, for the progress.
 	Size int64
+	// AllowAOFBase imports the base of an append-only file instead of returning [ErrAOFBase].
+	AllowAOFBase bool
 }
+
+// ErrAOFBase refuses a file that is valid but probably incomplete.
+var ErrAOFBase = errors.New("this is only the base of an append-only file (AOF): " +
+	"it lacks all writes since the last rewrite")
 
 // LoadFile copies the keys of an RDB file to the target, and compares them. Other keys of the target stay. It uses
 // config as [Run] does, but for Source, Method, State, Save and Switch.
@@ -79,7 +85,7 @@ func (r *run) loadPass(ctx context.Context, file File, t task) error {
 		})
 	}
 	reporter.Go(func() { _ = r.reportProgress(ctx) })
-	err = r.readRecords(ctx, records, t, batches)
+	err = r.readRecords(ctx, file, records, t, batches)
 	close(batches)
 	writers.Wait()
 	err = cmp.Or(err, context.Cause(ctx))
@@ -101,7 +107,7 @@ func (c *counter) Read(p []byte) (int, error) {
 }
 
 // readRecords divides the keys of a file into batches, each of one database.
-func (r *run) readRecords(ctx context.Context, records *rdb.Reader, t task, batches chan<- []read) error {
+func (r *run) readRecords(ctx context.Context, file File, records *rdb.Reader, t task, batches chan<- []read) error {
 	var batch []read
 	bytes := 0
 	flush := func() error {
@@ -119,6 +125,10 @@ func (r *run) readRecords(ctx context.Context, records *rdb.Reader, t task, batc
 	last := "its beginning"
 	for {
 		record, err := records.Next()
+		// The header is known after the first call, so nothing has been written yet.
+		if !file.AllowAOFBase && records.Info("aof-base") == "1" {
+			return ErrAOFBase
+		}
 		if errors.Is(err, io.EOF) {
 			return flush()
 		}
