@@ -77,7 +77,7 @@ func (c *commands) apply(rule string) error {
 	}
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		specs, known := CategoryCommands(category)
-		if !known {
+		if !known && !isAbsent(name) {
 			return errUnknown
 		}
 		for _, s := range specs {
@@ -98,6 +98,9 @@ func (c *commands) apply(rule string) error {
 func (c *commands) setNamed(name string, allow bool) error {
 	if isSentinel(name) {
 		return nil // see allowsSentinel
+	}
+	if isAbsent(name) {
+		return nil
 	}
 	last := strings.LastIndexByte(name, '|')
 	if spec := lookup(name); spec != nil && (last < 0 || !allow) {

@@ -24,7 +24,12 @@ type redis struct {
 
 func newRedis(t *testing.T) *redis {
 	t.Helper()
-	conn, err := net.Dial("tcp", require.Redis(t))
+	return dialRedis(t, require.Redis(t))
+}
+
+func dialRedis(t *testing.T, addr string) *redis {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,13 @@ func (s *selector) apply(rule string) error {
 		s.commands.reset(true)
 	case "nocommands":
 		s.commands.reset(false)
+	case "alldbs": // Valkey's default
+	case "resetdbs":
+		return errDatabases
 	default:
+		if strings.HasPrefix(strings.ToLower(rule), "db=") {
+			return errDatabases
+		}
 		switch rule[0] {
 		case '+', '-':
 			return s.commands.apply(strings.ToLower(rule))

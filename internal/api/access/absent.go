@@ -1,0 +1,57 @@
+package access
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Rules copied from Redis or Valkey may name commands that KataKV lacks. They have no effect, but are stored, so that
+// a denial applies if a later release adds the command.
+
+// absentCategories are those of Redis's arrays and of its bundled modules.
+var absentCategories = []string{
+	"@array", "@bloom", "@cms", "@cuckoo", "@json", "@search", "@tdigest", "@timeseries", "@topk",
+}
+
+// hiddenCommands occur in saved rules, but not in applications: Redis 6 has the first three, and modules use the
+// others internally.
+var hiddenCommands = []string{"host:", "post", "stralgo", "_ft.*", "search.*", "timeseries.*"}
+
+// errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.
+var errDatabases = errors.New("per-database permissions are not supported; restrict the user with key patterns")
+
+// isAbsent reports whether a lower-case name is a known command, subcommand or @category that KataKV lacks.
+func isAbsent(name string) bool {
+	if hasSpaces(name) {
+		return false
+	}
+	container, _, _ := strings.Cut(name, "|")
+	if module, _, found := strings.Cut(container, "."); found {
+		container = module + ".*"
+	}
+	return slices.Contains(absentCategories, name) || slices.Contains(hiddenCommands, container) ||
+		slices.ContainsFunc(command.UnsupportedCommands, func(u command.Unsupported) bool {
+			return slices.Contains(strings.Fields(u.Names), container)
+		})
+}
+
+// CheckFeatureLevel refuses rules that older nodes would misread: they deny everything to a user who is denied a
+// category that they do not know.
+func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
+	if level >= katakv.FeatureLevel12 {
+		return nil
+	}
+	for i := range u.selectors {
+		for _, rule := range u.selectors[i].commands.rules {
+			if rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
+				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
+					"omit it, or finish upgrading the cluster", rule, katakv.FeatureLevel12)
+			}
+		}
+	}
+	return nil
+}
