@@ -10,11 +10,16 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// TestUpgradeWithStandby upgrades a primary and two standbys of the previous release: one before the primary, and one
+// TestUpgradeWithStandby upgrades a primary and two standbys of an earlier release: one before the primary, and one
 // after it. They replicate throughout, and afterwards are consistent and have the primary's functions.
 func TestUpgradeWithStandby(t *testing.T) {
 	t.Parallel()
-	previous := buildPrevious(t)
+	for _, from := range upgradeSources {
+		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit)) })
+	}
+}
+
+func upgradeWithStandby(t *testing.T, previous string) {
 	start := func(shards int) (c *localcluster.Cluster, upgrade func()) {
 		program := previous
 		c = harness.Start(t, localcluster.Options{Nodes: 1, Shards: shards, Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {

@@ -18,14 +18,16 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// The previous release, and the highest feature level that it supports.
-const (
-	previousRelease                     = "e2608343"
-	previousLevel   katakv.FeatureLevel = 10
-)
+// upgradeSource is a release from which upgrades are tested, and the highest feature level that it supports.
+type upgradeSource struct {
+	commit string
+	level  katakv.FeatureLevel
+}
 
-// buildPrevious builds the program of the previous release from the history of the repository.
-func buildPrevious(t *testing.T) string {
+var upgradeSources = []upgradeSource{{"e2608343", 10}, {"ec684568", 11}}
+
+// buildPrevious builds the program of a release from the history of the repository.
+func buildPrevious(t *testing.T, previousRelease string) string {
 	t.Helper()
 	dir := t.TempDir()
 	git := require.Tool(t, "git")
@@ -127,10 +129,15 @@ func (r *release) wantLevel(t *testing.T, level katakv.FeatureLevel, why string)
 	}
 }
 
-// TestUpgradeNodeByNode upgrades a cluster of the previous release to this commit, one node at a time and under load, with a
+// TestUpgradeNodeByNode upgrades a cluster of an earlier release to this commit, one node at a time and under load, with a
 // rollback of the last node. The cluster is backed up while its nodes differ, and archived throughout.
 func TestUpgradeNodeByNode(t *testing.T) {
-	previous := buildPrevious(t)
+	for _, from := range upgradeSources {
+		t.Run(from.commit, func(t *testing.T) { upgradeNodeByNode(t, buildPrevious(t, from.commit), from.level) })
+	}
+}
+
+func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.FeatureLevel) {
 	r := &release{programs: map[int]string{1: previous, 2: previous, 3: previous}}
 	r.Cluster = harness.Start(t, localcluster.Options{Shards: 5, Wrap: func(n *localcluster.Node, cmd *exec.Cmd) error {
 		cmd.Path = r.programs[n.ID]
