@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -18,6 +19,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
@@ -113,7 +115,7 @@ func (f *accessFlags) read() (*access, error) {
 func readTLS(files secure.Files, prefix string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if files.CA != "" {
-		authorities, err := os.ReadFile(files.CA)
+		authorities, err := textfile.Read(files.CA)
 		if err != nil {
 			return nil, fmt.Errorf("%sca: %w", prefix, err)
 		}
@@ -123,8 +125,10 @@ func readTLS(files secure.Files, prefix string) (*tls.Config, error) {
 		}
 	}
 	if files.Cert != "" || files.Key != "" {
-		pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-		if err != nil {
+		cert, certErr := textfile.Read(files.Cert)
+		key, keyErr := textfile.Read(files.Key)
+		pair, err := tls.X509KeyPair(cert, key)
+		if err := cmp.Or(certErr, keyErr, err); err != nil {
 			return nil, fmt.Errorf("%scert and %skey: %w", prefix, prefix, err)
 		}
 		config.Certificates = []tls.Certificate{pair}
@@ -134,7 +138,7 @@ func readTLS(files secure.Files, prefix string) (*tls.Config, error) {
 
 // readPassword reads a password from the file that a flag names, without line ends behind it.
 func readPassword(flag, file string) (string, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}

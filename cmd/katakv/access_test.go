@@ -41,3 +41,23 @@ func TestWhoSignsIn(t *testing.T) {
 		})
 	}
 }
+
+func TestPasswordFileEncodings(t *testing.T) {
+	for content, want := range map[string]string{
+		"\xef\xbb\xbfpä\r\n":                "pä",
+		"\xff\xfep\x00\xe4\x00\r\x00\n\x00": "pä",
+		"\xfe\xff\x00p\x00\xe4":             "pä",
+		"p\x00\xe4\x00\n\x00":               "pä",
+		"p\x00\x93\x17\x80\x41":             "p\x00\x93\x17\x80\x41", // random bytes
+		"\xff\xfe\x17":                      "\xff\xfe\x17",
+		"":                                  "",
+	} {
+		file := filepath.Join(t.TempDir(), "password")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readPassword("password-file", file); got != want || err != nil {
+			t.Errorf("%q: got %q, %v, want %q", content, got, err, want)
+		}
+	}
+}

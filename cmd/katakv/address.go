@@ -47,7 +47,7 @@ func resolveAddresses(
 		given = []string{defaultAddress(ctx, resolver.Accept[0], serveAddresses, upAddresses())}
 	}
 	for _, address := range given {
-		addresses = append(addresses, withoutScheme(address))
+		addresses = append(addresses, withoutScheme(strings.TrimSpace(address)))
 	}
 	resolver.TLS, answered = accessOf(ctx).tls, true
 	for i, result := range resolver.ResolveAll(ctx, addresses) {

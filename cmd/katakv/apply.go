@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/textfile"
 )
 
 // maxPlanBytes bounds the file with a plan. The plan of the largest cluster is smaller.
@@ -49,7 +50,7 @@ func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}
 	plan := &adminapi.Plan{}
-	if err := json.Unmarshal(data, plan); err != nil || plan.Change.Epoch == 0 {
+	if err := json.Unmarshal(textfile.Decode(data), plan); err != nil || plan.Change.Epoch == 0 {
 		return nil, fmt.Errorf("%s holds no plan: make one with katakv plan ... --json", path)
 	}
 	return plan, nil

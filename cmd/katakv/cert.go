@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/base/authority"
+	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -156,8 +157,8 @@ func issueCert(dir string, subject authority.Subject) error {
 		return usagef("%q cannot be the name of a certificate's files", subject.Name)
 	}
 	path := filepath.Join(dir, authorityName)
-	cert, err := os.ReadFile(path + certSuffix)
-	key, failed := os.ReadFile(path + keySuffix)
+	cert, err := textfile.Read(path + certSuffix)
+	key, failed := textfile.Read(path + keySuffix)
 	if err = errors.Join(err, failed); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("there is no authority in %s: make one with katakv cert ca --dir %s", dir, dir)
 	} else if err != nil {

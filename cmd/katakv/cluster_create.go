@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 )
@@ -54,7 +55,7 @@ client has full access, and nodes without --insecure-listen accept only local cl
 }
 
 func (f *createFlags) run(cmd *cobra.Command) error {
-	if len(f.peers) == 0 {
+	if f.peers = config.TrimList(f.peers); len(f.peers) == 0 {
 		return usagef("name the nodes: --peers HOST:PORT,...")
 	}
 	options, err := f.settings.check()

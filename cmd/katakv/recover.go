@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/ops/survivor"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -171,7 +172,7 @@ func readReports(paths []string, fatal func(error)) ([]*recovery.Report, error) 
 
 // readFile reads a report or a plan that writeFile has written.
 func readFile(path string, value any) error {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/placement/compare"
 )
 
@@ -101,6 +102,10 @@ func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 		}
 		defer func() { _ = file.Close() }()
 		in = file
+	}
+	in, _, err := textfile.NewReader(in)
+	if err != nil {
+		return err
 	}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, katakv.MaxKeyBytes+2)

@@ -263,3 +263,24 @@ func TestInitialPasswordProtectsTheEmptyNode(t *testing.T) {
 		t.Error("remote clients need no password before the cluster has formed")
 	}
 }
+
+func TestLists(t *testing.T) {
+	want := []string{"a:7100", "b:7100"}
+	for _, name := range []string{"peers", "join"} {
+		for _, list := range []string{
+			"a:7100, b:7100", "a:7100,b:7100,", "[a:7100, b:7100]", "\r\n  - a:7100\r\n  - b:7100\r\n", ">\n  a:7100,\n  b:7100\n",
+		} {
+			cfg, err := load(t, []string{"data=d", "advertise-peer=a:7100"}, nil, name+": "+list)
+			if err != nil || !slices.Equal(cfg.JoinPeers(), want) {
+				t.Errorf("%s: %q: got %q, %v, want %q", name, list, cfg.JoinPeers(), err, want)
+			}
+		}
+		cfg, err := load(t, []string{"data=d", "advertise-peer=a:7100", name + "=a:7100, b:7100"}, nil, "")
+		if err != nil || !slices.Equal(cfg.JoinPeers(), want) {
+			t.Errorf("--%s: got %q, %v, want %q", name, cfg.JoinPeers(), err, want)
+		}
+	}
+	if _, err := load(t, nil, nil, "join:\n  - a: 7100\n"); err == nil || !strings.Contains(err.Error(), "line 2") {
+		t.Errorf("a list of maps: got %v, want an error that names the line", err)
+	}
+}

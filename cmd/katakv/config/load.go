@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/katakv/katakv/internal/base/textfile"
 )
 
 // maxFileBytes bounds the file: all settings with long comments stay far below.
@@ -97,7 +99,7 @@ func readFile(path string) (map[string]string, error) {
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("configuration %s is larger than %s", path, FormatBytes(maxFileBytes))
 	}
-	parsed, err := parse(data)
+	parsed, err := parse(textfile.Decode(data))
 	if err != nil {
 		return nil, fmt.Errorf("configuration %s: %w", path, err)
 	}
@@ -120,10 +122,11 @@ func parse(data []byte) (map[string]string, error) {
 		if !slices.Contains(Names(), name) {
 			return nil, fmt.Errorf("line %d: %w", node.Line, unknownSetting(name))
 		}
-		if node.Kind != yaml.ScalarNode {
-			return nil, fmt.Errorf("line %d: %s takes one value", node.Line, name)
+		value, err := flagText(name, &node)
+		if err != nil {
+			return nil, err
 		}
-		parsed[name] = node.Value
+		parsed[name] = value
 	}
 	return parsed, nil
 }

@@ -50,14 +50,14 @@ var settings = []setting{
 		func(c *Config) *time.Duration { return &c.Sentinel.Watchdog }),
 	text("zone", "NAME", "failure domain, such as a rack: replicas of a shard are spread over zones",
 		func(c *Config) *string { return &c.Zone }),
-	text("join", "HOST:PORT,...", "peer addresses of cluster members, to join them or find their new addresses",
+	list("join", "HOST:PORT,...", "peer addresses of cluster members, to join them or find their new addresses",
 		func(c *Config) *string { return &c.Join }),
-	text("peers", "HOST:PORT,...", "advertised peer addresses of all nodes, in the same order on each: empty nodes "+
+	list("peers", "HOST:PORT,...", "advertised peer addresses of all nodes, in the same order on each: empty nodes "+
 		"form a cluster, or join the existing one",
 		func(c *Config) *string { return &c.Formation.Peers }),
 	text("initial-password-file", "FILE", "password of the default user in a cluster formed from peers",
 		func(c *Config) *string { return &c.Formation.PasswordFile }),
-	text("initial-settings", "NAME=VALUE,...", "creation settings of a cluster formed from peers, such as shards=24",
+	list("initial-settings", "NAME=VALUE,...", "creation settings of a cluster formed from peers, such as shards=24",
 		func(c *Config) *string { return &c.Formation.Settings }),
 	{
 		"cores", "N",

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/textfile"
 )
 
 // expiryNotice is how long before the end of a certificate the log begins to warn.
@@ -110,7 +110,7 @@ func (k *Keeper) warnOfExpiry() {
 func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	var parts [3][]byte
 	for i, path := range []string{k.files.Cert, k.files.Key, k.files.CA} {
-		data, failed := os.ReadFile(path)
+		data, failed := textfile.Read(path)
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("TLS: %w", failed))
 			data = []byte(failed.Error())

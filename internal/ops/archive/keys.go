@@ -11,7 +11,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
+
+	"github.com/katakv/katakv/internal/base/textfile"
 )
 
 const (
@@ -37,7 +38,7 @@ const wordPlain = "plain"
 // objects are encrypted with the first one. The word "plain" in a line of its own allows to read objects from before
 // there was a key. Empty lines and lines that begin with # are skipped.
 func ReadKeys(path string) (*Keys, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the keys of the archive: %w", err)
 	}

@@ -248,7 +248,7 @@ var Owners = []Owner{
 		"internal/lab/localcluster", "internal/ops/standby/link",
 	}},
 	// disk uses a file to wait for the kernel's writes in Go's poller.
-	{"os", append([]string{"internal/store/disk"}, osOwners...)},
+	{"os", append([]string{"internal/store/disk", "internal/base/textfile"}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
 	{"testing", []string{"internal/base/require"}},
