@@ -132,6 +132,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	}
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, redisBackend{n})
 	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{redisBackend{n}})
+	n.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
 	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, logger)
 	b.redis = map[string]*server.Server{"cluster": clusterServer, "plain": plainServer}

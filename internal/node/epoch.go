@@ -47,7 +47,7 @@ func (n *Node) nodesBehind(epoch katakv.Epoch, ignored []katakv.NodeID) []katakv
 		gossip := n.machine.LastGossip(id)
 		return gossip != nil && gossip.Epoch >= epoch || slices.Contains(ignored, id)
 	})
-	if t.Map.Epoch < epoch {
+	if n.enforcement.confirmed(t.Map) < epoch {
 		behind = append(behind, t.Self)
 	}
 	return behind

@@ -97,6 +97,6 @@ func (h host) Own() wire.Gossip {
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.measured(), Version: h.cfg.Version,
 		DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.clientsGossip(), CertificateExpiry: h.certificateExpiry(),
-		FullDatabases: h.fullDatabases.bits(),
+		FullDatabases: h.fullDatabases.bits(), Epoch: h.enforcement.confirmed(h.Topology().Map),
 	}
 }

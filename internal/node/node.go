@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
@@ -44,6 +45,7 @@ type Node struct {
 	inflight  *semaphore.Weighted
 	executor  *executor.Executor
 	activity  *activity.Hub
+	blocking  *blocking.Hub
 	backups   chan struct{} // has a token for each backup that is being sent
 	pins      pins
 
@@ -72,6 +74,7 @@ type Node struct {
 	tracking       *tracking.Table
 	writtenReports writtenReports
 	functions      functions
+	enforcement    enforcement
 	// archiving is the node's part in the cluster's archive.
 	archiving archiving
 	following following
@@ -138,6 +141,7 @@ func Open(cfg Config) (*Node, error) {
 	n.senders, n.auditor = newSenders(n), newAuditor(n)
 	n.receiver = newReceiver(n)
 	n.activity = newActivityHub(n)
+	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = newExecutor(n, dir.Identity().Boot+1)
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())

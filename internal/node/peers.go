@@ -95,9 +95,13 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		n.fail(err)
 		return
 	}
+	enforce := n.enforcement.begin(before.Map, clusterMap)
 	n.machine.SetMap(clusterMap)
 	n.machine.Follow(before.Self, clusterMap)
-	n.announceEpoch(before.Map, clusterMap)
+	n.group.Start(func() {
+		enforce()
+		n.announceEpoch(before.Map, clusterMap)
+	})
 	n.refreshConnections(before.Map, clusterMap)
 	n.signalMembersChanged()
 	logChanges(n.cfg.Logger, before.Map, clusterMap)

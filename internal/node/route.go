@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -77,10 +78,8 @@ func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
 	switch {
 	case batch.Atomic != nil:
 		n.executeStage(ctx, batch)
-	case readsSpreadStreams(&batch):
-		n.readSpreadStreams(ctx, &batch)
-	case batch.Waits() && !batch.Calls[0].Operation.OneSlot():
-		n.awaitOverSlots(ctx, &batch)
+	case blocking.Handles(&batch):
+		n.blocking.Run(ctx, batch)
 	default:
 		sequence := pipeline.New(batch)
 		for stage, more := sequence.Next(n.Topology()); more; stage, more = sequence.Next(n.Topology()) {

@@ -110,6 +110,10 @@ func (f *feed) read() (more bool, problem *Problem) {
 	if err != nil {
 		return false, problemOfFeed(err)
 	}
+	// The read may have waited for a leader, and include writes that followed a change of the user.
+	if problem = f.refusal(x.api.config.Backend.Topology().Map); problem != nil {
+		return false, problem
+	}
 	size := 0
 	for i := range f.Pages {
 		size += len(f.Pages[i].Changes)

@@ -101,7 +101,14 @@ func (x *exchange) put(key []byte) *Problem {
 	if problem != nil {
 		return problem
 	}
-	change, problem := x.write(command.SetRecord(key, value, condition, expiry), once)
+	op := command.SetRecord(key, value, condition, expiry)
+	if err = x.refreshUser(); err == nil {
+		err = x.checkAccess(op)
+	}
+	if err != nil {
+		return problemOf(err)
+	}
+	change, problem := x.write(op, once)
 	if problem != nil {
 		return problem
 	}

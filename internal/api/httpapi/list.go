@@ -49,9 +49,8 @@ func (x *exchange) list() *Problem {
 	if x.journey != nil {
 		return problemOf(katakv.Errorf(katakv.CodeInvalid, "a listing has no %s: ask for that of a key", headerJourney))
 	}
-	if !x.user.HasFullKeyAccess() && !x.user.MayRun("scan") {
-		return problemOf(katakv.Errorf(katakv.CodeNoPermission,
-			"User %s has no permissions to run the 'scan' command", x.user.Name()))
+	if err := x.checkScan(); err != nil {
+		return problemOf(err)
 	}
 	ask, err := listingOf(x.r.URL.RawQuery)
 	if err == nil && x.database != 0 {
@@ -122,6 +121,9 @@ func (s *scan) read() *Problem {
 	s.held.shrink(0)
 	if s.ended() {
 		return nil
+	}
+	if err := s.exchange.checkScan(); err != nil {
+		return problemOf(err)
 	}
 	ask := command.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
 	call := s.exchange.execute(ask.Operation(s.exchange.topology.Map.FeatureLevel))

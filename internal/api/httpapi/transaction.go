@@ -94,6 +94,9 @@ func (x *exchange) transactionOptions() (*command.Once, *katakv.Error) {
 }
 
 func (x *exchange) checkTransaction(t *command.Transaction) *katakv.Error {
+	if err := x.refreshUser(); err != nil {
+		return err
+	}
 	if v := x.user.CheckTransaction(t); v.Reason != access.Allowed {
 		return v.Error(x.user)
 	}

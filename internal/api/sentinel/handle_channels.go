@@ -70,6 +70,10 @@ func (c *conn) offer(events []event) bool {
 
 // deliver writes the events to which the client has subscribed.
 func (c *conn) deliver(events []event) {
+	if c.subscriptions() > 0 && !c.admitted() { // the user was deleted
+		c.closing = true
+		return
+	}
 	for _, e := range events {
 		if slices.Contains(c.channels, e.channel) {
 			c.w.PushHeader(3)

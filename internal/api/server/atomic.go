@@ -131,7 +131,6 @@ func (r *request) runSpread(
 		if isFlush(op.Spec) {
 			op = flushOfSlots(&op)
 		}
-		op.ScriptRules = r.scriptRules(&op)
 		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
 	}
 	if anyWrites(batch.Calls) {
@@ -143,6 +142,12 @@ func (r *request) runSpread(
 	}
 	if !r.awaitRoom(batch.Calls) {
 		return router.Call{}, errUnread
+	}
+	if err := r.recheckAccess(r.transaction.commands); err != nil {
+		return router.Call{}, err
+	}
+	for i := range batch.Calls {
+		batch.Calls[i].Operation.ScriptRules = r.scriptRules(&batch.Calls[i].Operation)
 	}
 	r.runInOrder(batch, r.topology)
 	call := router.Call{}

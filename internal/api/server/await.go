@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -86,12 +87,8 @@ func (r *request) awaitElements(calls []router.Call, options *withOptions) (with
 	if options != nil {
 		batch.Session = &options.session
 	}
-	w := &blockingCall{cancel: cancel}
-	r.blockingCall.Store(w)
-	r.block(true)
-	r.runTracked(ctx, batch, r.topology)
-	r.block(false)
-	r.blockingCall.Store(nil)
+	w := &blockingCall{op: calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
+	w.run(ctx, r, batch)
 	r.wake() // ends awaitDisconnect
 	<-ended
 	r.hasReadDeadline = true // wake has set one
@@ -100,9 +97,55 @@ func (r *request) awaitElements(calls []router.Call, options *withOptions) (with
 
 // blockingCall is a command that waits for elements.
 type blockingCall struct {
+	op     command.Operation
+	user   *access.User // the version that permitted op
 	cancel context.CancelCauseFunc
+	// ended is closed once the command can no longer take an element.
+	ended chan struct{}
 	// withError is set by CLIENT UNBLOCK ERROR: the client gets an error unless the command has a result.
 	withError atomic.Bool
+	revoked   atomic.Bool
+}
+
+// run executes the command for as long as its user has the permission. An element that it took before is delivered.
+func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
+	r.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
+	r.block(true)
+	defer func() {
+		r.block(false)
+		r.blockingCall.Store(nil)
+		close(w.ended)
+	}()
+	reply := &batch.Calls[0].Reply
+	if r.server.stillPermits(w.user, &w.op) {
+		if r.runTracked(ctx, batch, r.topology); !w.revoked.Load() || !tookNothing(reply) {
+			return
+		}
+	}
+	*reply = command.ErrorReply(r.revocationError(&w.op))
+}
+
+// revoke ends the wait because the user has lost the permission.
+func (w *blockingCall) revoke() {
+	w.revoked.Store(true)
+	w.cancel(router.ErrUnblocked)
+}
+
+// blockingKeys returns the number of distinct keys for which clients of this port are blocked.
+func (s *Server) blockingKeys() int {
+	type key struct {
+		db   uint8
+		name string
+	}
+	keys := make(map[key]struct{})
+	for _, c := range s.connections() {
+		if w := c.blockingCall.Load(); w != nil && w.op.Wait != nil {
+			for i := range w.op.Wait.Keys {
+				keys[key{w.op.DB, string(w.op.Key(i))}] = struct{}{}
+			}
+		}
+	}
+	return len(keys)
 }
 
 // clientUnblock is CLIENT UNBLOCK id [TIMEOUT | ERROR].

@@ -277,7 +277,12 @@ func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *ro
 	defer c.noteRedirects(calls, callOptions, topology)
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
-		c.runInOrder(batch, topology)
+		if batch.Calls = c.permittedCalls(batch.Calls); len(batch.Calls) > 0 {
+			c.runInOrder(batch, topology)
+		} else {
+			batch.Calls = calls[:1]
+			batch.Refuse(c.revocationError(&calls[0].Operation))
+		}
 		calls, callOptions = calls[len(batch.Calls):], callOptions[len(batch.Calls):]
 		if len(calls) > 0 && c.order(topology).AcrossShards() && anyPostponed(batch.Calls) {
 			for i := range calls {

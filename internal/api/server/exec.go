@@ -124,11 +124,14 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	if op.Writes() {
 		op.Once = once
 	}
-	op.ScriptRules, op.Untraced = r.scriptRules(&op), r.leavesNoTraces(r.topology)
 	if !r.awaitPause(op.Writes()) {
 		r.closing = true
 		return call, errStopping
 	}
+	if err := r.recheckAccess(r.transaction.commands); err != nil {
+		return call, err
+	}
+	op.ScriptRules, op.Untraced = r.scriptRules(&op), r.leavesNoTraces(r.topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if traced != nil {
 		r.runTraced(calls, traced)

@@ -50,6 +50,9 @@ func (r *request) migrate() {
 		r.closing = true
 		return
 	}
+	if r.rejectedAfterWait() {
+		return
+	}
 	m := migration{request: r, Migration: parsed}
 	found, err := m.run()
 	if m.other != nil {

@@ -161,7 +161,9 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	case handler == nil: // a data command that waits
 		handler = (*request).runBlocking
 	}
-	handler(&r)
+	if !r.rejectedAfterWait() {
+		handler(&r)
+	}
 	if c.tracking != nil && !keepsCachingChoice(w.control) {
 		c.endCachingChoice()
 	}

@@ -64,6 +64,7 @@ func (s *Server) clientsInfo() []InfoField {
 		field("connected_clients", int64(s.Connections())),
 		field("maxclients", int64(s.config.MaxConnections)),
 		field("blocked_clients", s.blocked.Load()),
+		field("total_blocking_keys", int64(s.blockingKeys())),
 		field("unfinished_input_bytes", int64(s.input.used())),
 		field("large_reply_bytes", int64(s.unread.used())),
 		field("tracking_clients", int64(s.config.Backend.Tracking().Clients())),

@@ -35,6 +35,11 @@ func (p *pauses) set(next func(was *pause) *pause) {
 	}
 }
 
+func (p *pauses) active() bool {
+	current := p.current.Load()
+	return current != nil && clock.Monotonic() < current.until
+}
+
 // awaitPause waits until the port is no longer paused. It returns false if the client goes meanwhile, or the server
 // stops.
 func (c *conn) awaitPause(writes bool) bool {

@@ -19,6 +19,9 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		c.monitor != nil || c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
+	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
+		return false
+	}
 	bookmark := c.parser.Bookmark()
 	queued, commands := c.lookaheadToExec(topology)
 	var call router.Call

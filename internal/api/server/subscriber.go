@@ -51,6 +51,8 @@ type subscriber struct {
 	// user is the connection's user as of the map with this epoch; nil: the user was removed.
 	user  *access.User
 	epoch katakv.Epoch
+	// deleted distinguishes a removed user from a client that has signed out.
+	deleted bool
 }
 
 // ensureSubscriber returns the connection's subscriber, and starts it if there is none.
@@ -134,6 +136,7 @@ func (s *subscriber) refreshUserLocked() bool {
 		s.epoch = m.Epoch
 		if s.user != nil {
 			s.user = s.conn.server.auth.Users(m).Current(s.user)
+			s.deleted = s.user == nil
 		}
 	}
 	return m != nil
@@ -144,6 +147,7 @@ func (s *subscriber) update(user *access.User, protocol int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.user, s.protocol = user, protocol
+	s.epoch, s.deleted = 0, false // user may be from an older map than the last one seen here
 }
 
 // accountLocked adds to the number of waiting bytes, or subtracts from it.

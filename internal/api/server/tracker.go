@@ -65,7 +65,7 @@ func (s *Server) subscriberOf(id uint64) (of *subscriber, connected bool) {
 func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.closed || s.userDeletedLocked() { // EnforceUsers closes the connection
 		return false
 	}
 	w := resp.NewWriter(nil, s.protocol)

@@ -72,7 +72,7 @@ func (m *Machine) GossipSoon() {
 func (m *Machine) AnnounceEpoch(epoch katakv.Epoch) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	m.gossip.announced, m.gossip.due = epoch, true
+	m.gossip.announced, m.gossip.due = max(m.gossip.announced, epoch), true
 }
 
 // GossipDelay returns how long a node may delay gossip that is not urgent.
@@ -87,7 +87,9 @@ func (m *Machine) Gossip() {
 		return
 	}
 	next := m.host.Own()
-	next.Epoch = t.Map.Epoch
+	if next.Epoch == 0 || next.Epoch > t.Map.Epoch {
+		next.Epoch = t.Map.Epoch
+	}
 	next.Suspects, _ = m.PeerStates()
 	now := m.host.Monotonic()
 	m.locks.Router.Lock()

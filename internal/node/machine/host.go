@@ -57,7 +57,8 @@ type Host interface {
 	Adopt(encoded []byte)
 	// AdoptMap does the same with a map that is decoded already.
 	AdoptMap(m *placement.Map)
-	// Own returns the part of this node's gossip that only the process knows.
+	// Own returns the part of this node's gossip that only the process knows. If Epoch is set, the node confirms no
+	// newer map, because it does not enforce one yet.
 	Own() wire.Gossip
 }
 

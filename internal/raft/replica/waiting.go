@@ -342,6 +342,9 @@ func (r *Replica) serveClaims(requests []evaluated) (_ []evaluated, err error) {
 
 // serve executes the requests of a line until one finds nothing, and appends the others to requests.
 func (r *Replica) serve(l *line, requests []evaluated) ([]evaluated, error) {
+	if r.members.target.Closed { // the next tick refuses them
+		return requests, nil
+	}
 	for _, x := range l.waits {
 		if x.over {
 			continue

@@ -329,10 +329,10 @@ func TestNobodyWaitsForElementsOfAClosedCluster(t *testing.T) {
 	closed := a.members.target
 	closed.Closed = true
 	a.SetMembers(closed)
+	a.submit(do("rpush", "q", "a")) // even before the next tick
+	a.sync()
 	a.Tick()
 	a.sync()
 	a.expect(taker, katakv.CodeClosed.String())
-	a.submit(do("rpush", "q", "a"))
-	a.sync()
 	a.expectOneLeft("q")
 }

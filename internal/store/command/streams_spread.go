@@ -89,12 +89,13 @@ func (s *SpreadRead) reads(name string) []Operation {
 	})
 }
 
-// Waits returns a command for each stream that waits so long for entries.
-func (s *SpreadRead) Waits(timeout time.Duration) []Operation {
-	return s.each(func(i int) Operation {
-		return New("xread", []byte("COUNT"), []byte("1"), []byte("BLOCK"),
-			strconv.AppendInt(nil, Milliseconds(timeout), 10), []byte("STREAMS"), s.whole.Key(i), s.after[i])
-	})
+// After returns the id after which the i-th stream has entries that the last read did not see.
+func (s *SpreadRead) After(i int) []byte { return s.after[i] }
+
+// AwaitEntries returns the operation that waits until a stream has an entry after an id. It takes nothing.
+func AwaitEntries(key, after []byte, timeout time.Duration) Operation {
+	return New("xread", []byte("COUNT"), []byte("1"), []byte("BLOCK"),
+		strconv.AppendInt(nil, Milliseconds(timeout), 10), []byte("STREAMS"), key, after)
 }
 
 // Join joins the replies to [SpreadRead.Reads]. What a group has delivered must reach its consumer, so an error counts

@@ -1,0 +1,28 @@
+package httpapi
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+)
+
+// refreshUser reads the user's current permissions, and fails if the user was deleted. Requests call it after they
+// have waited for their client, who decides how long that takes.
+func (x *exchange) refreshUser() *katakv.Error {
+	record := x.api.config.Backend.Topology().Map.User(x.user.Name())
+	switch {
+	case record == nil && x.user.Changed() == 0: // the default user has no record until it is changed
+	case record == nil, record.Since != x.user.Since() && record.Name != katakv.DefaultUser:
+		return katakv.Errorf(katakv.CodeAuth, "the user was deleted during this request: authenticate as another one")
+	case record.Changed != x.user.Changed():
+		x.user = access.Compile(record)
+	}
+	return nil
+}
+
+// checkScan returns an error unless the user may list keys now.
+func (x *exchange) checkScan() *katakv.Error {
+	if err := x.refreshUser(); err != nil || x.user.HasFullKeyAccess() || x.user.MayRun("scan") {
+		return err
+	}
+	return katakv.Errorf(katakv.CodeNoPermission, "User %s has no permissions to run the 'scan' command", x.user.Name())
+}

@@ -1,0 +1,119 @@
+package server
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Permissions are checked when a command is parsed. A command may then wait: for elements, for the end of CLIENT PAUSE,
+// or for its client to read earlier replies. This file applies changes of users to such commands.
+
+// EnforceUsers ends the blocked commands that the current cluster map forbids, and disconnects the subscribers and
+// monitors of deleted users. When it returns, none of those commands can take an element any more.
+func (s *Server) EnforceUsers() {
+	var revoked []*blockingCall
+	for _, c := range s.connections() {
+		if w := c.blockingCall.Load(); w != nil && !s.stillPermits(w.user, &w.op) {
+			w.revoke()
+			revoked = append(revoked, w)
+		}
+		if subscriber, _ := s.subscriberOf(c.id); subscriber != nil {
+			subscriber.mu.Lock()
+			deleted := subscriber.userDeletedLocked()
+			subscriber.mu.Unlock()
+			if deleted {
+				c.dismiss()
+			}
+		}
+	}
+	for _, w := range revoked {
+		<-w.ended
+	}
+}
+
+// currentUser returns the version of a user in the current cluster map, or nil if the user was deleted.
+func (s *Server) currentUser(was *access.User) *access.User {
+	return s.auth.Users(s.config.Backend.Topology().Map).Current(was)
+}
+
+// stillPermits reports whether an operation that was permitted to a version of a user is permitted now.
+func (s *Server) stillPermits(was *access.User, op *command.Operation) bool {
+	user := s.currentUser(was)
+	return user == was || user != nil && user.CheckOperation(op).Reason == access.Allowed
+}
+
+// revocationError logs and returns the error for an operation that stillPermits has rejected. The connection of a
+// deleted user closes after its replies.
+func (c *conn) revocationError(op *command.Operation) *katakv.Error {
+	user := c.server.currentUser(c.identity.user)
+	if user == nil {
+		c.closing = true
+		return errGone
+	}
+	v := user.CheckOperation(op)
+	if v.Reason == access.Allowed { // granted again meanwhile
+		return katakv.Errorf(katakv.CodeNoPermission, "the permission was revoked while the command waited: retry")
+	}
+	c.server.denials.add(c, reasons[v.Reason], v.Object, user.Name())
+	return v.Error(user)
+}
+
+// permittedCalls returns the leading calls that are still permitted. Their scripts get the user's current rules.
+func (c *conn) permittedCalls(calls []router.Call) []router.Call {
+	was := c.identity.user
+	if was == nil || c.identityCurrent(c.server.config.Backend.Topology()) {
+		return calls
+	}
+	user := c.server.currentUser(was)
+	for i := 0; i < len(calls) && user != was; i++ {
+		op := &calls[i].Operation
+		if spec, _ := command.Resolve(op.Args); spec != op.Spec && op.Transaction() == nil {
+			continue // the internal read of a WATCH, which was checked as a control command
+		}
+		if user == nil || user.CheckOperation(op).Reason != access.Allowed {
+			return calls[:i]
+		}
+		if !user.HasFullAccess() {
+			op.EachScript(func(*command.Operation) { op.ScriptRules = user.ScriptRules() })
+		}
+	}
+	return calls
+}
+
+// recheckAccess refreshes the connection's user if the cluster map has changed. It then checks the request again, and
+// the commands that it is about to execute.
+func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
+	topology := r.server.config.Backend.Topology()
+	if r.identityCurrent(topology) {
+		return nil
+	}
+	if !r.refreshIdentity(topology.Map) {
+		r.closing = true
+		return errGone
+	}
+	err = r.checkAccess(r.spec, r.args)
+	for i := 0; i < len(queued) && err == nil; i++ {
+		err = r.checkAccess(queued[i].spec, queued[i].args)
+	}
+	return err
+}
+
+// rejectedAfterWait answers a control command whose permission was revoked since it was parsed, and reports whether
+// it did.
+func (r *request) rejectedAfterWait() bool {
+	if !r.failed(r.recheckAccess(nil)) {
+		return false
+	}
+	if r.failTransaction(); r.spec == execSpec {
+		r.endTransaction()
+	}
+	return true
+}
+
+// userDeletedLocked reports whether the subscriber's user was deleted.
+func (s *subscriber) userDeletedLocked() bool {
+	s.refreshUserLocked()
+	return s.deleted
+}

@@ -1,0 +1,17 @@
+// Package blocking executes blocking commands and stream reads whose keys are in several slots.
+//
+// No shard can serve such a command, so the client's node does. It makes an attempt with non-blocking commands, and
+// if that finds nothing, the client sleeps in one queue per key. All clients of a queue share one watch: a read that
+// blocks at the shard's leader until the key has elements. A watch is only a hint. Every result comes from an attempt.
+//
+// The shards' load therefore depends on the number of keys and elements, not on the number of idle clients:
+//
+//   - A watch that fires wakes only the longest-waiting consumer. If that one leaves, it wakes the next.
+//   - A client that joins many others on watched keys skips its first attempt. It times out only after some client's
+//     attempt, begun after its arrival, has found those keys empty, so a nil reply is never stale.
+//
+// # Concurrency
+//
+// Any goroutine may call [Hub.Run]. Each watch has a goroutine, and one more sweeps the queues while there are any.
+// One mutex guards the queues, and nothing blocks under it.
+package blocking

@@ -1,0 +1,295 @@
+package blocking_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/blocking"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/router/routertest"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/kvtest"
+)
+
+const roundTrip = time.Millisecond
+
+// cluster is a hub over one store, in virtual time.
+type cluster struct {
+	t       *testing.T
+	hub     *blocking.Hub
+	replies chan command.Reply
+
+	mu                  sync.Mutex
+	store               *kvtest.Store
+	topology            *router.Topology
+	written             chan struct{} // closed by the next write
+	operations, watches int
+}
+
+func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		all := slot.All
+		m := &placement.Map{FeatureLevel: katakv.MaxFeatureLevel, Shards: []placement.Shard{{}, {ID: 1, Slots: &all}}}
+		c := &cluster{
+			t: t, store: kvtest.New(t, m.Shards), written: make(chan struct{}), replies: make(chan command.Reply, 1000),
+			topology: router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 }),
+		}
+		goroutines := group.New()
+		t.Cleanup(func() {
+			goroutines.Stop()
+			elapse(time.Second) // attempts in progress
+		})
+		c.hub = blocking.New(t.Context(), blocking.Config{
+			Execute: c.execute, Topology: func() *router.Topology { return c.topology }, Go: goroutines.Start,
+		})
+		test(t, c)
+	})
+}
+
+func elapse(d time.Duration) { time.Sleep(d) } // virtual time
+
+func (c *cluster) execute(ctx context.Context, batch router.Batch) {
+	elapse(roundTrip / 2)
+	defer elapse(roundTrip / 2)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.operations += len(batch.Calls)
+	if batch.Atomic != nil {
+		host := routertest.Host{Store: c.store, View: c.topology}
+		host.NewExecutor().Submit(batch, func() {})
+		host.Run()
+		return
+	}
+	for i := range batch.Calls {
+		batch.Calls[i].Reply, _, _ = c.store.Execute(&batch.Calls[i].Operation)
+	}
+	call := &batch.Calls[0]
+	if batch.Waits() && call.Operation.Wait.Timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, call.Operation.Wait.Timeout)
+		defer cancel()
+	}
+	for batch.Waits() && call.Reply.NoElements() && ctx.Err() == nil {
+		written := c.written
+		c.watches++
+		c.mu.Unlock()
+		select {
+		case <-written:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+		c.watches--
+		call.Reply, _, _ = c.store.Execute(&call.Operation)
+	}
+}
+
+func (c *cluster) parse(line string) command.Operation {
+	op, err := command.Parse(bytes.Fields([]byte(line)))
+	if err != nil {
+		c.t.Fatal(line, err)
+	}
+	return op
+}
+
+// writeUnnoticed writes as if the replies to all watches were delayed.
+func (c *cluster) writeUnnoticed(line string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	op := c.parse(line)
+	if reply, _, _ := c.store.Execute(&op); reply.Err != nil {
+		c.t.Fatal(line, reply.Err)
+	}
+}
+
+func (c *cluster) write(line string) {
+	c.writeUnnoticed(line)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.written)
+	c.written = make(chan struct{})
+}
+
+// load returns the operations since the last call, and the watches that are blocked.
+func (c *cluster) load() (operations, watches int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	operations, c.operations = c.operations, 0
+	return operations, c.watches
+}
+
+func (c *cluster) run(ctx context.Context, line string) command.Reply {
+	calls := []router.Call{{Operation: c.parse(line)}}
+	c.hub.Run(ctx, router.Batch{Calls: calls})
+	return calls[0].Reply
+}
+
+// block starts clients, one per round trip, and lets them settle.
+func (c *cluster) block(clients int, line string) {
+	for range clients {
+		go func() { c.replies <- c.run(c.t.Context(), line) }()
+		elapse(roundTrip)
+	}
+	elapse(300 * time.Millisecond)
+}
+
+// want expects exactly n replies that contain a text after some time.
+func (c *cluster) want(after time.Duration, n int, text string) {
+	c.t.Helper()
+	if elapse(after); len(c.replies) != n {
+		c.t.Fatalf("got %d replies, want %d", len(c.replies), n)
+	}
+	for range n {
+		if got := show(<-c.replies); !strings.Contains(got, text) {
+			c.t.Fatalf("got %q, want %q", got, text)
+		}
+	}
+}
+
+func show(r command.Reply) string {
+	switch {
+	case r.Err != nil:
+		return r.Err.Error()
+	case r.NoElements():
+		return "nil"
+	}
+	text := string(r.Bulk)
+	for _, element := range r.Array {
+		text += " " + show(element)
+	}
+	return strings.TrimSpace(text)
+}
+
+func TestIdleClientsShareTheirCost(t *testing.T) {
+	for _, line := range []string{
+		"blpop a b c d e 2", "brpop a b 2", "blmpop 2 2 a b left", "blmove a b left left 2", "brpoplpush a b 2",
+		"bzpopmin a b c d e 2", "bzpopmax a b 2", "bzmpop 2 2 a b min", "xread block 2000 streams a b c 0 0 0",
+	} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			const clients = 1000
+			c.block(clients, line)
+			c.want(0, 0, "")
+			c.want(3*time.Second, clients, "nil")
+			if operations, watches := c.load(); operations > clients/5 || watches > 0 {
+				t.Errorf("%s: %d clients caused %d operations and left %d watches", line, clients, operations, watches)
+			}
+		})
+	}
+}
+
+func TestElementsWakeFewConsumers(t *testing.T) {
+	for line, add := range map[string]string{
+		"blpop a b c d e 0":      "rpush e job%d",
+		"blmove e a left left 0": "rpush e job%d",
+		"bzpopmin a e 0":         "zadd e 1 job%d",
+
+		"xreadgroup group g c count 1 block 0 streams s t > >": "xadd t * job %d",
+	} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			c.write("xgroup create s g $ mkstream")
+			c.write("xgroup create t g $ mkstream")
+			c.block(150, line)
+			c.load()
+			c.write(fmt.Sprintf(add, 0))
+			c.want(10*roundTrip, 1, "job")
+			if operations, _ := c.load(); operations > 20 {
+				t.Errorf("%s: one element caused %d operations", line, operations)
+			}
+			for i := range 100 {
+				c.write(fmt.Sprintf(add, i))
+			}
+			c.want(40*roundTrip, 100, "job")
+		})
+	}
+}
+
+func TestEntryWakesAllReaders(t *testing.T) {
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.write("xadd t 1 old 1")
+		c.block(20, "xread block 0 streams s t $ $")
+		c.block(20, "xread block 0 streams s t 0 2")
+		c.write("xadd t 2 second 1")
+		c.want(5*roundTrip, 20, "second")
+		c.write("xadd t 3 third 1")
+		c.want(5*roundTrip, 20, "third")
+	})
+}
+
+func TestGroupChangesWithoutNewEntries(t *testing.T) {
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.write("xgroup create s g $ mkstream")
+		c.write("xadd t 5 job 1")
+		c.write("xgroup create t g $")
+		c.block(20, "xreadgroup group g c block 0 streams s t > >")
+		c.write("xgroup setid t g 0")
+		c.want(6*time.Second, 1, "job")
+
+		c.write("xack t g 5")
+		c.block(1, "xreadgroup group g d block 0 claim 0 streams s t > >")
+		c.want(0, 0, "")
+		c.write("xclaim t g c 0 5 force")
+		c.want(time.Second, 1, "job")
+
+		c.write("xgroup destroy t g")
+		c.want(6*time.Second, 19, "NOGROUP")
+	})
+}
+
+// TestSkippedAttemptsAreNotStale has new clients join a crowd whose watches have not fired yet.
+func TestSkippedAttemptsAreNotStale(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.block(20, "blpop a b c d 0")
+		c.writeUnnoticed("rpush d low")
+		c.writeUnnoticed("rpush b high")
+		for _, tt := range [][2]string{{"0.001", "b high"}, {"0", "d low"}, {"0.001", "nil"}} {
+			if got := show(c.run(t.Context(), "blpop a b c d "+tt[0])); got != tt[1] {
+				t.Errorf("got %s, want %s", got, tt[1])
+			}
+		}
+		c.write("set b text")
+		c.block(50, "blpop a b c d 0")
+		c.want(0, 50, "WRONGTYPE")
+		c.write("rpush c job") // those that blocked earlier ignore the string
+		c.want(time.Second, 1, "c job")
+	})
+}
+
+// TestNoElementIsStranded mixes overlapping keys, timeouts and cancellations. Each element must arrive once.
+func TestNoElementIsStranded(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		keys := []string{"a", "b", "c", "d", "e"}
+		for i := range uint64(40) {
+			go func() {
+				random, own := rand.New(rand.NewPCG(1, i)), slices.Clone(keys)
+				for t.Context().Err() == nil {
+					random.Shuffle(len(own), func(i, j int) { own[i], own[j] = own[j], own[i] })
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(500))*time.Millisecond)
+					reply := c.run(ctx, fmt.Sprintf("blpop %s 0.%02d", strings.Join(own[random.IntN(4):], " "), random.IntN(30)))
+					if cancel(); !reply.NoElements() {
+						c.replies <- reply
+					}
+				}
+			}()
+		}
+		random := rand.New(rand.NewPCG(1, 99))
+		for round := range 60 {
+			n, job := 1+random.IntN(8), fmt.Sprint("job", round)
+			for range n {
+				c.write("rpush " + keys[random.IntN(len(keys))] + " " + job)
+				elapse(time.Duration(random.IntN(3)) * roundTrip)
+			}
+			c.want(50*roundTrip, n, job) // sooner than a sweep would repair a lost wake-up
+		}
+	})
+}

@@ -1,0 +1,262 @@
+package blocking
+
+import (
+	"container/list"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// minCrowd is how many clients must wait for each key before a new one skips its first attempt. Fewer clients cause
+// little load, and skipping delays an error such as WRONGTYPE until the next sweep.
+const minCrowd = 8
+
+// source identifies elements that would satisfy any client of a queue.
+type source struct {
+	db  uint8
+	key string
+	// These are the fields of [command.Wait].
+	of            command.Type
+	takes, claims bool
+	group         string
+	minIdle       int64
+	// after is the id after which an XREAD reads.
+	after string
+}
+
+// queue holds the clients of one source in order of arrival.
+//
+// Invariant: a queue without a watch or without clients is in queues.unsettled, so no client sleeps forever.
+type queue struct {
+	source
+	clients list.List // of *client
+	watch   *watch    // nil: the source may have elements
+	checked *check    // the newest attempt that found it empty
+	// relayed is set once a woken client has left since the watch ended.
+	relayed bool
+	// unused is set by a sweep that finds no client. The queue lasts until the next one, since workers return at once.
+	unused bool
+	// covered is the last sweep that woke one of the clients.
+	covered uint64
+}
+
+// watch is a read that blocks at a shard's leader.
+type watch struct {
+	queue *queue
+	after string // for a stream: the id after which it waits for entries
+	stop  func()
+}
+
+// check is an attempt that found all its sources empty with strong reads.
+type check struct {
+	// arrivals is the number of clients that had joined when it began. It is valid for those.
+	arrivals uint64
+	served   []katakv.Served
+}
+
+// client is a blocked command.
+type client struct {
+	places  []place
+	arrival uint64
+	wake    func()
+	// woken is set from a wake-up until the client sleeps again. Others rely on its attempt meanwhile.
+	asleep, woken bool
+	// skipped is set while the client has completed no attempt of its own.
+	skipped bool
+}
+
+// place is a client's position in a queue.
+type place struct {
+	*queue
+	element *list.Element
+}
+
+// unchecked reports whether one of the client's sources has not been found empty since its arrival.
+func (c *client) unchecked() bool {
+	return c.skipped && slices.ContainsFunc(c.places, func(p place) bool {
+		return p.checked == nil || p.checked.arrivals < c.arrival
+	})
+}
+
+// sharedChecks returns the attempts of other clients that stand in for the one that c has skipped.
+func (c *client) sharedChecks() (checks []*check) {
+	for _, p := range c.places {
+		if c.skipped && p.checked != nil && !slices.Contains(checks, p.checked) {
+			checks = append(checks, p.checked)
+		}
+	}
+	return checks
+}
+
+// rouse wakes the client if it sleeps, and reports whether it did.
+func (c *client) rouse() bool {
+	if !c.asleep {
+		return false
+	}
+	c.asleep, c.woken = false, true
+	c.wake()
+	return true
+}
+
+// rouse wakes the n sleeping clients that have waited longest, and returns the last of them, or nil.
+func (q *queue) rouse(n int) (last *client) {
+	for e := q.clients.Front(); e != nil && n > 0; e = e.Next() {
+		if c := e.Value.(*client); c.rouse() {
+			last = c
+			n--
+		}
+	}
+	return last
+}
+
+// queues decides which clients make an attempt, and which watches run. It has no clock, lock or goroutine. Its effects
+// are the calls of startWatch, watch.stop and client.wake, which must not block.
+type queues struct {
+	startWatch func(*watch) (stop func())
+
+	bySource  map[source]*queue
+	unsettled map[*queue]struct{}
+	// skippers includes every sleeping client that is unchecked.
+	skippers         []*client
+	arrivals, sweeps uint64
+}
+
+func newQueues(startWatch func(*watch) (stop func())) *queues {
+	return &queues{startWatch: startWatch, bySource: make(map[source]*queue), unsettled: make(map[*queue]struct{})}
+}
+
+// join adds a client to the queues of its sources. Unless it is asleep afterwards, it must make an attempt.
+func (qs *queues) join(sources []source, maySkip bool, wake func()) *client {
+	qs.arrivals++
+	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, wake: wake}
+	for i, s := range sources {
+		q := qs.bySource[s]
+		if q == nil {
+			q = &queue{source: s}
+			qs.bySource[s], qs.unsettled[q] = q, struct{}{}
+		}
+		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minCrowd
+		c.places[i], q.unused = place{q, q.clients.PushBack(c)}, false
+	}
+	if maySkip {
+		c.asleep, c.skipped = true, true
+		qs.skippers = append(qs.skippers, c)
+	}
+	return c
+}
+
+// sleep records that a client's attempt has found nothing. after returns the id for the watch of the i-th source.
+// checked is nil if the attempt proves nothing for other clients.
+//
+// Elements may have arrived since the attempt. No wake-up is lost, because a new watch then fires at once.
+func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
+	c.asleep, c.woken, c.skipped = true, false, false
+	for i, p := range c.places {
+		if checked != nil && (p.checked == nil || p.checked.arrivals < checked.arrivals) {
+			p.checked = checked
+		}
+		id := after(i)
+		if p.watch != nil {
+			if p.watch.after == id {
+				continue
+			}
+			p.watch.stop() // the stream may have been replaced by one with lower ids
+		}
+		p.watch, p.relayed = &watch{queue: p.queue, after: id}, false
+		p.watch.stop = qs.startWatch(p.watch)
+	}
+}
+
+// leave removes a client. failed says that its attempt has returned an error.
+func (qs *queues) leave(c *client, failed bool) {
+	c.asleep = false
+	for _, p := range c.places {
+		if p.clients.Remove(p.element); p.clients.Len() == 0 {
+			qs.unsettled[p.queue] = struct{}{}
+		}
+		if c.woken && p.watch == nil {
+			// More elements may be left. From the second one on, wake-ups double, so that a burst of n elements is
+			// delivered in log n rounds.
+			if p.rouse(1); p.relayed {
+				p.rouse(1)
+			}
+			p.relayed = true
+		}
+	}
+	if failed && c.skipped { // those that relied on this attempt need an error of their own
+		for _, other := range qs.skippers {
+			if other.asleep && other.unchecked() {
+				other.rouse()
+			}
+		}
+	}
+}
+
+// watchEnded handles the reply to a watch. After a timeout or an error, the next sweep wakes a client. That limits the
+// rate of retries.
+func (qs *queues) watchEnded(w *watch, fired bool) {
+	q := w.queue
+	if q.watch != w {
+		return // it was stopped
+	}
+	q.watch, qs.unsettled[q] = nil, struct{}{}
+	switch {
+	case fired && q.takes:
+		q.rouse(1)
+	case fired:
+		q.rouse(q.clients.Len())
+	}
+}
+
+// sweep removes unused queues, and wakes enough clients for one attempt on each source that lacks a watch or a check.
+// So a woken client that is stuck on another shard delays its queues only until the next sweep.
+func (qs *queues) sweep() {
+	qs.sweeps++
+	qs.skippers = slices.DeleteFunc(qs.skippers, func(c *client) bool { return !c.asleep || !c.unchecked() })
+	for _, c := range qs.skippers {
+		if slices.ContainsFunc(c.places, func(p place) bool { return p.covered != qs.sweeps }) {
+			c.rouse()
+			qs.cover(c)
+		}
+	}
+	for q := range qs.unsettled {
+		switch {
+		case q.unused:
+			qs.remove(q)
+		case q.clients.Len() == 0:
+			q.unused = true
+		case q.watch != nil:
+			delete(qs.unsettled, q)
+		case q.covered != qs.sweeps:
+			if c := q.rouse(1); c != nil {
+				qs.cover(c)
+			}
+		}
+	}
+}
+
+// cover records that a client woken by this sweep is about to try its sources.
+func (qs *queues) cover(c *client) {
+	for _, p := range c.places {
+		p.covered = qs.sweeps
+	}
+}
+
+func (qs *queues) remove(q *queue) {
+	if q.watch != nil {
+		q.watch.stop()
+		q.watch = nil
+	}
+	delete(qs.bySource, q.source)
+	delete(qs.unsettled, q)
+}
+
+// rouseTakers wakes all clients whose commands write.
+func (qs *queues) rouseTakers() {
+	for _, q := range qs.bySource {
+		if q.takes {
+			q.rouse(q.clients.Len())
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package blocking
+
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// attempter executes one kind of command without blocking.
+type attempter interface {
+	// attempt sets the reply of the command. blocked says that its keys were found empty before. If the reply has no
+	// elements, conclusive says that a new client with these sources would have found none either.
+	attempt(ctx context.Context, blocked bool) (conclusive bool)
+	// after returns the id after which the i-th stream has new entries; "" for other types.
+	after(i int) string
+}
+
+// waiter runs one blocking command on its client's goroutine.
+type waiter struct {
+	attempter
+	hub    *Hub
+	batch  *router.Batch
+	client *client // guarded by hub.mu
+	woken  chan struct{}
+	// blocked is set once an attempt has found nothing.
+	blocked bool
+}
+
+// run alternates between attempts and sleep until the command has a reply.
+func (w *waiter) run(ctx context.Context) {
+	call := &w.batch.Calls[0]
+	var timeout <-chan time.Time
+	if d := call.Operation.Wait.Timeout; d > 0 {
+		timer := clock.NewTimer(d)
+		defer timer.Stop()
+		timeout = timer.C
+	}
+	call.Reply = command.Reply{Kind: command.ReplyNilArray}
+	asleep := w.join()
+	defer w.leave()
+	for ; asleep || ctx.Err() == nil && !w.try(ctx); asleep = false {
+		select {
+		case <-w.woken:
+		case <-timeout:
+			if !w.adoptChecks() && ctx.Err() == nil {
+				w.try(ctx)
+			}
+			return
+		case <-ctx.Done():
+			return
+		case <-w.hub.ctx.Done():
+			call.Reply = command.ErrorReply(errStopping)
+			return
+		}
+	}
+}
+
+// join enters the queues, and reports whether the first attempt is skipped.
+func (w *waiter) join() (asleep bool) {
+	call, h := &w.batch.Calls[0], w.hub
+	op, wait := &call.Operation, call.Operation.Wait
+	sources := make([]source, wait.Keys)
+	for i := range sources {
+		sources[i] = source{
+			db: op.DB, key: string(op.Key(i)),
+			of: wait.Type, takes: wait.Takes, claims: wait.Claims, group: wait.Group, minIdle: wait.MinIdle,
+		}
+		if !wait.Takes {
+			sources[i].after = w.after(i)
+		}
+	}
+	// An empty XREADGROUP still creates its consumer and updates its idle time. Tracking and tracing need reads of
+	// their own.
+	maySkip := wait.Takes && wait.Type != command.TypeStream ||
+		!wait.Takes && !call.Tracked && w.batch.Read.Level == katakv.LevelStrong
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.mu.sweeping {
+		h.mu.sweeping = h.config.Go(h.sweep)
+	}
+	w.client = h.mu.join(sources, maySkip && w.batch.Journey == nil, w.wake)
+	return w.client.asleep
+}
+
+func (w *waiter) wake() {
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (w *waiter) leave() {
+	w.hub.mu.Lock()
+	defer w.hub.mu.Unlock()
+	w.hub.mu.leave(w.client, w.batch.Calls[0].Reply.Kind == command.ReplyError)
+}
+
+// try makes an attempt, and reports whether the reply is final. Otherwise the client is asleep.
+func (w *waiter) try(ctx context.Context) (final bool) {
+	call, h := &w.batch.Calls[0], w.hub
+	h.mu.Lock()
+	w.client.asleep = false
+	arrivals, blocked := h.mu.arrivals, w.blocked || w.client.skipped && !w.client.unchecked()
+	h.mu.Unlock()
+
+	conclusive := w.attempt(ctx, blocked)
+	switch err := call.Reply.Err; {
+	case err != nil && err.Code == katakv.CodeTryAgain && ctx.Err() != nil: // cancelled before it was sent
+		call.Reply = command.Reply{Kind: command.ReplyNilArray}
+		return true
+	case !call.Reply.NoElements():
+		return true
+	case call.Operation.Wait.Takes && h.readOnly():
+		call.Reply = command.ErrorReply(errReadOnly)
+		return true
+	}
+	var checked *check
+	if conclusive {
+		checked = &check{arrivals, call.Parts}
+	}
+	w.blocked = true
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mu.sleep(w.client, w.after, checked)
+	return false
+}
+
+// adoptChecks reports whether all sources were found empty since the command began. What other clients have read for
+// this one becomes part of its session, so that its later reads are monotonic.
+func (w *waiter) adoptChecks() bool {
+	w.hub.mu.Lock()
+	unchecked, checks := w.client.unchecked(), w.client.sharedChecks()
+	w.hub.mu.Unlock()
+	if unchecked {
+		return false
+	}
+	call := &w.batch.Calls[0]
+	for _, c := range checks {
+		call.Parts = append(call.Parts, c.served...)
+	}
+	if session := w.batch.Session; session != nil && len(checks) > 0 {
+		for _, served := range call.Parts {
+			session.See(served)
+		}
+		session.SeeEpoch(w.hub.config.Topology().Map.Epoch)
+	}
+	return true
+}
