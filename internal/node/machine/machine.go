@@ -155,7 +155,7 @@ func (m *Machine) Tick(interval time.Duration) {
 	self, full := m.host.Topology().Self, m.host.Own().DiskNearlyFull
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
-		c.Put(Event{Do: func(state *core.Core) error {
+		c.Put(Event{tick: true, Do: func(state *core.Core) error {
 			state.SetStalled(stalled)
 			state.DiskNearlyFull(self, full)
 			state.Tick()

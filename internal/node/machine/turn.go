@@ -22,6 +22,8 @@ type Event struct {
 	Durable uint64 // the log batches up to this one are durable
 
 	Do func(*core.Core) error
+	// tick is set if Do advances Raft's timers.
+	tick bool
 }
 
 // deliver passes the event to the core, which only records it: the next Pass does the work.
@@ -39,13 +41,33 @@ func (e *Event) deliver(c *core.Core) error {
 	return nil
 }
 
+// maxQueuedTicks is how many of the ticks count that have waited for a busy core. It has sent no heartbeats meanwhile.
+// With all of them, its leaders would step down before any follower could answer.
+const maxQueuedTicks = core.DefaultHeartbeatTicks
+
+// deliverAll passes events to the core, except for older ticks than maxQueuedTicks allows.
+func deliverAll(state *core.Core, events []Event) error {
+	surplus := -maxQueuedTicks
+	for i := range events {
+		if events[i].tick {
+			surplus++
+		}
+	}
+	for i := range events {
+		if events[i].tick && surplus > 0 {
+			surplus--
+		} else if err := events[i].deliver(state); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Turn gives a core all events that wait for it, runs one pass, and carries out the effects. After an error the node
 // must stop.
 func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
-	for i := range events {
-		if err := events[i].deliver(state); err != nil {
-			return err
-		}
+	if err := deliverAll(state, events); err != nil {
+		return err
 	}
 	state.SetPromises(m.host.Promises())
 	state.SetTime(m.host.Time())
