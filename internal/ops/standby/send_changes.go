@@ -226,10 +226,15 @@ type batch struct {
 	message Message
 	emit    func(*Message) error
 	patch   []byte // buffer
+	// level is the feature level of the standby, and needed the highest one of any patch.
+	level, needed katakv.FeatureLevel
 }
 
 func newBatch(source Source, request *Request, emit func(*Message) error) batch {
-	return batch{message: Message{Cluster: source.Map().Cluster, Denied: request.Denied}, emit: emit}
+	return batch{
+		message: Message{Cluster: source.Map().Cluster, Denied: request.Denied}, emit: emit,
+		level: request.FeatureLevel,
+	}
 }
 
 // lastDatabase returns the highest database that is replicated. A cluster's own replication state never is.
@@ -258,7 +263,7 @@ func (b *batch) addPatch(p *command.Patch, joined bool) {
 		slots.First = p.Slot()
 		slots.Last = slots.First
 	}
-	b.patch = p.Append(b.patch[:0])
+	b.patch, b.needed = p.Append(b.patch[:0]), max(b.needed, p.FeatureLevel())
 	b.add(command.StandbyStep{Kind: command.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
 }
 
@@ -268,6 +273,10 @@ func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 
 // send emits the message, which then belongs to the receiver.
 func (b *batch) send(cursors Cursors) error {
+	if b.needed > b.level {
+		return fmt.Errorf("the primary has trimmed a large list or sorted set, which needs feature level %d: "+
+			"upgrade the standby", b.needed)
+	}
 	m := b.message
 	m.Cursors, b.message.Steps = slices.Clone(cursors), nil
 	return b.emit(&m)

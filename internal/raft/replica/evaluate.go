@@ -23,9 +23,9 @@ const (
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
 // have committed, no split is about to change the shard's slots, writes are not held back for a moment of all shards,
-// and there is room for more replies.
+// no very large entry waits to be applied, and there is room for more replies.
 func (r *Replica) mayEvaluate() bool {
-	return r.leads && r.evaluable && !r.splitting() && !r.holdsWrites() &&
+	return r.leads && r.evaluable && !r.splitting() && !r.holdsWrites() && !r.evaluator.Congested() &&
 		r.proposals.replyBytes+r.reads.preparedBytes < maxHeldReplyBytes
 }
 

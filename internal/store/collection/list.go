@@ -268,23 +268,13 @@ func (l *List) Remove(from End, element []byte, n int) int {
 	return size - len(l.packed)
 }
 
-// Trim keeps n elements from an index on and removes the others. If it removes more than it keeps, it may delete the
-// key and create a new list of the rest. It then returns true, and the key has lost its expiry time.
-func (l *List) Trim(index, n int) (renewed bool) {
-	right := l.Len() - index - n
+// Trim keeps n elements from an index on and removes the others.
+func (l *List) Trim(index, n int) {
 	if l.parts == nil {
 		l.packed = l.packed[index : index+n]
-		return false
+		return
 	}
-	if n >= index+right {
-		l.Pop(Left, index)
-		l.Pop(Right, right)
-		return false
-	}
-	remaining := l.Elements(index, n)
-	l.store.Set(0, nil)
-	l.packed, l.parts, l.size = remaining, nil, 0
-	return true
+	l.trimParts(index, n)
 }
 
 // Elements returns up to n elements from an index on.
@@ -292,7 +282,7 @@ func (l *List) Elements(index, n int) [][]byte {
 	if l.parts == nil {
 		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]
 	}
-	if n = min(n, l.size-index); n <= 0 {
+	if n = min(n, l.size-index); n <= 0 || !l.store.CanRead(n) {
 		return nil
 	}
 	elements := make([][]byte, 0, min(n, maxExpected))

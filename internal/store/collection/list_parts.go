@@ -18,8 +18,11 @@ const (
 	stride     = 1 << strideBits
 )
 
-func (p position) key() []byte {
-	return bytes.TrimRight(binary.BigEndian.AppendUint64(nil, uint64(p)), "\x00")
+func (p position) key() []byte { return p.appendKey(nil) }
+
+// appendKey is key in the memory of an empty buffer.
+func (p position) appendKey(empty []byte) []byte {
+	return bytes.TrimRight(binary.BigEndian.AppendUint64(empty, uint64(p)), "\x00")
 }
 
 func positionOf(key []byte) position {
@@ -65,27 +68,6 @@ func (l *List) pushPart(at End, element []byte) {
 	}
 	l.parts.Insert(p.key(), element)
 	l.size++
-}
-
-func (l *List) popParts(at End, n int) [][]byte {
-	popped := make([][]byte, 0, min(n, maxExpected))
-	var keys [][]byte
-	take := func(key, element []byte) bool {
-		if len(keys) == n { // this element stays, and is the outermost from now on
-			l.setEnd(at, positionOf(key))
-			return false
-		}
-		keys, popped = append(keys, slices.Clone(key)), append(popped, slices.Clone(element))
-		return true
-	}
-	if l.visitFrom(at, take); len(keys) < n {
-		l.parts.reportMissing()
-	}
-	for i, key := range keys {
-		l.parts.Remove(key, popped[i])
-	}
-	l.size -= len(keys)
-	return popped
 }
 
 func (l *List) setEnd(at End, p position) {
@@ -152,25 +134,6 @@ func (l *List) partAt(index int) (key, element []byte) {
 		l.parts.reportMissing()
 	}
 	return key, element
-}
-
-func (l *List) removeParts(from End, element []byte, n int) int {
-	var keys [][]byte
-	take := func(key, other []byte) bool {
-		if bytes.Equal(other, element) {
-			keys = append(keys, slices.Clone(key))
-		}
-		return len(keys) < n
-	}
-	l.visitFrom(from, take)
-	for _, key := range keys {
-		l.parts.Remove(key, element)
-	}
-	l.size -= len(keys)
-	if len(keys) > 0 {
-		l.findEnds()
-	}
-	return len(keys)
 }
 
 // insertPart inserts an element before the one at an index, which is not the first.

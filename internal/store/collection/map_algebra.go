@@ -13,8 +13,14 @@ const (
 	lookupCost = 8
 )
 
+// CanRead is [Meter.CanRead] for n elements.
+func (m *Map) CanRead(n int) bool { return !m.inParts() || m.store.CanRead(n) }
+
 // Names returns all names. The caller owns them.
 func (m *Map) Names() [][]byte {
+	if !m.CanRead(m.size) {
+		return nil
+	}
 	names := make([][]byte, 0, min(m.size, maxExpected))
 	m.All(func(name, _ []byte) bool {
 		names = append(names, bytes.Clone(name))
@@ -27,6 +33,9 @@ func (m *Map) Names() [][]byte {
 func (m *Map) filter(names [][]byte, present bool) [][]byte {
 	has := m.Has
 	if len(names) > lookupCost && m.size < lookupCost*len(names) {
+		if !m.CanRead(m.size) {
+			return nil
+		}
 		all := make(map[string]bool, min(m.size, maxExpected))
 		m.All(func(name, _ []byte) bool {
 			all[string(name)] = true
@@ -67,6 +76,9 @@ func Unite(sets []*Map) [][]byte {
 	var names [][]byte
 	seen := map[string]bool{}
 	for _, m := range sets {
+		if !m.CanRead(m.size) {
+			return nil
+		}
 		m.All(func(name, _ []byte) bool {
 			if !seen[string(name)] {
 				seen[string(name)] = true

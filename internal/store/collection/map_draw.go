@@ -55,7 +55,7 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	left := m.Len()
 	n = min(n, left)
-	if n == 0 {
+	if n == 0 || !m.CanRead(n) {
 		return nil
 	}
 	drawn := make([]Element, 0, n)
@@ -81,4 +81,62 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 		return len(drawn) < n
 	})
 	return drawn
+}
+
+// Pop removes n random members from a set, or all if there are fewer, and returns them. It draws the same members as
+// DrawDistinct. Call Save afterwards.
+func (m *Map) Pop(n int, random func() uint64) [][]byte {
+	if n = min(n, m.size); m.inParts() && n >= m.size/drawCost && n*partCost > smallRemoval {
+		return m.popMany(n, random)
+	}
+	drawn := m.DrawDistinct(n, random)
+	names := make([][]byte, len(drawn))
+	for i := range drawn {
+		names[i] = drawn[i].Name
+	}
+	if len(names) == m.size {
+		m.Clear()
+		return names
+	}
+	for _, name := range names {
+		m.Delete(name)
+	}
+	return names
+}
+
+// popMany is Pop in one scan. It writes either a deletion for each member or the remaining ones, whichever are fewer.
+func (m *Map) popMany(n int, random func() uint64) [][]byte {
+	var popped, kept batch
+	left, rewrite, keptBytes := m.size, m.size-n < n, 0
+	m.store.Skim(func() {
+		m.All(func(name, _ []byte) bool {
+			if popped.len() < n && random()%uint64(left) < uint64(n-popped.len()) {
+				popped.add(nil, name)
+			} else if rewrite {
+				kept.add(nil, name)
+				if keptBytes += len(name); len(name) > maxShortName { // it is in both the name and the value of its part
+					keptBytes += maxShortName
+				}
+			}
+			left--
+			rewrite = rewrite && cheaperToRewrite(kept.len(), keptBytes, n, n*maxShortName)
+			return m.store.CanReturn(popped.len(), len(popped.data)) && (rewrite || popped.len() < n)
+		})
+	})
+	if !m.store.CanRead(0) {
+		return nil
+	}
+	names := popped.values()
+	if rewrite {
+		m.store.ClearParts()
+		m.size, m.changed = 0, true
+		m.Fill(kept.values())
+		return names
+	}
+	var part []byte
+	for _, name := range names {
+		part = appendPartName(part[:0], name)
+		m.deletePart(part, 0)
+	}
+	return names
 }

@@ -15,6 +15,7 @@ import (
 //	key      score(u64, so that it sorts)  member
 //	head     flags(1 B)  { length of the key, times two, plus one if the score is -0 (uvarint)  key }
 //	head     flags(1 B)  state of the sequence, if there are parts
+//	head     flags(1 B)  next(u32)  left(u32)  state of the sequence, if there may be stale members (sorted_stale.go)
 type SortedSet struct {
 	store Store
 	// packed has the elements of a packed set.
@@ -23,6 +24,7 @@ type SortedSet struct {
 	// the order is needed, or in Save.
 	unpacked map[string]float64
 	parts    *Counted
+	stale    staleMembers
 	size     int
 	changed  bool
 	// skiplist says that Redis would encode the set as a skiplist, because it is or was large.
@@ -44,6 +46,7 @@ type sortKey struct {
 const (
 	flagSkiplist   = 1
 	flagSortedPart = 2
+	flagStale      = 4
 
 	scoreBytes = 8
 
@@ -67,6 +70,12 @@ func OpenSortedSet(store Store) *SortedSet {
 	flags, head := head[0], head[1:]
 	s.skiplist = flags&flagSkiplist != 0
 	if flags&flagSortedPart != 0 {
+		if flags&flagStale != 0 {
+			var ok bool
+			if head, ok = s.stale.read(head); !ok {
+				store.Damaged("its head has an invalid sweep position")
+			}
+		}
 		s.parts = NewCounted(store, orderFirst, head)
 		return s
 	}
@@ -89,6 +98,9 @@ func OpenSortedSet(store Store) *SortedSet {
 
 // Len returns the number of members.
 func (s *SortedSet) Len() int { return s.size }
+
+// CanRead is [Meter.CanRead] for n elements.
+func (s *SortedSet) CanRead(n int) bool { return s.parts == nil || s.store.CanRead(n) }
 
 // Encoding returns the encoding that Redis would use with its default limits.
 func (s *SortedSet) Encoding() string {
@@ -178,7 +190,7 @@ func (s *SortedSet) Save() {
 	s.changed = false
 	if s.size == 0 {
 		s.store.Set(0, nil)
-		s.parts, s.packed, s.unpacked, s.skiplist = nil, nil, nil, false
+		*s = SortedSet{store: s.store}
 		return
 	}
 	s.writeParts()
@@ -187,7 +199,12 @@ func (s *SortedSet) Save() {
 		flags |= flagSkiplist
 	}
 	if s.parts != nil {
-		s.store.Set(s.size, s.parts.AppendState([]byte{flags | flagSortedPart}))
+		head := []byte{flags | flagSortedPart}
+		if s.sweep(); s.stale.any() {
+			head[0] |= flagStale
+			head = s.stale.append(head)
+		}
+		s.store.Set(s.size, s.parts.AppendState(head))
 		return
 	}
 	head := append(make([]byte, 0, s.packedBytes()), flags)

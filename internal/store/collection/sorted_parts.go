@@ -58,6 +58,9 @@ func (s *SortedSet) Fill(elements []Scored) {
 		}
 		return
 	}
+	if !s.store.CanRead(0) {
+		return
+	}
 	keys, size := make([]sortKey, len(elements)), 0
 	for _, e := range elements {
 		size += scoreBytes + len(e.Member)
@@ -88,6 +91,7 @@ func (s *SortedSet) fillParts(keys []sortKey) {
 func (s *SortedSet) addPart(member []byte, score float64, p sortKey) {
 	s.setScore(member, score)
 	s.parts.Insert(p.key, p.value())
+	s.stale.changes++
 }
 
 func (s *SortedSet) setScore(member []byte, score float64) {
@@ -106,6 +110,7 @@ func appendScoreValue(dst, member []byte, score float64) []byte {
 func (s *SortedSet) removePart(member []byte, p sortKey) {
 	s.store.DeletePart(partName(member))
 	s.parts.Remove(p.key, p.value())
+	s.stale.changes++
 }
 
 func (s *SortedSet) partScore(member []byte) (score float64, found bool) {
@@ -113,7 +118,10 @@ func (s *SortedSet) partScore(member []byte) (score float64, found bool) {
 	if !found {
 		return 0, false
 	}
-	return s.readScore(value)
+	if score, found = s.readScore(value); !found || s.isStale(Scored{member, score}) {
+		return 0, false
+	}
+	return score, true
 }
 
 // readScore reads the score at the start of the value of a member's part.
@@ -139,24 +147,34 @@ func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uin
 	if cursor >= 1<<hashBits {
 		return 0
 	}
-	seen, size, last := 0, 0, uint32(0)
-	s.store.Ascend(hashBound(uint32(cursor)), hashBound(1<<hashBits), func(name, value []byte) bool {
-		score, ok := s.readScore(value)
-		if !ok || len(name) < hashBytes {
+	seen, stale, size, last := 0, 0, 0, uint32(0)
+	s.ascendMembers(uint32(cursor), hashes, func(_ []byte, hash uint32, e Scored) bool {
+		if (seen >= count || size >= maxScanBytes || stale >= maxScannedStale) && hash != last {
+			next = uint64(hash)
 			return false
 		}
-		hash := binary.BigEndian.Uint32(name)
-		if (seen >= count || size >= maxScanBytes) && hash != last {
-			next = uint64(hash)
+		if size, last = size+len(e.Member), hash; s.isStale(e) {
+			stale++
+			return true
+		}
+		seen++
+		visit(e)
+		return true
+	})
+	return next
+}
+
+// ascendMembers visits the parts of the members whose hashes lie in [from, to), including stale ones.
+func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash uint32, e Scored) bool) {
+	s.store.Ascend(hashBound(from), hashBound(to), func(name, value []byte) bool {
+		score, ok := s.readScore(value)
+		if !ok || len(name) < hashBytes {
 			return false
 		}
 		member := name[hashBytes:]
 		if len(member) > maxShortName {
 			member = value[scoreBytes:]
 		}
-		seen, size, last = seen+1, size+len(member), hash
-		visit(Scored{member, score})
-		return true
+		return visit(name, binary.BigEndian.Uint32(name), Scored{member, score})
 	})
-	return next
 }

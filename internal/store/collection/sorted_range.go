@@ -55,16 +55,42 @@ func (s *SortedSet) Count(from, to Bound) int {
 	return max(0, end-s.Rank(from))
 }
 
+// countIn returns how many elements a range has.
+func (s *SortedSet) countIn(r Range) int {
+	n := max(s.Count(r.From, r.To)-r.Skip, 0)
+	if r.Limit >= 0 {
+		return min(n, r.Limit)
+	}
+	return n
+}
+
+// longVisit is the number of elements after which counting the rest of a range costs little in comparison.
+const longVisit = 1 << 14
+
+// VisitAll is Visit for a caller that needs the whole range. If that exceeds the read limit, it stops early.
+func (s *SortedSet) VisitAll(r Range, visit func(Scored)) {
+	seen := 0
+	s.visitKeys(r, func(p sortKey) bool {
+		visit(p.scored())
+		seen++
+		return seen != longVisit || s.CanRead(s.countIn(r)-seen)
+	})
+}
+
 // Visit visits the elements of a range until visit returns false. Members are valid during the call of visit, which
 // must not write.
 func (s *SortedSet) Visit(r Range, visit func(Scored) bool) {
+	s.visitKeys(r, func(p sortKey) bool { return visit(p.scored()) })
+}
+
+func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
 	s.writeParts()
 	if r.Limit == 0 {
 		return
 	}
 	each := func(p sortKey) bool {
 		r.Limit--
-		return visit(p.scored()) && r.Limit != 0
+		return visit(p) && r.Limit != 0
 	}
 	part := func(key, value []byte) bool { return each(sortKey{key, len(value) > 0}) }
 	if s.parts != nil && r.Skip > 0 && !r.Reverse {

@@ -7,6 +7,8 @@ package collection
 // A command that reads more than a reply may hold is refused. The Store then reports everything as absent, and the
 // command's result is ignored.
 type Store interface {
+	Meter
+
 	// Size is the number of elements; 0 if the key does not exist, or holds an empty stream.
 	Size() int
 	// Head returns the head; nil if the key does not exist.
@@ -38,9 +40,11 @@ type Store interface {
 	SetPart(name, value []byte)
 	// DeletePart deletes a part, if it exists.
 	DeletePart(name []byte)
-	// DeleteParts deletes the parts whose names lie in (from, to), however many there are. No such name may be read or
-	// written again, nor from itself: entries that wait to be applied are searched for single parts only.
+	// DeleteParts deletes the parts whose names lie in [from, to), however many there are. Unless the store has a
+	// [Budget], no such name may be read or written again: older releases overlook the range until it is applied.
 	DeleteParts(from, to []byte)
+	// ClearParts deletes all parts, however many there are.
+	ClearParts()
 
 	// Damaged reports stored data that this package cannot have written. The command is refused, as when it reads too
 	// much.

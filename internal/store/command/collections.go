@@ -12,3 +12,15 @@ func open(tx Tx, key []byte, t Type) (collection.Store, *katakv.Error) {
 	}
 	return tx.Collection(key, t), nil
 }
+
+// HeadLevel returns the feature level that is needed to store a value with a head; zero if every level with its type
+// will do.
+func HeadLevel(of Type, head []byte) katakv.FeatureLevel {
+	switch {
+	case of == TypeStream:
+		return StreamLevel(head)
+	case of == TypeSortedSet && collection.HasStaleMembers(head):
+		return katakv.FeatureLevel12
+	}
+	return 0
+}

@@ -22,6 +22,7 @@ func DumpSmall(t Type, size int, head []byte, now int64) []byte {
 
 // small is a collection without parts, to be read only.
 type small struct {
+	collection.Unmetered
 	size    int
 	head    []byte
 	now     int64
@@ -71,5 +72,8 @@ func (*small) DeletePart([]byte) { readOnly() }
 
 // DeleteParts implements [collection.Store].
 func (*small) DeleteParts(_, _ []byte) { readOnly() }
+
+// ClearParts implements [collection.Store].
+func (*small) ClearParts() { readOnly() }
 
 func readOnly() { invariant.Check(false, "a dump changes the collection") }

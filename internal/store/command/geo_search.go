@@ -341,6 +341,9 @@ func (s *geoSearch) search() []geoMatch {
 			return !enough()
 		})
 	}
+	if !s.set.CanRead(0) {
+		return nil
+	}
 	if s.order != 0 {
 		slices.SortStableFunc(found, func(a, b geoMatch) int { return s.order * cmp.Compare(a.metres, b.metres) })
 	}

@@ -14,8 +14,12 @@ import (
 // elementsOf returns the names of all elements of a map, their values, or both in turn.
 func elementsOf(m *collection.Map, names, values bool) []Reply {
 	const presized = 1024 // elements; a large map may be refused before it is read
+	size := m.Len()
+	if !m.CanRead(size) {
+		return nil
+	}
 	var array []Reply
-	if n := min(m.Len(), presized); names && values {
+	if n := min(size, presized); names && values {
 		array = slices.Grow(array, 2*n)
 	} else {
 		array = slices.Grow(array, n)

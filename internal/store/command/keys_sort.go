@@ -166,6 +166,10 @@ func sortElements(tx Tx, args [][]byte) Reply {
 func elementsToSort(tx Tx, key []byte, down bool) (elements []sortedElement, kind Type, err *katakv.Error) {
 	add := func(element []byte) { elements = append(elements, sortedElement{element: bytes.Clone(element)}) }
 	v := tx.Find(key)
+	sortable := v.Type == TypeList || v.Type == TypeSet || v.Type == TypeSortedSet
+	if sortable && !tx.Collection(key, v.Type).CanRead(v.Size) {
+		return nil, v.Type, nil
+	}
 	switch v.Type {
 	case TypeNone:
 	case TypeList:

@@ -238,12 +238,8 @@ func listTrim(tx Tx, args [][]byte) Reply {
 			tx.Event(keyevent.List, "ltrim", args[1])
 			return OKReply()
 		}
-		expireAt := tx.Find(args[1]).ExpireAt
-		renewed := l.Trim(first, n)
+		l.Trim(first, n)
 		l.Save()
-		if renewed && n > 0 && expireAt != 0 {
-			tx.Expire(args[1], expireAt)
-		}
 		notifyRemoved(tx, keyevent.List, "ltrim", args[1], n)
 		return OKReply()
 	})

@@ -150,3 +150,13 @@ func applyPatch(tx Tx, args [][]byte) Reply {
 	}
 	return RevisionReply(tx.ApplyPatch(&p))
 }
+
+// FeatureLevel returns the level that a cluster needs to apply the patch.
+func (p *Patch) FeatureLevel() katakv.FeatureLevel {
+	for i := range p.Parts {
+		if p.Parts[i].Kind == PartDeleteRange && p.Type != TypeStream { // only streams never use the range again
+			return katakv.FeatureLevel12
+		}
+	}
+	return max(PatchLevel, HeadLevel(p.Type, p.Head))
+}

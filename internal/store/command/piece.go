@@ -109,11 +109,11 @@ var _ = registerForNodes(&Spec{
 	Name: "addpiece", Arity: 4, FirstKey: 1, LastKey: 1, Step: 1, Flags: SpecWrite | SpecDenyOOM, FeatureLevel: 4,
 	ValueOverhead: katakv.MaxCommandBytes, Exec: addPiece, Options: checkPiece,
 	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		if PieceType(args[2]) != TypeStream {
+		if of := PieceType(args[2]); of != TypeStream && of != TypeSortedSet {
 			return 0
 		}
 		p, _ := DecodePiece(args[2])
-		return StreamLevel(p.Head)
+		return HeadLevel(p.Type, p.Head)
 	},
 })
 

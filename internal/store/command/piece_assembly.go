@@ -46,6 +46,7 @@ func (a *Assembly) Dump(now int64) ([]byte, error) {
 
 // assembled is a read-only [collection.Store]. Its parts are sorted by name, as pieces have them.
 type assembled struct {
+	collection.Unmetered
 	size   int
 	head   []byte
 	parts  []assembledPart
@@ -131,5 +132,8 @@ func (s *assembled) DeletePart([]byte) { s.refuseWrite() }
 
 // DeleteParts implements [collection.Store].
 func (s *assembled) DeleteParts(_, _ []byte) { s.refuseWrite() }
+
+// ClearParts implements [collection.Store].
+func (s *assembled) ClearParts() { s.refuseWrite() }
 
 func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }

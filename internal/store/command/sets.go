@@ -197,29 +197,20 @@ func setPop(tx Tx, args [][]byte) Reply {
 		return BulkReply(name)
 	}
 	n, _ := ParseInt(args[2])
-	popped := s.DrawDistinct(int(n), tx.Random)
-	if len(popped) == 0 {
-		return membersReply(ReplySet, popped)
+	reply := TextsReply(s.Pop(int(n), tx.Random))
+	if reply.Kind = ReplySet; len(reply.Array) > 0 {
+		s.Save()
+		notifyRemoved(tx, keyevent.Set, "spop", args[1], s.Len())
 	}
-	if len(popped) == s.Len() {
-		s.Clear()
-		notifyRemoved(tx, keyevent.Set, "spop", args[1], 0)
-		return membersReply(ReplySet, popped)
-	}
-	for _, e := range popped {
-		s.Delete(e.Name)
-	}
-	s.Save()
-	notifyRemoved(tx, keyevent.Set, "spop", args[1], s.Len())
-	return membersReply(ReplySet, popped)
+	return reply
 }
 
-func membersReply(shape ReplyKind, members []collection.Element) Reply {
+func membersReply(members []collection.Element) Reply {
 	array := make([]Reply, len(members))
 	for i := range members {
 		array[i] = BulkReply(members[i].Name)
 	}
-	return Reply{Kind: shape, Array: array}
+	return Reply{Kind: ReplyArray, Array: array}
 }
 
 func checkRandomMembers(args [][]byte) *katakv.Error {
@@ -251,5 +242,5 @@ func setRandom(tx Tx, args [][]byte) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
-	return membersReply(ReplyArray, drawn)
+	return membersReply(drawn)
 }

@@ -195,6 +195,9 @@ func (c *combination) unite() []collection.Scored {
 	for i := range c.inputs {
 		size += c.inputs[i].size()
 	}
+	if !c.inputs[last].canRead(size) {
+		return nil
+	}
 	elements, places := make([]collection.Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
 	var members clones
 	for i := range c.inputs {

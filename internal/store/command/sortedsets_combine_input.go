@@ -36,6 +36,14 @@ func (in *input) size() int {
 	return in.sorted.Len()
 }
 
+// canRead is [collection.Meter.CanRead] for n elements.
+func (in *input) canRead(n int) bool {
+	if in.set != nil {
+		return in.set.CanRead(n)
+	}
+	return in.sorted.CanRead(n)
+}
+
 // score returns the weighted score of a member. It may be NaN, which an intersection adds up as it is, like Redis.
 func (in *input) score(member []byte) (score float64, found bool) {
 	if in.scores != nil {
@@ -51,7 +59,7 @@ func (in *input) score(member []byte) (score float64, found bool) {
 
 // preloadScores reads all scores in advance if that is faster than to look up the given number of members.
 func (in *input) preloadScores(members int) {
-	if in.size() > lookupCost*members {
+	if in.size() > lookupCost*members || !in.canRead(in.size()) {
 		return
 	}
 	in.scores = make(map[string]float64, in.size())
@@ -104,6 +112,9 @@ func greater(a, b float64) float64 {
 
 // all returns copies of all elements, with weighted scores.
 func (in *input) all() []collection.Scored {
+	if !in.canRead(in.size()) {
+		return nil
+	}
 	elements := make([]collection.Scored, 0, in.size())
 	var members clones
 	in.each(func(member []byte, score float64) {

@@ -155,13 +155,12 @@ func (c rangeCommand) exec(tx Tx, args [][]byte) Reply {
 		found.expect(last - first + 1)
 	}
 	var elements []collection.Scored
-	r.visit(s, func(e collection.Scored) bool {
+	s.VisitAll(r.within(s), func(e collection.Scored) {
 		if c.store > 0 {
 			elements = append(elements, collection.Scored{Member: slices.Clone(e.Member), Score: e.Score})
 		} else {
 			found.add(e)
 		}
-		return true
 	})
 	if c.store > 0 {
 		return storeScored(tx, args[1], elements, "zrangestore")
@@ -169,20 +168,19 @@ func (c rangeCommand) exec(tx Tx, args [][]byte) Reply {
 	return found.reply()
 }
 
-func (r *sortedRange) visit(s *collection.SortedSet, visit func(collection.Scored) bool) {
+// within returns the range in a set.
+func (r *sortedRange) within(s *collection.SortedSet) collection.Range {
 	if r.by == byRank {
-		if first, last := ranksWithin(r.first, r.last, s.Len()); first <= last {
-			s.Visit(collection.Range{Reverse: r.reverse, Skip: first, Limit: last - first + 1}, visit)
-		}
-		return
+		first, last := ranksWithin(r.first, r.last, s.Len())
+		return collection.Range{Reverse: r.reverse, Skip: first, Limit: last - first + 1}
 	}
 	if r.skip < 0 || r.skip >= int64(s.Len()) {
-		return
+		return collection.Range{}
 	}
 	from, to := boundsOf(s, r.low, r.high)
-	s.Visit(collection.Range{
+	return collection.Range{
 		From: from, To: to, Reverse: r.reverse, Skip: int(r.skip), Limit: int(max(-1, min(r.limit, math.MaxInt32))),
-	}, visit)
+	}
 }
 
 // ranksWithin converts a range of ranks, in which negative ones count from the end, into existing ranks. For an empty

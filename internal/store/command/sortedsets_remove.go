@@ -2,7 +2,6 @@ package command
 
 import (
 	"math"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
@@ -35,24 +34,16 @@ func removeRange(tx Tx, args [][]byte, by rangeBy, event string) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
-	return IntReply(int64(len(removeMembers(tx, args[1], s, &r, event))))
+	n := s.RemoveRange(r.within(s))
+	saveRemoval(tx, args[1], s, n, event)
+	return IntReply(int64(n))
 }
 
-// removeMembers removes the members of a range, reports the event, and returns the elements.
-func removeMembers(tx Tx, key []byte, s *collection.SortedSet, r *sortedRange, event string) []collection.Scored {
-	var removed []collection.Scored
-	r.visit(s, func(e collection.Scored) bool {
-		removed = append(removed, collection.Scored{Member: slices.Clone(e.Member), Score: e.Score})
-		return true
-	})
-	for _, e := range removed {
-		s.Remove(e.Member)
-	}
-	s.Save()
-	if len(removed) > 0 {
+// saveRemoval saves a set that has lost n members, and reports the event.
+func saveRemoval(tx Tx, key []byte, s *collection.SortedSet, n int, event string) {
+	if s.Save(); n > 0 {
 		notifyRemoved(tx, keyevent.SortedSet, event, key, s.Len())
 	}
-	return removed
 }
 
 // checkSortedPop checks the count of ZPOPMIN and ZPOPMAX.
@@ -94,11 +85,17 @@ func sortedPop(tx Tx, args [][]byte, highest bool) Reply {
 		n, _ = ParseInt(args[2])
 		shape = ReplyPairs
 	}
-	popped := elementsReply{scores: true}
-	for _, e := range popEnd(tx, args[1], s, highest, n) {
-		popped.add(e)
+	popped := popEnd(tx, args[1], s, highest, n)
+	return Reply{Kind: shape, Array: withScores(popped)}
+}
+
+// withScores returns members and their scores in turn. The replies keep the members.
+func withScores(elements []collection.Scored) []Reply {
+	array := make([]Reply, 0, 2*len(elements))
+	for _, e := range elements {
+		array = append(array, BulkReply(e.Member), scoreReply(e.Score))
 	}
-	return Reply{Kind: shape, Array: popped.array}
+	return array
 }
 
 // popEnd removes and returns up to n elements with the lowest scores, or the highest.
@@ -110,7 +107,9 @@ func popEnd(tx Tx, key []byte, s *collection.SortedSet, highest bool, n int64) [
 	if highest {
 		event = "zpopmax"
 	}
-	return removeMembers(tx, key, s, &sortedRange{last: min(n, math.MaxInt32) - 1, reverse: highest}, event)
+	popped := s.Pop(highest, int(min(n, math.MaxInt32)))
+	saveRemoval(tx, key, s, len(popped), event)
+	return popped
 }
 
 // parseSortedPopSeveral parses the arguments of ZMPOP. at is the position of numkeys.
@@ -157,9 +156,10 @@ func sortedPopSeveral(tx Tx, args [][]byte) Reply {
 		if s.Len() == 0 {
 			continue
 		}
-		var pairs []Reply
-		for _, e := range popEnd(tx, key, s, highest, count) {
-			pairs = append(pairs, Reply{Kind: ReplyArray, Array: []Reply{BulkReply(e.Member), scoreReply(e.Score)}})
+		popped := withScores(popEnd(tx, key, s, highest, count))
+		pairs := make([]Reply, len(popped)/2)
+		for i := range pairs {
+			pairs[i] = Reply{Kind: ReplyArray, Array: popped[2*i : 2*i+2 : 2*i+2]}
 		}
 		return Reply{Kind: ReplyArray, Array: []Reply{BulkReply(key), {Kind: ReplyArray, Array: pairs}}}
 	}

@@ -92,6 +92,12 @@ func (c *elements) load() *record {
 // mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
 // it takes too long. It reports whether the command may read on.
 func (t *tx) mayReadMore(n int) bool {
+	if r := &t.removals; r.skimming {
+		if r.parts, r.bytes = r.parts+1, r.bytes+n; r.parts > maxSkimmedParts || r.bytes > maxSkimmedBytes {
+			t.refuse(errLongScan)
+		}
+		return t.refusal == nil
+	}
 	t.visited, t.parts = t.visited+n, t.parts+1
 	if t.partsLeft > 0 {
 		t.partsLeft = max(t.partsLeft-1-n/briefPartBytes, 1)
@@ -229,6 +235,9 @@ func (c *elements) SetPart(name, value []byte) {
 	if t.refusal != nil {
 		return
 	}
+	if l := t.writer.limited; l != nil && r.written == manyParts-1 && r.isCollection() {
+		l.noteFew(creationID{t.database, c.slot, r.creation}) // in case this entry also deletes it
+	}
 	c.changing, r.written = true, min(r.written+1, manyParts)
 	*t.writer.extraKeys.at(t.shard, c.slot) = extraKeysSome
 	t.writer.draft.put(write{effect: effectPut, key: c.draftKey(name), value: value})
@@ -246,7 +255,7 @@ func (c *elements) DeletePart(name []byte) {
 // DeleteParts implements [collection.Store].
 func (c *elements) DeleteParts(from, to []byte) {
 	r := c.load()
-	if r.written == 0 || c.tx.refusal != nil {
+	if r.written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
 		return
 	}
 	if r.written == manyParts {
@@ -255,12 +264,20 @@ func (c *elements) DeleteParts(from, to []byte) {
 		return
 	}
 	var names [][]byte
-	c.Ascend(from, to, func(name, _ []byte) bool {
+	c.Names(from, to, func(name []byte) bool {
 		names = append(names, bytes.Clone(name))
 		return true
 	})
 	for _, name := range names {
 		c.DeletePart(name)
+	}
+}
+
+// ClearParts implements [collection.Store]. Further parts get another creation revision, like those of a new value.
+func (c *elements) ClearParts() {
+	if r := c.load(); c.tx.refusal == nil {
+		c.tx.writer.deleteParts(c.slot, r)
+		c.changing, r.creation, r.written = true, 0, 0
 	}
 }
 

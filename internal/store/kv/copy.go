@@ -100,6 +100,9 @@ func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
 // copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
 func (t *tx) copyParts(source creationID, s katakv.Slot, r *record, bounded bool) bool {
+	if !bounded && r.kind != kindStream && !t.canRead(r.size) { // the entries of a stream share parts
+		return true
+	}
 	span, size := source.span(), 0
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
 	t.fail(t.merge(span, false, source.creation.Index(), func(key, value []byte) bool {

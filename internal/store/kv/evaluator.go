@@ -97,10 +97,7 @@ type draft struct {
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
 func (t *tx) needs(r *record) (ok bool) {
-	level := katakv.FeatureLevel(collectionLevel)
-	if r.kind == kindStream {
-		level = command.StreamLevel(r.payload)
-	}
+	level := max(collectionLevel, command.HeadLevel(types[r.kind], r.payload))
 	if level > t.writer.FeatureLevel {
 		t.refuse(command.FeatureLevelError("this "+types[r.kind].String(), level, t.writer.FeatureLevel))
 		return false
@@ -217,11 +214,21 @@ func (e *Evaluator) Bytes() int { return e.draft.bytes }
 // Full reports whether the entry has so many writes that it should take no further command.
 func (e *Evaluator) Full() bool { return e.draft.position > fullPosition }
 
+// maxOverlaidWrites is the size of the largest unapplied entry behind which further commands are executed.
+const maxOverlaidWrites = 1 << 16
+
+// Congested reports whether further requests should wait until the last proposed entry is applied. Indexing its
+// effects for them would take longer than that, and their entries cannot be applied before it anyway.
+func (e *Evaluator) Congested() bool {
+	layers := e.overlay.layers
+	return len(layers) > 0 && layers[len(layers)-1].writes > maxOverlaidWrites
+}
+
 // Entry returns the payload of the entry, or nil if no entry is needed. It first adds the deletion of some expired
 // records and forgotten requests. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.draft
-	sweeps := d.bytes <= maxSweptBytes
+	sweeps := d.bytes <= maxSweptBytes && d.deletedParts <= maxSummedParts
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
 	}
@@ -283,8 +290,8 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	e.damageAudited = e.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
 		index: d.index, effects: effects, hidden: len(head.data) - len(effects), state: d.state,
-		expiring: d.expiring, events: events, growth: d.growth,
-	}, d.cleared)
+		expiring: d.expiring, events: events, growth: d.growth, writes: len(d.list),
+	}, append(d.cleared, d.ranges...))
 	if e.limited != nil {
 		e.limited.proposed(d.index, d.growth)
 	}

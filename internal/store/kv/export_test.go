@@ -1,6 +1,17 @@
 package kv
 
-import "github.com/katakv/katakv/internal/store/engine"
+import (
+	"testing"
+
+	"github.com/katakv/katakv/internal/store/engine"
+)
 
 // Engine returns the engine that the writer commits to.
 func (w *Writer) Engine() engine.Engine { return w.engine }
+
+// SetRemovalBudget changes the budget of each operation until the end of a test, which must not be parallel.
+func SetRemovalBudget(t *testing.T, budget int) {
+	before := removalBudget
+	removalBudget = budget
+	t.Cleanup(func() { removalBudget = before })
+}

@@ -9,22 +9,23 @@ import (
 // counter finds out what the entry that is being made changes in the sizes of databases. It looks at each write once.
 type counter struct {
 	counted int // writes of the draft that were looked at
+	ranges  int // how many of them are in [writes.ranges]
 	// parts has how much the entry changes the parts of each string or collection, and large those of them that are
 	// large.
 	parts map[creationID]int64
 	large map[creationID]bool
-	// few are collections that are deleted as a range although they are not large: their names are long.
+	// few are collections that are deleted as a range although they were not large before the entry.
 	few map[creationID]bool
 }
 
-// maxSummedParts limits how many parts are read to count what the deletion of some parts of a stream frees. The rest of
-// them counts until the whole stream is deleted.
-const maxSummedParts = 4096
+// maxSummedParts limits how many parts are read to count what the deletion of some parts frees. After a larger one,
+// everything is counted anew outside the core.
+const maxSummedParts = 1 << 16
 
 // beginEntry must be called when an entry begins.
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
-// noteFew must be called before a collection that is not large is deleted as a range.
+// noteFew must be called before a collection that was not large before the entry is deleted as a range.
 func (l *limited) noteFew(of creationID) {
 	if l.counter.few == nil {
 		l.counter.few = map[creationID]bool{}
@@ -35,6 +36,10 @@ func (l *limited) noteFew(of creationID) {
 // countGrowth looks at the writes that were added to the draft since the last call.
 func (e *Evaluator) countGrowth() {
 	l, d := e.limited, &e.draft
+	if l.counter.counted == 0 && d.deletedParts > maxSummedParts {
+		l.recount = true
+		return
+	}
 	if l.counter.counted == 0 && len(d.cleared) > 0 {
 		e.countCleared()
 	}
@@ -42,6 +47,10 @@ func (e *Evaluator) countGrowth() {
 		at := l.counter.counted
 		w := &d.list[at]
 		record := w.key[0] == prefixRecord || w.key[0] == prefixRecord-capital
+		if c := &l.counter; c.ranges < len(d.ranges) && w.effect == effectDeleteRange &&
+			bytes.Equal(w.key, d.ranges[c.ranges].Start) {
+			c.ranges++
+		}
 		if !record && !isPart(w.key) || !l.counts(databaseOf(w.key)) {
 			continue
 		}
@@ -129,7 +138,7 @@ func (l *limited) addParts(of creationID, change int64) {
 	l.counter.parts[of] += change
 }
 
-// countRange counts a deletion of all parts of a string or collection, or of some of a stream.
+// countRange counts a deletion of all parts of a string or collection, or of some of them.
 func (e *Evaluator) countRange(w *write) {
 	l := e.limited
 	of, name := creationOf(w.key)
@@ -147,9 +156,12 @@ func (e *Evaluator) countRange(w *write) {
 }
 
 // partsBefore returns the bytes of the parts of a collection before the entry that is being made, or those between two
-// engine keys.
+// engine keys that no earlier range of the entry has deleted.
 func (e *Evaluator) partsBefore(of creationID, from, to []byte) (sum int64) {
-	if from == nil {
+	var earlier []engine.Span
+	if from != nil {
+		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
+	} else {
 		from = appendCreation(nil, of.database, of.slot, of.creation)
 		to = appendCreation(nil, of.database, of.slot, of.creation+1)
 	}
@@ -159,8 +171,9 @@ func (e *Evaluator) partsBefore(of creationID, from, to []byte) (sum int64) {
 		left--
 		return left > 0
 	}
-	e.tx.fail(e.tx.mergeProposed(engine.Span{Start: from, End: to}, of.creation.Index(), count),
+	e.tx.fail(e.tx.mergeProposed(engine.Span{Start: from, End: to}, of.creation.Index(), earlier, count),
 		"count the parts of a collection")
+	e.limited.recount = e.limited.recount || left == 0
 	return sum
 }
 

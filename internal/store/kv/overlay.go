@@ -37,6 +37,7 @@ type layer struct {
 	// effects are encoded. The deletions in draft.expired follow, as hidden bytes, unless databases have limits.
 	effects []byte
 	hidden  int
+	writes  int   // number of effects
 	state   state // after the entry
 	// expiring are the expiry notes that the entry writes.
 	expiring []expiring

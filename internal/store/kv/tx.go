@@ -32,6 +32,7 @@ type tx struct {
 	// command has read of collections, and parts how often it has read from them.
 	opened         bool
 	visited, parts int
+	removals       removals
 	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
 	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
 	// command is for; nil means that it always does.
@@ -102,7 +103,7 @@ var (
 // begin resets what belongs to the previous command.
 func (t *tx) begin() {
 	t.last, t.own, t.most, t.tooMuch, t.refusal = found{}, 0, maxOperationReplyBytes, errTooMuch, nil
-	t.opened, t.visited, t.parts, t.deletes = false, 0, 0, false
+	t.opened, t.visited, t.parts, t.deletes, t.removals = false, 0, 0, false, newRemovals()
 	t.since, t.locks.passed = command.Version{}, command.Reservation{}
 }
 
@@ -231,7 +232,7 @@ func (t *tx) drafted(key []byte) (pending, bool) {
 	if at, ok := d.find(key); ok {
 		return pending{present: d.list[at].effect == effectPut, value: d.list[at].value}, true
 	}
-	return pending{}, within(d.cleared, key)
+	return pending{}, d.hides(key)
 }
 
 // proposed returns what proposed entries, which are not applied yet, write under an engine key. If the entry that is
@@ -240,7 +241,7 @@ func (t *tx) proposed(key []byte) (pending, bool) {
 	if t.writer == nil {
 		return pending{}, false
 	}
-	if within(t.writer.draft.cleared, key) {
+	if t.writer.draft.hides(key) {
 		return pending{}, true
 	}
 	return t.writer.overlay.find(key)

@@ -73,8 +73,8 @@ func (o *overlay) forget(l *layer) {
 }
 
 // merge visits the parts in a span as they are after all writes, including those that are not applied yet. The span
-// must lie within one collection, which was created at the index created. Range deletions need no attention: nobody
-// reads what they delete, a whole collection or some parts ([elements.DeleteParts]).
+// must lie within one collection, which was created at the index created. The deletion of a whole collection needs
+// no attention: nobody reads its parts again.
 func (t *tx) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
 	if t.writer == nil {
 		if down {
@@ -87,7 +87,7 @@ func (t *tx) merge(span engine.Span, down bool, created katakv.Index, visit func
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
 		return nil
 	}
-	return t.mergeAhead(rest, down, created, func(key, value []byte) bool {
+	return t.mergeAhead(rest, down, created, t.writer.draft.ranges, func(key, value []byte) bool {
 		if !found && known.passed-passed >= minGapParts && t.refusal == nil { // a refused workspace lacks parts
 			known.add(span, down, key)
 		}
@@ -96,18 +96,25 @@ func (t *tx) merge(span engine.Span, down bool, created katakv.Index, visit func
 	}, newQueue(drafted, rest, down), newQueue(t.writer.overlay.ordered(), rest, down))
 }
 
-// mergeProposed is merge without the entry that is being made.
-func (t *tx) mergeProposed(span engine.Span, created katakv.Index, visit func(key, value []byte) bool) error {
-	return t.mergeAhead(span, false, created, visit, newQueue(t.writer.overlay.ordered(), span, false))
+// mergeProposed is merge without the entry that is being made, except for the given ranges that it deletes.
+func (t *tx) mergeProposed(
+	span engine.Span, created katakv.Index, drafted []engine.Span, visit func(key, value []byte) bool,
+) error {
+	return t.mergeAhead(span, false, created, drafted, visit, newQueue(t.writer.overlay.ordered(), span, false))
 }
 
-// mergeAhead is merge with the given queues of unapplied parts, the newest first.
+// mergeAhead is merge with the given deleted ranges of the draft, and queues of unapplied parts, the newest first.
 func (t *tx) mergeAhead(
-	span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool, ahead ...*queue,
+	span engine.Span, down bool, created katakv.Index, drafted []engine.Span,
+	visit func(key, value []byte) bool, ahead ...*queue,
 ) error {
 	scan := t.reader.Scan
 	if down {
 		scan = t.reader.ScanDown
+	}
+	deleted, pieces := t.writer.deletedIn(span, drafted), []engine.Span{span}
+	if deleted != nil {
+		pieces = deleted.remainder(span, down)
 	}
 	goOn := true
 	// upTo visits the unapplied parts up to a key, or all if it is nil. It reports whether to visit the engine's value
@@ -127,6 +134,8 @@ func (t *tx) mergeAhead(
 				if p.present, p.value = w.effect == effectPut, w.value; !p.present {
 					t.writer.draft.gaps.passed++
 				}
+			} else if deleted.hide(&p) {
+				p.present = false
 			}
 			if p.present {
 				goOn = visit(p.key, p.value)
@@ -137,8 +146,11 @@ func (t *tx) mergeAhead(
 		}
 		return false
 	}
-	if created <= t.shard.meta.Applied { // else the engine holds no part of the collection yet
-		err := scan(span, func(key, value []byte) bool {
+	if created > t.shard.meta.Applied { // the engine holds no part of the collection yet
+		pieces = nil
+	}
+	for i := 0; i < len(pieces) && goOn; i++ {
+		err := scan(pieces[i], func(key, value []byte) bool {
 			if upTo(key) {
 				goOn = visit(key, value)
 			}

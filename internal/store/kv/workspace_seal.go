@@ -138,7 +138,9 @@ func (w *Workspace) stateAfter(p *command.Patch, r *record) *cachedKey {
 		}
 	}
 	for _, c := range p.Parts {
-		if c.Kind != command.PartDeleteRange { // nobody reads such a range again
+		if c.Kind == command.PartDeleteRange {
+			k.forgetRange(engine.Span{Start: slices.Concat(all.Start, c.Name), End: slices.Concat(all.Start, c.Value)})
+		} else {
 			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == command.PartSet)
 		}
 	}

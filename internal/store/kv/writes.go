@@ -15,6 +15,12 @@ type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []write
+	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
+	// last of them. See deleted_ranges.go.
+	ranges      []engine.Span
+	afterRanges int
+	// deletedParts counts the deletions of single parts.
+	deletedParts int
 	// parts finds writes of parts, and others all other writes. They are separate because a large collection is often
 	// written before anybody looks for one of its parts.
 	parts, others index
@@ -85,7 +91,7 @@ func (w *writes) clear() {
 	clear(w.records)
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
-	w.sealed, w.annotations = 0, annotations{}
+	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedParts = 0, annotations{}, nil, 0, 0
 	w.settle()
 }
 
@@ -110,7 +116,8 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	}
 	w.parts.clear()
 	w.others.clear()
-	w.bytes, w.unapplied = 0, nil
+	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
+	w.bytes, w.unapplied, w.afterRanges = 0, nil, min(w.afterRanges, len(w.list))
 	for i := range w.list {
 		w.bytes += w.list[i].size()
 	}
@@ -220,8 +227,16 @@ func (w *writes) put(next write) {
 	if w.unapplied != nil && next.effect == effectPut {
 		w.gaps.fill(next.key)
 	}
-	if w.indexOf(next.key).upTo > 0 && next.effect != effectDeleteRange {
-		if at, ok := w.find(next.key); ok && (at >= w.sealed || !isRecordKey(next.key)) {
+	appends := next.effect == effectDeleteRange
+	if appends && isPart(next.key) {
+		w.noteRange(engine.Span{Start: next.key, End: next.value})
+	}
+	if next.effect == effectDelete && isPart(next.key) {
+		w.deletedParts++
+		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
+	}
+	if w.indexOf(next.key).upTo > 0 && !appends {
+		if at, ok := w.find(next.key); ok && w.replaceable(at) {
 			if at < w.kept {
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}
@@ -234,6 +249,12 @@ func (w *writes) put(next write) {
 		w.list = slices.Grow(w.list, len(w.list)+1) // twice as many: append would copy a long list ten times
 	}
 	w.list = append(w.list, next)
+}
+
+// replaceable reports whether a later write of the same key may take the place of the one at a position.
+func (w *writes) replaceable(at int) bool {
+	key := w.list[at].key
+	return (at >= w.sealed || !isRecordKey(key)) && (at >= w.afterRanges || !isPart(key))
 }
 
 // indexOf returns the index that is responsible for a key.
@@ -251,8 +272,8 @@ func (w *writes) find(key []byte) (int, bool) {
 		x.byKey = make(map[string]int)
 	}
 	for ; x.upTo < len(w.list); x.upTo++ {
-		if next := w.list[x.upTo].key; w.indexOf(next) == x {
-			x.byKey[string(next)] = x.upTo
+		if next := &w.list[x.upTo]; w.indexOf(next.key) == x && next.effect != effectDeleteRange {
+			x.byKey[string(next.key)] = x.upTo
 		}
 	}
 	at, ok := x.byKey[string(key)]

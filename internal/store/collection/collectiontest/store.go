@@ -12,6 +12,10 @@ import (
 
 // Store is a collection in memory.
 type Store struct {
+	collection.Unmetered
+	// Removals is what Budget returns.
+	Removals *collection.Budget
+
 	size  int
 	head  []byte
 	parts *btree.BTreeG[part]
@@ -182,8 +186,23 @@ func (s *Store) DeleteParts(from, to []byte) {
 	for _, p := range gone {
 		s.parts.Delete(p)
 	}
-	s.deleted = append(s.deleted, [2]string{string(from), string(to)})
+	if s.Removals == nil {
+		s.deleted = append(s.deleted, [2]string{string(from), string(to)})
+	}
 }
+
+// ClearParts implements [collection.Store].
+func (s *Store) ClearParts() {
+	s.wrote(0)
+	s.deleted = nil
+	s.parts.Clear(false)
+}
+
+// CanRead implements [collection.Meter].
+func (s *Store) CanRead(int) bool { return !s.Refuses }
+
+// Budget implements [collection.Meter].
+func (s *Store) Budget() *collection.Budget { return s.Removals }
 
 // use stops the test if a part is used whose range was deleted.
 func (s *Store) use(name []byte) {

@@ -1,0 +1,167 @@
+package collection
+
+import (
+	"bytes"
+	"slices"
+)
+
+// A large removal does not update the tree for each element. It reads all leaves, the nodes of level 1, subtracts what
+// they lose, and builds the higher levels again. There is one leaf for 100 to 250 short elements.
+
+// leaf is a node of level 1, or the root if there are no levels.
+type leaf struct {
+	node
+	changed bool
+}
+
+func (l *leaf) subtract(weight, elements int) {
+	l.weight, l.elements, l.changed = l.weight-weight, l.elements-elements, true
+}
+
+// RemoveAll removes count existing elements. element returns the i-th one, whose key is valid until the next call. The
+// keys must ascend, or descend if down is set.
+func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, value []byte)) {
+	if !c.outnumbersLeaves(count) {
+		for i := range count {
+			c.Remove(element(i))
+		}
+		return
+	}
+	ascending := func(i int) (key, value []byte) {
+		if down {
+			i = count - 1 - i
+		}
+		return element(i)
+	}
+	leaves, at := c.readLeaves(), 0
+	if leaves == nil {
+		return
+	}
+	for i := range count {
+		key, value := ascending(i)
+		for at+1 < len(leaves) && bytes.Compare(leaves[at+1].from, key) <= 0 {
+			at++
+		}
+		leaves[at].subtract(weightOf(key, value), 1)
+	}
+	c.writeLeaves(leaves)
+	var name []byte
+	for i := range count { // last, since a store indexes all earlier writes for the next read
+		key, _ := ascending(i)
+		name = append(append(name[:0], c.firstByte), key...)
+		c.store.DeletePart(name)
+	}
+}
+
+// outnumbersLeaves reports whether count elements fill a leaf, and are more than there can be leaves.
+func (c *Counted) outnumbersLeaves(count int) bool {
+	leaves := c.weight
+	for level := c.levels; level > 1 && leaves < count; level-- {
+		leaves *= c.maxWeight
+	}
+	return count > max(leaves, c.maxWeight)
+}
+
+// RemoveRange removes the elements whose keys lie in [from, to), of which it reads at most two leaves. A nil to means
+// no upper bound.
+func (c *Counted) RemoveRange(from, to []byte) {
+	leaves := c.readLeaves()
+	if leaves == nil {
+		return
+	}
+	for i := range leaves {
+		l := &leaves[i]
+		start, end, whole := l.from, []byte(nil), true
+		if i+1 < len(leaves) {
+			end = leaves[i+1].from
+		}
+		if bytes.Compare(start, from) < 0 {
+			start, whole = from, false
+		}
+		if to != nil && (end == nil || bytes.Compare(to, end) < 0) {
+			end, whole = to, false
+		}
+		if whole {
+			l.subtract(l.weight, l.elements)
+		} else if end == nil || bytes.Compare(start, end) < 0 {
+			c.ascend(0, start, end, func(key, value []byte) bool {
+				l.subtract(weightOf(key, value), 1)
+				return true
+			})
+		}
+	}
+	c.store.DeleteParts(c.partName(0, from), c.upperBound(0, to))
+	c.writeLeaves(leaves)
+}
+
+// readLeaves returns all leaves, or nil if the command is refused.
+func (c *Counted) readLeaves() (leaves []leaf) {
+	if c.levels == 0 {
+		return []leaf{{node: node{weight: c.weight}}}
+	}
+	c.store.Skim(func() {
+		c.ascend(1, nil, nil, func(key, value []byte) bool {
+			l := leaf{node: c.readNode(value)}
+			l.from = slices.Clone(key)
+			leaves = append(leaves, l)
+			return true
+		})
+	})
+	if len(leaves) == 0 {
+		c.reportMissing()
+	}
+	if !c.store.CanRead(0) {
+		return nil
+	}
+	return leaves
+}
+
+// writeLeaves stores the changes of the leaves, and replaces the levels above them.
+func (c *Counted) writeLeaves(leaves []leaf) {
+	if c.levels == 0 {
+		c.weight = leaves[0].weight
+		return
+	}
+	var upper [][]byte
+	c.store.Names(c.partName(2, nil), c.upperBound(c.levels, nil), func(name []byte) bool {
+		upper = append(upper, slices.Clone(name))
+		return true
+	})
+	for _, name := range upper {
+		c.store.DeletePart(name)
+	}
+	var nodes []node
+	for i := range leaves {
+		l := &leaves[i]
+		if l.elements <= 0 {
+			c.store.DeletePart(c.partName(1, l.from))
+			continue
+		}
+		if len(nodes) == 0 && len(l.from) > 0 { // the first node of a level has the empty key
+			c.store.DeletePart(c.partName(1, l.from))
+			l.from, l.changed = nil, true
+		}
+		if l.changed {
+			c.setNode(1, &l.node)
+		}
+		nodes = append(nodes, node{from: l.from, weight: 1, elements: l.elements})
+	}
+	for c.levels = 1; len(nodes) > c.maxWeight; {
+		c.levels++
+		nodes = c.buildLevel(nodes)
+	}
+	c.weight, c.path = len(nodes), c.path[:0]
+	c.shrink()
+}
+
+// collect adds the elements whose keys lie in [from, to) to a batch. It gives up and returns false once the batch
+// costs more than limit.
+func (c *Counted) collect(b *batch, from, to []byte, limit int) bool {
+	c.store.Skim(func() {
+		c.ascend(0, from, to, func(key, value []byte) bool {
+			b.add(key, value)
+			return b.cost() <= limit
+		})
+	})
+	return b.cost() <= limit && c.store.CanRead(0)
+}

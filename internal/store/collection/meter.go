@@ -1,0 +1,71 @@
+package collection
+
+// Meter limits the work of a command, during which the other commands of its core wait.
+type Meter interface {
+	// CanRead reports whether the command may read so many more parts, and refuses it if not. With zero it only
+	// reports whether the command is still running.
+	CanRead(parts int) bool
+	// CanReturn reports whether a reply may hold so many values with so many bytes, and refuses the command if not.
+	CanReturn(values, bytes int) bool
+	// Skim calls read under a much higher read limit. It is for scans that do little with each part, and that bound
+	// what they keep by other means.
+	Skim(read func())
+	// Budget returns the budget that all commands of the transaction or script share. It is nil if the store needs
+	// all elements removed one by one.
+	Budget() *Budget
+}
+
+// Budget bounds what removals write part by part, because every replica applies those writes in one step. A removal
+// that exceeds it deletes a range of parts instead. That takes no time, but each range slows down the engine's reads
+// for a while.
+type Budget struct {
+	// Left is in bytes, with partCost for each part.
+	Left int
+}
+
+const (
+	// RemovalBudget is the initial [Budget]: about 230,000 short elements of a list, or half as many of a sorted set.
+	RemovalBudget = 24 << 20
+
+	// partCost is how many bytes take as long to write as another part.
+	partCost = 64
+	// smallRemoval is the cost up to which elements are always removed one by one.
+	smallRemoval = 64 << 10
+	// unlimited is more than any command may read.
+	unlimited = 1 << 40
+)
+
+// available returns what the next removal may cost.
+func (b *Budget) available() int {
+	if b == nil {
+		return unlimited
+	}
+	return max(b.Left, smallRemoval)
+}
+
+func (b *Budget) spend(cost int) {
+	if b != nil {
+		b.Left -= cost
+	}
+}
+
+// cheaperToRewrite reports whether writing the parts that are kept makes a smaller log entry than deleting the others.
+func cheaperToRewrite(kept, keptBytes, deleted, deletedBytes int) bool {
+	const overhead = 28 // the rest of an engine key, and the lengths
+	return kept*overhead+keptBytes < deleted*overhead+deletedBytes
+}
+
+// Unmetered is the [Meter] of a store without limits.
+type Unmetered struct{}
+
+// CanRead implements [Meter].
+func (Unmetered) CanRead(int) bool { return true }
+
+// CanReturn implements [Meter].
+func (Unmetered) CanReturn(_, _ int) bool { return true }
+
+// Skim implements [Meter].
+func (Unmetered) Skim(read func()) { read() }
+
+// Budget implements [Meter].
+func (Unmetered) Budget() *Budget { return nil }

@@ -1,0 +1,131 @@
+package collection_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/collection/collectiontest"
+)
+
+func TestCountedRemovesManyAtOnce(t *testing.T) {
+	random, r := rand.New(rand.NewPCG(1, 2)), newRun(t, 6)
+	r.store.Removals = &collection.Budget{}
+	key := func() string { return fmt.Sprint(random.IntN(5000)) }
+	for round := range 300 {
+		for range random.IntN(300) {
+			r.set(key(), "")
+		}
+		from, to := key()[:random.IntN(2)], []byte(key())
+		if string(to) <= from {
+			to = nil
+		}
+		var gone []string
+		r.keys = slices.DeleteFunc(r.keys, func(k string) bool {
+			goes := k >= from && (to == nil || k < string(to)) && (round%2 == 0 || random.IntN(9) > 0)
+			if goes {
+				gone = append(gone, k)
+			}
+			return goes
+		})
+		if round%2 == 0 {
+			r.RemoveRange([]byte(from), to)
+		} else {
+			r.RemoveAll(len(gone), false, func(i int) (_, _ []byte) { return []byte(gone[i]), nil })
+		}
+		r.reopen()
+		for range 20 {
+			r.checkOnce(key(), 5)
+		}
+	}
+	for len(r.keys) > 0 {
+		r.remove(random.IntN(len(r.keys)))
+	}
+	if r.store.Parts() != 0 || r.store.Damage != "" {
+		t.Errorf("%d parts are left, damage: %q", r.store.Parts(), r.store.Damage)
+	}
+}
+
+func TestListRemovesManyAtOnce(t *testing.T) {
+	m := &modelList{T: t, Rand: rand.New(rand.NewPCG(3, 4)), store: collectiontest.New()}
+	for range 24 {
+		m.store.Removals = &collection.Budget{Left: m.IntN(2) * collection.RemovalBudget}
+		l, common := collection.OpenList(m.store), m.IntN(100)
+		for range 3000 {
+			element := []byte("common")
+			if m.IntN(100) > common {
+				element = fmt.Append(nil, m.Int())
+			}
+			l.Push(collection.Right, element)
+			m.want = append(m.want, element)
+		}
+		l.Save()
+		l = collection.OpenList(m.store)
+		if from, n := m.end(), 1+m.IntN(len(m.want)); m.IntN(2) == 0 {
+			if got, want := l.Remove(from, []byte("common"), n), m.remove(from, []byte("common"), n); got != want {
+				t.Fatalf("removed %d, want %d", got, want)
+			}
+		} else {
+			first := m.IntN(len(m.want) - n + 1)
+			l.Trim(first, n)
+			m.want = m.want[first : first+n]
+		}
+		l.Save()
+		m.same(collection.OpenList(m.store).Elements(0, len(m.want)), m.want, "all")
+		m.check()
+	}
+}
+
+// A window that is filled and trimmed in turn shows no removed member, and its stale members do not pile up.
+func TestStaleMembersAreHiddenAndSwept(t *testing.T) {
+	const step = 1000
+	random, store, want := rand.New(rand.NewPCG(5, 6)), collectiontest.New(), map[string]float64{}
+	store.Removals = &collection.Budget{}
+	for round := range 30 {
+		for i := round * step; i < (round+1)*step; i++ {
+			s := collection.OpenSortedSet(store)
+			s.Set(fmt.Append(nil, i), float64(i))
+			s.Save()
+			want[fmt.Sprint(i)] = float64(i)
+		}
+		if round < 2 {
+			continue
+		}
+		if collection.HasStaleMembers(store.Head()) && round == 29 || store.Parts() > 2*len(want)+step {
+			t.Fatalf("round %d: %d parts for %d members, head %x", round, store.Parts(), len(want), store.Head())
+		}
+		s := collection.OpenSortedSet(store)
+		s.RemoveRange(collection.Range{Limit: step})
+		s.Save()
+		s = collection.OpenSortedSet(store)
+		for i := (round - 2) * step; i < (round-1)*step; i++ {
+			delete(want, fmt.Sprint(i))
+			if _, found := s.Score(fmt.Append(nil, i)); found || !collection.HasStaleMembers(store.Head()) {
+				t.Fatalf("member %d: found is %t, head %x", i, found, store.Head())
+			}
+		}
+		compareSortedSets(t, random, s, want)
+	}
+}
+
+// A leader of another release may repeat an SPOP with the same random numbers, and must remove the same members.
+func TestPopRemovesWhatDrawDistinctDraws(t *testing.T) {
+	const size = 5000
+	for _, n := range []int{10, 2000, 4000, size - 1, size, size + 1} {
+		store := collectiontest.New()
+		s := collection.OpenSet(store)
+		for i := range size {
+			s.Set(fmt.Append(nil, i), nil)
+		}
+		s.Save()
+		drawn, popped := s.DrawDistinct(n, rand.NewPCG(7, 8).Uint64), s.Pop(n, rand.NewPCG(7, 8).Uint64)
+		s.Save()
+		s = collection.OpenSet(store)
+		same := slices.EqualFunc(drawn, popped, func(e collection.Element, name []byte) bool { return slices.Equal(e.Name, name) })
+		if left := max(size-n, 0); !same || slices.ContainsFunc(popped, s.Has) || s.Len() != left || store.Parts() != left {
+			t.Errorf("pop %d: same members: %t; %d members and %d parts are left", n, same, s.Len(), store.Parts())
+		}
+	}
+}

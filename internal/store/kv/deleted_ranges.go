@@ -1,0 +1,102 @@
+package kv
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// An entry may delete a range of a collection's parts, and later commands may read and write there again.
+//
+// Invariant: the last write of a part in an entry is its state after the entry. So the entry's ranges hide only what
+// older entries and the engine hold.
+
+// noteRange must be called before the deletion of a range of parts is appended to the list.
+func (w *writes) noteRange(span engine.Span) {
+	if _, name := creationOf(span.Start); len(name) == 0 { // nobody reads a deleted value again
+		return
+	}
+	w.ordered().AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
+		if w.list[p.at].effect == effectPut {
+			w.put(write{effect: effectDelete, key: p.key})
+		}
+		return true
+	})
+	w.ranges = append(w.ranges, engine.Span{Start: bytes.Clone(span.Start), End: bytes.Clone(span.End)})
+	w.afterRanges = len(w.list) + 1
+}
+
+// hides reports whether the entry deletes a range with a key.
+func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || within(w.ranges, key) }
+
+// deletedRanges are ranges that unapplied entries delete.
+type deletedRanges []clearing
+
+// deletedIn returns the ranges of proposed entries, and those among drafted, that overlap a span.
+func (e *Evaluator) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
+	add := func(c clearing) {
+		for i, s := range c.spans {
+			if overlap(s, span) {
+				all = append(all, clearing{c.index, c.spans[i : i+1]})
+			}
+		}
+	}
+	for _, c := range e.overlay.cleared {
+		add(c)
+	}
+	add(clearing{e.draft.index, drafted})
+	return all
+}
+
+func overlap(a, b engine.Span) bool {
+	return bytes.Compare(a.Start, b.End) < 0 && bytes.Compare(b.Start, a.End) < 0
+}
+
+// hide reports whether a later entry deletes a part that a proposed one has written.
+func (all deletedRanges) hide(p *unappliedPart) bool {
+	for _, c := range all {
+		if c.index > p.index && within(c.spans, p.key) {
+			return true
+		}
+	}
+	return false
+}
+
+// remainder returns the pieces of a span that are not deleted, in the order of an iteration.
+func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine.Span) {
+	var deleted []engine.Span
+	for _, c := range all {
+		deleted = append(deleted, c.spans...)
+	}
+	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
+	for _, d := range append(deleted, engine.Span{Start: span.End}) {
+		if bytes.Compare(span.Start, d.Start) < 0 {
+			pieces = append(pieces, engine.Span{Start: span.Start, End: d.Start})
+		}
+		if bytes.Compare(span.Start, d.End) < 0 {
+			span.Start = d.End
+		}
+	}
+	if down {
+		slices.Reverse(pieces)
+	}
+	return pieces
+}
+
+// forgetRange is for a range of parts that a workspace has deleted. Replicas that lack the deletion supply no parts
+// any more.
+func (k *cachedKey) forgetRange(span engine.Span) {
+	if k.base = katakv.MaxRevision; k.parts == nil {
+		return
+	}
+	var deleted [][]byte
+	k.parts.AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
+		deleted = append(deleted, p.key)
+		return true
+	})
+	for _, key := range deleted {
+		k.putPart(key, nil, false)
+	}
+}

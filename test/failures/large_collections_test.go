@@ -1,0 +1,195 @@
+package failures_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// documentedLimit matches the refusals by limits that docs/redis.md lists.
+var documentedLimit = regexp.MustCompile(`1048576|more than 64 MiB`)
+
+// TestLargeCollections sends every command whose work grows with a collection: alone, and in a transaction and a script
+// that also write another key. Each succeeds or is refused by a limit, without an election or an error for other keys.
+func TestLargeCollections(t *testing.T) {
+	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 3})
+	harness.Change(t, c, "set", "feed=true")
+	harness.SpreadLeaders(t, c)
+	keys := largeKeys{conn: harness.Dial(t, c.Nodes[0].Plain), size: harness.Sized(3000, 2_000_000)}
+	for i, call := range largeCalls {
+		for m, mode := range []string{"alone", "multi", "script"} {
+			if require.Full() && call.removes > 0 && m != (i+int(require.Seed(t)))%3 { // loading takes long
+				continue
+			}
+			t.Run(call.key+"/"+strings.Fields(call.words)[0]+"/"+mode, func(t *testing.T) {
+				keys.load(t, call.key)
+				before, stop := termsOf(t, c), useOtherKeys(t, c)
+				began := time.Now()
+				err := keys.call(t, call, mode)
+				took := time.Since(began)
+				t.Logf("took %v, other keys waited up to %v; error: %.70v", took.Round(time.Millisecond), stop(), err)
+				if err != nil && (call.removes > 0 || !require.Full() || !documentedLimit.MatchString(err.Error())) {
+					t.Errorf("%s: %v", call.words, err)
+				}
+				if after := termsOf(t, c); !maps.Equal(after, before) {
+					t.Errorf("there was an election: the terms were %v, and are %v", before, after)
+				}
+				keys.checkSize(t, call)
+			})
+		}
+	}
+	harness.SameChecksums(t, c)
+}
+
+func termsOf(t *testing.T, c *localcluster.Cluster) map[katakv.ShardID]katakv.Term {
+	t.Helper()
+	terms := map[katakv.ShardID]katakv.Term{}
+	for _, n := range c.Nodes {
+		var rows struct{ Replicas []adminapi.ReplicaRow }
+		if err := adminapi.Fetch(t.Context(), n.HTTP, "/v1/replicas", &rows); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range rows.Replicas {
+			terms[r.Shard] = max(terms[r.Shard], r.Term)
+		}
+	}
+	return terms
+}
+
+// useOtherKeys writes and reads collections in all shards without retries, until once more after stop is called. stop
+// returns the longest wait.
+func useOtherKeys(t *testing.T, c *localcluster.Cluster) (stop func() time.Duration) {
+	t.Helper()
+	running, cancel := context.WithCancel(t.Context())
+	keys, waits := []string{"a", "b", "c"}, make(chan time.Duration) // one in each third of the slots
+	for i, key := range keys {
+		conn := harness.Dial(t, c.Nodes[i].Plain)
+		go func() {
+			var longest time.Duration
+			for last := false; !last; {
+				select {
+				case <-running.Done():
+					last = true
+				case <-time.After(20 * time.Millisecond): // real time: paced load
+				}
+				for _, args := range [][]any{{"ZINCRBY", key, 1, strings.Repeat("m", 2000)}, {"ZRANGE", key, 0, 0}} {
+					began := time.Now()
+					if _, err := conn.Do(t.Context(), args...); err != nil {
+						t.Errorf("%s of another key: %v", args[0], err)
+					}
+					longest = max(longest, time.Since(began))
+				}
+			}
+			waits <- longest
+		}()
+	}
+	return func() (longest time.Duration) {
+		cancel()
+		for range keys {
+			longest = max(longest, <-waits)
+		}
+		return longest.Round(time.Millisecond)
+	}
+}
+
+// largeKeys holds one large key at a time.
+type largeKeys struct {
+	conn *client.Conn
+	size int
+	// loaded is the key that has all its elements, if any.
+	loaded string
+}
+
+// largeMember is as long as a UUID.
+func largeMember(i int) string { return fmt.Sprintf("%036d", i) }
+
+func (k *largeKeys) load(t *testing.T, key string) {
+	t.Helper()
+	if k.loaded == key {
+		return
+	}
+	harness.Do(t, k.conn, "FLUSHALL")
+	step := min(k.size, 10_000)
+	for first := 0; first < k.size; first += step {
+		if key == "stream" {
+			harness.Do(t, k.conn, "EVAL", `for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'field', i) end
+				redis.pcall('XGROUP', 'CREATE', KEYS[1], 'group', 0)
+				redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', KEYS[1], '>')`, 1, key, step)
+			continue
+		}
+		args := []any{map[string]string{"hash": "HSET", "set": "SADD", "list": "RPUSH", "zset": "ZADD"}[key], key}
+		for i := first; i < first+step; i++ {
+			switch {
+			case key == "hash" || key == "zset":
+				args = append(args, i, largeMember(i))
+			case key == "list" && i%2 == 1:
+				args = append(args, "odd")
+			case key == "list" && i%10 == 0:
+				args = append(args, "tenth")
+			default:
+				args = append(args, largeMember(i))
+			}
+		}
+		harness.Do(t, k.conn, args...)
+	}
+	k.loaded = key
+}
+
+var percentage = regexp.MustCompile(`\[?\d+%`)
+
+func (k *largeKeys) arguments(call largeCall) (args []any) {
+	for word := range strings.FieldsSeq(call.words) {
+		args = append(args, percentage.ReplaceAllStringFunc(word, func(share string) string {
+			percent, _ := strconv.Atoi(strings.Trim(share, "[%"))
+			if share[0] == '[' {
+				return "[" + largeMember(k.size*percent/100)
+			}
+			return strconv.Itoa(k.size * percent / 100)
+		}))
+	}
+	return args
+}
+
+// call sends a command once, and returns its error.
+func (k *largeKeys) call(t *testing.T, call largeCall, mode string) error {
+	t.Helper()
+	args := k.arguments(call)
+	switch mode {
+	case "multi":
+		harness.Do(t, k.conn, "MULTI")
+		harness.Do(t, k.conn, args...)
+		harness.Do(t, k.conn, "INCR", "counter")
+		args = []any{"EXEC"}
+	case "script":
+		args = append([]any{"EVAL", "redis.call(unpack(ARGV)) redis.call('INCR', KEYS[2])", 2, call.key, "counter"}, args...)
+	}
+	reply, err := k.conn.Do(t.Context(), args...)
+	if err == nil && mode == "multi" && reply.Elems[0].Kind == client.KindError {
+		return fmt.Errorf("in the transaction: %s", reply.Elems[0].Text())
+	}
+	return err
+}
+
+func (k *largeKeys) checkSize(t *testing.T, call largeCall) {
+	t.Helper()
+	if call.removes > 0 {
+		k.loaded = ""
+	}
+	length := map[string]string{"hash": "HLEN", "set": "SCARD", "list": "LLEN", "zset": "ZCARD", "stream": "XLEN"}
+	got, want := harness.Do(t, k.conn, length[call.key], call.key).Int, k.size*(100-call.removes)/100
+	if int(got) != want {
+		t.Errorf("%s leaves %d elements, want %d", call.words, got, want)
+	}
+}
