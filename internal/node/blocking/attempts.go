@@ -120,6 +120,7 @@ type streamRead struct {
 	execute executeFunc
 	batch   router.Batch
 	read    *command.SpreadRead
+	lastIDs *sharedReads
 }
 
 func (s *streamRead) after(i int) string { return string(s.read.After(i)) }
@@ -131,7 +132,7 @@ func (s *streamRead) attempt(ctx context.Context, _ bool) (conclusive bool) {
 	call := &s.batch.Calls[0]
 	replies, served := s.execute.each(ctx, s.batch, s.read.Reads())
 	call.Reply, call.Parts = s.read.Join(replies), served
-	return s.batch.Read.Level == katakv.LevelStrong
+	return call.Operation.Writes() || s.batch.Read.Level == katakv.LevelStrong
 }
 
 // learnLastIDs reads the streams' last ids if the command needs them. If it returns false, the reply is an error.
@@ -141,7 +142,16 @@ func (s *streamRead) learnLastIDs(ctx context.Context) bool {
 		return true
 	}
 	call := &s.batch.Calls[0]
-	answers, _ := s.execute.each(ctx, s.batch, questions)
+	var answers []command.Reply
+	if call.Operation.Writes() || s.batch.Read.Level != katakv.LevelStrong || s.batch.Journey != nil {
+		answers, _ = s.execute.each(ctx, s.batch, questions)
+	} else {
+		answers = s.lastIDs.do(&call.Operation, func() []command.Reply {
+			// Other clients depend on these reads, so they outlive this one's connection.
+			replies, _ := s.execute.each(context.WithoutCancel(ctx), router.Batch{Mode: router.Forward}, questions)
+			return replies
+		})
+	}
 	if err := s.read.Learn(answers); err != nil {
 		call.Reply = command.ErrorReply(err)
 		return false

@@ -11,15 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-const (
-	// sweepInterval bounds how long a skipped attempt, or the refusal of a read-only cluster, is delayed.
-	sweepInterval = 100 * time.Millisecond
-	// streamWatchTimeout is how often a stream is read again without new entries: a group may have been deleted or
-	// set back.
-	streamWatchTimeout = 5 * time.Second
-	// claimWatchTimeout replaces it with CLAIM, because entries become idle without a write.
-	claimWatchTimeout = 100 * time.Millisecond
-)
+// sweepInterval bounds how long a skipped attempt, or the refusal of a read-only cluster, is delayed.
+const sweepInterval = 100 * time.Millisecond
 
 var (
 	errReadOnly = katakv.Errorf(katakv.CodeClosed,
@@ -39,8 +32,9 @@ type Config struct {
 
 // Hub executes the commands of one node's clients.
 type Hub struct {
-	config Config
-	ctx    context.Context
+	config  Config
+	ctx     context.Context
+	lastIDs sharedReads
 
 	mu struct {
 		sync.Mutex
@@ -51,7 +45,7 @@ type Hub struct {
 
 // New returns a hub. Its goroutines and blocked commands end with ctx.
 func New(ctx context.Context, config Config) *Hub {
-	h := &Hub{config: config, ctx: ctx}
+	h := &Hub{config: config, ctx: ctx, lastIDs: sharedReads{newest: make(map[string]*round)}}
 	h.mu.queues = newQueues(h.startWatch)
 	return h
 }
@@ -68,19 +62,19 @@ func Handles(batch *router.Batch) bool {
 // Run executes a batch and fills in its reply. When ctx ends, a blocked command is answered as if it had timed out.
 // An attempt in progress is completed first.
 func (h *Hub) Run(ctx context.Context, batch router.Batch) {
-	call := &batch.Calls[0]
-	var a attempter = &pop{h.config.Execute, batch}
-	if call.Operation.Spec.StreamsAt > 0 {
-		read := &streamRead{h.config.Execute, batch, command.SpreadStreams(&call.Operation)}
-		if a = read; !call.Operation.Writes() && !read.learnLastIDs(ctx) { // the id for $ selects the queue
+	op := &batch.Calls[0].Operation
+	w := waiter{attempter: &pop{h.config.Execute, batch}, hub: h, batch: &batch, woken: make(chan struct{}, 1)}
+	if op.Spec.StreamsAt > 0 {
+		s := &streamRead{h.config.Execute, batch, command.SpreadStreams(op), &h.lastIDs}
+		if !op.Writes() && !s.learnLastIDs(ctx) { // the id for $ selects the queue
 			return
 		}
+		w.attempter, w.consumer = s, string(s.read.Consumer())
 	}
-	if call.Operation.Wait == nil {
-		a.attempt(ctx, false)
+	if op.Wait == nil {
+		w.attempt(ctx, false)
 		return
 	}
-	w := waiter{hub: h, attempter: a, batch: &batch, woken: make(chan struct{}, 1)}
 	w.run(ctx)
 }
 
@@ -104,12 +98,9 @@ func (h *Hub) startWatch(w *watch) (stop func()) {
 
 func (w *watch) operation() (op command.Operation) {
 	s := &w.queue.source
-	switch {
-	case s.claims:
-		op = command.AwaitEntries([]byte(s.key), []byte(w.after), claimWatchTimeout)
-	case s.of == command.TypeStream:
-		op = command.AwaitEntries([]byte(s.key), []byte(w.after), streamWatchTimeout)
-	default:
+	if s.of == command.TypeStream {
+		op = command.AwaitEntries([]byte(s.key), []byte(w.after))
+	} else {
 		op = command.AwaitElements([]byte(s.key), s.of, 0)
 	}
 	op.DB = s.db

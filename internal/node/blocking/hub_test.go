@@ -76,11 +76,6 @@ func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 		batch.Calls[i].Reply, _, _ = c.store.Execute(&batch.Calls[i].Operation)
 	}
 	call := &batch.Calls[0]
-	if batch.Waits() && call.Operation.Wait.Timeout > 0 {
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, call.Operation.Wait.Timeout)
-		defer cancel()
-	}
 	for batch.Waits() && call.Reply.NoElements() && ctx.Err() == nil {
 		written := c.written
 		c.watches++
@@ -186,6 +181,43 @@ func TestIdleClientsShareTheirCost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestIdleConsumersRefreshRarely also checks that a new or deleted consumer is created.
+func TestIdleConsumersRefreshRarely(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		const line = "xreadgroup group g %s block %d streams s t > >"
+		c.write("xgroup create s g $ mkstream")
+		c.write("xgroup create t g $ mkstream")
+		c.block(500, fmt.Sprintf(line, "crowd", 0))
+		if operations, _ := c.load(); operations > 200 {
+			t.Errorf("500 calls caused %d operations", operations)
+		}
+		for range 2 {
+			c.run(t.Context(), fmt.Sprintf(line, "new", 1000))
+			calls := []router.Call{{Operation: c.parse("xinfo consumers t g")}}
+			if c.execute(t.Context(), router.Batch{Calls: calls}); !strings.Contains(show(calls[0].Reply), "new") {
+				t.Errorf("got the consumers %s", show(calls[0].Reply))
+			}
+			c.write("xgroup delconsumer t g new")
+			elapse(500 * 20 * time.Millisecond)
+		}
+	})
+}
+
+// TestSharedLastIDsAreNotStale adds an entry while an earlier reader's ids are on their way back.
+func TestSharedLastIDsAreNotStale(t *testing.T) {
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		read := func() { c.replies <- c.run(c.t.Context(), "xread block 1000 streams s t $ $") }
+		go read()
+		elapse(roundTrip * 3 / 4)
+		c.write("xadd t 1 early 1")
+		for range 20 {
+			go read()
+		}
+		c.want(10*roundTrip, 1, "early")
+		c.want(time.Second, 20, "nil")
+	})
 }
 
 func TestElementsWakeFewConsumers(t *testing.T) {

@@ -12,6 +12,12 @@ import (
 // little load, and skipping delays an error such as WRONGTYPE until the next sweep.
 const minCrowd = 8
 
+// Streams are polled in addition to their watch, once in so many sweeps.
+const (
+	streamPollSweeps = 50 // a group may have been deleted or set back
+	claimPollSweeps  = 2  // with CLAIM, entries become idle without a write
+)
+
 // source identifies elements that would satisfy any client of a queue.
 type source struct {
 	db  uint8
@@ -25,15 +31,22 @@ type source struct {
 	after string
 }
 
+func (s *source) inGroup() bool { return s.takes && s.of == command.TypeStream }
+
 // queue holds the clients of one source in order of arrival.
 //
-// Invariant: a queue without a watch or without clients is in queues.unsettled, so no client sleeps forever.
+// Invariant: a queue is in queues.unsettled if it has no watch or no client, or belongs to a stream.
 type queue struct {
 	source
 	clients list.List // of *client
 	watch   *watch    // nil: the source may have elements
 	checked *check    // the newest attempt that found it empty
-	// relayed is set once a woken client has left since the watch ended.
+	// pollAt is the sweep from which a stream needs another attempt despite its watch.
+	pollAt    uint64
+	consumers consumers
+	// turns is for [waiter.awaitTurn].
+	turns chan struct{}
+	// relayed is set once a woken client has left since the last empty attempt.
 	relayed bool
 	// unused is set by a sweep that finds no client. The queue lasts until the next one, since workers return at once.
 	unused bool
@@ -57,9 +70,10 @@ type check struct {
 
 // client is a blocked command.
 type client struct {
-	places  []place
-	arrival uint64
-	wake    func()
+	places   []place
+	arrival  uint64
+	consumer string
+	wake     func()
 	// woken is set from a wake-up until the client sleeps again. Others rely on its attempt meanwhile.
 	asleep, woken bool
 	// skipped is set while the client has completed no attempt of its own.
@@ -127,16 +141,17 @@ func newQueues(startWatch func(*watch) (stop func())) *queues {
 }
 
 // join adds a client to the queues of its sources. Unless it is asleep afterwards, it must make an attempt.
-func (qs *queues) join(sources []source, maySkip bool, wake func()) *client {
+func (qs *queues) join(sources []source, consumer string, maySkip bool, wake func()) *client {
 	qs.arrivals++
-	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, wake: wake}
+	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, consumer: consumer, wake: wake}
 	for i, s := range sources {
 		q := qs.bySource[s]
 		if q == nil {
 			q = &queue{source: s}
 			qs.bySource[s], qs.unsettled[q] = q, struct{}{}
 		}
-		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minCrowd
+		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minCrowd &&
+			(!s.inGroup() || q.consumers.fresh(consumer, qs.sweeps))
 		c.places[i], q.unused = place{q, q.clients.PushBack(c)}, false
 	}
 	if maySkip {
@@ -156,6 +171,12 @@ func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
 		if checked != nil && (p.checked == nil || p.checked.arrivals < checked.arrivals) {
 			p.checked = checked
 		}
+		if p.inGroup() {
+			p.consumers.written(c, uint64(p.clients.Len()), qs.sweeps)
+		}
+		if p.relayed, p.pollAt = false, qs.sweeps+streamPollSweeps; p.claims {
+			p.pollAt = qs.sweeps + claimPollSweeps
+		}
 		id := after(i)
 		if p.watch != nil {
 			if p.watch.after == id {
@@ -163,9 +184,14 @@ func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
 			}
 			p.watch.stop() // the stream may have been replaced by one with lower ids
 		}
-		p.watch, p.relayed = &watch{queue: p.queue, after: id}, false
+		p.watch = &watch{queue: p.queue, after: id}
 		p.watch.stop = qs.startWatch(p.watch)
 	}
+}
+
+// needsAttempt reports whether a source may have elements that no watch will announce.
+func (qs *queues) needsAttempt(q *queue) bool {
+	return q.watch == nil || q.of == command.TypeStream && qs.sweeps >= q.pollAt
 }
 
 // leave removes a client. failed says that its attempt has returned an error.
@@ -175,7 +201,7 @@ func (qs *queues) leave(c *client, failed bool) {
 		if p.clients.Remove(p.element); p.clients.Len() == 0 {
 			qs.unsettled[p.queue] = struct{}{}
 		}
-		if c.woken && p.watch == nil {
+		if c.woken && qs.needsAttempt(p.queue) {
 			// More elements may be left. From the second one on, wake-ups double, so that a burst of n elements is
 			// delivered in log n rounds.
 			if p.rouse(1); p.relayed {
@@ -193,8 +219,7 @@ func (qs *queues) leave(c *client, failed bool) {
 	}
 }
 
-// watchEnded handles the reply to a watch. After a timeout or an error, the next sweep wakes a client. That limits the
-// rate of retries.
+// watchEnded handles the reply to a watch. After an error only the next sweep wakes a client, to pace the retries.
 func (qs *queues) watchEnded(w *watch, fired bool) {
 	q := w.queue
 	if q.watch != w {
@@ -209,7 +234,7 @@ func (qs *queues) watchEnded(w *watch, fired bool) {
 	}
 }
 
-// sweep removes unused queues, and wakes enough clients for one attempt on each source that lacks a watch or a check.
+// sweep removes unused queues, and wakes enough clients for one attempt on each source that needs one.
 // So a woken client that is stuck on another shard delays its queues only until the next sweep.
 func (qs *queues) sweep() {
 	qs.sweeps++
@@ -226,9 +251,9 @@ func (qs *queues) sweep() {
 			qs.remove(q)
 		case q.clients.Len() == 0:
 			q.unused = true
-		case q.watch != nil:
+		case q.watch != nil && q.of != command.TypeStream:
 			delete(qs.unsettled, q)
-		case q.covered != qs.sweeps:
+		case qs.needsAttempt(q) && q.covered != qs.sweeps:
 			if c := q.rouse(1); c != nil {
 				qs.cover(c)
 			}

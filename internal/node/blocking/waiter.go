@@ -10,6 +10,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
+const (
+	// maxGroupReads is how many streams the consumers of one queue read at a time. Each read is a write, and thousands
+	// of consumers that start together would delay all other commands. This many still fill the log's batches.
+	maxGroupReads = 512
+	// maxTurnWait is how long a consumer waits for others' attempts, which may be stuck on a shard without a leader.
+	maxTurnWait = 5 * time.Second
+)
+
 // attempter executes one kind of command without blocking.
 type attempter interface {
 	// attempt sets the reply of the command. blocked says that its keys were found empty before. If the reply has no
@@ -26,6 +34,9 @@ type waiter struct {
 	batch  *router.Batch
 	client *client // guarded by hub.mu
 	woken  chan struct{}
+	// consumer and turns are set for XREADGROUP. turns has a token for each attempt in progress.
+	consumer string
+	turns    chan struct{}
 	// blocked is set once an attempt has found nothing.
 	blocked bool
 }
@@ -42,11 +53,11 @@ func (w *waiter) run(ctx context.Context) {
 	call.Reply = command.Reply{Kind: command.ReplyNilArray}
 	asleep := w.join()
 	defer w.leave()
-	for ; asleep || ctx.Err() == nil && !w.try(ctx); asleep = false {
+	for ; asleep || !w.try(ctx); asleep = false {
 		select {
 		case <-w.woken:
 		case <-timeout:
-			if !w.adoptChecks() && ctx.Err() == nil {
+			if !w.adoptChecks() {
 				w.try(ctx)
 			}
 			return
@@ -73,16 +84,20 @@ func (w *waiter) join() (asleep bool) {
 			sources[i].after = w.after(i)
 		}
 	}
-	// An empty XREADGROUP still creates its consumer and updates its idle time. Tracking and tracing need reads of
-	// their own.
-	maySkip := wait.Takes && wait.Type != command.TypeStream ||
-		!wait.Takes && !call.Tracked && w.batch.Read.Level == katakv.LevelStrong
+	// Tracking and tracing need reads of their own.
+	maySkip := w.batch.Journey == nil && (wait.Takes || !call.Tracked && w.batch.Read.Level == katakv.LevelStrong)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.mu.sweeping {
 		h.mu.sweeping = h.config.Go(h.sweep)
 	}
-	w.client = h.mu.join(sources, maySkip && w.batch.Journey == nil, w.wake)
+	w.client = h.mu.join(sources, w.consumer, maySkip, w.wake)
+	if first := w.client.places[0]; first.inGroup() {
+		if first.turns == nil {
+			first.turns = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
+		}
+		w.turns = first.turns
+	}
 	return w.client.asleep
 }
 
@@ -99,6 +114,19 @@ func (w *waiter) leave() {
 	w.hub.mu.leave(w.client, w.batch.Calls[0].Reply.Kind == command.ReplyError)
 }
 
+// awaitTurn applies maxGroupReads.
+func (w *waiter) awaitTurn(ctx context.Context) (release func()) {
+	if w.turns != nil {
+		select {
+		case w.turns <- struct{}{}:
+			return func() { <-w.turns }
+		case <-clock.After(maxTurnWait):
+		case <-ctx.Done():
+		}
+	}
+	return func() {}
+}
+
 // try makes an attempt, and reports whether the reply is final. Otherwise the client is asleep.
 func (w *waiter) try(ctx context.Context) (final bool) {
 	call, h := &w.batch.Calls[0], w.hub
@@ -107,6 +135,10 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	arrivals, blocked := h.mu.arrivals, w.blocked || w.client.skipped && !w.client.unchecked()
 	h.mu.Unlock()
 
+	defer w.awaitTurn(ctx)()
+	if ctx.Err() != nil {
+		return true
+	}
 	conclusive := w.attempt(ctx, blocked)
 	switch err := call.Reply.Err; {
 	case err != nil && err.Code == katakv.CodeTryAgain && ctx.Err() != nil: // cancelled before it was sent

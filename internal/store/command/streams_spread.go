@@ -2,8 +2,6 @@ package command
 
 import (
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/katakv/katakv"
 )
@@ -93,10 +91,12 @@ func (s *SpreadRead) reads(name string) []Operation {
 func (s *SpreadRead) After(i int) []byte { return s.after[i] }
 
 // AwaitEntries returns the operation that waits until a stream has an entry after an id. It takes nothing.
-func AwaitEntries(key, after []byte, timeout time.Duration) Operation {
-	return New("xread", []byte("COUNT"), []byte("1"), []byte("BLOCK"),
-		strconv.AppendInt(nil, Milliseconds(timeout), 10), []byte("STREAMS"), key, after)
+func AwaitEntries(key, after []byte) Operation {
+	return New("xread", []byte("COUNT"), []byte("1"), []byte("BLOCK"), []byte("0"), []byte("STREAMS"), key, after)
 }
+
+// Consumer returns the consumer's name; nil for XREAD.
+func (s *SpreadRead) Consumer() []byte { return s.options.consumer }
 
 // Join joins the replies to [SpreadRead.Reads]. What a group has delivered must reach its consumer, so an error counts
 // only if there are no entries.
