@@ -2,6 +2,7 @@ package failures_test
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,14 @@ func TestSwitchover(t *testing.T) {
 	wantRefused(a, "still the standby", "demote", b.link.URL, "--force")
 	wantRefused(b, "accepts writes again", "switchover", "--max-pause=1ns")
 
+	unblocked := make(chan error, 2)
+	for _, command := range [][]any{{"BLPOP", "idle1", "idle2", 0}, {"BLMOVE", "idle1", "idle2", "LEFT", "LEFT", 0}} {
+		conn := harness.Dial(t, a.plain())
+		go func() {
+			_, err := conn.Do(t.Context(), command...)
+			unblocked <- err
+		}()
+	}
 	w := harness.StartWorkload(t, a.plain())
 	w.Advance(t)
 	w.ExpectClosed()
@@ -39,6 +48,16 @@ func TestSwitchover(t *testing.T) {
 	t.Log(b.insist(t, "switchover", "--follow", b.link.URL))
 	harness.CheckWorkload(t, b.plain(), w.Stop())
 	checkTicks(b.plain(), time.Now())
+	for range cap(unblocked) {
+		select {
+		case err := <-unblocked:
+			if err == nil || !strings.Contains(err.Error(), "READONLY") {
+				t.Errorf("a blocked client got %v, want READONLY", err)
+			}
+		case <-time.After(harness.Patience):
+			t.Fatal("a client is still blocked on the old primary")
+		}
+	}
 	if sent := b.link.Bytes.Load(); sent > 200<<10 {
 		t.Errorf("the new primary has sent %d bytes, as for a base copy", sent)
 	}
