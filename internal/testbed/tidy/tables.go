@@ -120,6 +120,7 @@ var Packages = map[string]Rule{
 
 	"internal/node":             {Goroutines: true},
 	"internal/node/activity":    {Goroutines: true},
+	"internal/node/blocking":    {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
