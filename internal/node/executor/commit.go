@@ -20,6 +20,10 @@ func (l *Lane) seal() {
 		l.failed(err)
 		return
 	}
+	if !l.applySchedule(&o) {
+		l.retry()
+		return
+	}
 	probes := l.admissionProbes(&o)
 	for _, m := range l.members {
 		if m.id != nil && m.result.Err == nil {
@@ -31,7 +35,7 @@ func (l *Lane) seal() {
 		switch {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
-		case len(o.Watched) > 0 && l.limits.FeatureLevel < command.AbsenceLevel:
+		case len(o.Watched) > 0 && (l.limits.FeatureLevel < command.AbsenceLevel || l.schedule.lead > 0):
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:

@@ -8,7 +8,8 @@
 //	run       execute the members in turn on a workspace, and fetch what local replicas lack
 //	commit    write key patches in one transaction that validates all reads; without changes, only validate
 //
-// A group that fails validation runs again. docs/decisions/0055-cross-shard-executor.md has the reasons.
+// A group that fails validation runs again, at a scheduled time if its keys keep expiring.
+// docs/decisions/0055-cross-shard-executor.md has the reasons.
 //
 // The package only decides. Its [Host], a node or the simulator, supplies clocks and replicas, and executes the batches
 // that [Lane.Next] returns.

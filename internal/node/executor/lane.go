@@ -46,6 +46,7 @@ type attempt struct {
 	conflicts   int
 	reservation reservation
 	progress    progress
+	schedule    schedule
 }
 
 // Next returns the next batch for the router, or nil once the lane is idle. The previous batch must have its replies.
@@ -87,7 +88,7 @@ func (l *Lane) begin() {
 		return
 	}
 	for _, m := range l.members {
-		l.conflicts = max(l.conflicts, m.conflicts)
+		l.conflicts, l.schedule.lead = max(l.conflicts, m.conflicts), max(l.schedule.lead, m.lead)
 	}
 	topology := l.host.Topology()
 	limits := kv.WorkspaceLimits{

@@ -70,6 +70,11 @@ type member struct {
 	result kv.Result
 	// conflicts counts the attempts that have failed validation.
 	conflicts int
+	// expiries counts those of them during which a key has expired. lead is the [schedule.lead] of the next attempt.
+	expiries int
+	lead     int64
+	// slow is set once an attempt has failed validation after its reservations had run out.
+	slow bool
 	// doubt is set once an attempt may have taken effect.
 	doubt *katakv.Error
 	// recreated is set if a watched key that was absent has existed since.
@@ -123,6 +128,17 @@ func (m *member) unpack(t *command.Transaction) {
 }
 
 func keyOf(w *command.WatchedIn) kv.UsedKey { return kv.UsedKey{DB: w.DB, Key: string(w.Key)} }
+
+// declaredKeys returns all keys that the commands name.
+func (m *member) declaredKeys() (keys []kv.UsedKey) {
+	for i := range m.Commands {
+		op := &m.Commands[i]
+		for k := range op.NumKeys() {
+			keys = append(keys, kv.UsedKey{DB: op.DB, Key: string(op.Key(k))})
+		}
+	}
+	return keys
+}
 
 func (m *member) gone() bool { return m.batch.Client != nil && m.batch.Client.Gone() }
 

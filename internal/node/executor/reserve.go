@@ -18,8 +18,9 @@ const (
 	// minPriority and maxPriority are how often a cross-shard transaction yields to a reservation before it passes:
 	// for about 0.1 s at first, and 1 s after many conflicts.
 	minPriority, maxPriority = 6, 16
-	// renewAfter is a third of the time after which leaders drop a reservation.
-	renewAfter = kv.ReservationLife * time.Millisecond / 3
+	// reservationLife is the time after which leaders drop a reservation that is not long.
+	reservationLife = kv.ReservationLife * time.Millisecond
+	renewAfter      = reservationLife / 3
 )
 
 // reservation is the [command.Reservation] of one attempt.
@@ -29,11 +30,19 @@ type reservation struct {
 	// answers are the leaders' replies for the keys, until the workspace has taken them.
 	answers []router.Call
 	renewed time.Duration
+	// renewedLate is set if a renewal came after the reservations had run out.
+	renewedLate bool
 	// long is set if the attempt copies much data; see [command.LongReservation].
 	long bool
 	// time is the earliest time that the shards have reported at timeAt; zero if the attempt uses the node's clock.
-	time   int64
-	timeAt time.Duration
+	// latest is the latest one.
+	time, latest int64
+	timeAt       time.Duration
+}
+
+// lapsed reports whether the attempt may have been without its reservations at some time until now.
+func (r *reservation) lapsed(now time.Duration) bool {
+	return r.renewedLate || len(r.keys) > 0 && now-r.renewed >= reservationLife
 }
 
 // reserve reserves the lane's hot keys, and all keys of members that have had a conflict.
@@ -58,6 +67,9 @@ func (l *Lane) reserve(then func()) {
 	}
 	l.sendReservations(gate, func([]router.Call) {
 		r.Priority = uint64(min(minPriority+l.conflicts, maxPriority))
+		if slices.ContainsFunc(l.members, func(m *member) bool { return m.slow }) {
+			r.Priority = command.LongReservation
+		}
 		l.sendReservations(r.keys, func(calls []router.Call) {
 			if r.answers = calls; l.conflicts > 0 || !agreed {
 				l.adoptShardTime(calls)
@@ -79,9 +91,15 @@ func (l *Lane) reserveForLong(then func()) {
 	}
 	for _, m := range l.members {
 		r.keys = append(r.keys, m.keys...)
+		if m.swap == nil { // the run has stopped at the copy, before the keys of later commands
+			r.keys = append(r.keys, m.declaredKeys()...)
+		}
 	}
 	r.keys, r.Priority = l.contention.order(r.keys), command.LongReservation
 	l.sendReservations(r.keys, func(calls []router.Call) {
+		if l.progress.finished == 0 { // the next run refreshes the keys that have changed since they were fetched
+			r.answers = calls
+		}
 		l.adoptShardTime(calls)
 		then()
 	})
@@ -90,6 +108,7 @@ func (l *Lane) reserveForLong(then func()) {
 // renew extends the reservations if that is due.
 func (l *Lane) renew(then func()) {
 	if r := &l.reservation; len(r.keys) > 0 && l.host.Monotonic()-r.renewed > renewAfter {
+		r.renewedLate = r.lapsed(l.host.Monotonic())
 		l.sendReservations(r.keys, func([]router.Call) { then() })
 		return
 	}
@@ -126,21 +145,22 @@ func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
 // adoptShardTime makes the attempt use the earliest time of the shards, at which no key that they have has expired.
 func (l *Lane) adoptShardTime(reservations []router.Call) {
 	r := &l.reservation
-	r.time, r.timeAt = 0, l.host.Monotonic()
+	r.time, r.latest, r.timeAt = 0, 0, l.host.Monotonic()
 	for i := range reservations {
 		if _, now, ok := reservations[i].Reply.Reserved(); ok {
-			r.time = min(cmp.Or(r.time, now), now)
+			r.time, r.latest = min(cmp.Or(r.time, now), now), max(r.latest, now)
 		}
 	}
 }
 
-// time returns the time for commands, in milliseconds since 1970.
-func (l *Lane) time() int64 {
+// shardTimes estimates the range of the shards' present times, in milliseconds since 1970.
+func (l *Lane) shardTimes() (earliest, latest int64) {
 	if r := &l.reservation; r.time != 0 {
-		return r.time + (l.host.Monotonic() - r.timeAt).Milliseconds()
+		elapsed := (l.host.Monotonic() - r.timeAt).Milliseconds()
+		return r.time + elapsed, r.latest + elapsed
 	}
 	now, _ := l.host.ClusterTime()
-	return now
+	return now, now
 }
 
 // expectReserved tells the workspace the revisions of the reserved keys. It returns false if some must be fetched.
@@ -194,5 +214,5 @@ func (l *Lane) release() {
 		releases = append(releases, command.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder))
 	}
 	l.attempt = attempt{}
-	l.send(releases, nil, func([]router.Call) {})
+	l.send(append(releases, l.workspace.DiscardStaged()...), nil, func([]router.Call) {})
 }

@@ -26,8 +26,10 @@ func (l *Lane) retry() {
 // conflicted retries a group that has read outdated data. watched is what it has read, if that is known.
 func (l *Lane) conflicted(watched []command.WatchedIn) {
 	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
+	l.reschedule()
 	l.remove(func(m *member) bool {
 		m.conflicts++
+		m.slow = m.slow || l.reservation.lapsed(l.host.Monotonic())
 		hopeless := l.age(m) > l.executor.cfg.Timeout &&
 			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < command.ReservationLevel)
 		if hopeless {
@@ -69,7 +71,7 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 	switch {
 	case err.Code.Outcome() == katakv.OutcomeUnknown:
 		if !m.writes() {
-			return shared
+			return shared || l.schedule.lead > 0 && l.age(m) < timeout
 		}
 		m.doubt = err
 		return m.id != nil && l.age(m) < min(timeout, m.id.Retention*2/5) // as for the router's own retries

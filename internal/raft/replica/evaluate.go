@@ -123,9 +123,10 @@ func (r *Replica) nextIndex() katakv.Index {
 // entry's payload, which is nil if they change nothing.
 func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int, data []byte, err error) {
 	e := r.evaluator
-	e.Begin(index, r.clocks.stamp(r.now()))
+	stamp, queue := r.planEntry()
+	e.Begin(index, stamp)
 	size := 0
-	for _, req := range r.proposals.queue {
+	for _, req := range queue {
 		if taken > 0 && (e.Full() || r.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
 			break
 		}

@@ -21,12 +21,16 @@ type blocked struct {
 	releases int
 	// allKeys is set while one of the requests waits for all parts.
 	allKeys bool
+	// scheduled is set if a blocked or queued request may be a scheduled part.
+	scheduled bool
 }
 
 // block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
 // further part is accepted until it was executed.
 func (r *Replica) block(req *Request) {
 	req.reserved = req.reserved || r.evaluator.BlockedByReservation()
+	req.scheduledAt = r.evaluator.BlockedUntil()
+	r.blocked.scheduled = r.blocked.scheduled || req.scheduledAt != 0
 	r.blocked.tried = append(r.blocked.tried, req)
 	r.blocked.allKeys = r.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
 	r.refuseParts()
@@ -58,9 +62,10 @@ func (r *Replica) mustYield() bool {
 	return len(r.blocked.requests)+len(r.blocked.tried) > 0 && r.evaluator.Releases() != r.blocked.releases
 }
 
-// retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired.
+// retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired,
+// or for their scheduled time.
 func (r *Replica) retryReserved() {
-	if r.evaluator != nil && r.evaluator.HasReservations() && !r.blocked.allKeys {
+	if r.evaluator != nil && (r.evaluator.HasReservations() || r.blocked.scheduled) && !r.blocked.allKeys {
 		r.unblock()
 	}
 }

@@ -36,6 +36,8 @@ type Request struct {
 	needsLeader bool
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
+	// scheduledAt is the shard time for which a scheduled part waits, or zero.
+	scheduledAt int64
 	// cancelled is set if the client of a read has gone, or no longer waits for elements.
 	cancelled bool
 	// wait is the request's last wait for elements, by which Cancel finds it; nil if it has not waited.

@@ -91,9 +91,18 @@ func (e *Evaluator) evict() {
 			if h := &l.hands[database]; h.barren && h.rest > d.state.Time {
 				break
 			}
-			e.evictWorst(uint8(database), group, goal)
+			e.evictWorst(uint8(database), e.spareReserved(uint8(database), group), goal)
 		}
 	}
+}
+
+// spareReserved removes the reserved keys from a group, unless it has no others: the limit must still hold.
+func (e *Evaluator) spareReserved(database uint8, group []candidate) []candidate {
+	reserved := func(c candidate) bool { return e.isReserved(database, c.key) }
+	if !e.HasReservations() || !slices.ContainsFunc(group, func(c candidate) bool { return !reserved(c) }) {
+		return group
+	}
+	return slices.DeleteFunc(group, reserved)
 }
 
 // evictWorst evicts the worst keys of a group, or fewer if the database has come down to its goal.
@@ -185,7 +194,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	} else if _, c.key, _ = splitAnyRecordKey(key); c.key == nil {
 		return c, false
 	}
-	if command.FeedStreamOf(e.Feeds, database, c.key) != nil {
+	if command.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
 		return c, false
 	}
 	c.key, c.rank = bytes.Clone(c.key), e.rankOf(database, c.key, expireAt)

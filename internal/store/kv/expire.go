@@ -265,7 +265,8 @@ func (e *Evaluator) expireIn(at int, left *int) {
 			return false
 		}
 		*left--
-		if len(e.draft.locks) > 0 && e.draft.locks.ofKey(database, key) != nil {
+		if len(e.draft.locks) > 0 && e.draft.locks.ofKey(database, key) != nil ||
+			bytes.Equal(value, []byte{fieldsNote}) && e.isReserved(database, key) {
 			locked = cmp.Or(locked, expireAt)
 			return true
 		}

@@ -32,6 +32,8 @@ type locking struct {
 	// met is the lock because of which the last command was refused, and key the key that it wanted.
 	met *lock
 	key UsedKey
+	// scheduledAt is the time for which the last command waits instead, if met is nil.
+	scheduledAt int64
 }
 
 // heldLocks returns the locks that the present command must not pass. A part that is being applied meets none: its keys

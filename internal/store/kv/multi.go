@@ -104,7 +104,7 @@ func (t *tx) runScript(
 			reads.Record(op)
 		}
 		database := t.useDatabase(op.DB)
-		reply, ok := t.next(op)
+		reply, ok := t.nextOrGuess(op)
 		t.database = database
 		if limitation = nil; reply.HitsLimitation() {
 			limitation = reply.Err

@@ -23,7 +23,7 @@ const (
 // PreparePart implements [command.Tx].
 func (t *tx) PreparePart(p *command.Part) command.Reply {
 	e := t.writer
-	if !t.ownsSlot(p.Slot) {
+	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
 	if e.FeatureLevel < command.PartsLevel { // the coordinator has a newer map, which is about to arrive here

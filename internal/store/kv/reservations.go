@@ -16,6 +16,8 @@ import (
 //	parts of transactions   never wait, because they hold locks elsewhere for which the holder may be waiting: they
 //	                        conflict until they have been repeated more often than the reservation's priority
 //	other reservations      take the key if they have precedence, and wait otherwise
+//	eviction                prefers other keys
+//	expired hash fields     are deleted later, because that changes the revision
 //
 // So no cycle of waiting operations can form.
 
@@ -68,16 +70,27 @@ func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 
 // BlockedByReservation reports whether a reserved key is the reason for [Evaluator.Blocked].
 func (e *Evaluator) BlockedByReservation() bool { return e.blocked && e.tx.locks.met == reservedLock }
 
+// reservationOf returns the reservation of a key or of its database.
+func (e *Evaluator) reservationOf(database uint8, key []byte) (reservation, bool) {
+	r, found := e.reservations.find(UsedKey{database, string(key)}, e.draft.state.Clock)
+	if !found && database != 0 {
+		return e.reservations.find(UsedKey{database, command.WholeDatabase}, e.draft.state.Clock)
+	}
+	return r, found
+}
+
+func (e *Evaluator) isReserved(database uint8, key []byte) bool {
+	_, found := e.reservationOf(database, key)
+	return found
+}
+
 // reserved reports whether the current operation must not use a key because it is reserved, and refuses it if so.
 func (t *tx) reserved(key []byte) bool {
 	e := t.writer
 	if e == nil || !e.HasReservations() || e.draft.trial != nil || t.op == nil || !t.op.Writes() {
 		return false
 	}
-	r, found := e.reservations.find(UsedKey{t.database, string(key)}, e.draft.state.Clock)
-	if !found && t.database != 0 {
-		r, found = e.reservations.find(UsedKey{t.database, command.WholeDatabase}, e.draft.state.Clock)
-	}
+	r, found := e.reservationOf(t.database, key)
 	if !found || t.locks.passed == r.Reservation {
 		return false
 	}

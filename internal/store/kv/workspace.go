@@ -34,6 +34,8 @@ type Workspace struct {
 	needs     needs
 	// sealed has the key of each write of the sealed group; nil for a rename.
 	sealed []*cachedKey
+	// staged are the copies that were begun since the last call of DiscardStaged.
+	staged []*stagedCopy
 	// index is that of the open group's draft. foreign is the last index given to a value that a shard has created.
 	index, foreign katakv.Index
 	finished       uint64 // members
@@ -70,7 +72,7 @@ type Result struct {
 	Replies []command.Reply
 	// Err is set if the member was refused and rolled back. With [katakv.CodeNoRoom] it belongs into the next group.
 	Err *katakv.Error
-	// Keys are the keys that the member has used so far.
+	// Keys are the keys that the member has used so far, without staging keys.
 	Keys []UsedKey
 }
 
@@ -89,6 +91,7 @@ type group struct {
 	usedTime bool
 	// retrying is set after an incomplete run.
 	retrying bool
+	guesses  guesses
 }
 
 // keyRead is a key whose state before the group matters.
@@ -100,11 +103,14 @@ type keyRead struct {
 	absentSince katakv.Index
 }
 
+func (r *keyRead) present() bool { return r.key.record != nil && !r.hidden }
+
 // memberRun is the state of one call of Execute.
 type memberRun struct {
 	local      Source
 	now        int64
 	incomplete bool
+	misses     int // reads of records and parts that have to be fetched
 	keys       []UsedKey
 	used       map[UsedKey]bool
 }
@@ -181,6 +187,9 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	t.used, t.failure, t.random = 0, nil, seeded(w.seed, w.finished) // a repeated run makes the same random choices
 	t.allowRollback()
 	result := w.executeMember(&m)
+	if !w.needs.filtersListings && w.readAbsentListedKey() {
+		w.needs.filtersListings, w.run.incomplete = true, true
+	}
 	if w.run.incomplete {
 		t.refuse(errIncomplete)
 	}
@@ -192,8 +201,12 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 		result = Result{Incomplete: true}
 		w.dropReads(reads)
 		w.needDeclared(&m)
+		if !discard {
+			g.guesses = g.guesses.nextRun()
+		}
 	} else {
 		g.members, w.finished, w.needs.answers = g.members+1, w.finished+1, nil
+		g.guesses, w.needs.filtersListings = guesses{}, false
 	}
 	result.Keys, w.run = w.run.keys, memberRun{}
 	return result
@@ -219,7 +232,7 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 	result.Replies = make([]command.Reply, 0, len(m.Commands))
 	for i := range m.Commands {
 		t.database, t.op = m.Commands[i].DB, &m.Commands[i]
-		reply, ok := t.next(t.op)
+		reply, ok := t.nextOrGuess(t.op)
 		if !ok || len(m.Commands) > 1 && t.abortedBy(&reply) {
 			break
 		}
@@ -246,7 +259,7 @@ func (t *tx) workspace() *Workspace {
 
 // noteUse records that the running member reads or writes a key.
 func (w *Workspace) noteUse(database uint8, key []byte) {
-	if id := (UsedKey{database, string(key)}); !w.run.used[id] {
+	if id := (UsedKey{database, string(key)}); !w.run.used[id] && !command.IsStaging(key) {
 		w.run.used[id], w.run.keys = true, append(w.run.keys, id)
 	}
 }

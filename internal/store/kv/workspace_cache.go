@@ -244,8 +244,7 @@ func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case k == nil:
-		w.run.incomplete = true
-		w.needs.of(id, nil)
+		w.miss(id, nil)
 	case k.record != nil:
 		return k.data, nil
 	}
@@ -280,8 +279,7 @@ func (w workspaceReader) part(key []byte) ([]byte, error) {
 	case replica != nil:
 		return replica.Get(key)
 	}
-	w.run.incomplete = true
-	w.needs.of(k.id, k).addPart(name)
+	w.miss(k.id, k).addPart(name)
 	return nil, engine.ErrNotFound
 }
 
@@ -320,7 +318,7 @@ func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value
 	case replica != nil:
 		_, err = k.merge(replica, rest, down, visit)
 	default:
-		w.needs.of(k.id, k).addWalk(of.span(), rest, down, read)
+		w.miss(k.id, k).addWalk(of.span(), rest, down, read)
 		w.stop()
 	}
 	return err

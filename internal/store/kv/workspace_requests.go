@@ -23,6 +23,8 @@ const (
 	maxMissingParts, maxMissingNameBytes = 4096, 1 << 20
 	// maxWorkspaceBytes limits what a workspace fetches: twice what one command may read and write together.
 	maxWorkspaceBytes = 4 * katakv.MaxValueBytes
+	// expiresSoon is longer than a run and its round of requests usually take, in milliseconds.
+	expiresSoon = 5000
 )
 
 var (
@@ -40,10 +42,18 @@ type needs struct {
 	byKey map[UsedKey]*keyNeed
 	// questions are the reads of [tx.Ask] without a reply. answers has the replies by encoded operation.
 	questions []command.Operation
-	answers   map[string]command.Reply
-	copies    []*stagedCopy
+	answers   map[string]listed
+	// filtersListings is set once the running member has found a listed key absent.
+	filtersListings bool
+	copies          []*stagedCopy
 	// sent has the function that takes the reply to each of the last requests.
 	sent []func(*command.Reply) *katakv.Error
+}
+
+// listed is the reply to a question about the keys of a database.
+type listed struct {
+	database uint8
+	reply    command.Reply
 }
 
 // keyNeed is what is missing of a key: its record if state is nil, and otherwise parts of that state.
@@ -174,12 +184,12 @@ func (w *Workspace) Requests() (requests []command.Operation) {
 	}
 	for _, op := range n.questions {
 		add(op.DB, op, func(reply *command.Reply) *katakv.Error {
-			n.answers[string(command.AppendOperation(nil, &op))] = *reply
+			n.answers[string(command.AppendOperation(nil, &op))] = listed{op.DB, *reply}
 			return nil
 		})
 	}
 	if n.answers == nil && len(n.questions) > 0 {
-		n.answers = make(map[string]command.Reply)
+		n.answers = make(map[string]listed)
 	}
 	for _, c := range n.copies {
 		c.addRequests(w, add)
@@ -233,10 +243,20 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 	}
 	return command.Fetch([]byte(id.Key), encodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
 		if len(reply.Array) == 0 {
-			return ErrStale
+			return w.takeChanged(k)
 		}
 		return k.takeParts(ranges, reply.Array[1:])
 	}
+}
+
+// takeChanged handles a key that no longer has the state whose parts were requested. If it was about to expire, it
+// counts as absent, which the commit validates. Starting again would not end if many keys expire.
+func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
+	if at := k.record.expireAt; at == 0 || at > w.evaluator.tx.time()+expiresSoon || w.group.byKey[k.id] != nil {
+		return ErrStale
+	}
+	w.keep(&cachedKey{id: k.id, revision: katakv.MaxRevision})
+	return nil
 }
 
 // takeRecord takes the reply to the first fetch of a key.
@@ -305,8 +325,11 @@ func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
 		return command.Reply{}, false
 	}
 	encoded := command.AppendOperation(nil, &op)
-	if reply, ok := w.needs.answers[string(encoded)]; ok {
-		return reply, true
+	if a, ok := w.needs.answers[string(encoded)]; ok {
+		if w.needs.filtersListings {
+			return t.withoutAbsentKeys(a.reply), true
+		}
+		return a.reply, true
 	}
 	own, _, err := command.DecodeOperation(encoded) // a copy that the script cannot change
 	t.fail(err, "ask another shard")

@@ -24,6 +24,8 @@ type Outcome struct {
 	// Time is the time of the group. UsedTime is set if a command has read it, for instance to compute an expiry time.
 	Time     int64
 	UsedTime bool
+	// Expiry is when the first key or field expires that was read as present; zero if none does.
+	Expiry int64
 }
 
 // Seal ends the open group. The workspace continues as if the writes had taken effect. If there are any, call
@@ -35,6 +37,9 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	o.Watched = slices.Grow(o.Watched, len(g.reads))
 	for _, r := range g.reads {
 		o.Watched, r.key.keptAt = append(o.Watched, r.watched()), o.Time
+		if r.present() {
+			o.Expiry = firstExpiry(o.Expiry, firstExpiry(r.key.record.expireAt, r.until))
+		}
 	}
 	patches, records, err := w.patches()
 	if err != nil {
@@ -59,9 +64,12 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	return o, nil
 }
 
+// firstExpiry returns the earlier of two times, of which zero means never.
+func firstExpiry(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
 func (r *keyRead) watched() command.WatchedIn {
 	watched := command.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
-	if r.key.record != nil && !r.hidden {
+	if r.present() {
 		watched.Revision, watched.AbsentSince, watched.From, watched.Until = r.key.revision, 0, r.from, r.until
 	}
 	return command.WatchedIn{DB: r.key.id.DB, Watched: watched}

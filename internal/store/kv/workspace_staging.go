@@ -44,6 +44,25 @@ func (w *Workspace) Staging() bool {
 	return slices.ContainsFunc(w.needs.copies, func(c *stagedCopy) bool { return !c.done })
 }
 
+// DiscardStaged returns the operations that delete the staging keys of a finished attempt, unless its commit has
+// renamed them or another copy has replaced them. They would otherwise count towards the size limit until they expire.
+func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
+	for _, c := range w.staged {
+		key := []byte(c.key.Key)
+		deletion := patchOfRecord(c.key.DB, key, nil)
+		deletion.AllowOOM = true
+		t := command.Transaction{
+			DB: c.key.DB, Watched: []command.Watched{{Key: key, Revision: c.revision}},
+			Commands: []command.Operation{deletion.Operation()},
+		}
+		if op, _ := t.Operation(); c.revision != 0 {
+			deletions = append(deletions, op)
+		}
+	}
+	w.staged = nil
+	return deletions
+}
+
 // stagingKey returns the name of the staging key for a copy from source to a key of the command's database. It skips
 // names that the open group has used up.
 func (t *tx) stagingKey(source *cachedKey, to []byte) UsedKey {
@@ -61,6 +80,7 @@ func (t *tx) stage(source *cachedKey, to []byte, allowOOM bool) {
 	w, key := t.workspace(), t.stagingKey(source, to)
 	w.needs.copies = append(slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.key == key }),
 		&stagedCopy{source: source, key: key, allowOOM: allowOOM, expireAt: w.run.now + stagingLife})
+	w.staged = append(w.staged, w.needs.copies[len(w.needs.copies)-1])
 	w.stop()
 }
 

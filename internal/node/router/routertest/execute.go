@@ -8,14 +8,19 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
+
+// Shards stands for the leaders of all shards. A kvtest.Store implements it.
+type Shards interface {
+	Execute(*command.Operation) (command.Reply, katakv.ShardID, katakv.Index)
+	HomeOf(katakv.Slot) katakv.Slot
+}
 
 // boots counts the coordinators, so that no id of a transaction is used twice.
 var boots atomic.Uint64
 
 // Execute executes an atomic batch as a router does, and returns when no slot has anything left to do for it.
-func Execute(store *kvtest.Store, b router.Batch) {
+func Execute(store Shards, b router.Batch) {
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, RepeatUntil: time.Minute, Deadline: time.Minute,
 		Barrier: b.Atomic.Barrier,
@@ -40,7 +45,7 @@ func Execute(store *kvtest.Store, b router.Batch) {
 }
 
 // drive executes a transaction, and returns which shards have logged its parts.
-func drive(store *kvtest.Store, t *coordinator.Transaction) (served []katakv.Served) {
+func drive(store Shards, t *coordinator.Transaction) (served []katakv.Served) {
 	c := coordinator.New(katakv.BootID(boots.Add(1)), store.HomeOf)
 	c.Start(1, t)
 	for now := time.Duration(0); c.Busy(); now += time.Second {

@@ -1,0 +1,169 @@
+package executor_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/executor"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/router/routertest"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	startTime = 1_800_000_000_000
+	halfSlots = katakv.SlotCount / 2
+)
+
+// cluster is a host with virtual time over the leaders of two shards, which reserve, expire and evict keys.
+type cluster struct {
+	routertest.Host
+	t       *testing.T
+	engine  *engine.Memory
+	writer  *kv.Writer
+	shards  [2]*kv.ShardState
+	leaders [2]*kv.Evaluator
+	lane    *executor.Lane
+	// runTime is how long the executor takes to run its commands once.
+	runTime time.Duration
+}
+
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, engine: engine.NewMemory()}
+	c.View, c.writer = newFixture(t).View, kv.NewWriter(c.engine)
+	for i, shard := range c.View.Map.Shards {
+		b := c.engine.NewBatch()
+		kv.WriteMeta(b, shard.ID, &kv.Meta{
+			Replica: 1, Slots: shard.Slots, Applied: 1, AppliedTerm: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+		})
+		c.check(c.engine.Commit(b))
+		state, err := kv.Open(c.engine, shard.ID)
+		c.check(err)
+		c.shards[i], c.leaders[i] = state, kv.NewEvaluator(c.engine, state)
+	}
+	return c
+}
+
+func (c *cluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) ClusterTime() (now int64, agreed bool) {
+	return startTime + c.Now.Milliseconds(), true
+}
+
+func (c *cluster) Drive(l *executor.Lane) { c.lane = l }
+
+func (c *cluster) Compute(run func(engine.Reader)) {
+	run(nil)
+	c.Now += c.runTime
+}
+
+func (c *cluster) HomeOf(s katakv.Slot) katakv.Slot { return s / halfSlots * halfSlots }
+
+// limit limits the size of database 0.
+func (c *cluster) limit(maxBytes int64, policy placement.Eviction) {
+	for _, e := range c.leaders {
+		e.SetLimits(&placement.DatabaseLimits{{MaxBytes: maxBytes, Eviction: policy}})
+		measured, err := e.BeginMeasure(c.engine.NewSnapshot).Run(func() bool { return true })
+		c.check(err)
+		e.Measured(measured)
+	}
+}
+
+// propose executes an operation in an entry of its own. There is no reply if the operation has to wait.
+func (c *cluster) propose(op command.Operation) []command.Reply {
+	e, shard := c.leaders[op.Slot()/halfSlots], c.shards[op.Slot()/halfSlots]
+	now, _ := c.ClusterTime()
+	index := shard.Meta().Applied + 1
+	e.Begin(index, kv.Stamp{Clock: now, Time: now})
+	replies, err := e.Execute([]command.Operation{op})
+	c.check(err)
+	entry, err := e.Entry()
+	if c.check(err); entry != nil {
+		e.Proposed(entry)
+		_, err = c.writer.Apply(shard, index, 1, entry)
+		c.check(errors.Join(err, c.writer.Commit()))
+		e.Applied(index)
+	}
+	return replies
+}
+
+// Execute executes an operation that may only wait for its scheduled time.
+func (c *cluster) Execute(op *command.Operation) (command.Reply, katakv.ShardID, katakv.Index) {
+	i, replies := op.Slot()/halfSlots, c.propose(*op)
+	if until := c.leaders[i].BlockedUntil(); until != 0 {
+		c.Now = time.Duration(until-startTime) * time.Millisecond
+		replies = c.propose(*op)
+	}
+	if len(replies) == 0 {
+		c.t.Fatalf("%.40q waits for a reservation of the executor", op.Args[:2])
+	}
+	return replies[0], c.shards[i].Shard(), c.shards[i].Meta().Applied
+}
+
+func (c *cluster) do(name string, words ...string) command.Reply {
+	op := operation(name, words...)
+	reply, _, _ := c.Execute(&op)
+	return reply
+}
+
+// stagingKeys counts the stored staging keys.
+func (c *cluster) stagingKeys() (n int) {
+	patches, _, err := kv.CopyPatches(c.engine, slot.All, nil, 1<<30)
+	c.check(err)
+	for i := range patches {
+		if command.IsStaging(patches[i].Key) {
+			n++
+		}
+	}
+	return n
+}
+
+// effort is what a request has cost.
+type effort struct{ validations, fetchRounds int }
+
+// run executes a transaction, and fails the test once that exceeds a limit. Each of the executor's batches takes 20 ms,
+// and others, unless nil, runs before it.
+func (c *cluster) run(commands []command.Operation, others func(*cluster), limit effort) []router.Call {
+	request := router.Batch{Atomic: &router.Atomic{}}
+	for _, op := range commands {
+		request.Calls = append(request.Calls, router.Call{Operation: op})
+	}
+	executor.New(executor.Config{Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout}).Submit(request, func() {})
+	var spent effort
+	for b := c.lane.Next(); b != nil; b = c.lane.Next() {
+		if c.Now += 20 * time.Millisecond; others != nil {
+			others(c)
+		}
+		switch name := b.Calls[len(b.Calls)-1].Operation.Spec.Name; {
+		case b.Atomic != nil, name == "watchkeys":
+			spent.validations++
+		case name == "fetch":
+			spent.fetchRounds++
+		}
+		if spent.validations > limit.validations || spent.fetchRounds > limit.fetchRounds {
+			c.t.Fatalf("unfinished after %+v, want at most %+v", spent, limit)
+		}
+		if b.Atomic != nil {
+			routertest.Execute(c, *b)
+			continue
+		}
+		for i := range b.Calls {
+			b.Calls[i].Reply, _, _ = c.Execute(&b.Calls[i].Operation)
+		}
+	}
+	c.t.Logf("%+v", spent)
+	return request.Calls
+}

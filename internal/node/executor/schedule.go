@@ -1,0 +1,71 @@
+package executor
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// Reservations stop writers, but not expiry. If one of a group's keys expires during every attempt, the group is
+// scheduled: it runs at a time in the near future, and each leader validates and locks its keys at exactly that time.
+// Validation is the same as ever, so a commit that arrives late only risks another conflict.
+
+const (
+	// expiriesBeforeSchedule is how many attempts a member loses to expiry first. One may be chance, and a plain retry
+	// is faster.
+	expiriesBeforeSchedule = 2
+	// minLead is the least margin for a scheduled attempt, in milliseconds.
+	minLead = 50
+	// maxCommitLead is how many milliseconds a scheduled commit is sent ahead at most. A shard without watched keys
+	// locks its part at once, and has the transaction aborted after a second.
+	maxCommitLead = 800
+)
+
+// schedule is what an attempt knows about time. All values are milliseconds.
+type schedule struct {
+	// lead is how far in the future the members run; zero if the attempt is not scheduled.
+	lead int64
+	// ranAt is when the group has got its time, and sealedAt when it was sealed. expiry is [kv.Outcome.Expiry].
+	ranAt, sealedAt, expiry int64
+}
+
+// time returns the time for commands, in milliseconds since 1970.
+func (l *Lane) time() int64 {
+	earliest, latest := l.shardTimes()
+	if l.schedule.lead == 0 {
+		return earliest
+	}
+	return latest + l.schedule.lead
+}
+
+// applySchedule records the times of a sealed group, and makes the shards wait for that of a scheduled one. It returns
+// false if no shard would wait because the group has read no key. The group must then run again at the present time.
+func (l *Lane) applySchedule(o *kv.Outcome) bool {
+	s := &l.schedule
+	_, s.sealedAt = l.shardTimes()
+	if s.ranAt, s.expiry = o.Time-s.lead, o.Expiry; s.lead == 0 {
+		return true
+	}
+	for i := range o.Watched {
+		o.Watched[i].From = o.Time
+	}
+	for _, m := range l.members {
+		m.lead = 0
+	}
+	return len(o.Watched) > 0
+}
+
+// reschedule plans the next attempt after a conflict, if a key that the group has read has expired since. It allows
+// twice the time that this attempt has taken.
+func (l *Lane) reschedule() {
+	s := &l.schedule
+	earliest, now := l.shardTimes()
+	if s.expiry == 0 || s.expiry > now || now-earliest > maxCommitLead || l.limits.FeatureLevel < katakv.FeatureLevel12 {
+		return
+	}
+	lead := max(min(2*(now-s.ranAt), s.sealedAt-s.ranAt+maxCommitLead), minLead)
+	for _, m := range l.members {
+		if m.expiries++; m.expiries >= expiriesBeforeSchedule {
+			m.lead = lead
+		}
+	}
+}

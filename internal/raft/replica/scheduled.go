@@ -1,0 +1,40 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// planEntry returns the stamp of the next entry, and the prefix of the queue that the entry may take.
+//
+// A scheduled part that is due goes first, in an entry of its own with the time for which it was computed; see
+// [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply that shows
+// a key as expired needs an entry, and so comes after this one.
+func (r *Replica) planEntry() (kv.Stamp, []*Request) {
+	stamp, b, p := r.clocks.stamp(r.now()), &r.blocked, &r.proposals
+	if !b.scheduled {
+		return stamp, p.queue
+	}
+	first := firstScheduled(b.requests, p.queue)
+	if b.scheduled = first != nil; first == nil || first.scheduledAt > stamp.Time {
+		return stamp, p.queue
+	}
+	isFirst := func(req *Request) bool { return req == first }
+	b.requests = slices.DeleteFunc(b.requests, isFirst)
+	p.queue = slices.Insert(slices.DeleteFunc(p.queue, isFirst), 0, first)
+	stamp.Time, first.scheduledAt = first.scheduledAt, 0
+	return stamp, p.queue[:1]
+}
+
+// firstScheduled returns the request with the earliest scheduled time, or nil if none has one.
+func firstScheduled(lists ...[]*Request) (first *Request) {
+	for _, list := range lists {
+		for _, req := range list {
+			if req.scheduledAt != 0 && (first == nil || req.scheduledAt < first.scheduledAt) {
+				first = req
+			}
+		}
+	}
+	return first
+}

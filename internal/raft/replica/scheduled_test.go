@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A part that is scheduled between the expiry of two keys sees exactly one of them, however late the leader gets to
+// it. No reader sees the second key expire before the part takes effect.
+func TestScheduledPart(t *testing.T) {
+	for _, wokenByRead := range []bool{false, true} {
+		a, now := newAlone(t), at(1, 1)
+		a.cfg.Now = &now
+		a.submit(do("set", "early", "1", "px", "100"), do("set", "late", "1", "px", "101"))
+		a.sync()
+		part := command.Part{
+			Transaction: payment, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor},
+			Watched:  []command.WatchedIn{{Watched: command.Watched{Key: []byte("early"), From: now.Wall + 100}}},
+			Commands: []command.Operation{do("persist", "late")},
+		}
+		scheduled, before := a.submit(part.Operation()), a.submit(do("get", "early"))
+		a.Tick()
+		a.sync()
+		a.expect(scheduled, "")
+		a.expect(before, "1")
+
+		now.Monotonic, now.Wall = now.Monotonic+200*time.Millisecond, now.Wall+200
+		if !wokenByRead {
+			a.Tick()
+			a.submit(do("get", "other"))
+			a.sync()
+			a.replies(scheduled)
+		}
+		after := a.submit(do("get", "late"))
+		a.sync()
+		if got := a.partOutcome(scheduled); got != command.PartLogged {
+			t.Fatalf("woken by a read %v: got outcome %v", wokenByRead, got)
+		}
+		a.expect(after, "")
+		a.step(command.StepCommit)
+		a.sync()
+		a.expect(after, "1")
+	}
+}

@@ -1,0 +1,134 @@
+package kv
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A run that lacks data continues, so that one round of requests covers many keys. But a script often fails or stops if
+// a key seems absent, and would then discover one key per run. So a command that lacks data gets the reply of an
+// earlier, similar command, which the script has accepted. Such a run is incomplete and is discarded: a wrong guess
+// only fetches needless keys.
+
+const (
+	// runsBeforeGuessing spares the cost of guesses to members that need few runs, such as the scripts of job queues.
+	runsBeforeGuessing = 2
+	// A run may make guessGrowth guesses for each command by which the last round has advanced it. A loop over n keys
+	// then takes O(log n) rounds, while a script that follows a chain of keys wastes few guesses.
+	guessGrowth = 8
+	// maxSiblingBytes is about how much of a command's keys [Workspace.needSiblings] requests.
+	maxSiblingBytes = maxWorkspaceBytes / 8
+)
+
+// guesses is the state of guessing for the member that is running.
+type guesses struct {
+	runs int // that were incomplete
+	// reached counts the commands of this run before the first one that has lacked data, and reachedBefore those of the
+	// previous run. made counts the guesses of this run.
+	reached, reachedBefore, made int
+	// samples has the latest reply of this run for each shape.
+	samples map[callShape]command.Reply
+}
+
+// callShape is what similar commands have in common.
+type callShape struct {
+	spec      *command.Spec
+	arguments int
+	// prefix is the key up to its first colon or digit. field is the argument after the key.
+	prefix, field string
+}
+
+// shapesOf returns the shapes of a command, the most specific first.
+func shapesOf(op *command.Operation) [3]callShape {
+	key, field := op.Key(0), ""
+	prefix := string(key[:max(bytes.IndexAny(key, ":0123456789"), 0)])
+	if len(op.Args) > 2 && op.Spec.Group == command.GroupHash {
+		field = string(op.Args[2])
+	}
+	n := len(op.Args)
+	return [3]callShape{{op.Spec, n, prefix, field}, {op.Spec, n, prefix, ""}, {op.Spec, n, "", ""}}
+}
+
+// nextRun returns the state for the run after an incomplete one.
+func (g *guesses) nextRun() guesses { return guesses{runs: g.runs + 1, reachedBefore: g.reached} }
+
+func (g *guesses) learn(op *command.Operation, reply command.Reply) {
+	if g.reached++; g.samples == nil {
+		g.samples = make(map[callShape]command.Reply)
+	}
+	for _, shape := range shapesOf(op) {
+		g.samples[shape] = reply
+	}
+}
+
+func (g *guesses) guess(op *command.Operation) (command.Reply, bool) {
+	if g.made >= guessGrowth*max(g.reached-g.reachedBefore, 1) {
+		return command.Reply{}, false
+	}
+	for _, shape := range shapesOf(op) {
+		if reply, found := g.samples[shape]; found {
+			g.made++
+			return reply, true
+		}
+	}
+	return command.Reply{}, false
+}
+
+// nextOrGuess is [tx.next], except that on a workspace it may guess the reply to a command that lacks data.
+func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
+	w := t.workspace()
+	if w == nil || w.group.guesses.runs < runsBeforeGuessing || op.NumKeys() == 0 || op.MayHaveScripts() {
+		return t.next(op)
+	}
+	g, misses, before := &w.group.guesses, w.run.misses, t.writer.draft.mark()
+	reply, ok := t.next(op)
+	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
+	switch {
+	case !w.run.incomplete:
+		g.learn(op, reply)
+	case w.run.misses > misses:
+		w.needSiblings(op)
+		if guess, found := g.guess(op); found {
+			t.refusal, t.failure = nil, nil
+			return guess, true
+		}
+	}
+	return reply, ok
+}
+
+// miss records that the running command lacks a record or parts, and returns the need to which it adds them.
+func (w *Workspace) miss(id UsedKey, state *cachedKey) *keyNeed {
+	w.run.incomplete = true
+	w.run.misses++
+	return w.needs.of(id, state)
+}
+
+// needSiblings reads ahead for a command like SUNION, which has stopped in its walk through one of several keys. It
+// requests the next parts of the later keys, unless much more is known of them than of that one.
+func (w *Workspace) needSiblings(op *command.Operation) {
+	keys := make([]UsedKey, op.NumKeys())
+	for i := range keys {
+		keys[i] = UsedKey{op.DB, string(op.Key(i))}
+	}
+	walks := func(id UsedKey) bool { return w.needs.byKey[id] != nil && len(w.needs.byKey[id].walks) > 0 }
+	at := slices.IndexFunc(keys, walks)
+	if at < 0 {
+		return
+	}
+	known, left := w.needs.byKey[keys[at]].state.partBytes, maxSiblingBytes
+	for _, id := range keys[at+1:] {
+		k := w.cache.keys[id]
+		if k == nil || k.fetches == 0 || k.pending || walks(id) {
+			continue
+		}
+		if left -= walkGrowth * max(known, seekReadAhead); left < 0 {
+			return
+		}
+		all := k.value().span()
+		if _, rest := k.divide(all, false); k.partBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
+			w.needs.of(id, k).addWalk(all, rest, false, known)
+		}
+	}
+}
