@@ -53,6 +53,7 @@ var Packages = map[string]Rule{
 	"internal/base/group":         {Goroutines: true, OnlyFrom: []string{"internal/node", "internal/raft/transport"}},
 	"internal/base/journey":       {Pure: true},
 	"internal/base/keyevent":      {Pure: true},
+	"internal/base/logqueue":      {Goroutines: true},
 	"internal/base/memnet":        {TestHelp: true},
 	"internal/base/require":       {TestHelp: true},
 	"internal/base/resp/resptest": {TestHelp: true, Goroutines: true},
