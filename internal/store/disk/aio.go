@@ -2,9 +2,7 @@ package disk
 
 import (
 	"os"
-	"sync/atomic"
 	"syscall"
-	"time"
 	"unsafe"
 )
 
@@ -23,7 +21,6 @@ type aioQueue struct {
 	eventFD int
 	file    *os.File        // of eventFD
 	raw     syscall.RawConn // of file; becomes readable when a request is completed
-	history submitHistory
 }
 
 // request is the kernel's struct iocb.
@@ -62,26 +59,4 @@ func (q *aioQueue) newRequest(opcode uint16) *request {
 func (r *request) aim(fd int, buffer []byte, offset int64) {
 	r.fd, r.offset = uint32(fd), offset
 	r.buffer, r.bytes = uint64(uintptr(unsafe.Pointer(&buffer[0]))), uint64(len(buffer))
-}
-
-// submitHistory predicts whether the next submit may block, which happens on some file systems. It then uses an
-// ordinary system call, so that other goroutines can run meanwhile.
-type submitHistory struct{ suspectCalls atomic.Int32 }
-
-const (
-	// longSubmit is the duration from which a call counts as blocking. A usual call takes 50 microseconds, and a busy
-	// processor may add a few milliseconds.
-	longSubmit = 10 * time.Millisecond
-	// suspectSubmits is after how many quick calls a blocking one is forgotten.
-	suspectSubmits = 100
-)
-
-func (w *submitHistory) mayBlock() bool { return w.suspectCalls.Load() > 0 }
-
-func (w *submitHistory) record(t time.Duration) {
-	if t >= longSubmit {
-		w.suspectCalls.Store(suspectSubmits)
-	} else if w.suspectCalls.Load() > 0 {
-		w.suspectCalls.Add(-1)
-	}
 }

@@ -10,8 +10,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/katakv/katakv/internal/base/clock"
 )
 
 // reopenDirect opens the file of fd a second time, past the page cache (O_DIRECT). ok is false if that fails, or if the
@@ -56,19 +54,13 @@ func (q *aioQueue) close() {
 	_, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, q.context, 0, 0)
 }
 
-// submit passes requests to the kernel, and returns how many of the first it has taken. It uses a raw system call, of
-// which Go's scheduler does not know, as long as such calls are quick. An ordinary one would wake the scheduler's
-// monitor thread each time, which costs a node a seventh of its processor time.
+// submit passes requests to the kernel, and returns how many of the first it has taken.
+//
+// The call blocks on a frozen file system or a stalled device, so it must not be a raw system call: that would keep its
+// processor, and the next garbage collection would stop the whole process.
 func (q *aioQueue) submit(requests []*request) int {
-	began, count := clock.Monotonic(), uintptr(len(requests))
-	var n uintptr
-	var errno syscall.Errno
-	if q.history.mayBlock() {
-		n, _, errno = unix.Syscall(unix.SYS_IO_SUBMIT, q.context, count, uintptr(unsafe.Pointer(&requests[0])))
-	} else {
-		n, _, errno = unix.RawSyscall(unix.SYS_IO_SUBMIT, q.context, count, uintptr(unsafe.Pointer(&requests[0])))
-	}
-	q.history.record(clock.Monotonic() - began)
+	count := uintptr(len(requests))
+	n, _, errno := unix.Syscall(unix.SYS_IO_SUBMIT, q.context, count, uintptr(unsafe.Pointer(&requests[0])))
 	if errno != 0 {
 		return 0
 	}

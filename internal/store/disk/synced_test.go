@@ -92,22 +92,3 @@ func TestWrittenFails(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// After a call that has waited, the scheduler hears of the next ones until they are quick again.
-func TestWhichCallsMayWait(t *testing.T) {
-	var w submitHistory
-	w.record(longSubmit / 2)
-	if w.mayBlock() {
-		t.Error("a quick call is followed by a doubt")
-	}
-	w.record(longSubmit)
-	for n := range suspectSubmits {
-		if !w.mayBlock() {
-			t.Fatalf("%d quick calls are enough", n)
-		}
-		w.record(0)
-	}
-	if w.mayBlock() {
-		t.Errorf("%d quick calls are not enough", suspectSubmits)
-	}
-}
