@@ -167,7 +167,7 @@ func (r *request) writeHello() {
 	r.w.BulkString("mode")
 	r.w.BulkString(r.server.modeName())
 	r.w.BulkString("role")
-	r.w.BulkString("master")
+	r.w.BulkString(r.server.roleName())
 	r.w.BulkString("modules")
 	r.w.ArrayHeader(0)
 }

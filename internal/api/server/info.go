@@ -114,21 +114,6 @@ func (s *Server) replicationInfo() []InfoField {
 	return fields
 }
 
-// role is ROLE.
-func (r *request) role() {
-	replicas := r.server.replicas()
-	r.w.ArrayHeader(3)
-	r.w.BulkString("master")
-	r.w.Int(0)
-	r.w.ArrayHeader(len(replicas))
-	for _, n := range replicas {
-		r.w.ArrayHeader(3)
-		r.w.BulkString(n.host)
-		r.w.BulkString(strconv.Itoa(n.port))
-		r.w.BulkString("0")
-	}
-}
-
 // text returns the section in the format of INFO.
 func (s *InfoSection) text() string {
 	var b strings.Builder
