@@ -143,14 +143,22 @@ func (n *Node) refreshConnections(before, now *placement.Map) {
 func (n *Node) announce() {
 	refused := false
 	for {
-		self := n.Topology().Map.Node(n.Topology().Self)
-		if self == nil || (self.Addresses == n.cfg.Advertised && self.Zone == n.cfg.Zone &&
-			self.FeatureLevel == katakv.MaxFeatureLevel) {
+		t := n.Topology()
+		self, update := t.Map.Node(t.Self), placement.UpdateNode{
+			ID: t.Self, Zone: n.cfg.Zone, Addresses: n.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
+		}
+		if t.Map.FeatureLevel >= katakv.FeatureLevel12 {
+			update.Sentinel = n.cfg.Sentinel
+		}
+		var err error
+		switch {
+		case self == nil:
+			return
+		case update.Changes(*self):
+			err = n.Change(n.ctx, placement.Change{UpdateNode: &update})
+		case self.Sentinel == n.cfg.Sentinel: // otherwise the feature level has yet to rise
 			return
 		}
-		err := n.Change(n.ctx, placement.Change{UpdateNode: &placement.UpdateNode{
-			ID: self.ID, Zone: n.cfg.Zone, Addresses: n.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
-		}})
 		if coded, ok := errors.AsType[*katakv.Error](err); ok && coded.Code == katakv.CodeInvalid && !refused {
 			refused = true // other errors end once there is a majority
 			n.cfg.Logger.Warn("the cluster refused the new addresses of this node: clients are sent to the old ones",

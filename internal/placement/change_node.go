@@ -74,6 +74,7 @@ type UpdateNode struct {
 	ID           katakv.NodeID       `json:"id"`
 	Zone         string              `json:"zone,omitempty"`
 	Addresses    Addresses           `json:"addresses"`
+	Sentinel     string              `json:"sentinel,omitempty"`
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel,omitempty"`
 }
 
@@ -84,7 +85,21 @@ func (u *UpdateNode) apply(m *Map) (*Map, error) {
 	if err := m.checkSupport(u.FeatureLevel); err != nil {
 		return nil, err
 	}
-	return m.withNode(u.ID, func(n *Node) { n.Zone, n.Addresses, n.FeatureLevel = u.Zone, u.Addresses, u.FeatureLevel })
+	if err := m.RequireLevel("Sentinel addresses", katakv.FeatureLevel12); err != nil && u.Sentinel != "" {
+		return nil, err
+	}
+	return m.withNode(u.ID, u.update)
+}
+
+// Changes reports whether the update differs from what is recorded of a node.
+func (u *UpdateNode) Changes(n Node) bool {
+	before := n
+	u.update(&n)
+	return n != before
+}
+
+func (u *UpdateNode) update(n *Node) {
+	n.Zone, n.Addresses, n.Sentinel, n.FeatureLevel = u.Zone, u.Addresses, u.Sentinel, u.FeatureLevel
 }
 
 // SetNodeState changes the state of a node. [Plan] then moves its replicas away, or gives it its share again.

@@ -106,3 +106,17 @@ func TestNewerMapsAreRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSentinelAddressNeedsLevel12(t *testing.T) {
+	m := newMap(t, 1, 1, 1)
+	change := report(m, 1, katakv.FeatureLevel12)
+	m = mustApply(t, m, change)
+	change.UpdateNode.Sentinel = "host:7500"
+	wantRefused(t, m, change, "feature level 12")
+	m.FeatureLevel = katakv.FeatureLevel12
+	if got := mustApply(t, m, change).Node(1).Sentinel; got != "host:7500" {
+		t.Errorf("got %q, want host:7500", got)
+	}
+	change.UpdateNode.Sentinel = "nowhere"
+	wantRefused(t, m, change, "sentinel address")
+}

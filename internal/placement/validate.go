@@ -139,6 +139,9 @@ func (n *Node) validate() error {
 	if n.State != NodeActive && n.State != NodeDraining && n.State != NodeDead {
 		return fmt.Errorf("state %.80q is not known", string(n.State))
 	}
+	if err := checkAddress(n.Sentinel); err != nil {
+		return fmt.Errorf("sentinel address %.300q: %w", n.Sentinel, err)
+	}
 	return n.Addresses.validate()
 }
 

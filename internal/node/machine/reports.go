@@ -19,6 +19,7 @@ func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []a
 		n, r := &clusterMap.Nodes[i], &reports[i]
 		r.Node, r.Active, r.Silent = n.ID, n.State == placement.NodeActive, slices.Contains(l.Silent, n.ID)
 		_, r.Heard = slices.BinarySearch(l.Heard, n.ID)
+		r.Sentinel = n.Sentinel // for a node that has not been heard since this one started
 		gossip := m.lastGossip[n.ID]
 		if n.ID == self {
 			gossip, r.Heard = &own, true
