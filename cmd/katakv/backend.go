@@ -109,6 +109,7 @@ type backend struct {
 	*node.Node
 	config     *config.Config
 	advertised placement.Addresses
+	output     *nodeOutput
 	// redis has the Redis ports by name: cluster and plain.
 	redis map[string]*server.Server
 }

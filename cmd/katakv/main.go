@@ -61,6 +61,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
+	defer flushOutput(cmd)
+	stderr = cmd.ErrOrStderr() // a node has put a queue in front of it
 	var usage *usageError
 	var settings *settingsError
 	switch {

@@ -18,6 +18,11 @@ func (b *backend) Metrics() []admin.Metric {
 	rows := []admin.Metric{
 		followMetric(b.Node),
 		{
+			Name:    "katakv_dropped_log_lines_total",
+			Help:    "Log lines dropped because standard error was stalled or broken.",
+			Counter: true, Value: float64(b.output.stderr.Dropped()),
+		},
+		{
 			Name: "katakv_memory_setting_bytes",
 			Help: "Configured memory limit.", Value: float64(b.config.MemoryBytes),
 		},

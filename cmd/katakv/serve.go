@@ -29,6 +29,7 @@ func newServeCommand() *cobra.Command {
 	values := config.NewValues()
 	var file string
 	var stopOnEOF bool
+	var watchdogFD uint
 	cmd := &cobra.Command{
 		Use:   "serve --data DIR",
 		Short: "Run one node",
@@ -63,15 +64,14 @@ hands leadership to other nodes, and stops. A second signal stops it at once.`,
 			if stopOnEOF {
 				ctx = untilEOF(ctx, cmd.InOrStdin())
 			}
-			level := new(slog.LevelVar)
-			logger := newLogger(&cfg, level, cmd.ErrOrStderr())
+			out := newNodeOutput(cmd, &cfg, watchdogFD)
 			if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
-				logger.Warn(problem)
+				out.logger.Warn(problem)
 			}
 			for _, s := range strays() {
-				logger.Warn(describeStray(s))
+				out.logger.Warn(describeStray(s))
 			}
-			return serve(ctx, &cfg, cmd.OutOrStdout(), logger, level)
+			return serve(ctx, &cfg, out)
 		},
 	}
 	for _, v := range values.All() {
@@ -84,6 +84,8 @@ hands leadership to other nodes, and stops. A second signal stops it at once.`,
 	cmd.Flags().StringVar(&file, "config", "", "YAML file with settings [$KATAKV_CONFIG]")
 	cmd.Flags().BoolVar(&stopOnEOF, "stop-on-stdin-eof", false, "stop when standard input ends")
 	_ = cmd.Flags().MarkHidden("stop-on-stdin-eof") // cannot fail: the flag exists
+	cmd.Flags().UintVar(&watchdogFD, "watchdog-fd", 0, "descriptor that gets the deadlines of sentinel-watchdog")
+	_ = cmd.Flags().MarkHidden("watchdog-fd")
 	return cmd
 }
 
@@ -98,9 +100,9 @@ func untilEOF(ctx context.Context, r io.Reader) context.Context {
 	return ctx
 }
 
-// serve runs a node until ctx ends or the node fails. level is the level of logger, which clients can change.
-func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *slog.Logger, level *slog.LevelVar) error {
-	memory := cfg.Memory()
+// serve runs a node until ctx ends or the node fails.
+func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
+	memory, logger := cfg.Memory(), out.logger
 	limitHeap(memory.GoLimitBytes)
 	password, err := readNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {
@@ -120,21 +122,21 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 		ports.closeClientPorts()
 		return err
 	}
-	b := &backend{Node: n, config: cfg, advertised: ports.advertised}
+	b := &backend{Node: n, config: cfg, advertised: ports.advertised, output: out}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: versionString(),
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity(), ResidentBytes: residentBytes,
-			LogLevel: level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
+			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 		})
 	}
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, redisBackend{n})
 	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{redisBackend{n}})
 	n.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
 	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
-	sentinelServer := newSentinel(cfg, ports, n, plainServer, logger)
+	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
 	b.redis = map[string]*server.Server{"cluster": clusterServer, "plain": plainServer}
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge, Activity: n.Activity(),
@@ -149,7 +151,7 @@ func serve(ctx context.Context, cfg *config.Config, stdout io.Writer, logger *sl
 	plainServer.Start()
 	sentinelServer.Start()
 	httpServer.Start()
-	announce(stdout, n, ports, cfg)
+	announce(out.stdout, n, ports, cfg)
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
 	if password != "" {
@@ -255,14 +257,4 @@ func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *config.Config) {
 	_, _ = fmt.Fprintf(w, "katakv: listens: %s; in no cluster yet: run "+
 		"katakv cluster create --peers %s[,...], or start it again with --join HOST:PORT, "+
 		"the peer address of a member\n", where, a.Peer)
-}
-
-// newLogger sets level to the one of the settings, and returns a logger that follows later changes of level.
-func newLogger(cfg *config.Config, level *slog.LevelVar, w io.Writer) *slog.Logger {
-	level.Set(cfg.LogLevel)
-	options := &slog.HandlerOptions{Level: level}
-	if cfg.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(w, options))
-	}
-	return slog.New(slog.NewTextHandler(w, options))
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
@@ -15,14 +14,14 @@ const switchTime = 200 * time.Millisecond
 
 // newSentinel builds the node's sentinel. A node without a Sentinel port has one too, because it can be the master.
 func newSentinel(
-	cfg *config.Config, ports *openPorts, n *node.Node, plain *server.Server, logger *slog.Logger,
+	cfg *config.Config, ports *openPorts, n *node.Node, plain *server.Server, out *nodeOutput,
 ) *sentinel.Server {
 	open, limit := plain.ConnectionLimit()
 	return sentinel.New(sentinel.Config{
-		Listener: ports.sentinel, Backend: n, Logger: logger, MasterName: cfg.Sentinel.MasterName,
+		Listener: ports.sentinel, Backend: n, Logger: out.logger, MasterName: cfg.Sentinel.MasterName,
 		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
 		Open: open, MaxConnections: limit, DisconnectClients: plain.Disconnect, DismissClients: plain.Dismiss,
-		Watchdog: cfg.Sentinel.Watchdog,
+		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines,
 	})
 }
 

@@ -54,7 +54,8 @@ and --json use any free ports.
 Environment settings such as KATAKV_MEMORY apply to all nodes, except for addresses and TLS.
 
 To try a failover, kill one of the printed process ids. The node stays down unless you pass
---restart. The "args" field of --json has the command line to start it manually.`,
+--restart. The "args" field of --json has the command line to start it manually. A hung node that
+sentinel-watchdog has killed is always restarted.`,
 		Example: `  katakv up
   katakv up --nodes 5 --data /tmp/five
   katakv up --tls
@@ -109,7 +110,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 		return usagef("%s: a port is a number from 1 to 65535, and 0 means any that are free", firstPortFlag)
 	}
 	f.options.SetCluster(settings)
-	f.options.Sentinel = true
+	f.options.Sentinel, f.options.RestartHung = true, true
 	if f.options.Binary, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}

@@ -46,6 +46,8 @@ func describe(e localcluster.Event) string {
 	switch {
 	case e.Started:
 		return fmt.Sprintf("node n%d was started again as process %d", e.Node.ID, e.Node.PID())
+	case e.Hung:
+		return fmt.Sprintf("node n%d hung and was killed by sentinel-watchdog (log: %s)", e.Node.ID, e.Node.Log)
 	case e.Err != nil:
 		return fmt.Sprintf("node n%d ended: %v (log: %s)", e.Node.ID, e.Err, e.Node.Log)
 	default:

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -62,10 +63,15 @@ func (n *Node) MarkSentinelUsed() {
 // SentinelUsed reports whether a client has asked any sentinel of the cluster for the master.
 func (n *Node) SentinelUsed() bool { return n.clients.sentinelUsed.Load() }
 
-// ServesSentinelClients reports whether this node is the master of a cluster that has Sentinel clients.
+// ServesSentinelClients reports whether this node is the master of a cluster that has Sentinel clients. A standby
+// has none, and neither has a cluster whose last Sentinel port was closed.
 func (n *Node) ServesSentinelClients() bool {
 	t := n.Topology()
-	return n.SentinelUsed() && t.Map != nil && t.Map.Master().ID == t.Self
+	if !n.SentinelUsed() || t.Map == nil || t.Map.Master().ID != t.Self || t.Map.Settings.Follow != "" {
+		return false
+	}
+	_, reports := n.Members()
+	return slices.ContainsFunc(reports, func(r affinity.Report) bool { return r.Sentinel != "" })
 }
 
 // Leave begins a graceful shutdown: the node reports that it is not ready, and gives up the roles of Sentinel master

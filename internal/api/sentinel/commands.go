@@ -22,6 +22,7 @@ const (
 	noAuth          flags = 1 << iota // allowed before authentication
 	whileSubscribed                   // allowed for RESP2 subscribers
 	privileged                        // needs a user with permission even without Config.RequireAuth
+	diagnostic                        // answered while the sentinel abstains
 )
 
 // containers are the commands that have subcommands.
@@ -32,8 +33,8 @@ var handlers = map[string]handler{
 	"hello":      {0, maxArgs, noAuth, (*conn).hello},
 	"quit":       {0, maxArgs, noAuth | whileSubscribed, (*conn).quit},
 	"ping":       {0, 1, whileSubscribed, (*conn).ping},
-	"info":       {0, maxArgs, 0, (*conn).info},
-	"role":       {0, 0, 0, (*conn).role},
+	"info":       {0, maxArgs, diagnostic, (*conn).info},
+	"role":       {0, 0, diagnostic, (*conn).role},
 	"command":    {0, maxArgs, 0, (*conn).command},
 	"acl|whoami": {0, 0, 0, (*conn).whoAmI},
 
@@ -57,8 +58,8 @@ var handlers = map[string]handler{
 	"sentinel|replicas":                {1, 1, 0, (*conn).replicas},
 	"sentinel|slaves":                  {1, 1, 0, (*conn).replicas},
 	"sentinel|sentinels":               {1, 1, 0, (*conn).sentinels},
-	"sentinel|myid":                    {0, 0, 0, (*conn).myID},
-	"sentinel|ckquorum":                {1, 1, 0, (*conn).checkQuorum},
+	"sentinel|myid":                    {0, 0, diagnostic, (*conn).myID},
+	"sentinel|ckquorum":                {1, 1, diagnostic, (*conn).checkQuorum},
 	"sentinel|failover":                {1, 1, privileged, (*conn).failover},
 	"sentinel|reset":                   {1, 1, 0, (*conn).reset},
 	"sentinel|flushconfig":             {0, 0, 0, (*conn).acknowledge}, // the cluster map is always on disk
@@ -77,7 +78,10 @@ func (c *conn) execute(words []string) {
 		name, args = first+"|"+strings.ToLower(args[0]), args[1:]
 	}
 	h, known := handlers[name]
+	c.handshake.observe(words)
 	switch {
+	case h.flags&diagnostic == 0 && c.server.view().abstains():
+		c.closing = true // Lettuce stays with a sentinel that has answered HELLO, AUTH or PING
 	case !known && name != first:
 		c.fail("unknown subcommand '%.128s'. Try %s HELP.", words[1], strings.ToUpper(first))
 	case !known && !containers[first], strings.Contains(first, "|"):

@@ -29,8 +29,9 @@ type conn struct {
 	net    net.Conn
 	id     int64
 
-	w    *resp.Writer
-	name string
+	w         *resp.Writer
+	name      string
+	handshake handshake
 	// user is who the client has authenticated as; nil: it has not.
 	user               *access.User
 	channels, patterns []string

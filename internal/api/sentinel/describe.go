@@ -45,6 +45,16 @@ func (c *conn) describeSentinel(i instance) {
 	c.describe(i, i.id, flags, "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 }
 
+func (c *conn) describeReplica(i, master instance) {
+	flags, link := "slave", "ok"
+	if i.down {
+		flags, link = "s_down,slave,disconnected", "err"
+	}
+	c.describe(i, i.address(), flags,
+		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0", "master-link-down-time", "0",
+		"master-link-status", link, "master-host", master.host, "master-port", master.port)
+}
+
 func (c *conn) role([]string) {
 	c.w.ArrayHeader(2)
 	c.writeStrings("sentinel")
@@ -56,7 +66,7 @@ func (c *conn) info(args []string) {
 	s, v := c.server, c.server.view()
 	_, port, _ := net.SplitHostPort(c.net.LocalAddr().String())
 	status := "ok"
-	if v.master.down || v.isolated() || v.unavailable != nil {
+	if v.master.down || v.abstains() || v.unavailable != nil {
 		status = "odown"
 	}
 	var sections []string

@@ -1,10 +1,11 @@
 // Package sentinel serves the Redis Sentinel protocol, by which clients of a standalone Redis find a healthy node.
 //
 // The master is the plain port of the node that the cluster map names, so all sentinels agree without an election of
-// their own. Package affinity chooses that node. No replicas are listed, because every node answers ROLE as a master.
+// their own. Package affinity chooses that node.
 //
-// A sentinel that does not hear a majority of the nodes may have an outdated map. It closes the connection of a client
-// that asks for the master or subscribes, which is the one signal after which every client tries the next sentinel.
+// A sentinel abstains if it does not hear a majority of the nodes, since its map may be outdated, or if its cluster is
+// a standby. It then closes a connection at the first command that is not diagnostic. A failed handshake is the one
+// signal after which every client tries the next sentinel.
 //
 // # Concurrency
 //

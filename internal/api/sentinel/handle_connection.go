@@ -38,10 +38,6 @@ func (c *conn) admitted() bool { return !c.server.config.RequireAuth || c.curren
 
 // authenticate makes the client a user of the cluster, or writes the error and returns false.
 func (c *conn) authenticate(name, password string) bool {
-	if c.server.config.Backend.Topology().Map == nil {
-		c.closing = true // there are no users yet, and the client should try the next sentinel
-		return false
-	}
 	user, err := c.server.auth.SignIn(c.server.ctx, c.users(), c.net.RemoteAddr().String(), name, []byte(password))
 	if err != nil {
 		c.w.Error("WRONGPASS " + err.Error())

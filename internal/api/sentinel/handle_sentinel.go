@@ -16,7 +16,7 @@ import (
 // currentView returns a view on which the client can rely. Otherwise it returns nil and has dealt with the client.
 func (c *conn) currentView() *view {
 	switch v := c.server.view(); {
-	case v.isolated():
+	case v.abstains():
 		c.closing = true
 	case v.unavailable != nil:
 		c.fail("%v", v.unavailable)
@@ -69,12 +69,6 @@ func (c *conn) masters([]string) {
 	}
 }
 
-func (c *conn) replicas(args []string) {
-	if c.viewOf(args[0]) != nil {
-		c.writeArray()
-	}
-}
-
 func (c *conn) sentinels(args []string) {
 	if v := c.viewOf(args[0]); v != nil {
 		c.w.ArrayHeader(len(v.others))
@@ -92,6 +86,8 @@ func (c *conn) checkQuorum(args []string) {
 	case !c.checkName(args[0]):
 	case v.isolated():
 		c.w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. A failover needs %d nodes", v.reachable, v.quorum))
+	case v.standby:
+		c.fail("this cluster is a standby and has no master: ask the primary's sentinels, or run 'katakv promote'")
 	case v.unavailable != nil:
 		c.fail("%v", v.unavailable)
 	default:
@@ -155,7 +151,7 @@ func (c *conn) help([]string) {
 		"SENTINEL GET-MASTER-ADDR-BY-NAME <name>: host and port of the master",
 		"SENTINEL MASTER <name>, SENTINEL MASTERS: state of the master",
 		"SENTINEL SENTINELS <name>: the sentinels of the other nodes",
-		"SENTINEL REPLICAS <name>: always empty",
+		"SENTINEL REPLICAS <name>: empty, except for StackExchange.Redis",
 		"SENTINEL CKQUORUM <name>: whether this node hears a majority",
 		"SENTINEL FAILOVER <name>: make another node the master",
 		"SENTINEL MYID: the id of this sentinel",

@@ -22,7 +22,7 @@ type event struct{ channel, message string }
 func (s *Server) monitor(published *view) {
 	ticks := clock.NewTicker(monitorInterval)
 	defer ticks.Stop()
-	dog := watchdog{timeout: s.config.Watchdog, logger: s.config.Logger}
+	dog := watchdog{timeout: s.config.Watchdog, logger: s.config.Logger, deadlines: s.config.WatchdogDeadlines}
 	defer dog.reset(false)
 	var demoted <-chan time.Time
 	hadClients, wasMaster, wasIsolated := false, false, published.isolated()
@@ -38,16 +38,19 @@ func (s *Server) monitor(published *view) {
 			}
 		}
 		isMaster := s.config.Backend.ServesSentinelClients()
-		if wasMaster && !isMaster {
-			demoted = clock.After(dismissDelay)
-		}
 		// Clients may return to a former master without asking a sentinel.
-		hadClients, wasMaster = hadClients || isMaster, isMaster
+		hadClients = hadClients || isMaster || s.electable.Load()
 		if !hadClients && s.config.Listener == nil {
 			continue
 		}
 		v := s.view()
-		dog.reset(isMaster && v.dispensable())
+		if s.config.Listener == nil && len(v.others) == 0 { // Sentinel was turned off
+			hadClients, isMaster = false, false
+		}
+		if hadClients && (wasMaster && !isMaster || v.standby && !published.standby) {
+			demoted = clock.After(dismissDelay)
+		}
+		dog.reset(isMaster && s.dispensable(v))
 		if v.isolated() && hadClients {
 			if !wasIsolated {
 				s.config.Logger.Warn("this node does not hear a majority: it closes the connections of its plain " +
@@ -55,18 +58,18 @@ func (s *Server) monitor(published *view) {
 			}
 			s.config.DisconnectClients()
 		}
-		s.publish(changes(s.config.MasterName, published, v), v.isolated())
-		published, wasIsolated = v, v.isolated()
+		s.publish(changes(s.config.MasterName, published, v), v.abstains())
+		published, wasMaster, wasIsolated = v, isMaster, v.isolated()
 	}
 }
 
-// publish hands events to all subscribers. It disconnects those that do not keep up, and all if the node is isolated.
-func (s *Server) publish(events []event, isolated bool) {
-	if len(events) == 0 && !isolated {
+// publish hands events to all subscribers. It disconnects those that do not keep up, and all if abstains is set.
+func (s *Server) publish(events []event, abstains bool) {
+	if len(events) == 0 && !abstains {
 		return
 	}
 	for _, c := range s.connections() {
-		if c.subscribed.Load() && (isolated || !c.offer(events)) {
+		if c.subscribed.Load() && (abstains || !c.offer(events)) {
 			c.abort()
 		}
 	}

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -63,10 +64,13 @@ type Config struct {
 	// partitioned from the majority: many clients ask a sentinel again only after they have lost their connection.
 	DisconnectClients func()
 	// DismissClients closes the connections of the plain port between commands. It is called after the master has
-	// moved from this node to another.
+	// moved from this node to another, or the cluster has become a standby.
 	DismissClients func()
 	// Watchdog is how long the master may hang before the kernel kills its process; zero: forever.
 	Watchdog time.Duration
+	// WatchdogDeadlines gets a line whenever the watchdog is reset: the Unix time in milliseconds at which it will
+	// fire, or 0 if it is disarmed. It must not block.
+	WatchdogDeadlines io.Writer
 }
 
 // Server is the sentinel of one node.
@@ -78,6 +82,9 @@ type Server struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	group  sync.WaitGroup
+
+	// electable is set once a client may use this node although it was never the master: see replicas.go.
+	electable atomic.Bool
 
 	mu struct {
 		sync.Mutex

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -17,10 +18,12 @@ type view struct {
 	epoch  katakv.Epoch // of the last failover
 	// others are the sentinels of the other nodes.
 	others []instance
+	// candidates are the plain ports of all nodes but the master.
+	candidates []instance
 	// reachable is how many nodes this one hears, itself included. A failover needs a quorum of them.
 	reachable, quorum int
-	// replicas is the replication factor.
-	replicas int
+	// standby says that the cluster replicates another one and rejects writes.
+	standby bool
 	// leaving says that this node is shutting down.
 	leaving bool
 	// unavailable says why the cluster has no master at all; nil: it has one.
@@ -40,20 +43,24 @@ func (s *Server) view() *view {
 	}
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
 	v := &view{
-		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, replicas: m.Settings.Replicas,
+		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, standby: m.Settings.Follow != "",
 		unavailable: m.RequireLevel("sentinels", placement.AffinityLevel),
 	}
 	for i := range reports {
 		r := &reports[i]
 		v.leaving = v.leaving || r.Node == self && r.Leaving
+		plain := newInstance(runID(m.Cluster, r.Node, "master"), m.Nodes[i].Addresses.Plain, r.Silent)
 		if r.Node == master.ID {
-			v.master = newInstance(runID(m.Cluster, r.Node, "master"), master.Addresses.Plain, r.Silent)
+			v.master = plain
 		}
 		if m.Nodes[i].State == placement.NodeDead && !r.Heard {
 			continue
 		}
 		if members++; r.Heard {
 			v.reachable++
+		}
+		if r.Node != master.ID {
+			v.candidates = append(v.candidates, plain)
 		}
 		if r.Node != self && r.Sentinel != "" {
 			v.others = append(v.others, newInstance(runID(m.Cluster, r.Node, "sentinel"), r.Sentinel, !r.Heard))
@@ -66,8 +73,14 @@ func (s *Server) view() *view {
 // isolated reports whether the cluster may have chosen another master without this node.
 func (v *view) isolated() bool { return v.reachable < v.quorum }
 
-// dispensable reports whether the cluster can fail over without this node.
-func (v *view) dispensable() bool { return v.reachable > v.quorum && v.replicas > 2 }
+// abstains reports whether clients must ask another sentinel.
+func (v *view) abstains() bool { return v.isolated() || v.standby }
+
+// dispensable reports whether the sentinels and every shard would keep a quorum without this node.
+func (s *Server) dispensable(v *view) bool {
+	m, reports := s.config.Backend.Members()
+	return v.reachable > v.quorum && affinity.Dispensable(m, reports, s.config.Backend.Topology().Self)
+}
 
 func newInstance(id, address string, down bool) instance {
 	host, port, _ := net.SplitHostPort(address) // nodes validate what they advertise

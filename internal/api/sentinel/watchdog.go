@@ -1,6 +1,8 @@
 package sentinel
 
 import (
+	"fmt"
+	"io"
 	"log/slog"
 	"time"
 
@@ -10,8 +12,9 @@ import (
 // watchdog has the kernel kill a master that hangs. The kernel keeps acknowledging packets for a hung process, so a
 // client without a timeout would wait forever. The kill closes its connection, and it asks the sentinels again.
 type watchdog struct {
-	timeout time.Duration // zero: disabled
-	logger  *slog.Logger
+	timeout   time.Duration // zero: disabled
+	logger    *slog.Logger
+	deadlines io.Writer // see Config.WatchdogDeadlines
 
 	timer *clock.Watchdog // created on first use
 	armed bool
@@ -32,9 +35,17 @@ func (w *watchdog) reset(arm bool) {
 	}
 	if !arm {
 		w.timer.Reset(0)
-	} else if w.timer.Reset(w.timeout); !w.armed {
+		fmt.Fprintln(w.deadlines, 0)
+		w.logger.Info("sentinel-watchdog disarmed")
+		w.armed = false
+		return
+	}
+	deadline := clock.Wall().Add(w.timeout) // read first, so that the timer cannot fire before it
+	w.timer.Reset(w.timeout)
+	fmt.Fprintln(w.deadlines, deadline.UnixMilli())
+	if !w.armed {
 		w.logger.Info("sentinel-watchdog armed: this node gets SIGKILL if it hangs while it is the Sentinel master",
 			"timeout", w.timeout)
 	}
-	w.armed = arm
+	w.armed = true
 }

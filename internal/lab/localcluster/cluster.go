@@ -84,6 +84,8 @@ type Options struct {
 	Wrap func(n *Node, cmd *exec.Cmd) error
 	// Restart starts nodes again that end without Kill, Terminate or Stop.
 	Restart bool
+	// RestartHung starts nodes again that their Sentinel watchdog has killed.
+	RestartHung bool
 	// OnEvent, if not nil, is called when processes end or are started again. It must not block.
 	OnEvent func(Event)
 }
@@ -91,11 +93,13 @@ type Options struct {
 // Event is the end or the restart of a node's process.
 type Event struct {
 	Node *Node
-	// Started means that Options.Restart has started the node again. Otherwise its process has ended, with Err.
+	// Started means that the node was restarted automatically. Otherwise its process has ended, with Err.
 	Started bool
 	Err     error
 	// Meant means that the process was ended by a method of this package.
 	Meant bool
+	// Hung means that the Sentinel watchdog has killed the process. It is set only with Options.RestartHung.
+	Hung bool
 }
 
 // Cluster is a running local cluster.
@@ -315,8 +319,9 @@ func (c *Cluster) processExited(n *Node, p *process, meant bool) {
 	if c.stopping() {
 		return
 	}
-	c.notify(Event{Node: n, Err: p.err, Meant: meant})
-	if c.options.Restart && !meant && !removed {
+	hung := p.watchdog != nil && <-p.watchdog.fired
+	c.notify(Event{Node: n, Err: p.err, Meant: meant, Hung: hung})
+	if (c.options.Restart || hung) && !meant && !removed {
 		c.group.Go(func() { c.restart(n) })
 	}
 }

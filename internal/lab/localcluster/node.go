@@ -42,6 +42,7 @@ type process struct {
 	cmd       *exec.Cmd
 	stdin     io.Closer     // closing it tells the process to stop
 	release   func()        // from system.StartChild
+	watchdog  *watchdogPipe // nil without Options.RestartHung
 	done      chan struct{} // closed when it has ended
 	err       error         // result of the process; read after done
 	requested bool          // ended by a method of Node or Cluster; protected by Node.mu
@@ -156,6 +157,12 @@ func (n *Node) spawn() (*process, error) {
 		return nil, err
 	}
 	p := &process{cmd: cmd, stdin: stdin, done: make(chan struct{})}
+	if n.cluster.options.RestartHung {
+		if p.watchdog, err = newWatchdogPipe(cmd); err != nil {
+			return nil, err
+		}
+		defer p.watchdog.writeEnd.Close()
+	}
 	err = n.cluster.spawner.run(func() (err error) {
 		p.release, err = system.StartChild(cmd)
 		return err

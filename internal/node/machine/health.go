@@ -57,7 +57,9 @@ func (m *Machine) Health() Health {
 		if g.Clients.Leaving {
 			h.Leaving = append(h.Leaving, node)
 		}
-		h.SentinelUsed = h.SentinelUsed || g.Clients.SentinelUsed
+		if g.Clients.SentinelUsed && g.Clients.Sentinel != "" && t.Map.Settings.Follow == "" {
+			h.SentinelUsed = true
+		}
 		for _, l := range g.Leading {
 			leaders[l.Shard] = node
 		}
