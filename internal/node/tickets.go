@@ -7,9 +7,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // tickets has the read tickets of a node's replicas. The cores store them, and readers look them up.
@@ -46,11 +48,15 @@ func (t *tickets) close() {
 
 // read answers a batch of strong reads on the caller's goroutine if the read tickets allow that. Else it returns false,
 // and the batch is unchanged; what it needs from the disk was read ahead. wall must have been read after it arrived.
-func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) bool {
+func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bool) {
 	m := n.backend.Load()
 	if m == nil {
 		return false
 	}
+	defer panics.Recover("local read", func() {
+		batch.Refuse(kv.ErrPanicked)
+		answered = true
+	})
 	m.tickets.reading.RLock()
 	defer m.tickets.reading.RUnlock()
 	n.readAhead(m, batch)

@@ -12,19 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// runBlocking executes a command that waits for elements, such as BLPOP, also behind KATA ONCE or KATA WITH. It first
-// sends the replies to earlier commands.
-func (r *request) runBlocking() {
-	op, err := r.parse(r.spec, r.args, r.topology)
-	var options *withOptions
-	if err == nil && r.spec == withSpec {
-		options, err = (&workspace{}).parseWith(r.args, r.topology)
-	}
-	if err != nil {
-		r.server.stats.Load().countRejected(r.args, err)
-		writeError(r.w, r.topology, err)
-		return
-	}
+// runBlocking executes a command that waits for elements, such as BLPOP. It first sends the replies to earlier
+// commands.
+func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.awaitPause(true) || r.deliver(r.outgoing(r.w.Bytes())) != nil {
 		r.closing = true
 		return
@@ -37,12 +27,12 @@ func (r *request) runBlocking() {
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
 	if !r.awaitRoom(calls) {
-		writeAnswer(r.w, r.topology, &calls[0], options)
+		e.write(r, &calls[0])
 		return
 	}
-	withError := r.awaitElements(calls, options)
+	withError := r.awaitElements(calls, e)
 	if r.reserve(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
-		withError = r.awaitElements(calls, options)
+		withError = r.awaitElements(calls, e)
 		r.unwritten = replyMemory(calls)
 	}
 	r.reads.noteServed(&calls[0])
@@ -54,7 +44,7 @@ func (r *request) runBlocking() {
 		r.w.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
 	}
-	writeAnswer(r.w, r.server.config.Backend.Topology(), &calls[0], options)
+	e.write(r, &calls[0])
 }
 
 // tookNothing reports whether a blocking command has ended without an effect, and could succeed at another node.
@@ -67,7 +57,7 @@ func tookNothing(reply *command.Reply) bool {
 
 // awaitElements executes the only call, which waits for elements. Meanwhile a second goroutine watches whether the
 // client disconnects, which cancels the call. It reports whether CLIENT UNBLOCK ERROR has ended the wait.
-func (r *request) awaitElements(calls []router.Call, options *withOptions) (withError bool) {
+func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool) {
 	ctx, cancel := context.WithCancelCause(r.server.ctx)
 	defer cancel(nil)
 	_ = r.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
@@ -81,12 +71,10 @@ func (r *request) awaitElements(calls []router.Call, options *withOptions) (with
 		}
 	})
 	batch := router.Batch{
-		Mode: r.mode(&calls[0].Operation, options, r.topology), Calls: calls, Read: r.consistency(r.topology),
-		Session: &r.reads.session, Client: r.conn,
+		Mode: r.mode(&calls[0].Operation, e.options, r.topology), Calls: calls, Read: r.consistency(r.topology),
+		Session: &r.reads.session, Client: r.conn, Journey: e.trace,
 	}
-	if options != nil {
-		batch.Session = &options.session
-	}
+	e.options.applyTo(&batch)
 	w := &blockingCall{op: calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
 	w.run(ctx, r, batch)
 	r.wake() // ends awaitDisconnect

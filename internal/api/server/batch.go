@@ -155,7 +155,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 		c.pickQueued(&w.picked, noCall, queuedCommand{spec, args})
 		return true
 	}
-	if op.Wait != nil || op.Spec.StreamsAt > 0 && !op.OneSlot() || c.copiesElsewhere(&op, topology) {
+	if mayBlock(&op) || c.copiesElsewhere(&op, topology) {
 		return false
 	}
 	if len(w.calls) == 0 {
@@ -170,6 +170,9 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	return true
 }
 
+var errCrossSlotOnce = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command or of "+
+	"XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
+
 // parse turns a data command into an operation, and checks it against limits, feature level and slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
@@ -183,7 +186,9 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 	}
 	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
 	if err == nil && !divisible && !op.OneSlot() && !c.isAtomic(&op, topology) && !c.awaitsAnywhere(&op, topology) {
-		err = c.crossSlot()
+		if err = c.crossSlot(); op.Once != nil && mayBlock(&op) && c.writesAnywhere(topology) {
+			err = errCrossSlotOnce
+		}
 	}
 	return op, err
 }
@@ -196,6 +201,9 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	}
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
+	}
+	if level := topology.Map.FeatureLevel; level < command.PartsLevel && op.KeylessOnce() {
+		return command.FeatureLevelError("a request id for a script without keys", command.PartsLevel, level)
 	}
 	return c.limits.Check(op)
 }
@@ -310,12 +318,8 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c,
 		Worker: c.worker,
 	}
-	if options != nil {
-		batch.Session = &options.session
-		if !options.Default {
-			batch.Read = options.Read
-		}
-	} else if mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {
+	options.applyTo(&batch)
+	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {
 		batch.Read = asReadOnly(batch.Read)
 	}
 	return batch

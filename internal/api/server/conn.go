@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -133,6 +134,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 func (c *conn) serve() {
 	defer c.server.remove(c)
 	defer c.close()
+	defer panics.Recover("Redis connection", nil)
 	for {
 		if !c.read() {
 			return

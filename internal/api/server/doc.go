@@ -19,7 +19,7 @@
 //   - A client costs its own connection only: input, output, idle memory and waiting are bounded by named
 //     constants; a client that does not read is closed; a protocol error is answered, then closed.
 //   - [Server.Stop] answers the batches that run, within a bound, then closes.
-//   - A panic is not recovered: it is a broken invariant, and the process must stop.
+//   - A panic on a connection's goroutine closes that connection; see package panics.
 //
 // It leaves to others: encoding (resp), the table of commands (command), routing operations and limiting how many are
 // in flight (the [Backend]: node, router).

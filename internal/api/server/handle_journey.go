@@ -1,39 +1,27 @@
 package server
 
 import (
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// kataJourney is KATA JOURNEY command [argument ...]. It executes the command as usual, and returns a map of its reply
-// and the steps of its execution. A redirect is returned as such, for cluster clients to follow.
-func (r *request) kataJourney() {
-	op, err := r.parse(r.spec, r.args, r.topology)
-	if err != nil {
-		writeError(r.w, r.topology, err)
-		return
-	}
-	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
-	trace := journey.New()
-	r.runTraced(calls, trace)
-	r.reads.noteServed(&calls[0])
-	topology := r.server.config.Backend.Topology()
-	if reply := &calls[0].Reply; reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeMoved {
-		writeError(r.w, topology, reply.Err)
-		return
-	}
-	r.writeJourney(trace, func() { writeAnswer(r.w, topology, &calls[0], nil) })
-}
-
 // runTraced executes one call and records its steps.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
-	r.runBatch(router.Batch{
+	if !r.awaitRoom(calls) {
+		r.noteFailures(calls, r.topology)
+		return
+	}
+	if len(r.permittedCalls(calls)) == 0 {
+		calls[0].Reply = command.ErrorReply(r.revocationError(&calls[0].Operation))
+		return
+	}
+	r.runInOrder(router.Batch{
 		Mode: r.mode(&calls[0].Operation, nil, r.topology), Calls: calls, Read: r.consistency(r.topology),
-		Session: &r.reads.session, Journey: trace,
+		Session: &r.reads.session, Client: r.conn, Journey: trace,
 	}, r.topology)
+	r.holdReply(&calls[0].Reply)
 }
 
 // writeJourney writes a map of a reply and the steps of its command.

@@ -36,10 +36,16 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 }
 
 // copyElsewhere is COPY with the option DB and another database.
-func (r *request) copyElsewhere() {
-	to, replace := command.CopyOptions(r.args)
-	target := r.internalDatabase(uint8(to))
-	r.runAcrossDatabases(command.Transfer(r.database(), r.args[1], target, r.args[2], false, replace))
+func (r *request) copyElsewhere(op *command.Operation, e envelope) {
+	to, replace := command.CopyOptions(op.Args)
+	transfer := command.Transfer(op.DB, op.Key(0), r.internalDatabase(uint8(to)), op.Key(1), false, replace)
+	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
+	if err != nil {
+		call.Reply = command.ErrorReply(err)
+	} else {
+		call.Reply = call.Reply.Array[0]
+	}
+	e.write(r, &call)
 }
 
 // runAcrossDatabases executes a write on two databases, and answers with its reply.

@@ -109,7 +109,7 @@ var handlerNames = map[string]func(*request){
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
-	"kata|journey":     (*request).kataJourney,
+	"kata|journey":     (*request).runUnbatched,
 	"kata|crossslot":   (*request).kataCrossSlot,
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
@@ -156,10 +156,8 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		handler = (*request).inTransaction
 	case c.skipsControl(w.control):
 		handler = func(r *request) { r.failed(pipeline.ErrSkipped) }
-	case handler == nil && w.control.Name == "copy":
-		handler = (*request).copyElsewhere
-	case handler == nil: // a data command that waits
-		handler = (*request).runBlocking
+	case handler == nil:
+		handler = (*request).runUnbatched
 	}
 	if !r.rejectedAfterWait() {
 		handler(&r)

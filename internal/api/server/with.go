@@ -51,6 +51,17 @@ func (options *withOptions) sameAs(other *command.With) bool {
 		bytes.Equal(options.Token, other.Token)
 }
 
+// applyTo replaces the connection's session and consistency in a batch, unless options is nil.
+func (options *withOptions) applyTo(batch *router.Batch) {
+	if options == nil {
+		return
+	}
+	batch.Session = &options.session
+	if !options.Default {
+		batch.Read = options.Read
+	}
+}
+
 // writeAnswer writes the reply to a call. With KATA WITH a reply has three elements: the command's own reply, which
 // shards answered it and how, and the epoch of the cluster map. Errors are written as they are.
 func writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, options *withOptions) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -63,6 +64,7 @@ func New(host Host, r *router.Router, locks Locks) *Machine {
 
 // Route calls f with the router, and carries out the effects.
 func (m *Machine) Route(f func(*router.Router)) {
+	defer panics.Fatal() // the router and its effects hold the requests of all clients
 	m.locks.Router.Lock()
 	if m.router.Coordinates() {
 		m.router.SetBootTime(m.host.Boot())

@@ -15,7 +15,9 @@ func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 	case *wire.RaftBatch:
 		m.receiveRaft(from, msg)
 	case *wire.Forward:
-		if !m.host.Read(from, msg) {
+		if msg.Invalid != nil {
+			m.Reply(router.Frame{To: from, Message: &wire.ForwardReply{ID: msg.ID, Err: msg.Invalid}})
+		} else if !m.host.Read(from, msg) {
 			m.Forward(from, msg)
 		}
 	case *wire.ForwardReply:

@@ -168,6 +168,9 @@ func (t *Transport) receive(conn net.Conn, l lane) {
 			t.logEnd(conn, l, err)
 			return
 		}
+		if f, ok := m.(*wire.Forward); ok && f.Invalid != nil {
+			t.log.Warn("rejected a forwarded request", "node", l.node, "error", f.Invalid.Message)
+		}
 		r.messages.Add(1)
 		r.bytes.Add(uint64(size))
 		t.cfg.Handler.Receive(l.node, m)

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -42,7 +43,10 @@ func decodeForward(d *decoder) Message {
 	}
 	for range count {
 		op, rest, err := command.DecodeOperation(d.data)
-		if err != nil {
+		if errors.Is(err, command.ErrInvalidOperation) {
+			m.Invalid = katakv.Errorf(katakv.CodeInvalid, "another node cannot decode this request, and has not "+
+				"executed it (%v): check that all nodes run the same version", err)
+		} else if err != nil {
 			d.fail("operation %d: %v", len(m.Operations), err)
 			break
 		}

@@ -96,6 +96,9 @@ type Forward struct {
 	// [ScriptTableLevel]. Scripts is only set between the two tables.
 	UseScriptTable bool
 	Scripts        []ScriptEntry
+	// Invalid is set by the decoder if this program cannot execute one of the operations. The receiver must answer with
+	// this error, and not use the operations. The connection, which other clients' requests share, stays usable.
+	Invalid *katakv.Error
 }
 
 // Class returns ClassBulk.

@@ -61,6 +61,12 @@ func (t *ScriptTable) Compress(m *Forward) *Forward {
 func (t *ScriptTable) Expand(m *Forward) error {
 	for _, s := range m.Scripts {
 		op := &m.Operations[s.Operation]
+		if op.Spec == nil { // see Forward.Invalid; later forwards may still refer to the source
+			if len(op.Args) > 1 && len(op.Args[1]) > 0 && len(op.Args[1]) <= maxTableScriptBytes {
+				t.set(s.Entry, op.Args[1])
+			}
+			continue
+		}
 		source, by := op.Script()
 		switch {
 		case !op.Spec.Flags.Has(command.SpecScript), by != command.ScriptBySource, len(source) > maxTableScriptBytes:

@@ -35,6 +35,10 @@ const (
 // ErrMalformed is wrapped by every decoding error of this package.
 var ErrMalformed = errors.New("malformed encoding")
 
+// ErrInvalidOperation is wrapped by the error for an operation whose encoding is intact, but which this program cannot
+// execute, such as an unknown command.
+var ErrInvalidOperation = errors.New("invalid operation")
+
 // AppendOperation appends the binary form of op to dst and returns the extended slice, which does not alias op.
 func AppendOperation(dst []byte, op *Operation) []byte {
 	if op.Untraced {
@@ -70,7 +74,8 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 }
 
 // DecodeOperation decodes one operation from the start of data and returns the bytes after it. The operation aliases
-// data. Errors wrap [ErrMalformed].
+// data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments but
+// perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	leavesNoTraces, data := takeMark(data, untraced)
 	isDated, data := takeMark(data, dated)
@@ -100,17 +105,22 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	}
 	args := make([][]byte, count)
 	for i := range args {
-		if args[i], data, ok = takeBytes(data, katakv.MaxValueBytes); !ok {
+		if args[i], data, ok = takeBytes(data, len(data)); !ok {
 			return op, nil, malformed("argument with %d bytes left", len(data))
 		}
 	}
 	op, refusal := newOperation(args)
-	if refusal != nil {
-		return op, nil, malformed("command %s: %v", printable(args[0]), refusal)
-	}
 	op.DB, op.Once, op.ScriptRules, op.Internal = database, once, rules, marks&internalMark != 0
 	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
-	return op, data, op.Check()
+	if refusal != nil {
+		op.Args, err = args, malformed("command %s: %v", printable(args[0]), refusal)
+	} else {
+		err = op.Check()
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w", ErrInvalidOperation, err)
+	}
+	return op, data, err
 }
 
 // takeMark removes a byte from the front of data if it is there.

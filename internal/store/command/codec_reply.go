@@ -36,6 +36,10 @@ const (
 	// maxMessageBytes limits the message of an error; a longer one is cut when it is encoded.
 	maxMessageBytes = 4 << 10
 
+	// maxReplyElements limits an array. A shard returns fewer: it counts over 8 bytes for each element, and limits a
+	// reply to the size of the largest value.
+	maxReplyElements = katakv.MaxValueBytes / 8
+
 	// firstArrayRoom limits the elements for which memory is allocated before they are decoded, so that a wrong count
 	// in a damaged message cannot exhaust the memory.
 	firstArrayRoom = 64
@@ -97,7 +101,7 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 	case ReplyInt, ReplyRevision, ReplyBool:
 		r.Int, data, ok = takeVarint(data)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
-		r.Bulk, data, ok = takeBytes(data, katakv.MaxValueBytes)
+		r.Bulk, data, ok = takeBytes(data, len(data))
 	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
 		return decodeArray(r, data, depth)
 	case ReplyError:
@@ -115,8 +119,8 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 	if depth == maxReplyDepth {
 		return nil, malformed("reply nested deeper than %d", maxReplyDepth)
 	}
-	n, data, ok := takeCount(data)
-	if !ok || n > len(data) {
+	n, data, ok := takeUvarint(data)
+	if !ok || n > maxReplyElements || n > uint64(len(data)) {
 		return nil, malformed("number of array elements")
 	}
 	r.Array = make([]Reply, 0, min(n, firstArrayRoom))

@@ -32,3 +32,15 @@ func parseEach(args [][]byte) (Operation, *katakv.Error) {
 func (s *Spec) mayFollowPrefix() bool {
 	return s.RunsOnShards() && s.HasKeys() && (s.CommandAt == 0 || s.FullName() == "kata|each")
 }
+
+// prefixRefusal returns the error for a command that may not follow a prefix. rule says what may, and name is the first
+// word of the command as it was sent.
+func prefixRefusal(rule string, inner *Spec, name []byte) *katakv.Error {
+	switch {
+	case inner.CommandAt > 0:
+		return invalidf("%s, not '%s': the order of prefixes is IN, WITH or JOURNEY, ONCE, EACH", rule, printable(name))
+	case inner.HasKeys():
+		return invalidf("%s, not '%s': send this command without a prefix", rule, printable(name))
+	}
+	return invalidf("%s, not '%s'", rule, printable(name))
+}

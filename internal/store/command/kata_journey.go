@@ -17,10 +17,8 @@ func parseJourney(args [][]byte) (Operation, *katakv.Error) {
 	if err != nil {
 		return Operation{}, err
 	}
-	if !spec.mayFollowPrefix() && spec.CommandAt != onceCommandAt {
-		return Operation{},
-			katakv.Errorf(katakv.CodeInvalid, "KATA JOURNEY takes a command on keys, or KATA ONCE with one, not '%s'",
-				printable(args[0]))
+	if !spec.mayFollowPrefix() && spec.FullName() != "kata|once" {
+		return Operation{}, prefixRefusal("KATA JOURNEY takes a command on keys, or KATA ONCE with one", spec, args[0])
 	}
 	return spec.Operation(args)
 }

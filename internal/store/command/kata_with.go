@@ -50,9 +50,8 @@ func parseWith(args [][]byte) (Operation, *katakv.Error) {
 	if err != nil {
 		return Operation{}, err
 	}
-	if !spec.mayFollowPrefix() && spec.CommandAt != onceCommandAt {
-		return Operation{}, katakv.Errorf(katakv.CodeInvalid,
-			"KATA WITH takes a command on keys, not '%s'", printable(args[withCommandAt]))
+	if !spec.mayFollowPrefix() && spec.FullName() != "kata|once" {
+		return Operation{}, prefixRefusal("KATA WITH takes a command on keys", spec, args[withCommandAt])
 	}
 	return spec.Operation(args[withCommandAt:])
 }

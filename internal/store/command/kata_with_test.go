@@ -27,8 +27,8 @@ func TestParseWith(t *testing.T) {
 		{line: "KATA WITH strong t GET", err: "ERR wrong number of arguments for 'kata|with' command"},
 		{line: "KATA WITH strong t SET k", err: "ERR wrong number of arguments for 'set' command"},
 		{line: "KATA WITH strong t PING x", err: "ERR KATA WITH takes a command on keys, not 'PING'"},
-		{line: "KATA WITH strong t KATA WITH strong t GET k", err: "ERR KATA WITH takes a command on keys, not 'KATA'"},
-		{line: "KATA WITH strong t KATA ONCE id KATA WITH strong t GET k", err: "ERR KATA ONCE takes a command on keys, not 'KATA'"},
+		{line: "KATA WITH strong t KATA WITH strong t GET k", err: "ERR KATA WITH takes a command on keys, not 'KATA'" + prefixOrder},
+		{line: "KATA WITH strong t KATA ONCE id KATA WITH strong t GET k", err: "ERR KATA ONCE takes a command on keys, not 'KATA'" + prefixOrder},
 		{line: "KATA WITH weak t GET k", name: "get", err: "ERR KATA WITH: 'weak' is no level: use strong, strong replica, session, bounded <age> or eventual"},
 		{line: "KATA WITH bounded t GET k", name: "get", err: "ERR KATA WITH: bounded needs the greatest age of an answer, such as bounded 500ms"},
 	}
@@ -61,5 +61,16 @@ func TestParseWith(t *testing.T) {
 	words[2] = []byte("Bounded 2s")
 	if with, err := command.ParseWith(words); err != nil || with.Read.Bound != 2*time.Second {
 		t.Errorf("a bound in one argument: got %+v, %v", with, err)
+	}
+}
+
+const prefixOrder = ": the order of prefixes is IN, WITH or JOURNEY, ONCE, EACH"
+
+// The server would ignore the database of a KATA IN that is not the first prefix.
+func TestInComesFirst(t *testing.T) {
+	for _, prefix := range []string{"WITH strong t", "JOURNEY", "ONCE id", "EACH", "IN 1"} {
+		if _, err := command.Parse(split("KATA " + prefix + " KATA IN 3 DEL k")); err == nil {
+			t.Errorf("KATA %s accepts KATA IN", prefix)
+		}
 	}
 }

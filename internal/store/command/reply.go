@@ -66,6 +66,9 @@ func RevisionReply(r katakv.Revision) Reply { return Reply{Kind: ReplyRevision, 
 // Bytes returns roughly how much memory the reply takes.
 func (r *Reply) Bytes() int {
 	n := 64 + len(r.Bulk)
+	if r.Err != nil {
+		n += min(len(r.Err.Message), maxMessageBytes)
+	}
 	for i := range r.Array {
 		n += r.Array[i].Bytes()
 	}

@@ -41,13 +41,23 @@ func takeOnce(data []byte) (o *Once, rest []byte, err error) {
 	return &Once{ID: id, Retention: time.Duration(ms) * time.Millisecond}, data, nil
 }
 
+// takesRequestID reports whether the operation may change keys. Others may be repeated freely: reads, and writes whose
+// arguments are so wrong that they name no key.
+func (op *Operation) takesRequestID() bool {
+	return op.Writes() && (op.NumKeys() > 0 || op.Spec.Flags.Has(SpecScript))
+}
+
+// KeylessOnce reports whether the operation is a script that has a request id and declares no keys. Nodes below
+// [katakv.FeatureLevel12] cannot decode it.
+func (op *Operation) KeylessOnce() bool { return op.Once != nil && op.NumKeys() == 0 }
+
 // checkOnce returns an error if the request id is invalid, or if the operation must not have one.
 func checkOnce(op *Operation) error {
 	o := op.Once
 	switch {
 	case o == nil:
 		return nil
-	case !op.Writes() || op.NumKeys() == 0:
+	case !op.takesRequestID():
 		return malformed("request id of %s", op.Spec.FullName())
 	case len(o.ID) == 0 || len(o.ID) > katakv.MaxRequestIDBytes:
 		return malformed("request id of %d bytes", len(o.ID))
@@ -113,15 +123,14 @@ func parseOnce(args [][]byte) (Operation, *katakv.Error) {
 		return Operation{}, err
 	}
 	if !spec.mayFollowPrefix() {
-		return Operation{}, katakv.Errorf(katakv.CodeInvalid,
-			"KATA ONCE takes a command on keys, not '%s'", printable(args[onceCommandAt]))
+		return Operation{}, prefixRefusal("KATA ONCE takes a command on keys", spec, args[onceCommandAt])
 	}
 	op, err := spec.Operation(args[onceCommandAt:])
 	if err != nil {
 		return Operation{}, err
 	}
 	once, err := NewOnce(args[onceCommandAt-1])
-	if err == nil && op.Writes() { // a read may be repeated freely
+	if err == nil && op.takesRequestID() {
 		op.Once = once
 	}
 	return op, err

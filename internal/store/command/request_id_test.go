@@ -28,7 +28,7 @@ func TestParseOnce(t *testing.T) {
 		{line: "KATA ONCE id-1 NONSENSE k", err: "ERR unknown command 'NONSENSE', with args beginning with: 'k' "},
 		{line: "KATA ONCE id-1 PING x", err: "ERR KATA ONCE takes a command on keys, not 'PING'"},
 		{line: "KATA ONCE id-1 CLUSTER COUNTKEYSINSLOT 1", err: "ERR KATA ONCE takes a command on keys, not 'CLUSTER'"},
-		{line: "KATA ONCE id-1 KATA ONCE id-2 INCR n", err: "ERR KATA ONCE takes a command on keys, not 'KATA'"},
+		{line: "KATA ONCE id-1 KATA ONCE id-2 INCR n", err: "ERR KATA ONCE takes a command on keys, not 'KATA'" + prefixOrder},
 		{line: "KATA ONCE " + long + " INCR n", err: "ERR request id of 129 bytes: it must have 1 to 128"},
 	}
 	for _, tt := range tests {

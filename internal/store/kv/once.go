@@ -95,6 +95,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	if !own {
 		t.most, t.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
+		t.allowRollback() // the size of some replies is known only after the writes
 	}
 	before := d.changes
 	reply := t.run(op)
@@ -118,6 +119,14 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	e.rememberReply(id, op.Once, fingerprint(op), &kept)
 	return reply
+}
+
+// maxEncodedReplyBytes limits a remembered reply: its values, and as much again for numbers, errors and lengths.
+const maxEncodedReplyBytes = 2 * katakv.MaxRememberedReplyBytes
+
+// fitsRequest reports whether a reply is small enough to be remembered. Only a large one is encoded to find out.
+func fitsRequest(reply *command.Reply) bool {
+	return reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes
 }
 
 // hasRoomFor reports whether the shard may remember a reply to a client that did not ask for it. A command is not
@@ -181,7 +190,7 @@ func (t *tx) remembered(id requestID) (r request, found bool) {
 // remember adds a request to the remembered ones.
 func (e *Evaluator) remember(id requestID, r *request) {
 	key, forget, data := id.key(), id.forgetKey(r.until), encodeRequest(r)
-	invariant.Check(len(data) <= requestHeaderBytes+2*katakv.MaxRememberedReplyBytes,
+	invariant.Check(len(data) <= requestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
 	cost := len(key) + len(data) + len(forget)
 	e.draft.put(write{effect: effectPut, key: key, value: data})

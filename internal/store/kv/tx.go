@@ -127,7 +127,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
 	if reply.Err == nil {
-		reply = op.Spec.Exec(t, op.Args)
+		reply = t.call(op)
 	}
 	if t.shard.traces != nil {
 		t.trace(op)
@@ -136,6 +136,9 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	t.addMissEvents(op)
 	if t.opened {
 		t.addToReply(bytesOf(&reply))
+	}
+	if op.Once != nil && t.tooMuch == errLargeReply && !fitsRequest(&reply) {
+		t.refuse(errLargeReply)
 	}
 	if t.writer != nil && t.writer.undoable {
 		t.endSavepoint()

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+var journeySpec = kataSpec("journey")
+
+// envelope is what KATA WITH or KATA JOURNEY adds to the reply of a command. At most one field is set.
+type envelope struct {
+	options *withOptions
+	trace   *journey.Journey
+}
+
+// mayBlock reports whether an operation waits for elements, or reads streams in several slots.
+func mayBlock(op *command.Operation) bool {
+	return op.Wait != nil || op.Spec.StreamsAt > 0 && !op.OneSlot()
+}
+
+// runUnbatched executes a data command that cannot be part of a batch. It decides by the operation, and not by the
+// command's name, which may be that of a prefix.
+func (r *request) runUnbatched() {
+	op, err := r.parse(r.spec, r.args, r.topology)
+	var e envelope
+	switch {
+	case err != nil:
+	case r.spec == withSpec:
+		e.options, err = (&workspace{}).parseWith(r.args, r.topology)
+	case r.spec == journeySpec:
+		e.trace = journey.New()
+	}
+	switch {
+	case r.failed(err):
+	case r.copiesElsewhere(&op, r.topology):
+		r.copyElsewhere(&op, e)
+	case mayBlock(&op):
+		r.runBlocking(op, e)
+	case r.awaitPause(op.Writes()):
+		calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
+		r.runTraced(calls, e.trace)
+		r.estimateFrequencies(calls)
+		r.reads.noteServed(&calls[0])
+		e.write(r, &calls[0])
+	default:
+		r.closing = true
+	}
+}
+
+// write answers the request with the reply of a call. A redirect is not wrapped, so that cluster clients follow it.
+func (e envelope) write(r *request, call *router.Call) {
+	topology := r.server.config.Backend.Topology()
+	reply := func() { writeAnswer(r.w, topology, call, e.options) }
+	if e.trace == nil || call.Reply.Kind == command.ReplyError && call.Reply.Err.Code == katakv.CodeMoved {
+		reply()
+		return
+	}
+	r.writeJourney(e.trace, reply)
+}
