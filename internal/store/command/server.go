@@ -28,7 +28,7 @@ func serverSpecs() []*Spec {
 		{
 			Name: "role", Arity: 1, Flags: SpecAdmin | SpecLoading | SpecStale | SpecFast, Group: GroupServer,
 			Since: "2.8.12", Complexity: "O(1)",
-			Summary: "Says that the node is a master, and names its replicas as CLUSTER SHARDS does",
+			Summary: "Returns master and the replicas of the node, or slave and the primary on a standby",
 		},
 		{
 			Name: "time", Arity: 1, Flags: SpecLoading | SpecStale | SpecFast, Group: GroupServer,
