@@ -11,8 +11,10 @@ const maxScanBytes = 256 << 10
 // Scan visits about count elements from a cursor on, and returns the cursor of the next page; 0 at the end. An element
 // that exists during the whole scan is visited at least once, even if others are added or deleted or the map is packed
 // between two pages. name and value are valid during the call of visit, which must not write.
+//
+// As in Redis, an intset or a listpack is visited whole.
 func (m *Map) Scan(cursor uint64, count int, visit func(name, value []byte)) (next uint64) {
-	if !m.inParts() {
+	if !m.inParts() || m.Encoding() != Hashtable {
 		m.All(func(name, value []byte) bool {
 			visit(name, value)
 			return true

@@ -135,13 +135,14 @@ func (s *SortedSet) readScore(value []byte) (score float64, ok bool) {
 
 // Scan visits about count members from a cursor on, and returns the cursor of the next page; 0 at the end. A member
 // that exists during the whole scan is visited at least once. The member is valid during the call of visit, which must
-// not write.
+// not write. As in Redis, a listpack is visited whole, by score.
 func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uint64) {
 	s.writeParts()
-	if s.parts == nil {
-		for _, p := range s.packed {
-			visit(p.scored())
-		}
+	if s.parts == nil || !s.skiplist {
+		s.Visit(Range{Limit: -1}, func(e Scored) bool {
+			visit(e)
+			return true
+		})
 		return 0
 	}
 	if cursor >= 1<<hashBits {
