@@ -125,14 +125,14 @@ func keysOf(args [][]byte) (spec *command.Spec, keys [][]byte, refusal string) {
 		spec, ok = spec.Subcommand(args[1])
 	}
 	switch {
-	case !ok || spec.Refusal != "":
+	case !ok:
 		return nil, nil, "Invalid command specified"
 	case !spec.HasKeys():
 		return nil, nil, "The command has no key arguments"
 	case spec.CheckArity(args) != nil:
 		return nil, nil, "Invalid number of arguments specified for command"
 	}
-	if keys = spec.Keys(args); len(keys) == 0 {
+	if keys = spec.Keys(args); len(keys) == 0 && !spec.Flags.Has(command.SpecScript) {
 		return nil, nil, "Invalid arguments specified for command"
 	}
 	return spec, keys, ""
@@ -143,19 +143,17 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 	w.ArrayHeader(10)
 	w.BulkString(s.FullName())
 	w.Int(int64(s.Arity))
-	flags := s.Flags.Names()
-	if s.Movable() {
-		flags = append(flags, "movablekeys")
-	}
-	if s.MayWait() {
-		flags = append(flags, "blocking")
-	}
-	writeSimpleSet(w, flags)
-	w.Int(int64(s.FirstKey))
-	w.Int(int64(s.LastKey))
-	w.Int(int64(s.Step))
+	writeSimpleSet(w, s.InfoFlags())
+	first, last, step := s.RoutingRange()
+	w.Int(int64(first))
+	w.Int(int64(last))
+	w.Int(int64(step))
 	writeSimpleSet(w, s.Categories())
-	w.SetHeader(0) // tips for proxies: none
+	tips := s.Tips()
+	w.SetHeader(len(tips))
+	for _, tip := range tips {
+		w.BulkString(tip)
+	}
 	writeKeySpecs(w, s)
 	subcommands := offered(s)
 	w.SetHeader(len(subcommands))

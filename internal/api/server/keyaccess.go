@@ -15,7 +15,7 @@ func (r *request) commandGetKeysAndFlags() {
 		r.fail(refusal)
 		return
 	}
-	access, others := spec.KeyAccess()
+	access, others := spec.KeyAccessOf(r.args[2:])
 	r.w.ArrayHeader(len(keys))
 	for _, key := range keys {
 		r.w.ArrayHeader(2)
@@ -28,7 +28,11 @@ func (r *request) commandGetKeysAndFlags() {
 // writeKeySpecs writes the key specifications of a command, as Redis 7 does: where its keys are, and how it uses them.
 func writeKeySpecs(w *resp.Writer, s *command.Spec) {
 	first, others := s.KeyAccess()
-	switch {
+	switch from, to, step := s.RoutingRange(); {
+	case from != s.FirstKey: // shard channels: one, or all arguments
+		w.SetHeader(1)
+		writeKeySpec(w, []string{"not_key"}, from, min(to, 0), step)
+		return
 	case !s.HasKeys():
 		w.SetHeader(0)
 		return

@@ -352,7 +352,7 @@ func TestClusterMembers(t *testing.T) {
 
 // TestKeySpecificationsAreRedis compares where commands have their keys, and what they do with them.
 func TestKeySpecificationsAreRedis(t *testing.T) {
-	redis := connect(t, require.Redis(t))
+	redis := connect(t, require.LatestRedis(t))
 	n := startNode(t, router.Redirect, nil)
 	c := connect(t, n.address())
 	c.do("HELLO", "3")

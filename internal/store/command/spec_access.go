@@ -16,7 +16,7 @@ var keyAccess = byCommand(map[string]string{
 		"xgroup|create xgroup|createconsumer",
 	"RW delete": "zrem zremrangebylex zremrangebyrank zremrangebyscore hdel lrem ltrim srem " +
 		"xautoclaim xdel xdelex xtrim xgroup|destroy xgroup|delconsumer",
-	"RW update;RO access":        "sinterstore",
+	"RW delete variable_flags":   "delex",
 	"RW access delete;RW insert": "lmove rpoplpush blmove brpoplpush smove",
 	"RW update": "zadd geoadd hmset hset hsetex hexpire hexpireat hpexpire hpexpireat " +
 		"hpersist lset expire expireat persist pexpire pexpireat setrange xack xadd xclaim xsetid xgroup|setid " +
@@ -29,7 +29,7 @@ var keyAccess = byCommand(map[string]string{
 	"RW access update variable_flags": "bitfield set",
 	"RW access insert;RO access":      "pfmerge",
 	"OW update;RO access": "zrangestore zinterstore zunionstore zdiffstore sunionstore sdiffstore " +
-		"bitop geosearchstore",
+		"sinterstore bitop geosearchstore",
 	"RO access;OW update":        "copy sort georadius georadiusbymember",
 	"RW access delete;OW update": "rename",
 	"RW access delete;OW insert": "renamenx",

@@ -2,6 +2,9 @@ package command
 
 import "strings"
 
+// refusedAdminCommands are administration commands of Redis that are in the table only to name an alternative.
+const refusedAdminCommands = "bgrewriteaof bgsave failover psync replicaof shutdown slaveof sync"
+
 // specialCategories are the ACL categories of commands whose categories in Redis do not follow from their flags and
 // group.
 var specialCategories = byCommand(map[string]string{
@@ -21,7 +24,7 @@ var specialCategories = byCommand(map[string]string{
 		"function|list function|stats script|debug script|exists script|flush script|help script|kill " +
 		"script|load script|show",
 	"@dangerous @slow":        "info",
-	"@admin @dangerous @slow": "debug",
+	"@admin @dangerous @slow": "debug " + refusedAdminCommands,
 })
 
 // Categories returns the command's ACL categories, such as "@read", in a fixed order.

@@ -35,26 +35,8 @@ const (
 	SpecScript
 )
 
-var specFlagNames = []string{
-	"write", "readonly", "denyoom", "admin", "loading", "stale", "fast", "no_auth", "no_multi",
-}
-
 // Has reports whether all flags in want are set.
 func (f SpecFlags) Has(want SpecFlags) bool { return f&want == want }
-
-// Names returns Redis's names of the flags, always in the same order.
-func (f SpecFlags) Names() []string {
-	if f.Has(SpecScript) {
-		f &^= SpecWrite
-	}
-	names := make([]string, 0, len(specFlagNames))
-	for i, name := range specFlagNames {
-		if f&(1<<i) != 0 {
-			names = append(names, name)
-		}
-	}
-	return names
-}
 
 // Group is the chapter of Redis's documentation that a command belongs to.
 type Group string
