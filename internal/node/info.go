@@ -36,6 +36,7 @@ type Metrics struct {
 	Boot     katakv.BootID
 	Leading  int
 	Replicas int
+	Applied  uint64 // the sum of the replicas' applied indexes
 	Engine   engine.Metrics
 	Logs     []raftlog.Stats
 	// Writes has, for each log, how long batches took until they were written and synced.
@@ -81,6 +82,7 @@ func (n *Node) Metrics() Metrics {
 	out.Boot = n.boot
 	for _, r := range n.Replicas() {
 		out.Replicas++
+		out.Applied += uint64(r.Applied)
 		if r.Leads {
 			out.Leading++
 		}
@@ -112,6 +114,7 @@ func (n *Node) Info() []Section {
 		{"role", "master"},
 		{"shards_led", strconv.Itoa(x.Leading)},
 		{"replicas", strconv.Itoa(x.Replicas)},
+		{"master_repl_offset", strconv.FormatUint(x.Applied, 10)},
 	}}
 	if f := n.Follows(); f != nil {
 		replication.Fields = append(followInfo(f), replication.Fields[1:]...)
@@ -127,7 +130,10 @@ func (n *Node) Info() []Section {
 			Field{fmt.Sprintf("log%d_disk_bytes", i), strconv.FormatInt(x.Logs[i].DiskBytes, 10)},
 			Field{fmt.Sprintf("log%d_syncs", i), strconv.FormatInt(x.Logs[i].Syncs, 10)})
 	}
-	server := Section{Name: "Server"}
+	cached := x.Engine.MemTableBytes + x.Engine.CacheBytes + x.Engine.ValueCacheBytes
+	memory := Section{Name: "Memory", Fields: []Field{{"used_memory_dataset", strconv.FormatInt(cached, 10)}}}
+	hz := strconv.Itoa(max(int(time.Second/n.cfg.TickInterval), 1))
+	server := Section{Name: "Server", Fields: []Field{{"hz", hz}, {"configured_hz", hz}}}
 	if t.Map != nil {
 		server.Fields = append(server.Fields, Field{importer.ClusterIDField, t.Map.Cluster.String()})
 		if self := t.Map.Node(t.Self); self != nil {
@@ -140,7 +146,7 @@ func (n *Node) Info() []Section {
 		{"expired_keys", strconv.FormatInt(n.expired.Load(), 10)},
 		{"evicted_keys", strconv.FormatUint(x.Evicted, 10)},
 	}}
-	return []Section{server, replication, storage, stats}
+	return []Section{server, replication, storage, stats, memory}
 }
 
 // PeerStatus is what this node knows of its connection to another node.

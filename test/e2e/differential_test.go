@@ -56,7 +56,6 @@ var differences = []difference{
 	{command: "dump", answer: "\x0d\x00", seldom: true, why: "the same of 8.6"},
 	{command: "dump", answer: "\x0e\x00", seldom: true, why: "the same of 8.8"},
 	{command: "dump", answer: "\x08\x00", why: "the payload is of the version of Redis 4.0, which newer ones read"},
-	{command: "object|idletime", answer: "the use of keys", why: "it is recorded only in databases with a limit"},
 	{command: "object|freq", answer: ":", why: "it is estimated from samples; Redis refuses it without an LFU policy"},
 	{command: "object|freq", answer: "the use of keys", seldom: true, why: "there is no estimate in transactions and scripts"},
 	{command: "object|encoding", answer: "embstr", why: "Redis says raw of what APPEND or SETRANGE made, and nobody remembers that here"},

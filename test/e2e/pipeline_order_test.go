@@ -174,16 +174,6 @@ func TestPipelinedTransactions(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})
 	conn := dialPatiently(t, c.Nodes[0])
-	parse := func(text string) (commands [][]any) {
-		for line := range strings.SplitSeq(strings.TrimSuffix(text, ";"), ";") {
-			var command []any
-			for word := range strings.FieldsSeq(line) {
-				command = append(command, word)
-			}
-			commands = append(commands, command)
-		}
-		return commands
-	}
 	commands := parse(`FLUSHALL; SET a 1; MULTI; INCR a; LPUSH b x y; PUBLISH news x; EXEC; GET; MULTI; INCR b; SET a 1 wrong; INCR a; EXEC;
 		MULTI; RPOPLPUSH b c; BLPOP none 0; MGET a none; EXEC; MULTI; INCR a; EXPIRE a 1000; EXEC; EVAL return(redis.call('llen','c')) 1 a;
 		MULTI; INCR a; GET; EXEC; MULTI; INCR a; DISCARD; MULTI; EXEC; MULTI; INCR a; MULTI; EXEC; WATCH a; INCR a; MULTI; INCR a; EXEC;
@@ -233,4 +223,16 @@ func TestPipelinedTransactions(t *testing.T) {
 	if got := harness.Metric(t, c.Nodes[0], committed) - before; got > transactions/5 {
 		t.Errorf("%d pipelined transactions took %v commits", transactions, got)
 	}
+}
+
+// parse splits a text into commands at semicolons, and into arguments at spaces.
+func parse(text string) (commands [][]any) {
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, ";"), ";") {
+		var command []any
+		for word := range strings.FieldsSeq(line) {
+			command = append(command, word)
+		}
+		commands = append(commands, command)
+	}
+	return commands
 }

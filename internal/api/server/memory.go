@@ -56,6 +56,8 @@ func (s *Server) memoryInfo() []InfoField {
 			fields = append(fields, field(f.name, f.bytes), InfoField{f.name + "_human", human(f.bytes)})
 		}
 	}
+	fields = append(fields,
+		InfoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.used)/float64(max(m.peak, m.used)))})
 	clients := int64(0)
 	for _, c := range s.connections() {
 		clients += c.memory()

@@ -33,7 +33,7 @@ func (r *Replica) followLimits(out *Output) {
 		before := r.state.Traces()
 		r.evaluator.SetLimits(r.members.target.Limits)
 		r.evaluator.GrowTraces()
-		if r.state.Traces() != before {
+		if r.state.RecordLastUses(r.clocks.keys.highest(r.now())) || r.state.Traces() != before {
 			r.RenewTicket() // readers leave their traces where the ticket says
 		}
 		if m := r.evaluator.BeginMeasure(r.cfg.Engine.NewSnapshot); m != nil {

@@ -94,7 +94,7 @@ var errNoTraces = &katakv.Error{
 var _ = register(&Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.2.3",
 	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectIdleTime,
-	Summary: "Returns for how many seconds a key was not used, in a database with maxmemory",
+	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "4.0.0",
 	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectFrequency,
@@ -113,10 +113,7 @@ func objectIdleTime(tx Tx, args [][]byte) Reply {
 	if !tx.Find(args[2]).Found() {
 		return Reply{}
 	}
-	idle, _, known := tx.Used(args[2])
-	if !known {
-		return ErrorReply(errNoTraces)
-	}
+	idle, _, _ := tx.Used(args[2])
 	return IntReply(idle / 1000)
 }
 

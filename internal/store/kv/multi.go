@@ -56,9 +56,7 @@ func (t *tx) nextUnless(refusal *katakv.Error, op *command.Operation) (command.R
 	if reply.Err == nil {
 		reply = op.Run(t)
 	}
-	if t.shard.traces != nil {
-		t.trace(op)
-	}
+	t.trace(op)
 	t.addMissEvents(op)
 	if t.opened {
 		t.addToReply(bytesOf(&reply))

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/traces"
 )
 
 // ShardState is the state of one replica besides its keys, which are in the engine: the index of the last applied log
@@ -35,6 +36,9 @@ type ShardState struct {
 
 	// traces are those that commands leave on their keys; nil: they leave none.
 	traces *Traces
+	// lastUses is a leader's table of the most recently used keys, for OBJECT IDLETIME in databases without a limit.
+	// It keeps its minimum size of 32 KiB, because every command writes to it.
+	lastUses *traces.Table
 
 	// censuses caches key counts; nil: there were none. Only a frozen copy has censusViews, by database.
 	censuses    *censuses
@@ -83,7 +87,7 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), traces: m.traces,
-		TellsMisses: m.TellsMisses,
+		lastUses: m.lastUses, TellsMisses: m.TellsMisses,
 	}
 }
 

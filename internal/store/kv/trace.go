@@ -17,35 +17,52 @@ type Traces struct {
 // until it is replaced.
 func (m *ShardState) Traces() *Traces { return m.traces }
 
-// trace records that a command has used its keys. Callers check before that the shard keeps traces, since this is on
-// the way of every read.
+// RecordLastUses makes a leader record the latest uses of keys from now on. It reports whether that is a change.
+func (m *ShardState) RecordLastUses(now int64) bool {
+	if m.lastUses != nil {
+		return false
+	}
+	m.lastUses = traces.New(0, now)
+	return true
+}
+
+// trace records that a command has used its keys.
 func (t *tx) trace(op *command.Operation) {
-	traces := t.shard.traces
-	if int(t.database) >= databases || traces.of[t.database].MaxBytes == 0 || !op.Spec.LeavesTraces() ||
-		t.op.Untraced && op.Spec.Name != "touch" {
+	limited, lastUses := t.shard.traces.covers(t.database), t.shard.lastUses
+	if !limited && lastUses == nil || !op.Spec.LeavesTraces() || t.op.Untraced && op.Spec.Name != "touch" {
 		return
 	}
 	for i := range op.NumKeys() {
-		traces.use(t.database, op.Key(i), t.Now(), t.random.next())
+		hash := traces.Hash(t.database, op.Key(i))
+		if limited {
+			t.shard.traces.Use(hash, t.Now(), t.random.next())
+		}
+		if lastUses != nil {
+			lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
+		}
 	}
 }
 
-func (s *Traces) use(database uint8, key []byte, now int64, random uint64) {
-	s.Use(traces.Hash(database, key), now, random)
+// covers reports whether a database has a limit, and so has traces. s may be nil.
+func (s *Traces) covers(database uint8) bool {
+	return s != nil && int(database) < databases && s.of[database].MaxBytes != 0
 }
 
 // Used implements [command.Tx].
 func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 	s := t.shard.traces
-	if s == nil || int(t.database) >= databases || s.of[t.database].MaxBytes == 0 {
-		return 0, 0, false
+	if !s.covers(t.database) {
+		if last := t.shard.lastUses; last != nil {
+			idle = last.LeastIdle(traces.Hash(t.database, key), t.Now())
+		}
+		return idle, 0, false
 	}
 	use, _ := s.Of(traces.Hash(t.database, key), t.Now())
 	return use.Idle, use.Frequency, true
 }
 
 // ForgetTraces must be called when a leadership ends.
-func (m *ShardState) ForgetTraces() { m.traces = nil }
+func (m *ShardState) ForgetTraces() { m.traces, m.lastUses = nil, nil }
 
 // GrowTraces makes room for the traces of all keys. Afterwards [ShardState.Traces] may return other ones.
 func (e *Evaluator) GrowTraces() {

@@ -129,9 +129,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if reply.Err == nil {
 		reply = t.call(op)
 	}
-	if t.shard.traces != nil {
-		t.trace(op)
-	}
+	t.trace(op)
 	t.op = nil // so that its memory can be freed before the next command
 	t.addMissEvents(op)
 	if t.opened {

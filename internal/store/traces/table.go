@@ -153,5 +153,23 @@ func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 	return Use{Idle: millis(began, tick), Frequency: fallen(firstFrequency, began, tick)}, false
 }
 
+// LeastIdle returns for how many milliseconds a key has certainly not been used. A full set drops its oldest trace, so
+// a key without a trace was last used before all keys of its set.
+func (t *Table) LeastIdle(hash uint32, now int64) int64 {
+	use, known := t.Of(hash, now)
+	if known {
+		return use.Idle
+	}
+	set, oldest := t.set(hash), int64(0)
+	for i := range set {
+		cell := set[i].Load()
+		if cell == 0 {
+			return use.Idle
+		}
+		oldest = max(oldest, millis(uint32(cell), tickOf(now)))
+	}
+	return oldest
+}
+
 // millis returns the time between two ticks; zero if the second is the earlier one, since clocks of nodes differ.
 func millis(from, to uint32) int64 { return int64(max(int32(to-from), 0)) << tickBits }
