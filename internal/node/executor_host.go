@@ -25,7 +25,7 @@ type executorHost struct {
 func newExecutor(n *Node, boot katakv.BootID) *executor.Executor {
 	return executor.New(executor.Config{
 		Host: executorHost{host{n}, make(chan struct{}, maxComputingLanes)}, Lock: &sync.Mutex{},
-		Boot: boot, Timeout: n.cfg.RequestTimeout,
+		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.channels.Counts(),
 	})
 }
 

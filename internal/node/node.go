@@ -81,6 +81,7 @@ type Node struct {
 	// channels has the subscriptions of this node's clients.
 	channels            channels.Hub
 	subscriptionQueries subscriptionQueries
+	subscriberExchange  *channels.Exchange
 	// newMap has a token when there is a newer map than the controller has seen.
 	newMap chan struct{}
 	// announced has a token when gossip about a new map must be sent before the next timer.
@@ -141,6 +142,7 @@ func Open(cfg Config) (*Node, error) {
 	n.senders, n.auditor = newSenders(n), newAuditor(n)
 	n.receiver = newReceiver(n)
 	n.activity = newActivityHub(n)
+	n.subscriberExchange = channels.NewExchange(&n.channels, subscriberNetwork{n}, dir.Identity().Boot+1)
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = newExecutor(n, dir.Identity().Boot+1)
 	if err := n.openOrFail(); err != nil {
@@ -181,6 +183,7 @@ func (n *Node) Start() {
 	n.group.Start(n.runClock)
 	n.group.Start(n.pulse)
 	n.group.Start(n.watchDisk)
+	n.group.Start(func() { n.subscriberExchange.Run(n.group.Stopped()) })
 	m := n.backend.Load()
 	if m != nil {
 		n.launch(m)

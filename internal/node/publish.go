@@ -29,6 +29,22 @@ type subscriptionQueries struct {
 	open map[uint64]chan *wire.Subscriptions
 }
 
+// subscriberNetwork implements [channels.Network].
+type subscriberNetwork struct{ node *Node }
+
+func (s subscriberNetwork) Peers() (all, suspects []katakv.NodeID) {
+	t := s.node.Topology()
+	if t.Map == nil || t.Map.FeatureLevel < katakv.FeatureLevel12 {
+		return nil, nil
+	}
+	suspects, _ = s.node.machine.PeerStates()
+	return t.Map.Others(t.Self), suspects
+}
+
+func (s subscriberNetwork) Send(to katakv.NodeID, m wire.Message) bool {
+	return s.node.transport.Send(to, m)
+}
+
 // Channels returns the subscriptions of this node's clients.
 func (n *Node) Channels() *channels.Hub { return &n.channels }
 
@@ -83,6 +99,8 @@ func (n *Node) receivePublished(from katakv.NodeID, message wire.Message) bool {
 		case answers <- m:
 		default: // the query has ended
 		}
+	case *wire.SubscriberCounts, *wire.SubscriberCountsAck:
+		n.subscriberExchange.Receive(from, m)
 	case *wire.Activity:
 		n.activity.Receive(from, m)
 	case *wire.WrittenRequest:
@@ -161,7 +179,9 @@ func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
 		calls[i].ScriptReads = calls[i].Reply.ScriptReads()
 		if !calls[i].KeepsMessages {
-			calls[i].Reply.TakePublished(func(channel, data []byte) { n.Publish(channels.Channel, channel, data) })
+			calls[i].Reply.TakePublished(func(channel, data []byte, sharded bool) {
+				n.Publish(channels.ChannelKind(sharded), channel, data)
+			})
 		}
 	}
 }

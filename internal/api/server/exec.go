@@ -185,8 +185,8 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 	answers, tracking := reply.Array, r.tracking
 	for _, q := range commands {
 		if q.runsOnShards() {
-			answers[0].TakePublished(func(channel, data []byte) {
-				r.server.config.Backend.Publish(channels.Channel, channel, data)
+			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
+				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
 			writeReply(r.w, topology, &answers[0])
 			answers = answers[1:]

@@ -43,6 +43,7 @@ func (r *request) subscribe() {
 	defer r.sendDespiteReplyOff(r.w.Len())
 	s, kind := r.ensureSubscriber(), kindOf(r.spec.Name)
 	s.hold()
+	s.unannounced = true
 	for _, name := range r.args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
 			r.fail("the name of a channel is over the limit of 64 KiB")
@@ -78,6 +79,7 @@ func (r *request) unsubscribe() {
 				r.server.config.Backend.Channels().Unsubscribe(kind, string(name), s)
 				delete(s.names[kind], string(name))
 				s.count[kind].Add(-1)
+				s.unannounced = true
 			}
 		}
 		r.confirm(r.spec.Name, kind, name)
@@ -119,7 +121,9 @@ func (r *request) publish() {
 		writeError(r.w, r.topology, err)
 		return
 	}
-	r.w.Int(int64(r.server.config.Backend.Publish(kindOf(r.spec.Name), r.args[1], r.args[2])))
+	backend, kind := r.server.config.Backend, kindOf(r.spec.Name)
+	remote := backend.Channels().Counts().Remote(kind, r.args[1]) // first, since a receiver may unsubscribe at once
+	r.w.Int(int64(remote + backend.Publish(kind, r.args[1], r.args[2])))
 }
 
 // subscriptions asks all nodes what their clients subscribe to.

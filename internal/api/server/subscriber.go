@@ -34,6 +34,8 @@ type subscriber struct {
 	// names are the subscriptions. They belong to the connection's goroutine.
 	names [channels.KindCount]map[string]struct{}
 	count [channels.KindCount]atomic.Int64 // of names
+	// unannounced is set if names has changed since the last reply. It belongs to the connection's goroutine.
+	unannounced bool
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -159,6 +161,10 @@ func (s *subscriber) accountLocked(bytes int) {
 // reply queues replies, followed by the messages held since the first of them was written. It waits while the queue is
 // full.
 func (s *subscriber) reply(replies []byte) error {
+	if s.unannounced { // a confirmed subscription counts on every node; waiting here costs a pipeline one round trip
+		s.unannounced = false
+		s.conn.server.config.Backend.Channels().AwaitAnnounced()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.queued > maxQueuedReplyBytes && len(s.queue) > 0 && !s.closed { // held messages wait for this reply

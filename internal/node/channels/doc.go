@@ -5,8 +5,11 @@
 //
 // Messages are not stored: a later subscriber does not get them.
 //
+// PUBLISH returns the number of subscribers in the cluster, and a script cannot wait for other nodes to tell it. So
+// each node has the [Counts] of all nodes, which their [Exchange]s keep up to date.
+//
 // # Concurrency
 //
 // A [Hub] may be used from any goroutine. Publish calls [Subscriber.Push] on its own goroutine and holds the lock for
-// reading meanwhile: Push must not block and must not call the hub.
+// reading meanwhile: Push must not block and must not call the hub. [Exchange.Run] needs a goroutine of its own.
 package channels

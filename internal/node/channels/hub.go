@@ -19,6 +19,14 @@ const (
 	KindCount
 )
 
+// ChannelKind returns ShardChannel or Channel.
+func ChannelKind(sharded bool) Kind {
+	if sharded {
+		return ShardChannel
+	}
+	return Channel
+}
+
 // Message is what a subscriber gets.
 type Message struct {
 	Kind Kind
@@ -51,6 +59,11 @@ type Hub struct {
 	bytes int
 	// subscribers are by kind and name.
 	subscribers [KindCount]map[string]map[Subscriber]struct{}
+	// changes are those that the exchange has not taken yet.
+	changes batch
+
+	exchange *Exchange // nil: other nodes are not told
+	counts   Counts
 }
 
 const (
@@ -78,6 +91,7 @@ func (h *Hub) Subscribe(kind Kind, name string, s Subscriber) bool {
 	if _, had := names[name][s]; !had {
 		names[name][s] = struct{}{}
 		h.bytes += subscriptionBytes + len(name)
+		h.recordChangeLocked(kind, name, 1)
 	}
 	return true
 }
@@ -89,6 +103,7 @@ func (h *Hub) Unsubscribe(kind Kind, name string, s Subscriber) {
 	subscribers := h.subscribers[kind][name]
 	if _, had := subscribers[s]; had {
 		h.bytes -= subscriptionBytes + len(name)
+		h.recordChangeLocked(kind, name, -1)
 	}
 	if delete(subscribers, s); len(subscribers) == 0 {
 		delete(h.subscribers[kind], name)

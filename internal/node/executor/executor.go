@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -45,6 +46,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Timeout is the node's request timeout.
 	Timeout time.Duration
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
 }
 
 // Executor assigns requests to lanes. See the package comment.

@@ -93,7 +93,7 @@ func (l *Lane) begin() {
 	topology := l.host.Topology()
 	limits := kv.WorkspaceLimits{
 		MaxValueBytes: topology.Map.Settings.MaxValueBytes, FeatureLevel: topology.Map.FeatureLevel,
-		Full: l.members[0].full, Journals: topology.Map.Settings.Feed,
+		Full: l.members[0].full, Journals: topology.Map.Settings.Feed, Subscribers: l.executor.cfg.Subscribers,
 	}
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -65,6 +66,8 @@ type Config struct {
 	// Tickets receives the read tickets of replicas, during Pass and other calls. Tickets let readers use the engine
 	// without the core; nil means that no reader does.
 	Tickets replica.Tickets
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
 	// Owns reports whether this core serves a shard; nil: it serves all.
 	Owns func(katakv.ShardID) bool
 	// Warn receives warnings; nil drops them.
@@ -240,6 +243,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Promises:       &c.promises,
 		AwaitWalls:     c.cfg.AwaitWalls,
 		Leases:         c.cfg.Leases,
+		Subscribers:    c.cfg.Subscribers,
 		Tickets:        c.cfg.Tickets,
 	}, shard, machine, logged)
 	if err != nil {

@@ -39,6 +39,7 @@ func (r *Replica) beginEvaluating() {
 	if r.evaluator == nil {
 		r.evaluator = kv.NewEvaluator(r.cfg.Engine, r.state)
 		r.evaluator.Awaited = &r.waits
+		r.evaluator.Subscribers = r.cfg.Subscribers
 	}
 	r.evaluator.Applied(r.Applied())
 }

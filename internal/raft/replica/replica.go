@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -60,6 +61,8 @@ type Config struct {
 	Leases bool
 	// Tickets is where a leader with a lease publishes its ticket; nil: all reads go through the core.
 	Tickets Tickets
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
 }
 
 // Replica is one member of one shard. See the package comment for how the core drives it. Its parts are described where

@@ -32,6 +32,8 @@ const (
 	kindTracesRequest     kind = 17
 	kindTracesPage        kind = 18
 	kindActivity          kind = 20
+	kindSubscriberCounts  kind = 24
+	kindSubscriberAck     kind = 25
 	kindNodeStatusRequest kind = 32
 	kindNodeStatus        kind = 33
 	kindBootstrapRequest  kind = 34
@@ -83,6 +85,10 @@ func Append(dst []byte, m Message) []byte {
 		return appendPublication(dst, m)
 	case *SubscriptionsRequest:
 		return appendSubscriptionsRequest(dst, m)
+	case *SubscriberCounts:
+		return appendSubscriberCounts(dst, m)
+	case *SubscriberCountsAck:
+		return appendSubscriberCountsAck(dst, m)
 	case *Subscriptions:
 		return appendSubscriptions(dst, m)
 	default:
@@ -169,6 +175,8 @@ var decoders = [256]func(*decoder) Message{
 	kindPublication:       decodePublication,
 	kindSubscriptionsAsk:  decodeSubscriptionsRequest,
 	kindSubscriptions:     decodeSubscriptions,
+	kindSubscriberCounts:  decodeSubscriberCounts,
+	kindSubscriberAck:     decodeSubscriberCountsAck,
 	kindWrittenRequest:    func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
 	kindWrittenReports:    decodeWrittenReports,
 	kindTracesRequest:     decodeTracesRequest,

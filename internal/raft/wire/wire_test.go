@@ -119,6 +119,10 @@ func messages(rng *rand.Rand) []wire.Message {
 			Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
 			Sent: time.Duration(number() >> 1), Promise: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
 		},
+		&wire.SubscriberCounts{Boot: 2, Sequence: number(), Reset: true, Complete: true, Counts: []wire.TopicCount{
+			{Topic: wire.Topic{Channel: number() | 1}, Subscribers: 3}, {Topic: wire.Topic{Pattern: "news.*"}},
+		}},
+		&wire.SubscriberCountsAck{Boot: 2, Sequence: number()},
 		&wire.TracesRequest{Shard: 3, Cursor: number()},
 		&wire.TracesPage{Shard: 3, Next: number(), Page: []byte("page")},
 		&wire.Gossip{FullDatabases: 5, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{

@@ -22,7 +22,8 @@ const (
 	ReplyDouble   // Bulk holds a number as text
 	ReplyBool     // Int is 1 or 0
 	// ReplyPublishing is the reply of a script that publishes: Array holds the actual reply, then each channel and its
-	// message. An integer in place of a channel marks the script's reads instead; see [ScriptReads].
+	// message. A shard channel is a ReplyStatus. An integer in place of a channel marks the script's reads instead; see
+	// [ScriptReads].
 	ReplyPublishing
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
 )
@@ -76,12 +77,12 @@ func (r *Reply) Bytes() int {
 }
 
 // TakePublished calls publish for each message that scripts have published, and removes the messages from the reply.
-func (r *Reply) TakePublished(publish func(channel, data []byte)) {
+func (r *Reply) TakePublished(publish func(channel, data []byte, sharded bool)) {
 	switch r.Kind {
 	case ReplyPublishing:
 		for i := 1; i+1 < len(r.Array); i += 2 {
-			if r.Array[i].Kind == ReplyBulk {
-				publish(r.Array[i].Bulk, r.Array[i+1].Bulk)
+			if kind := r.Array[i].Kind; kind != ReplyInt {
+				publish(r.Array[i].Bulk, r.Array[i+1].Bulk, kind == ReplyStatus)
 			}
 		}
 		*r = r.Array[0]

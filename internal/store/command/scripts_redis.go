@@ -217,9 +217,6 @@ func (r *scriptRun) call(args [][]byte) Reply {
 	if refusal != nil {
 		return ErrorReply(refusal)
 	}
-	if spec.Name == "publish" && r.readOnly { // who sends a read again must not publish twice
-		return ErrorReply(errScriptWrites)
-	}
 	if answer := scriptServerCommands[spec.Name]; answer != nil && spec.parent == nil {
 		return answer(r, args)
 	}

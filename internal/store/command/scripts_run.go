@@ -51,6 +51,7 @@ type scriptRun struct {
 	hasReadStream bool
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []Reply
+	matching  MatchBudget
 	// op is the command that is being called. Its memory is reused, but not that of its arguments: the log entry may
 	// refer to them. They are cut from spare.
 	op    Operation

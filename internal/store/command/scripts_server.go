@@ -3,7 +3,6 @@ package command
 import (
 	"slices"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/script"
 )
@@ -25,21 +24,9 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) Reply{
 	"info":     scriptInfo,
 	"select":   (*scriptRun).selectDatabase,
 	"flushall": (*scriptRun).flushAll,
-	// The node that has received the script publishes the messages after the script has taken effect.
-	"publish": func(r *scriptRun, args [][]byte) Reply {
-		if len(r.published) >= maxPublished {
-			return ErrorReply(errManyPublished)
-		}
-		r.published = append(r.published, BulkReply(args[1]), BulkReply(args[2]))
-		return IntReply(0)
-	},
+	"publish":  (*scriptRun).publish,
+	"spublish": (*scriptRun).publish,
 }
-
-// maxPublished limits the elements of scriptRun.published, two for each message, because the messages are kept in
-// memory until the script ends.
-const maxPublished = 20_000
-
-var errManyPublished = katakv.Errorf(katakv.CodeTooLarge, "a script publishes %d messages at most", maxPublished/2)
 
 // scriptInfo answers INFO with the fields by which scripts choose their commands. All others describe a node, and a
 // script may run on any.

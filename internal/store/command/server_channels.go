@@ -14,7 +14,7 @@ func channelSpecs() []*Spec {
 		}
 	}
 	publish := row("publish", 3, "channel message", "2.0.0", "O(N) for N receivers and patterns",
-		"Publishes a message on all nodes, and returns the number of subscribers on this node")
+		"Publishes a message on all nodes, and returns the number of subscribers in the cluster")
 	spublish := row("spublish", 3, "shardchannel message", "7.0.0", "O(N) for N receivers",
 		"Like PUBLISH, for shard channels")
 	publish.Flags, spublish.Flags = flags|SpecFast, flags|SpecFast

@@ -124,6 +124,10 @@ func (s *store) expectEvents(call, want string) {
 	}
 }
 
+func (s *store) FeatureLevel() katakv.FeatureLevel { return katakv.MaxFeatureLevel }
+
+func (s *store) CountSubscribers([]byte, bool, *command.MatchBudget) int { return 0 }
+
 func (s *store) ScriptRules() []byte { return s.rules }
 
 // fail reports what breaks the contract.

@@ -81,7 +81,7 @@ type Tx interface {
 	Random() uint64
 
 	// Used returns for how many milliseconds a key was not used, and Redis's counter of how often it is. It returns
-	// false if nobody records that for the database.
+	// false if nobody records that for all keys of the database; idle is then a lower bound.
 	Used(key []byte) (idle int64, frequency uint8, known bool)
 
 	// Now returns the time of the shard's clock, in milliseconds since 1970.
@@ -117,6 +117,9 @@ type Tx interface {
 	Attempt(do func(run func(op *Operation) (Reply, bool)) (reply Reply, counts bool)) Reply
 	// ScriptRules returns [Operation.ScriptRules] of the operation.
 	ScriptRules() []byte
+	// FeatureLevel returns the cluster's feature level. It is known only to operations that may write.
+	FeatureLevel() katakv.FeatureLevel
+	SubscriberCounter
 
 	// HoldsKeys reports whether the command's database has keys in slot from or in a later slot of the same shard.
 	HoldsKeys(from katakv.Slot) bool

@@ -67,6 +67,8 @@ type Evaluator struct {
 	Journals bool
 	// Awaited are the keys for which clients wait; nil: there are none. See [Evaluator.Changed].
 	Awaited Awaited
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
 	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.
 	RefuseParts bool
 	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No part may lock keys from there

@@ -52,6 +52,8 @@ type WorkspaceLimits struct {
 	Full bool
 	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
 	DatabaseZero uint8
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
 }
 
 // Source returns a snapshot of a local replica that holds a slot, however stale, or nil if there is none.
@@ -138,7 +140,7 @@ func NewWorkspace(seed uint64, limits WorkspaceLimits) *Workspace {
 	e := NewEvaluator(workspaceReader{w}, &ShardState{meta: Meta{Slots: &all}})
 	e.workspace, e.MaxValueBytes, e.FeatureLevel = w, limits.MaxValueBytes, limits.FeatureLevel
 	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
-	w.evaluator, e.Journals = e, limits.Journals
+	w.evaluator, e.Journals, e.Subscribers = e, limits.Journals, limits.Subscribers
 	w.Reset()
 	return w
 }

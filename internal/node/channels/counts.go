@@ -1,0 +1,129 @@
+package channels
+
+import (
+	"hash/fnv"
+	"sync"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// topicOf returns how nodes identify a subscription. A hash stands for a channel, to save memory.
+func topicOf(kind Kind, name string) wire.Topic {
+	if kind == Pattern {
+		return wire.Topic{Pattern: name}
+	}
+	return wire.Topic{Channel: channelHash([]byte(name), kind == ShardChannel)}
+}
+
+// channelHash is never zero. It is part of messages between nodes, so it must not change.
+func channelHash(channel []byte, sharded bool) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(channel) // never fails
+	if sharded {
+		return h.Sum64()<<2 | 2
+	}
+	return h.Sum64()<<2 | 1
+}
+
+// table has the subscriber counts of one node.
+type table struct {
+	channels map[uint64]int
+	patterns map[string]int
+}
+
+func newTable() *table { return &table{map[uint64]int{}, map[string]int{}} }
+
+func (t *table) get(topic wire.Topic) int {
+	if topic.Channel != 0 {
+		return t.channels[topic.Channel]
+	}
+	return t.patterns[topic.Pattern]
+}
+
+func (t *table) set(topic wire.Topic, n int) {
+	switch {
+	case topic.Channel != 0 && n > 0:
+		t.channels[topic.Channel] = n
+	case topic.Channel != 0:
+		delete(t.channels, topic.Channel)
+	case n > 0:
+		t.patterns[topic.Pattern] = n
+	default:
+		delete(t.patterns, topic.Pattern)
+	}
+}
+
+func (t *table) topics() map[wire.Topic]struct{} {
+	all := make(map[wire.Topic]struct{}, len(t.channels)+len(t.patterns))
+	for hash := range t.channels {
+		all[wire.Topic{Channel: hash}] = struct{}{}
+	}
+	for pattern := range t.patterns {
+		all[wire.Topic{Pattern: pattern}] = struct{}{}
+	}
+	return all
+}
+
+// thisNode is the key of the local table in Counts. No node has this id.
+const thisNode katakv.NodeID = 0
+
+// Counts has the subscriber counts of all reachable nodes. Cores read it, so it does not share the hub's lock, which is
+// held during deliveries. Only the [Exchange] writes it.
+type Counts struct {
+	mu     sync.RWMutex
+	tables map[katakv.NodeID]*table
+}
+
+// CountSubscribers implements [command.SubscriberCounter].
+func (c *Counts) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
+	return c.count(channel, sharded, budget, true)
+}
+
+// Remote returns how many subscribers on other nodes get the messages of a channel.
+func (c *Counts) Remote(kind Kind, channel []byte) int {
+	return c.count(channel, kind == ShardChannel, &command.MatchBudget{}, false)
+}
+
+func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget, withLocal bool) int {
+	hash, n, least := channelHash(channel, sharded), 0, 0
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for node, t := range c.tables {
+		if node == thisNode && !withLocal {
+			continue
+		}
+		if n += t.channels[hash]; sharded {
+			continue
+		}
+		for pattern, subscribers := range t.patterns {
+			if !budget.Spend(len(pattern), len(channel)) {
+				least = 1 // one of the remaining patterns may match
+				break
+			}
+			if command.Matches([]byte(pattern), channel) {
+				n += subscribers
+			}
+		}
+	}
+	return max(n, least)
+}
+
+// set changes a table that readers may see.
+func (c *Counts) set(t *table, topic wire.Topic, n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.set(topic, n)
+}
+
+// replace sets the table of a node, or removes it if t is nil.
+func (c *Counts) replace(node katakv.NodeID, t *table) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t == nil {
+		delete(c.tables, node)
+	} else {
+		c.tables[node] = t
+	}
+}

@@ -1,0 +1,308 @@
+package channels
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+const (
+	// ackTimeout is how long a peer may take to acknowledge an update, and so the most that it can delay a SUBSCRIBE.
+	// It is below the read timeouts of common clients.
+	ackTimeout = time.Second
+	// tickInterval is how often the exchange checks for timeouts and for changed peers.
+	tickInterval = ackTimeout / 4
+	// maxUpdatePatternBytes ends an update, so that it does not delay the forwarded requests on its connection.
+	maxUpdatePatternBytes = 256 << 10
+)
+
+// Network connects an [Exchange] to the other nodes.
+type Network interface {
+	// Peers returns the other nodes that take part, and those of them that seem to be down.
+	Peers() (all, suspects []katakv.NodeID)
+	// Send does not block. Messages arrive in order, or not at all.
+	Send(to katakv.NodeID, m wire.Message) bool
+}
+
+// Exchange keeps the [Counts] of all nodes up to date. It sends each peer one update at a time, with the counts that
+// have changed since the previous one. After a timeout or a restart of either side it sends all counts again.
+type Exchange struct {
+	hub     *Hub
+	network Network
+	boot    katakv.BootID
+
+	inbox   chan envelope
+	wake    chan struct{}
+	stopped chan struct{}
+
+	// The other fields belong to the goroutine of Run.
+	local *table
+	peers map[katakv.NodeID]*peer
+	// version counts the batches of changes that were taken from the hub, and sequence the updates that were sent.
+	version, sequence uint64
+	waiting           []batch
+}
+
+type envelope struct {
+	from    katakv.NodeID
+	message wire.Message
+}
+
+// batch is a set of subscription changes. announced is closed once the reachable peers count them.
+type batch struct {
+	deltas    map[wire.Topic]int
+	announced chan struct{}
+	version   uint64
+}
+
+// peer is the state of the exchange with one node.
+type peer struct {
+	suspected bool
+	out       outbound
+	// boot is the start of the peer from which the last reset came.
+	boot katakv.BootID
+	// counted is the peer's last complete table, and filling the one that its updates change. They differ after a
+	// reset, so that no count drops to zero while the table is sent again.
+	counted, filling *table
+}
+
+// outbound tracks what a peer knows of the local table. The zero value starts with a reset.
+type outbound struct {
+	// unsent has the topics whose counts the peer lacks. It is nil until the peer has acknowledged the reset, so a dead
+	// peer costs no memory.
+	unsent map[wire.Topic]struct{}
+	// inFlight is the sequence number of the unacknowledged update, or zero. age is how long it has been waiting.
+	inFlight uint64
+	age      time.Duration
+	// sent and acknowledged are versions of the local table.
+	sent, acknowledged uint64
+	// late is set from a timeout until the next acknowledgment. Clients do not wait for a late peer.
+	late bool
+}
+
+// NewExchange returns the exchange for a hub, which must not be in use yet. boot counts the node's starts.
+func NewExchange(hub *Hub, network Network, boot katakv.BootID) *Exchange {
+	x := &Exchange{
+		hub: hub, network: network, boot: boot, local: newTable(), peers: map[katakv.NodeID]*peer{}, version: 1,
+		inbox: make(chan envelope, 2*katakv.MaxNodes), // an update and an acknowledgment from each peer
+		wake:  make(chan struct{}, 1), stopped: make(chan struct{}),
+	}
+	hub.exchange, hub.counts.tables = x, map[katakv.NodeID]*table{thisNode: x.local}
+	return x
+}
+
+// Receive takes a [wire.SubscriberCounts] or a [wire.SubscriberCountsAck]. It does not block.
+func (x *Exchange) Receive(from katakv.NodeID, m wire.Message) {
+	select {
+	case x.inbox <- envelope{from, m}:
+	default: // handled like any lost message
+	}
+}
+
+// Run exchanges counts until stop is closed.
+func (x *Exchange) Run(stop <-chan struct{}) {
+	defer close(x.stopped)
+	ticks := clock.NewTicker(tickInterval)
+	defer ticks.Stop()
+	for {
+		if len(x.peers) == 0 { // the cluster may have formed since the last tick
+			x.refreshPeers()
+		}
+		x.advance()
+		select {
+		case <-stop:
+			return
+		case <-ticks.C:
+			x.tick()
+		case <-x.wake:
+			x.takeChanges()
+		case e := <-x.inbox:
+			x.receive(e.from, e.message)
+		}
+	}
+}
+
+func (x *Exchange) tick() {
+	x.refreshPeers()
+	for _, p := range x.peers {
+		if p.out.inFlight == 0 {
+			continue
+		}
+		if p.out.age += tickInterval; p.out.age >= ackTimeout {
+			p.out = outbound{late: true}
+		}
+	}
+}
+
+func (x *Exchange) refreshPeers() {
+	all, suspects := x.network.Peers()
+	current := make(map[katakv.NodeID]*peer, len(all))
+	for _, id := range all {
+		p := x.peers[id]
+		if p == nil {
+			p = &peer{}
+		}
+		if suspected := slices.Contains(suspects, id); suspected != p.suspected {
+			p.suspected = suspected
+			x.expose(id, p)
+		}
+		current[id] = p
+	}
+	for id := range x.peers {
+		if current[id] == nil {
+			x.hub.counts.replace(id, nil)
+		}
+	}
+	x.peers = current
+}
+
+// expose makes a peer's subscribers count, unless it is down.
+func (x *Exchange) expose(id katakv.NodeID, p *peer) {
+	if p.suspected {
+		x.hub.counts.replace(id, nil)
+	} else {
+		x.hub.counts.replace(id, p.counted)
+	}
+}
+
+func (x *Exchange) takeChanges() {
+	b := x.hub.takeChanges()
+	if b.deltas == nil {
+		return
+	}
+	for topic, delta := range b.deltas {
+		x.hub.counts.set(x.local, topic, x.local.get(topic)+delta)
+		for _, p := range x.peers {
+			if p.out.unsent != nil {
+				p.out.unsent[topic] = struct{}{}
+			}
+		}
+	}
+	x.version++
+	x.waiting = append(x.waiting, batch{announced: b.announced, version: x.version})
+}
+
+// advance sends the updates that are due, and releases the clients whose changes have arrived everywhere.
+func (x *Exchange) advance() {
+	everywhere := x.version
+	for id, p := range x.peers {
+		if p.out.inFlight == 0 && p.out.acknowledged < x.version {
+			x.network.Send(id, x.nextUpdate(&p.out))
+		}
+		if !p.suspected && !p.out.late {
+			everywhere = min(everywhere, p.out.acknowledged)
+		}
+	}
+	for len(x.waiting) > 0 && x.waiting[0].version <= everywhere {
+		close(x.waiting[0].announced)
+		x.waiting = x.waiting[1:]
+	}
+}
+
+func (x *Exchange) nextUpdate(out *outbound) *wire.SubscriberCounts {
+	x.sequence++
+	out.inFlight, out.age = x.sequence, 0
+	m := &wire.SubscriberCounts{Boot: x.boot, Sequence: x.sequence, Reset: out.unsent == nil}
+	if m.Reset {
+		return m
+	}
+	size := 0
+	for topic := range out.unsent {
+		if len(m.Counts) == wire.MaxTopicCounts || size >= maxUpdatePatternBytes {
+			return m
+		}
+		m.Counts = append(m.Counts, wire.TopicCount{Topic: topic, Subscribers: uint32(x.local.get(topic))})
+		size += len(topic.Pattern)
+		delete(out.unsent, topic)
+	}
+	// An emptied map would keep its memory.
+	m.Complete, out.sent, out.unsent = true, x.version, map[wire.Topic]struct{}{}
+	return m
+}
+
+func (x *Exchange) receive(from katakv.NodeID, message wire.Message) {
+	if p := x.peers[from]; p == nil || p.suspected { // it may have joined or returned since the last tick
+		x.refreshPeers()
+	}
+	p := x.peers[from]
+	if p == nil {
+		return
+	}
+	switch m := message.(type) {
+	case *wire.SubscriberCounts:
+		x.applyUpdate(from, p, m)
+	case *wire.SubscriberCountsAck:
+		if m.Boot != x.boot || m.Sequence != p.out.inFlight {
+			return
+		}
+		p.out.inFlight, p.out.acknowledged, p.out.late = 0, p.out.sent, false
+		if p.out.unsent == nil {
+			p.out.unsent = x.local.topics()
+		}
+	}
+}
+
+func (x *Exchange) applyUpdate(from katakv.NodeID, p *peer, m *wire.SubscriberCounts) {
+	if m.Reset {
+		if m.Boot != p.boot { // a restarted peer has lost this node's counts
+			p.boot, p.out = m.Boot, outbound{}
+		}
+		p.filling = newTable()
+	}
+	if p.filling == nil || m.Boot != p.boot {
+		return // without an acknowledgment, the peer starts again with a reset
+	}
+	for _, c := range m.Counts {
+		x.hub.counts.set(p.filling, c.Topic, int(c.Subscribers))
+	}
+	if m.Complete && p.counted != p.filling {
+		p.counted = p.filling
+		x.expose(from, p)
+	}
+	x.network.Send(from, &wire.SubscriberCountsAck{Boot: m.Boot, Sequence: m.Sequence})
+}
+
+// Counts returns the subscriber counts of the cluster. They are zero if the hub has no exchange.
+func (h *Hub) Counts() *Counts { return &h.counts }
+
+// AwaitAnnounced waits until all reachable nodes count the subscriptions as they are now, for at most ackTimeout.
+func (h *Hub) AwaitAnnounced() {
+	h.mu.RLock()
+	announced := h.changes.announced
+	h.mu.RUnlock()
+	if announced == nil {
+		return
+	}
+	select {
+	case <-announced:
+	case <-h.exchange.stopped:
+	case <-clock.After(ackTimeout):
+	}
+}
+
+// recordChangeLocked passes a change in the number of subscribers to the exchange.
+func (h *Hub) recordChangeLocked(kind Kind, name string, delta int) {
+	if h.exchange == nil {
+		return
+	}
+	if h.changes.deltas == nil {
+		h.changes = batch{deltas: map[wire.Topic]int{}, announced: make(chan struct{})}
+	}
+	h.changes.deltas[topicOf(kind, name)] += delta
+	select {
+	case h.exchange.wake <- struct{}{}:
+	default:
+	}
+}
+
+// takeChanges returns the open batch. Its channel stays in the hub for AwaitAnnounced.
+func (h *Hub) takeChanges() batch {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	b := h.changes
+	h.changes.deltas = nil
+	return b
+}
