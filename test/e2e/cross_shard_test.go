@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
@@ -72,6 +73,7 @@ func TestCrossShardCommands(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{Nodes: 5, Shards: 10})
 	conn := dialPatiently(t, c.Nodes[0])
 	t.Run("undeclared keys", func(t *testing.T) { testUndeclaredKeys(t, conn) })
+	t.Run("expiring keys", func(t *testing.T) { testExpiringKeys(t, conn) })
 
 	elements := harness.Sized(200_000, 1_000_000)
 	fillCollection(t, conn, "RPUSH", "a", elements)
@@ -121,6 +123,30 @@ func TestCrossShardCommands(t *testing.T) {
 		wantLast(t, conn, done[0], []any{"EVAL", `local n = 0
 			for db = 1, 2 do redis.call('select', db) n = n + redis.call('dbsize') end return n`, 0})
 	})
+}
+
+// testExpiringKeys runs scripts over keys of which one expires every 4 ms. A listed key must exist, and the script must
+// see the keys that are live at some instant of the call.
+func testExpiringKeys(t *testing.T, conn *client.Conn) {
+	const keys, interval = 5000, 4
+	start := time.Now().UnixMilli()
+	live := func() int64 { return max(keys-(time.Now().UnixMilli()-start)/interval, 0) }
+	var writes [][]any
+	for i := range int64(keys) {
+		writes = append(writes, []any{"SET", fmt.Sprint("ttl:", i), 1, "PXAT", start + (i+1)*interval})
+	}
+	wantLast(t, conn, "OK", writes...)
+	for _, name := range []string{"get", "del"} {
+		most := live()
+		replies, err := exchange(t.Context(), conn, []any{"EVAL", `local n = 0
+			for _, key in ipairs(redis.call('keys', 'ttl:*')) do n = n + redis.call(ARGV[1], key) end return n`, 0, name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, least := replies[0].Int, live(); got < least || got > most {
+			t.Errorf("%s: got %d keys, want %d to %d", name, got, least, most)
+		}
+	}
 }
 
 func testUndeclaredKeys(t *testing.T, conn *client.Conn) {

@@ -137,6 +137,20 @@ func TestScriptsOverExpiringKeysFinish(t *testing.T) {
 	}
 }
 
+// Each run has a later time, and so sees fewer keys. That must not make it list or reserve the keys all over again.
+func TestSlowScriptOverManyExpiringKeysFinishes(t *testing.T) {
+	c, batches := newCluster(t), 0
+	c.runTime = 300 * time.Millisecond
+	for i := range 6000 {
+		c.do("set", keyAt(i), "1", "px", fmt.Sprint(4*i+1))
+	}
+	lastReply(c, eval("for _, k in ipairs(redis.call('keys', 'k*')) do redis.call('del', k) end"), func(*cluster) {
+		if batches++; batches > 20 {
+			t.Fatal("unfinished after 20 batches")
+		}
+	}, effort{3, 3})
+}
+
 func TestScriptInAFullCacheFinishes(t *testing.T) {
 	c, value, added := newCluster(t), strings.Repeat("v", 1000), 0
 	add := func(c *cluster) {

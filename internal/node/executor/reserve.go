@@ -21,6 +21,9 @@ const (
 	// reservationLife is the time after which leaders drop a reservation that is not long.
 	reservationLife = kv.ReservationLife * time.Millisecond
 	renewAfter      = reservationLife / 3
+	// Reserving more than manyKeys takes so long that an attempt would do little but renew them. They get long
+	// reservations, which are renewed after renewManyAfter.
+	manyKeys, renewManyAfter = 4096, 3 * time.Second
 )
 
 // reservation is the [command.Reservation] of one attempt.
@@ -67,7 +70,7 @@ func (l *Lane) reserve(then func()) {
 	}
 	l.sendReservations(gate, func([]router.Call) {
 		r.Priority = uint64(min(minPriority+l.conflicts, maxPriority))
-		if slices.ContainsFunc(l.members, func(m *member) bool { return m.slow }) {
+		if len(r.keys) > manyKeys || slices.ContainsFunc(l.members, func(m *member) bool { return m.slow }) {
 			r.Priority = command.LongReservation
 		}
 		l.sendReservations(r.keys, func(calls []router.Call) {
@@ -107,7 +110,11 @@ func (l *Lane) reserveForLong(then func()) {
 
 // renew extends the reservations if that is due.
 func (l *Lane) renew(then func()) {
-	if r := &l.reservation; len(r.keys) > 0 && l.host.Monotonic()-r.renewed > renewAfter {
+	r, after := &l.reservation, renewAfter
+	if len(r.keys) > manyKeys {
+		after = renewManyAfter
+	}
+	if len(r.keys) > 0 && l.host.Monotonic()-r.renewed > after {
 		r.renewedLate = r.lapsed(l.host.Monotonic())
 		l.sendReservations(r.keys, func([]router.Call) { then() })
 		return

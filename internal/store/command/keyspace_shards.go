@@ -62,12 +62,11 @@ func (l listing) ask(op Operation) (KeyPage, *katakv.Error) {
 	return page, nil
 }
 
-// askAll asks every shard for its part of the slots, and joins the answers.
-func (l listing) askAll(
-	operationFor func(rest slot.Range, listedBytes int) Operation,
-) (all KeyPage, err *katakv.Error) {
+// askAll asks every shard for its part of the slots, and joins the answers. A question must not depend on the keys in
+// earlier answers, which may expire between runs: each run would ask a new one.
+func (l listing) askAll(operationFor func(rest slot.Range) Operation) (all KeyPage, err *katakv.Error) {
 	for next := uint64(l.slots.First); next <= uint64(l.slots.Last); {
-		page, err := l.ask(operationFor(slot.Range{First: katakv.Slot(next), Last: l.slots.Last}, len(all.Keys)))
+		page, err := l.ask(operationFor(slot.Range{First: katakv.Slot(next), Last: l.slots.Last}))
 		if err != nil {
 			return all, err
 		}
@@ -75,6 +74,9 @@ func (l listing) askAll(
 			return all, katakv.Errorf(katakv.CodeInternal, "the listing of slot %d makes no progress", next)
 		}
 		all.Keys, all.Count, next = append(all.Keys, page.Keys...), all.Count+page.Count, page.Next
+		if len(all.Keys) > katakv.MaxReplyBytes {
+			return all, tooManyKeys(katakv.MaxReplyBytes)
+		}
 	}
 	return all, nil
 }
@@ -99,8 +101,8 @@ func (l listing) correct(listed KeyList, wanted func(key []byte, v KeyInfo) bool
 
 // keys returns the keys that match a pattern.
 func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
-	page, err := l.askAll(func(rest slot.Range, listedBytes int) Operation {
-		return ListRange(rest, pattern, max(katakv.MaxReplyBytes-listedBytes, 0), math.MaxInt)
+	page, err := l.askAll(func(rest slot.Range) Operation {
+		return ListRange(rest, pattern, katakv.MaxReplyBytes, math.MaxInt)
 	})
 	if err != nil && err.Code == katakv.CodeTooLarge {
 		err = tooManyKeys(katakv.MaxReplyBytes)
@@ -112,7 +114,7 @@ func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 }
 
 func (l listing) size() (int64, *katakv.Error) {
-	page, err := l.askAll(func(rest slot.Range, _ int) Operation { return CountRange(rest) })
+	page, err := l.askAll(CountRange)
 	l.tx.WrittenKeys(func(_ []byte, existed bool, now KeyInfo) {
 		page.Count += yesNo(now.Found()).Int - yesNo(existed).Int
 	})
