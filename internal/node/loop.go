@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -32,6 +33,19 @@ type coreLoop struct {
 
 	// queued has how long the first event of each pass had waited, and passes how long the passes took.
 	queued, passes latencies
+	// busyUntil is the end, by [clock.Boot], of the grace period after the core has last reported large work.
+	busyUntil atomic.Int64
+}
+
+// noteBusy is [core.Config.Busy].
+func (l *coreLoop) noteBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
+
+// WaitingSince hides the events that wait for a core with large work, so that it does not count as hung.
+func (l *coreLoop) WaitingSince() time.Duration {
+	if clock.BootByNow() < time.Duration(l.busyUntil.Load()) {
+		return 0
+	}
+	return l.inbox.WaitingSince()
 }
 
 // run handles events until stop is closed. It returns nil then, or earlier the reason why the node must stop.

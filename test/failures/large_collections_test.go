@@ -18,12 +18,22 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// documentedLimit matches the refusals by limits that docs/redis.md lists.
-var documentedLimit = regexp.MustCompile(`1048576|more than 64 MiB`)
+// mayRefuse reports whether an error is that of a limit in docs/redis.md. The only one for removals is the memory of a
+// script that pops the elements.
+func mayRefuse(call largeCall, err error) bool {
+	says := func(words string) bool { return strings.Contains(err.Error(), words) }
+	if call.removes > 0 {
+		return strings.Contains(call.words, "pop ") && says("the script takes too much memory")
+	}
+	return says("1048576") || says("more than 64 MiB")
+}
 
 // TestLargeCollections sends every command whose work grows with a collection: alone, and in a transaction and a script
 // that also write another key. Each succeeds or is refused by a limit, without an election or an error for other keys.
 func TestLargeCollections(t *testing.T) {
+	if require.Full() {
+		t.Setenv("KATAKV_MEMORY", "3GiB") // a reply of two million values takes several hundred MiB
+	}
 	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 3})
 	harness.Change(t, c, "set", "feed=true")
 	harness.SpreadLeaders(t, c)
@@ -40,13 +50,13 @@ func TestLargeCollections(t *testing.T) {
 				err := keys.call(t, call, mode)
 				took := time.Since(began)
 				t.Logf("took %v, other keys waited up to %v; error: %.70v", took.Round(time.Millisecond), stop(), err)
-				if err != nil && (call.removes > 0 || !require.Full() || !documentedLimit.MatchString(err.Error())) {
+				if err != nil && !(require.Full() && mayRefuse(call, err)) {
 					t.Errorf("%s: %v", call.words, err)
 				}
 				if after := termsOf(t, c); !maps.Equal(after, before) {
 					t.Errorf("there was an election: the terms were %v, and are %v", before, after)
 				}
-				keys.checkSize(t, call)
+				keys.checkSize(t, call, err == nil)
 			})
 		}
 	}
@@ -182,14 +192,15 @@ func (k *largeKeys) call(t *testing.T, call largeCall, mode string) error {
 	return err
 }
 
-func (k *largeKeys) checkSize(t *testing.T, call largeCall) {
+func (k *largeKeys) checkSize(t *testing.T, call largeCall, succeeded bool) {
 	t.Helper()
-	if call.removes > 0 {
-		k.loaded = ""
+	want := k.size
+	if succeeded && call.removes > 0 {
+		k.loaded, want = "", k.size*(100-call.removes)/100
 	}
 	length := map[string]string{"hash": "HLEN", "set": "SCARD", "list": "LLEN", "zset": "ZCARD", "stream": "XLEN"}
-	got, want := harness.Do(t, k.conn, length[call.key], call.key).Int, k.size*(100-call.removes)/100
-	if int(got) != want {
+	if got := harness.Do(t, k.conn, length[call.key], call.key).Int; int(got) != want {
+		k.loaded = ""
 		t.Errorf("%s leaves %d elements, want %d", call.words, got, want)
 	}
 }

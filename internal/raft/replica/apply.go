@@ -27,6 +27,7 @@ type committed struct {
 	due      bool // a tick has passed since they came
 	// responses tell Raft what was applied in this pass. Finish delivers them.
 	responses []*raftpb.Message
+	large     largeEntry
 }
 
 // add adds a message with entries, and reports whether everything must be applied now.
@@ -90,6 +91,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		// Another leader's entry has replaced this proposal in the log, so it never takes effect.
 		r.answered = p.refuse(r.notLeader(), r.answered)
 	}
+	r.noteSize(e)
 	slots := r.state.Meta().Slots
 	effective, err := w.Apply(r.state, index, term, e.GetData())
 	if err != nil {

@@ -38,7 +38,7 @@ func (r *Replica) beginEvaluating() {
 	}
 	if r.evaluator == nil {
 		r.evaluator = kv.NewEvaluator(r.cfg.Engine, r.state)
-		r.evaluator.Awaited = &r.waits
+		r.evaluator.Awaited, r.evaluator.Busy = &r.waits, r.cfg.Busy
 		r.evaluator.Subscribers = r.cfg.Subscribers
 	}
 	r.evaluator.Applied(r.Applied())

@@ -51,6 +51,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Warn receives Raft's warnings; nil drops them.
 	Warn func(message string)
+	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
+	Busy func()
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Promises are the promises between this node and others not to vote against leaders; nil: none.
@@ -233,6 +235,7 @@ func (r *Replica) Tick() {
 	r.proposals.stalled = false
 	r.committed.due = len(r.committed.messages) > 0
 	if !r.timersStand() {
+		r.excuseFollowers()
 		r.raft.Tick()
 	}
 	r.boundTransfer()

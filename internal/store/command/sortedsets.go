@@ -234,6 +234,9 @@ func sortedRandom(tx Tx, args [][]byte) Reply {
 	if n < -maxRandomElements {
 		return ErrorReply(errManyRandom)
 	}
+	if !s.CanRead(int(min(n, int64(s.Len())))) {
+		return Reply{}
+	}
 	reply := elementsReply{scores: len(args) > 3}
 	for _, e := range s.AtRanks(randomRanks(tx, s.Len(), n)) {
 		reply.add(e)

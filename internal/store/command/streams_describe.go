@@ -72,7 +72,7 @@ func describeStream(tx Tx, args [][]byte) Reply {
 	}
 	if full {
 		return mapReply(append(fields,
-			named("entries", entriesReply(s.Ascend, stream.ID{}, stream.MaxID, count)),
+			named("entries", entriesReply(s, s.Ascend, stream.ID{}, stream.MaxID, count)),
 			named("groups", groupsInFull(s, count)))...)
 	}
 	return mapReply(append(fields,

@@ -101,6 +101,7 @@ func describeConsumers(tx Tx, args [][]byte) Reply {
 func groupsInFull(s *stream.Stream, count int64) Reply {
 	reply := Reply{Kind: ReplyArray}
 	for _, g := range s.Groups() {
+		measurePending(s, g, nil, stream.ID{}, stream.MaxID, count)
 		var released []Reply
 		if s.Extended() { // see describeStream
 			released = named("nacked-count", IntReply(int64(g.Released())))

@@ -116,7 +116,7 @@ var _ = register(&Spec{
 
 func showPending(tx Tx, args [][]byte) Reply {
 	o, _ := parsePending(args)
-	_, g, err := openGroupAt(tx, args)
+	s, g, err := openGroupAt(tx, args)
 	switch {
 	case err != nil:
 		return ErrorReply(err)
@@ -136,6 +136,9 @@ func showPending(tx Tx, args [][]byte) Reply {
 		return reply
 	}
 	now := tx.Now()
+	if o.minIdle <= 0 {
+		measurePending(s, g, owner, o.from, o.to, o.count)
+	}
 	g.EachPending(o.from, owner, func(p stream.Pending) bool {
 		if o.to.Less(p.ID) {
 			return false

@@ -109,16 +109,19 @@ func streamRange(tx Tx, args [][]byte, down bool) Reply {
 	if down {
 		visit = s.Descend
 	}
-	return entriesReply(visit, o.from, o.to, o.count)
+	return entriesReply(s, visit, o.from, o.to, o.count)
 }
 
+// entryWalk is [stream.Stream.Ascend] or [stream.Stream.Descend].
+type entryWalk func(from, to stream.ID, visit func(stream.Entry) bool)
+
 // entriesReply returns up to count of the entries that visit visits between two ids; a count below 1 means all.
-func entriesReply(visit func(from, to stream.ID, visit func(stream.Entry) bool), from, to stream.ID, count int64,
-) Reply {
+func entriesReply(s *stream.Stream, visit entryWalk, from, to stream.ID, count int64) Reply {
 	reply := Reply{Kind: ReplyArray}
 	visit(from, to, func(e stream.Entry) bool {
 		reply.Array = append(reply.Array, entryReply(e))
-		return int64(len(reply.Array)) != count
+		return int64(len(reply.Array)) != count &&
+			(len(reply.Array) != manyEntries || entriesFit(s, visit, from, to, count))
 	})
 	return reply
 }

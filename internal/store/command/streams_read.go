@@ -156,7 +156,7 @@ func streamRead(tx Tx, args [][]byte) Reply {
 		}
 		key := args[o.keysAt+i]
 		s, _ := openStream(tx, key)
-		if entries := entriesReply(s.Ascend, from, stream.MaxID, o.count); len(entries.Array) > 0 {
+		if entries := entriesReply(s, s.Ascend, from, stream.MaxID, o.count); len(entries.Array) > 0 {
 			reply.Array = append(reply.Array, BulkReply(key), entries)
 		}
 	}

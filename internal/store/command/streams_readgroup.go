@@ -186,6 +186,7 @@ func (r *groupRead) pending(s *stream.Stream, g *stream.Group, c *stream.Consume
 	if !ok {
 		return nil
 	}
+	measurePending(s, g, c, from, stream.MaxID, r.count)
 	var again []stream.Pending
 	g.EachPending(from, c, func(p stream.Pending) bool {
 		entry := Reply{Kind: ReplyArray, Array: []Reply{idReply(p.ID), {Kind: ReplyNilArray}}}

@@ -92,13 +92,12 @@ func (c *elements) load() *record {
 // mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
 // it takes too long. It reports whether the command may read on.
 func (t *tx) mayReadMore(n int) bool {
-	if r := &t.removals; r.skimming {
-		if r.parts, r.bytes = r.parts+1, r.bytes+n; r.parts > maxSkimmedParts || r.bytes > maxSkimmedBytes {
-			t.refuse(errLongScan)
-		}
-		return t.refusal == nil
+	m := &t.meter
+	if t.step(); m.skimming {
+		m.parts, m.bytes = m.parts+1, m.bytes+n
+	} else {
+		t.visited, t.parts = t.visited+n, t.parts+1
 	}
-	t.visited, t.parts = t.visited+n, t.parts+1
 	if t.partsLeft > 0 {
 		t.partsLeft = max(t.partsLeft-1-n/briefPartBytes, 1)
 	}
@@ -112,7 +111,9 @@ func (t *tx) mayReadMore(n int) bool {
 		t.refuse(errTooMuch)
 	case t.parts > maxVisitedParts:
 		t.refuse(errManyParts)
-	case t.parts%visitedAtOnce == 0 && t.goOn != nil && !t.goOn():
+	case m.parts > maxSkimmedParts || m.bytes > maxSkimmedBytes:
+		t.refuse(errLongScan)
+	case m.steps%visitedAtOnce == 0 && t.goOn != nil && !t.goOn():
 		t.fail(errUnwanted, "read a collection")
 	}
 	return t.refusal == nil
@@ -240,6 +241,7 @@ func (c *elements) SetPart(name, value []byte) {
 	}
 	c.changing, r.written = true, min(r.written+1, manyParts)
 	*t.writer.extraKeys.at(t.shard, c.slot) = extraKeysSome
+	t.step()
 	t.writer.draft.put(write{effect: effectPut, key: c.draftKey(name), value: value})
 }
 
@@ -249,6 +251,7 @@ func (c *elements) DeletePart(name []byte) {
 		return
 	}
 	c.changing = true
+	c.tx.step()
 	c.tx.writer.draft.put(write{effect: effectDelete, key: c.draftKey(name)})
 }
 

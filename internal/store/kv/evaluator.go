@@ -67,6 +67,8 @@ type Evaluator struct {
 	Journals bool
 	// Awaited are the keys for which clients wait; nil: there are none. See [Evaluator.Changed].
 	Awaited Awaited
+	// Busy, unless nil, is called from time to time while a command works on very many elements.
+	Busy func()
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
 	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.

@@ -15,8 +15,9 @@ var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 	"the command scans more than %d elements or %d MiB: nothing was changed; remove fewer elements at a time",
 	maxSkimmedParts, maxSkimmedBytes>>20)}
 
-// removals is what the current operation has spent on removing elements.
-type removals struct {
+// meter counts the current operation's work on collections.
+type meter struct {
+	steps  int // reads and writes of parts
 	budget collection.Budget
 	// skimming is set during [elements.Skim]. Reads are then counted in parts and bytes.
 	skimming     bool
@@ -26,8 +27,18 @@ type removals struct {
 // removalBudget is a variable so that tests can lower it.
 var removalBudget = collection.RemovalBudget
 
-func newRemovals() removals {
-	return removals{budget: collection.Budget{Left: removalBudget}}
+func newMeter() meter {
+	return meter{budget: collection.Budget{Left: removalBudget}}
+}
+
+// busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
+const busySteps = 1 << 13
+
+// step counts a read or write of a part.
+func (t *tx) step() {
+	if t.meter.steps++; t.meter.steps%busySteps == 0 && t.writer != nil && t.writer.Busy != nil {
+		t.writer.Busy()
+	}
 }
 
 // CanRead implements [collection.Meter].
@@ -51,11 +62,11 @@ func (c *elements) CanReturn(values, bytes int) bool {
 // Skim implements [collection.Meter]. Below feature level 12 the usual limits apply, because an older leader may have
 // to repeat the part of a transaction that this one has accepted.
 func (c *elements) Skim(read func()) {
-	r := &c.tx.removals
-	before := r.skimming
-	r.skimming = c.Budget() != nil
+	m := &c.tx.meter
+	before := m.skimming
+	m.skimming = c.tx.writer == nil || c.Budget() != nil
 	read()
-	r.skimming = before
+	m.skimming = before
 }
 
 // Budget implements [collection.Meter].
@@ -63,5 +74,5 @@ func (c *elements) Budget() *collection.Budget {
 	if e := c.tx.writer; e == nil || e.FeatureLevel < katakv.FeatureLevel12 {
 		return nil
 	}
-	return &c.tx.removals.budget
+	return &c.tx.meter.budget
 }

@@ -32,7 +32,7 @@ type tx struct {
 	// command has read of collections, and parts how often it has read from them.
 	opened         bool
 	visited, parts int
-	removals       removals
+	meter          meter
 	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
 	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
 	// command is for; nil means that it always does.
@@ -103,7 +103,7 @@ var (
 // begin resets what belongs to the previous command.
 func (t *tx) begin() {
 	t.last, t.own, t.most, t.tooMuch, t.refusal = found{}, 0, maxOperationReplyBytes, errTooMuch, nil
-	t.opened, t.visited, t.parts, t.deletes, t.removals = false, 0, 0, false, newRemovals()
+	t.opened, t.visited, t.parts, t.deletes, t.meter = false, 0, 0, false, newMeter()
 	t.since, t.locks.passed = command.Version{}, command.Reservation{}
 }
 

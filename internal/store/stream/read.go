@@ -1,6 +1,13 @@
 package stream
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// Meter returns the limits of the command that uses the stream.
+func (s *Stream) Meter() collection.Meter { return s.store }
 
 // Get returns the entry with an id, which the caller may keep.
 func (s *Stream) Get(id ID) (e Entry, found bool) {

@@ -1,0 +1,57 @@
+package replica
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/katakv/katakv"
+)
+
+// Applying an entry with a million effects takes a second or more, and all followers do it at the same time. Their
+// leader must not take that for the loss of its quorum.
+
+const (
+	// largeEntryBytes is the size from which an entry may have 100,000 effects.
+	largeEntryBytes = 2 << 20
+
+	// BusyGrace is for how long a core may be silent after it has called [Config.Busy]. By then the requests that wait
+	// for it have timed out, and another leader is better.
+	BusyGrace = katakv.DefaultRequestTimeout
+)
+
+// largeEntry is the last large entry that this replica has applied, and the end of its grace period.
+type largeEntry struct {
+	index uint64
+	until time.Duration
+}
+
+// noteSize must be called before an entry is applied.
+func (r *Replica) noteSize(e *raftpb.Entry) {
+	if len(e.GetData()) >= largeEntryBytes && r.cfg.Busy != nil {
+		r.cfg.Busy()
+		r.committed.large = largeEntry{e.GetIndex(), r.now().Monotonic + BusyGrace}
+	}
+}
+
+// excuseFollowers makes Raft's quorum check count the followers that may be applying a large entry, as long as their
+// nodes answer probes. A heartbeat response without a context confirms no read, and leases do not depend on it.
+func (r *Replica) excuseFollowers() {
+	large := r.committed.large
+	if !r.leads || r.now().Monotonic >= large.until {
+		return
+	}
+	var excused []uint64
+	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if !p.RecentActive && p.Match >= large.index && !r.silent(katakv.ReplicaID(id)) {
+			excused = append(excused, id)
+		}
+	})
+	for _, id := range excused {
+		r.step(&raftpb.Message{
+			Type: raftpb.MsgHeartbeatResp.Enum(), From: new(id), To: new(uint64(r.id)), Term: new(uint64(r.term)),
+		})
+	}
+}
