@@ -18,6 +18,10 @@ type requestID struct {
 	single bool
 }
 
+// keylessTag hashes to slot 0. A script without keys is first tried on the shard of that slot, where a retry must find
+// its request id: on changed data, the script may no longer need other shards.
+const keylessTag = "{06S}"
+
 func newRequestID(once *command.Once, m *member) *requestID {
 	id := &requestID{
 		Remembered: command.Remembered{Once: *once, Fingerprint: kv.Fingerprint(m.Commands)},
@@ -26,6 +30,8 @@ func newRequestID(once *command.Once, m *member) *requestID {
 	}
 	if len(m.keys) > 0 { // undeclared keys may differ between attempts
 		id.home = m.keys[0]
+	} else if id.single {
+		id.home.Key = keylessTag + id.home.Key
 	}
 	return id
 }

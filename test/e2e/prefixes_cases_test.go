@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/script"
+)
+
+// prefixCase is a command with keys of its own.
+type prefixCase struct {
+	call
+	// op has no Spec if shards do not execute the command. It is then sent only with prefixes, which must refuse it.
+	op   command.Operation
+	keys []string
+	// largeReply is set if the reply cannot be remembered, and plainOnly if the cluster port may refuse the command.
+	largeReply, plainOnly bool
+}
+
+// fixtures has, by group, the commands that create the key K, and last the one that reads it. Other groups use strings.
+var fixtures = map[command.Group][]string{
+	"string":      {"SET K 10", "GET K"},
+	"list":        {"RPUSH K a 1 2 a", "LRANGE K 0 -1"},
+	"set":         {"SADD K a 1 2", "SCARD K"}, // SPOP is random
+	"hash":        {"HSET K a 1 1 2", "HGETALL K"},
+	"sorted-set":  {"ZADD K 1 a 1 1 1 2", "ZRANGE K 0 -1 WITHSCORES"},
+	"geo":         {"GEOADD K 15 37 a 13 38 1", "ZRANGE K 0 -1 WITHSCORES"},
+	"hyperloglog": {"PFADD K a b", "PFCOUNT K"},
+	"stream": {
+		"XADD K 1-1 f v", "XADD K 1-2 f w", "XGROUP CREATE K g 0", "XREADGROUP GROUP g a COUNT 1 STREAMS K >", "XRANGE K - +",
+	},
+}
+
+// fixture returns the commands that create the keys of a case, and those that read them.
+func (c *prefixCase) fixture() (writes, reads []call) {
+	lines := fixtures[c.Group]
+	if strings.HasPrefix(c.Name, "sort") {
+		lines = fixtures["list"]
+	} else if lines == nil {
+		lines = fixtures["string"]
+	}
+	for _, key := range c.keys {
+		for _, line := range lines {
+			args := strings.Fields(line)
+			args[slices.Index(args, "K")] = key
+			writes = append(writes, call{args: args})
+		}
+		writes, reads = writes[:len(writes)-1], append(reads, writes[len(writes)-1])
+	}
+	return writes, reads
+}
+
+// varyingReplies matches the commands whose replies depend on chance or on the time.
+var varyingReplies = regexp.MustCompile(`rand|^spop|ttl$|^object\|(freq|idletime)|^memory`)
+
+var revisions = regexp.MustCompile(`\$\d+\r\n\d+-\d+\r\n`)
+
+// sameReply compares replies of two runs on equal data.
+func (c *prefixCase) sameReply(got, want string) bool {
+	if c.Group == command.GroupKata {
+		got, want = revisions.ReplaceAllString(got, "revision"), revisions.ReplaceAllString(want, "revision")
+	}
+	return c.same(got, want)
+}
+
+func newPrefixCase(args ...string) *prefixCase {
+	words := make([][]byte, len(args))
+	for i, arg := range args {
+		words[i] = []byte(arg)
+	}
+	spec, _ := command.Resolve(words)
+	op, err := command.Parse(words)
+	if err != nil {
+		return nil
+	}
+	r := &row{Spec: spec, random: varyingReplies.MatchString(spec.FullName()), unordered: spec.Group == command.GroupSet}
+	return &prefixCase{call: call{r, args}, op: op, keys: keysOf(r, args), plainOnly: strings.HasPrefix(spec.Name, "sort")}
+}
+
+// withKeys returns the case with keys that begin with name.
+func (c *prefixCase) withKeys(name string) *prefixCase {
+	args := slices.Clone(c.args)
+	for k := range c.op.NumKeys() {
+		for i, arg := range c.op.Args {
+			if key := c.op.Key(k); len(arg) > 0 && len(key) > 0 && &arg[0] == &key[0] {
+				args[i] = fmt.Sprint(name, k)
+			}
+		}
+	}
+	return newPrefixCase(args...)
+}
+
+const (
+	incrementScript = "return redis.call('incr', KEYS[1] or ARGV[1])"
+	prefixLibrary   = `#!lua name=prefixes
+redis.register_function('increment', function(keys, args) return redis.call('incr', keys[1] or args[1]) end)
+redis.register_function{function_name='f', callback=function(keys) return #keys end, flags={'no-writes'}}`
+)
+
+// specialPrefixCases are those that take a path of their own, and that random arguments would miss.
+func specialPrefixCases() (cases []*prefixCase) {
+	add := func(args ...string) *prefixCase {
+		cases = append(cases, newPrefixCase(args...))
+		return cases[len(cases)-1]
+	}
+	add("COPY", "{copied}a", "{copied}b", "DB", "2").plainOnly = true
+	add("COPY", "copied a", "copied b", "DB", "2")
+	add("EVAL", "return 1", "0")
+	for i, name := range [][]string{{"EVAL", incrementScript}, {"EVALSHA", script.Hash([]byte(incrementScript))}, {"FCALL", "increment"}} {
+		add(name[0], name[1], "1", fmt.Sprint("declared", i))
+		for _, tag := range []string{"{a}", "{b}"} { // in the last shard, and in the first, which runs scripts without keys
+			key := fmt.Sprint(tag, "undeclared", i)
+			c := add(name[0], name[1], "0", key)
+			c.keys, c.plainOnly = []string{key}, true
+		}
+	}
+	// A second execution would stay within the first shard.
+	add("EVAL", "local n = redis.call('incr', '{b}runs') if n == 1 then redis.call('incr', '{a}runs') end return n", "0")
+	add("BLPOP", "empty list", "0.001").keys = nil
+	add("XREAD", "BLOCK", "1", "STREAMS", "idle stream", "$")
+	add("KATA", "TRANSACTION", "{t}a", "0", "2", "INCR", "{t}a", "2", "INCR", "{t}b")
+	add("KATA", "TRANSACTION", "ta", "0", "2", "INCR", "ta", "2", "INCR", "tb")
+
+	large := strings.Repeat("large", 30_000)
+	add("SET", "large value", large)
+	add("MSET", "large a", large, "large b", "small")
+	const repeating = "redis.call('incr', KEYS[1]) local t = {} for i = 1, %d do t[i] = %s end return t"
+	for i, source := range []string{
+		fmt.Sprintf(repeating, 1, "string.rep('x', 100000)"),
+		fmt.Sprintf(repeating, 40, "{err = string.rep('x', 4000)}"),
+		"local row = {} for i = 1, 120 do row[i] = 2^62 end " + fmt.Sprintf(repeating, 120, "row"),
+	} {
+		add("EVAL", source, "1", fmt.Sprint("large reply", i)).largeReply = true
+		add("EVAL", source, "2", fmt.Sprint("large reply a", i), fmt.Sprint("large reply b", i)).largeReply = true
+	}
+	return cases
+}
+
+// maxPrefixDraws is how often arguments are drawn for a command until they are valid.
+const maxPrefixDraws = 3000
+
+// drawPrefixCases returns cases for every row of the command table. Reads of the whole database come first.
+func drawPrefixCases(t *testing.T, addr string) (cases []*prefixCase) {
+	t.Helper()
+	for _, top := range command.All() {
+		for _, s := range append([]*command.Spec{top}, top.Subcommands...) {
+			switch {
+			case s.Container(), s.HoldsCommands(), s.CommandAt > 0, s.Name == "exec": // special cases, prefixes, a mode
+			case s.Exec == nil || s.Target == command.TargetFunctions:
+				args := strings.Split(s.FullName(), "|")
+				args = append(args, make([]string, max(s.Arity, -s.Arity, len(args))-len(args))...)
+				cases = append(cases, &prefixCase{call: call{&row{Spec: s}, args}})
+			case s.HasKeys():
+				c := drawPrefixCase(t, addr, s)
+				if cases = append(cases, c); len(c.keys) > 1 {
+					cases = append(cases, c.withKeys(s.FullName()))
+				}
+			default:
+				cases = slices.Insert(cases, 0, drawPrefixCase(t, addr, s))
+			}
+		}
+	}
+	return append(cases, specialPrefixCases()...)
+}
+
+// drawPrefixCase returns a call that succeeds on its fixture, with several keys if the command takes several.
+func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
+	t.Helper()
+	r := &row{Spec: s, syntax: parseSyntax(s.Syntax)}
+	d := &drawer{rand.New(rand.NewPCG(1, 1)), &differential{rows: []*row{r}, protocol: 2, mode: pipelined}}
+	several := s.LastKey < 0 || s.CountAt > 0 || s.StreamsAt > 0
+	if s.Name == "xidmprecord" { // the drawer gives it ids that the fixture lacks
+		return newPrefixCase(s.Name, s.Name, "p", "i", "1-1")
+	}
+	for range maxPrefixDraws {
+		drawn := d.step(r)
+		c := newPrefixCase(drawn[len(drawn)-1].args...)
+		if c == nil || several && len(c.keys) < 2 || slices.Contains(c.keys, "") || c.has("db") || c.has("claim") ||
+			s.Name == "xadd" && c.has("*") || c.op.Bytes() > 1000 {
+			continue
+		}
+		c = c.withKeys("{" + s.FullName() + "}")
+		calls, _ := c.fixture()
+		calls = append(calls, c.call, call{args: append([]string{"DEL", "none"}, c.keys...)})
+		if d.talk(t, addr, calls)[len(calls)-2][0] != '-' || s.Name == "idletime" {
+			return c
+		}
+	}
+	t.Fatalf("%s %s was answered by errors only: add good words for its arguments to argumentWords", s.FullName(), s.Syntax)
+	return nil
+}
