@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -40,6 +41,11 @@ func (b *backend) Metrics() []admin.Metric {
 			Name:    "katakv_archive_losses_total",
 			Help:    "Times that archived objects were found missing.",
 			Counter: true, Value: float64(b.ArchiveLosses()),
+		},
+		{
+			Name:    "katakv_request_panics_total",
+			Help:    "Requests that failed because of a bug. The log has the stack traces.",
+			Counter: true, Value: float64(panics.Count()),
 		},
 		{
 			Name:    "katakv_requests_refused_total",

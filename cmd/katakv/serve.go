@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
@@ -103,6 +104,7 @@ func untilEOF(ctx context.Context, r io.Reader) context.Context {
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
 	memory, logger := cfg.Memory(), out.logger
+	defer panics.Contain(logger)()
 	limitHeap(memory.GoLimitBytes)
 	password, err := readNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {

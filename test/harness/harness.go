@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
@@ -51,6 +52,7 @@ func Start(t *testing.T, options localcluster.Options) *localcluster.Cluster {
 	}
 	t.Cleanup(func() {
 		c.Stop()
+		checkNoPanics(t, c)
 		if t.Failed() {
 			for _, n := range c.Nodes {
 				t.Logf("the end of node %d's log:\n%s", n.ID, n.LogTail())
@@ -61,6 +63,19 @@ func Start(t *testing.T, options localcluster.Options) *localcluster.Cluster {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// checkNoPanics fails the test if a node has recovered from a panic, which a client that retries would not notice.
+func checkNoPanics(t *testing.T, c *localcluster.Cluster) {
+	for _, n := range c.Nodes {
+		if info, err := os.Stat(n.Log); err != nil || !info.Mode().IsRegular() { // a test may log to a pipe
+			continue
+		}
+		log, _ := os.ReadFile(n.Log)
+		if _, report, found := strings.Cut(string(log), panics.LogMessage); found {
+			t.Errorf("node %d has recovered from a panic: %.4000s", n.ID, report)
+		}
+	}
 }
 
 // StartFaulty starts a cluster that will be hurt on purpose. A node that ends by itself fails the test, and the

@@ -97,6 +97,7 @@ func (c *sharedCluster) reusable(ctx context.Context) bool {
 
 // release returns the cluster to the pool, or discards it if the test has failed.
 func (c *sharedCluster) release(t *testing.T) {
+	checkNoPanics(t, c.Cluster)
 	if t.Failed() {
 		for _, n := range c.Nodes {
 			t.Logf("the end of shared node %d's log:\n%s", n.ID, n.LogTail())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
@@ -59,6 +60,7 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 func (c *conn) serve() {
 	inputs, done := make(chan input), make(chan struct{})
 	defer close(done)
+	defer panics.Recover("Sentinel connection", nil)
 	c.server.group.Go(func() { c.read(inputs, done) })
 	for !c.closing {
 		select {
@@ -83,6 +85,7 @@ func (c *conn) serve() {
 // read parses the client's commands. It closes inputs at the end of the stream.
 func (c *conn) read(inputs chan<- input, done <-chan struct{}) {
 	defer close(inputs)
+	defer panics.Recover("Sentinel connection", nil)
 	parser := resp.NewParser(resp.Limits{
 		MaxArgs: maxArgs, MaxBulkBytes: maxCommandBytes, MaxCommandBytes: maxCommandBytes,
 		MaxSkipBytes: maxSkippedBytes,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/lab/check"
 )
 
@@ -77,12 +78,12 @@ func checkLevels(e *observations, t *tally) (relaxed int) {
 // alarms are the beginnings of log lines by which a process reports a failure of its own.
 var alarms = []string{"panic:", "BUG:", "fatal error:", "DATA RACE"}
 
-// alarmIn returns the first line of a log that begins with an alarm, and a few lines after it.
+// alarmIn returns the first line of a log that begins with an alarm or reports a panic, and a few lines after it.
 func alarmIn(log string) string {
 	lines := strings.Split(log, "\n")
 	for i, line := range lines {
 		for _, alarm := range alarms {
-			if strings.HasPrefix(line, alarm) {
+			if strings.HasPrefix(line, alarm) || strings.Contains(line, panics.LogMessage) {
 				return strings.Join(lines[i:min(i+12, len(lines))], "\n")
 			}
 		}

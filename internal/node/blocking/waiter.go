@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -88,6 +89,7 @@ func (w *waiter) join() (asleep bool) {
 	maySkip := w.batch.Journey == nil && (wait.Takes || !call.Tracked && w.batch.Read.Level == katakv.LevelStrong)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	defer panics.Fatal() // all blocked clients share the queues
 	if !h.mu.sweeping {
 		h.mu.sweeping = h.config.Go(h.sweep)
 	}
@@ -111,6 +113,7 @@ func (w *waiter) wake() {
 func (w *waiter) leave() {
 	w.hub.mu.Lock()
 	defer w.hub.mu.Unlock()
+	defer panics.Fatal()
 	w.hub.mu.leave(w.client, w.batch.Calls[0].Reply.Kind == command.ReplyError)
 }
 
@@ -157,6 +160,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	w.blocked = true
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	defer panics.Fatal()
 	h.mu.sleep(w.client, w.after, checked)
 	return false
 }
@@ -164,6 +168,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 // adoptChecks reports whether all sources were found empty since the command began. What other clients have read for
 // this one becomes part of its session, so that its later reads are monotonic.
 func (w *waiter) adoptChecks() bool {
+	defer panics.Fatal()
 	w.hub.mu.Lock()
 	unchecked, checks := w.client.unchecked(), w.client.sharedChecks()
 	w.hub.mu.Unlock()

@@ -139,9 +139,9 @@ func (l *Lane) validate(watched []command.WatchedIn, second bool) {
 // succeeded answers the members of a group that has taken effect.
 func (l *Lane) succeeded(served []katakv.Served) {
 	epoch := l.host.Topology().Map.Epoch
-	for _, m := range l.members {
+	l.remove(func(m *member) bool {
 		m.reply(served, epoch)
-	}
-	l.members = nil
+		return true
+	})
 	l.release()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -85,6 +86,7 @@ func (x *Executor) locked(do func()) {
 		lock.Lock()
 		defer lock.Unlock()
 	}
+	defer panics.Fatal() // all lanes share the queues
 	do()
 }
 

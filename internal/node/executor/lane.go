@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -56,7 +57,7 @@ func (l *Lane) Next() *router.Batch {
 	for l.out = nil; l.out == nil; {
 		step := l.step
 		if l.step = nil; step != nil {
-			step()
+			l.guard(step)
 			continue
 		}
 		if l.executor.rest(l) {
@@ -135,6 +136,7 @@ func (l *Lane) abandoned(m *member) bool {
 
 // remove takes members out of the group. leaves is called once for each, in order.
 func (l *Lane) remove(leaves func(*member) bool) {
+	defer panics.Fatal() // members that have left would be answered twice
 	var kept []*member
 	for _, m := range l.members {
 		if !leaves(m) {

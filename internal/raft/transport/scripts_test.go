@@ -76,3 +76,25 @@ func TestUnknownScriptEntryIsMalformed(t *testing.T) {
 		t.Errorf("got %v, want %v", err, wire.ErrMalformed)
 	}
 }
+
+// TestInvalidForwardFailsAlone checks that the next forward arrives, with a script that only the invalid one has carried.
+func TestInvalidForwardFailsAlone(t *testing.T) {
+	for name, spoil := range map[string]func(ops []command.Operation){
+		"unknown command": func(ops []command.Operation) { ops[0].Args[0] = []byte("future") },
+		"id on a read":    func(ops []command.Operation) { ops[0].Once = &command.Once{ID: []byte("id")} },
+		"long key":        func(ops []command.Operation) { ops[0].Args[1] = make([]byte, 1<<20) },
+		"invalid script":  func(ops []command.Operation) { ops[1].Args[2] = []byte("9") },
+	} {
+		var table wire.ScriptTable
+		bad, good := forwardScripts(1), forwardScripts(1)
+		spoil(bad.Operations)
+		data := append(frame(t, table.Compress(bad)), frame(t, table.Compress(good))...)
+		frames := newFrameReader(bytes.NewReader(data), wire.MaxPayloadBytes, readBufferBytes)
+		if m, _, err := frames.next(); err != nil || m.(*wire.Forward).Invalid == nil {
+			t.Fatalf("%s: got %v, want a forward that is marked as invalid", name, err)
+		}
+		if m, _, err := frames.next(); err != nil || !reflect.DeepEqual(m, good) {
+			t.Errorf("%s: the next forward differs, or fails with %v", name, err)
+		}
+	}
+}

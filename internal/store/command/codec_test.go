@@ -269,3 +269,11 @@ func BenchmarkDecodeSet(b *testing.B) {
 		}
 	}
 }
+
+// HGETALL of a large hash returns more elements than a command may have arguments.
+func TestLongArrayIsDecoded(t *testing.T) {
+	long := command.Reply{Kind: command.ReplyArray, Array: make([]command.Reply, katakv.MaxCommandArgs+1)}
+	if got, _, err := command.DecodeReply(command.AppendReply(nil, &long)); err != nil || len(got.Array) != len(long.Array) {
+		t.Errorf("got %d elements and %v, want %d", len(got.Array), err, len(long.Array))
+	}
+}

@@ -90,7 +90,7 @@ func (s *store) Execute(commands []command.Operation) []command.Reply {
 			replies[i] = s.execute(c)
 			written += s.written
 		} else {
-			replies[i] = c.Run(s)
+			replies[i] = command.ErrorReply(c.CheckOptions())
 		}
 	}
 	s.op, s.written = whole, written

@@ -164,15 +164,6 @@ func Aborted(err *katakv.Error) *katakv.Error {
 	return katakv.Errorf(err.Code, "%s (the transaction was aborted, and nothing was changed)", err.Message)
 }
 
-// Run executes a command of a transaction. It checks the options first, because only the number of arguments was
-// checked before.
-func (op *Operation) Run(tx Tx) Reply {
-	if err := op.CheckOptions(); err != nil {
-		return ErrorReply(err)
-	}
-	return op.Spec.Exec(tx, op.Args)
-}
-
 // CheckOptions returns the error for arguments that are wrong whatever the keys hold.
 func (op *Operation) CheckOptions() *katakv.Error {
 	if op.Spec.Options == nil {

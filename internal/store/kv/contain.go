@@ -10,6 +10,9 @@ import (
 var ErrPanicked = katakv.Errorf(katakv.CodeInternal,
 	"the command failed because of a bug in KataKV: please report it, with the panic in the log of the node")
 
+// errAbandoned is ErrPanicked for a command that was rolled back. Its code is final, so that nodes do not retry it.
+var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.Message}
+
 // call runs the function of a command. If that panics, the command is refused, together with the transaction or script
 // that contains it: its writes are only in the draft, from which they are rolled back.
 func (t *tx) call(op *command.Operation) command.Reply {
@@ -23,7 +26,7 @@ func (t *tx) call(op *command.Operation) command.Reply {
 		}
 		if cause := recover(); cause != nil {
 			panics.Report(op.Spec.FullName(), cause)
-			t.refuse(ErrPanicked)
+			t.refuse(errAbandoned)
 		}
 	}()
 	reply := op.Spec.Exec(t, op.Args)

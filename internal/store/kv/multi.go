@@ -54,7 +54,7 @@ func (t *tx) nextUnless(refusal *katakv.Error, op *command.Operation) (command.R
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
 	if reply.Err == nil {
-		reply = op.Run(t)
+		reply = t.callChecked(op)
 	}
 	t.trace(op)
 	t.addMissEvents(op)

@@ -103,10 +103,11 @@ func (b *visibleIterator) skippedDeleted() int {
 // skip long runs of deleted ones.
 func visitMerged(
 	view *memtable.View, span engine.Span, it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool,
-) error {
+) (err error) {
 	if view.Empty() {
 		return visitAll(it, dir, visit)
 	}
+	defer closeScan(it, &err)
 	recent, old := dir.cursor(view, span), &visibleIterator{it, view, dir}
 	key, value, state := recent.Next()
 	more := old.first()
@@ -134,16 +135,13 @@ func visitMerged(
 		}
 		value, err := old.ValueAndErr()
 		if err != nil {
-			return errors.Join(fmt.Errorf("scan state engine: %w", err), it.Close())
+			return err
 		}
 		recent.FoundLive(old.Key())
 		goOn = visit(old.Key(), value)
 		more = old.next()
 	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return fmt.Errorf("scan state engine: %w", err)
-	}
-	if goOn {
+	if goOn && it.Error() == nil {
 		recent.ReachedEnd()
 	}
 	recent.Prune()
@@ -158,19 +156,25 @@ func bounds(span engine.Span) *pebble.IterOptions {
 	return opts
 }
 
+// closeScan closes an iterator and adds its errors to err. It is deferred, because a node survives a visitor that
+// panics, and an open iterator would keep obsolete files.
+func closeScan(it *pebble.Iterator, err *error) {
+	if all := errors.Join(*err, it.Error(), it.Close()); all != nil {
+		*err = fmt.Errorf("scan state engine: %w", all)
+	}
+}
+
 // visitAll visits all keys of an iterator and closes it.
-func visitAll(it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool) error {
+func visitAll(it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool) (err error) {
+	defer closeScan(it, &err)
 	for ok := dir.first(it); ok; ok = dir.next(it) {
 		value, err := it.ValueAndErr()
 		if err != nil {
-			return errors.Join(fmt.Errorf("scan state engine: %w", err), it.Close())
+			return err
 		}
 		if !visit(it.Key(), value) {
 			break
 		}
-	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return fmt.Errorf("scan state engine: %w", err)
 	}
 	return nil
 }
