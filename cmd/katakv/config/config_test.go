@@ -268,7 +268,7 @@ func TestLists(t *testing.T) {
 	want := []string{"a:7100", "b:7100"}
 	for _, name := range []string{"peers", "join"} {
 		for _, list := range []string{
-			"a:7100, b:7100", "a:7100,b:7100,", "[a:7100, b:7100]", "\r\n  - a:7100\r\n  - b:7100\r\n", ">\n  a:7100,\n  b:7100\n",
+			"a:7100, b:7100", "[a:7100, b:7100]", "\r\n  - a:7100\r\n  - b:7100\r\n", ">\n  a:7100,\n  b:7100\n",
 		} {
 			cfg, err := load(t, []string{"data=d", "advertise-peer=a:7100"}, nil, name+": "+list)
 			if err != nil || !slices.Equal(cfg.JoinPeers(), want) {

@@ -18,12 +18,11 @@ func list(name, kind, usage string, field func(*Config) *string) setting {
 	return s
 }
 
-// TrimList returns the items without surrounding white space, and omits empty ones.
+// TrimList returns the items without surrounding white space. Empty ones remain and fail validation: in "$A,$B,$C"
+// they mean that a node is missing.
 func TrimList(items []string) (trimmed []string) {
 	for _, item := range items {
-		if item = strings.TrimSpace(item); item != "" {
-			trimmed = append(trimmed, item)
-		}
+		trimmed = append(trimmed, strings.TrimSpace(item))
 	}
 	return trimmed
 }
