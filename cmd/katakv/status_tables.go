@@ -19,6 +19,12 @@ func nodeTable(view *adminapi.ClusterView) string {
 		case n.Lagging > 0:
 			state += fmt.Sprintf(", %d lagging", n.Lagging)
 		}
+		if n.SlowDisk != nil {
+			state += ", SLOW DISK"
+		}
+		if n.SlowNetwork != nil {
+			state += ", SLOW NETWORK"
+		}
 		if n.DiskNearlyFull {
 			state += ", DISK NEARLY FULL"
 		}

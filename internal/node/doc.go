@@ -18,6 +18,7 @@
 //	core loop i      coreLoop  its inbox                     Stop, or a failure of the node
 //	log writer i     logWriter its queue                     Stop, or a failed write
 //	clock, pulse     Node      tickers                       Stop
+//	latency monitor  Node      a timer                       Stop
 //	flusher          flusher   flush requests and a ticker   Stop
 //	snapshot sender  senders   acknowledgements              end of stream, Stop
 //	snapshot stager  receiver  chunks                        end of stream, Stop

@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -53,6 +54,8 @@ type logWriter struct {
 		batches  []*raftlog.Batch
 		last     map[int]uint64 // by core, the number of the last of its batches that wait
 		releases []release
+		probe    bool            // write even if no batch waits
+		recent   slowness.Writes // since the last takeWrites
 	}
 }
 
@@ -78,6 +81,22 @@ func (w *logWriter) release(r []release) {
 	w.mu.releases = append(w.mu.releases, r...)
 	w.mu.Unlock()
 	w.signal()
+}
+
+// probe asks for a write, so that the disk is measured even if the log is idle.
+func (w *logWriter) probe() {
+	w.mu.Lock()
+	w.mu.probe = true
+	w.mu.Unlock()
+	w.signal()
+}
+
+// takeWrites returns the writes that have ended since the previous call.
+func (w *logWriter) takeWrites() (writes slowness.Writes) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	writes, w.mu.recent = w.mu.recent, slowness.Writes{}
+	return writes
 }
 
 func (w *logWriter) signal() {
@@ -121,23 +140,18 @@ func (w *logWriter) write() error {
 		runtime.Gosched()
 	}
 	w.mu.Lock()
-	batches, releases := w.mu.batches, w.mu.releases
-	w.mu.batches, w.mu.releases = nil, nil
+	batches, releases, probe := w.mu.batches, w.mu.releases, w.mu.probe
+	w.mu.batches, w.mu.releases, w.mu.probe = nil, nil, false
 	last := w.mu.last
 	w.mu.last, w.spare = w.spare, last
 	w.mu.Unlock()
 	for _, r := range releases {
 		w.log.Release(r.shard, r.replica, r.upTo)
 	}
-	if len(batches) == 0 {
+	if len(batches) == 0 && !probe {
 		return nil
 	}
-	began := clock.Monotonic()
-	w.began.Store(int64(began))
-	err := w.log.Append(batches)
-	w.began.Store(0)
-	w.writes.note(1, clock.Monotonic()-began)
-	if err != nil {
+	if err := w.timedAppend(batches); err != nil {
 		return fmt.Errorf("append to the raft log: %w", err)
 	}
 	for core, seq := range last {
@@ -145,6 +159,26 @@ func (w *logWriter) write() error {
 	}
 	clear(last)
 	return nil
+}
+
+// timedAppend makes batches durable, or probes the disk if there are none, and records how long that took.
+func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
+	began, before := clock.Monotonic(), w.log.WrittenBytes()
+	w.began.Store(int64(began))
+	if len(batches) == 0 {
+		err = w.log.Probe()
+	} else {
+		err = w.log.Append(batches)
+	}
+	w.began.Store(0)
+	took := clock.Monotonic() - began
+	w.writes.note(1, took)
+	if bytes := w.log.WrittenBytes() - before; bytes > 0 {
+		w.mu.Lock()
+		w.mu.recent.Add(took, bytes)
+		w.mu.Unlock()
+	}
+	return err
 }
 
 // stalled reports whether the current write has taken longer than limit, plus an allowance for its size.

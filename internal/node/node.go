@@ -182,6 +182,7 @@ func (n *Node) Start() {
 	n.transport.Start()
 	n.group.Start(n.runClock)
 	n.group.Start(n.pulse)
+	n.group.Start(n.monitorLatency)
 	n.group.Start(n.watchDisk)
 	n.group.Start(func() { n.subscriberExchange.Run(n.group.Stopped()) })
 	m := n.backend.Load()

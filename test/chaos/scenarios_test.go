@@ -91,6 +91,18 @@ func TestMembersChange(t *testing.T) {
 	wantAtLeast(t, "drains", drains, 1)
 }
 
+// TestSlowDiskIsAvoided runs only the first part of the scenario, which lasts until writes are fast again.
+func TestSlowDiskIsAvoided(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long: left out by -short")
+	}
+	found, err := chaos.Find("slow-disk")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantAtLeast(t, "slow disks", run(t, found[0], time.Second).Count(chaos.FaultSlowDisk), 1)
+}
+
 // sampled returns the scenarios of a plain run.
 func sampled(t *testing.T) []*chaos.Scenario {
 	t.Helper()

@@ -6,9 +6,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 // view describes the topology, which must have a cluster map.
@@ -94,12 +97,29 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			}
 		}
 	}
+	addNodeHealth(place, &health)
+	return view
+}
+
+// addNodeHealth marks the nodes that are slow or have lagging replicas.
+func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *machine.Health) {
+	for _, s := range health.Slow {
+		if n := place[s.Node]; n != nil {
+			n.SlowDisk, n.SlowNetwork = slownessOf(s.Disk), slownessOf(s.Network)
+		}
+	}
 	for _, l := range health.Lagging {
 		if n := place[l.Node]; n != nil {
 			n.Lagging++
 		}
 	}
-	return view
+}
+
+func slownessOf(s wire.Speed) *problems.Slowness {
+	if !s.Slow {
+		return nil
+	}
+	return &problems.Slowness{LatencyMillis: s.Typical.Milliseconds()}
 }
 
 func newReplicaRows(rows []core.Status) []adminapi.ReplicaRow {

@@ -59,6 +59,9 @@ type NodeRow struct {
 	Lagging   int                 `json:"lagging,omitempty"` // replicas that lack the latest writes
 	// DiskNearlyFull says that the node had little disk space left in its latest report.
 	DiskNearlyFull bool `json:"diskNearlyFull,omitempty"`
+	// SlowDisk and SlowNetwork are present while the node is avoided because it is much slower than its peers.
+	SlowDisk    *problems.Slowness `json:"slowDisk,omitempty"`
+	SlowNetwork *problems.Slowness `json:"slowNetwork,omitempty"`
 	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads. ArchiveProblem says why.
 	ArchivedUntil  time.Time `json:"archivedUntil,omitzero"`
 	ArchiveProblem string    `json:"archiveProblem,omitempty"`

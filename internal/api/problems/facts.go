@@ -33,6 +33,14 @@ type Node struct {
 	ArchiveError  string
 	// FullDatabases have recently rejected writes of the node's clients.
 	FullDatabases []int
+	// SlowDisk and SlowNetwork are set while the node is avoided because it is much slower than its peers.
+	SlowDisk, SlowNetwork *Slowness
+}
+
+// Slowness describes a slow disk or network.
+type Slowness struct {
+	// LatencyMillis is the typical duration of a log write or round trip; zero: it is fast again, but not for long yet.
+	LatencyMillis int64 `json:"latencyMillis"`
 }
 
 func (n *Node) down() bool { return n.Unreachable || n.Dead }

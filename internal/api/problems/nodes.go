@@ -102,6 +102,34 @@ func diskNearlyFull(c *cluster) *Problem {
 	}
 }
 
+func slowNode(c *cluster) *Problem {
+	nodes := c.nodes(func(n *Node) bool { return n.SlowDisk != nil || n.SlowNetwork != nil })
+	if len(nodes) == 0 {
+		return nil
+	}
+	disks := c.groupNodes(func(n *Node) string { return n.SlowDisk.describe("disk") })
+	networks := c.groupNodes(func(n *Node) string { return n.SlowNetwork.describe("network") })
+	summary := plural(len(nodes), "Node %s is much slower than its peers", "Nodes %s are much slower than their peers")
+	return &Problem{
+		Summary: fmt.Sprintf(summary, List(nodes)),
+		Cause:   join(append(disks, networks...), "; "),
+		Risk:    "Leaders avoid slow nodes. If another node fails, writes can become slow.",
+		Action:  "Repair the disk or network, or replace the node. Leaders return once it stays fast.",
+		Nodes:   nodes,
+	}
+}
+
+func (s *Slowness) describe(resource string) string {
+	switch {
+	case s == nil:
+		return ""
+	case s.LatencyMillis == 0:
+		return "the " + resource + " was slow until recently"
+	default:
+		return fmt.Sprintf("%s latency is about %d ms", resource, s.LatencyMillis)
+	}
+}
+
 // clockSkew compares clocks with the median, so that an observer whose own clock is wrong names itself.
 func clockSkew(c *cluster) *Problem {
 	live := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.down() })

@@ -9,6 +9,9 @@ import (
 // Kind identifies a class of problems. Alert rules and scripts depend on the values.
 type Kind string
 
+// SlowNode is the problem of a node whose disk or network is much slower than those of its peers.
+const SlowNode Kind = "slow-node"
+
 // Severity says how urgent a problem is.
 type Severity string
 
@@ -58,6 +61,7 @@ var Rules = []Rule{
 	{"node-down", Warning, 0, nodeDown},
 	{"under-replicated", Warning, 0, underReplicated},
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},
+	{SlowNode, Warning, 0, slowNode},
 	{"stuck-locks", Warning, 0, stuckLocks},
 	{"archive-lag", Warning, 0, archiveLag},
 	{"standby-lag", Warning, 0, standbyLag},

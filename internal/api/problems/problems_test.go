@@ -87,6 +87,9 @@ func TestFind(t *testing.T) {
 		{"broken link", 3, 3, standby(problems.Standby{ReplicatedUntil: now, Error: "refused"}), "standby-lag", "interrupted refused"},
 		{"excluded", 3, 3, standby(problems.Standby{ReplicatedUntil: now, Excluded: "functions"}), "standby-partial", "functions"},
 		{"lag", 3, 3, func(f *facts) { f.Nodes[1].LaggingReplicas = 2 }, "replica-lag", "on n2"},
+		{"slow", 3, 3, func(f *facts) {
+			f.Nodes[1].SlowDisk, f.Nodes[2].SlowNetwork = &problems.Slowness{LatencyMillis: 300}, &problems.Slowness{}
+		}, "slow-node", "n2: disk latency is about 300 ms; n3: the network was slow until recently"},
 		{"small skew", 3, 3, func(f *facts) { f.Nodes[1].ClockOffset = 2 * time.Second }, "", ""},
 		{"own clock", 3, 3, func(f *facts) {
 			f.Nodes[1].ClockOffset, f.Nodes[2].ClockOffset = time.Minute, time.Minute

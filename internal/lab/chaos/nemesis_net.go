@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -134,18 +135,20 @@ func degrade(ctx context.Context, h *injector) error {
 		node := 1 + h.rng.IntN(len(h.cluster.Nodes))
 		end := h.faults.begin(FaultDegrade, node, "the links of node %d: %s", node, bad.text)
 		defer end()
-		for _, n := range h.cluster.Nodes {
-			if n.ID == node {
-				continue
-			}
-			if err := h.network.SetLink(node, n.ID, bad.link); err != nil {
-				return err
-			}
-			if err := h.network.SetLink(n.ID, node, bad.link); err != nil {
-				return err
-			}
+		if err := h.setLinksOf(node, bad.link); err != nil {
+			return err
 		}
 	}
 	h.sleep(ctx, 2, 10)
 	return h.network.Heal()
+}
+
+// setLinksOf changes the links between a node and all others, in both directions.
+func (h *injector) setLinksOf(node int, link faultnet.Link) (err error) {
+	for _, n := range h.cluster.Nodes {
+		if n.ID != node {
+			err = errors.Join(err, h.network.SetLink(node, n.ID, link), h.network.SetLink(n.ID, node, link))
+		}
+	}
+	return err
 }

@@ -99,7 +99,7 @@ var scenarios = []*Scenario{
 	},
 	{
 		Name: "bad-network", Title: "delay, jitter, loss, duplicates, reordering",
-		network: switched, nemesis: repeat(degrade, 0.2, 2),
+		network: switched, nemesis: afterSlowNode(delayLinks, repeat(degrade, 0.2, 2)),
 	},
 	{
 		Name: "power", Title: "one node after the other loses power and what it had not synced",
@@ -119,7 +119,7 @@ var scenarios = []*Scenario{
 	},
 	{
 		Name: "slow-disk", Title: "syncs are slow or hang",
-		disk: faultyDisk, nemesis: repeat(slowDisk, 0.5, 3),
+		disk: faultyDisk, nemesis: afterSlowNode(delaySyncs, repeat(slowDisk, 0.5, 3)),
 	},
 	{
 		Name: "mixed", Title: "processes, disks and network of five nodes, all at once",

@@ -17,6 +17,8 @@ import (
 // most changes matter to few of them at once:
 //
 //	who leads, who lags, who stops, a full disk    all nodes: they send requests there, and report on all shards
+//	this node is slow, or has recovered            all nodes
+//	other changes of its latency                   its partners, which compare themselves with it
 //	a node next to this one by id is silent        all nodes: they ask that node
 //	a newer cluster map                            all nodes, if this one has a replica of it, or if the map says that
 //	                                               clients may write no more, or may again: somebody waits for all
@@ -45,6 +47,7 @@ type ownGossip struct {
 	measuredSince        uint64 // the first version with the present measurements
 
 	announced katakv.Epoch // gossip is urgent until spread has this epoch
+	latency   wire.Latency // the latest result of the LatencyMonitor
 }
 
 // writes says whether clients may write, and if not, why. It also has the limit on the values that they write.
@@ -100,6 +103,8 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
+	next.Latency = g.latency
+	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
 	may := writes{t.Map.Settings.ReadOnly, t.Map.Settings.Follow, t.Map.Settings.MaxValueBytes}
@@ -109,6 +114,9 @@ func (m *Machine) Gossip() {
 	} else {
 		g.spreadAt = g.lastSpread + pause
 		only = append(t.Map.RingNeighbours(t.Self), metaNodes(t.Map)...)
+		if newLatency {
+			only = append(only, t.Map.Partners(t.Self)...)
+		}
 	}
 	m.locks.Router.Unlock()
 	m.Watch(func(w *liveness.Watch) { w.SetGossipVersion(m.host.Boot(), next.GossipVersion, only) })
@@ -127,7 +135,7 @@ func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Go
 	if before.GossipVersion == 0 || !slices.Equal(before.Leading, next.Leading) ||
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
 		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
-		before.Clients.SentinelUsed != next.Clients.SentinelUsed {
+		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() {
 		return true
 	}
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {
@@ -160,12 +168,12 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 // receiveGossip passes on what another node says of itself. If that node has a newer map, this one asks for it. If it
 // suspects others, this one asks them, too.
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
-	stopped, full := false, false
+	stopped, full, slow := false, false, false
 	var suspected []katakv.NodeID
 	m.Route(func(r *router.Router) {
 		before := m.lastGossip[from]
 		if before != nil {
-			stopped, full = before.Stopping, before.DiskNearlyFull
+			stopped, full, slow = before.Stopping, before.DiskNearlyFull, before.Latency.Slow()
 			if g.SameMeasured && !before.SameMeasured {
 				g.Measured, g.SameMeasured = before.Measured, false
 			}
@@ -183,6 +191,9 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	})
 	if g.Stopping != stopped {
 		m.onEveryCore(func(c *core.Core) { c.SetStopping(from, g.Stopping) })
+	}
+	if g.Latency.Slow() != slow {
+		m.onEveryCore(func(c *core.Core) { c.SetSlow(from, g.Latency.Slow()) })
 	}
 	if g.DiskNearlyFull != full {
 		m.onEveryCore(func(c *core.Core) { c.DiskNearlyFull(from, g.DiskNearlyFull) })

@@ -26,10 +26,18 @@ type Health struct {
 	Locked []wire.Locked
 	// Suspects are the nodes that do not answer this one.
 	Suspects []katakv.NodeID
+	// Slow are the nodes that answer, but are much slower than their peers.
+	Slow []SlowNode
 	// Leaving are the nodes whose graceful shutdown has begun.
 	Leaving []katakv.NodeID
 	// SentinelUsed says that the cluster has Sentinel clients.
 	SentinelUsed bool
+}
+
+// SlowNode is a slow node with its latest report.
+type SlowNode struct {
+	Node katakv.NodeID
+	wire.Latency
 }
 
 // errNoCluster is the problem of a node that waits for a cluster.
@@ -54,6 +62,9 @@ func (m *Machine) Health() Health {
 	leaders, hasRoom := make(map[katakv.ShardID]katakv.NodeID, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	take := func(node katakv.NodeID, g *wire.Gossip) {
 		hasRoom[node] = !g.DiskNearlyFull
+		if g.Latency.Slow() {
+			h.Slow = append(h.Slow, SlowNode{Node: node, Latency: g.Latency})
+		}
 		if g.Clients.Leaving {
 			h.Leaving = append(h.Leaving, node)
 		}
@@ -67,7 +78,7 @@ func (m *Machine) Health() Health {
 	}
 	own := m.host.Own()
 	m.locks.Router.Lock()
-	own.Leading = m.router.Leading()
+	own.Leading, own.Latency = m.router.Leading(), m.gossip.latency
 	own.Lagging, own.Locked = m.troublesOf(own.Leading)
 	take(t.Self, &own)
 	for i := range t.Map.Nodes {

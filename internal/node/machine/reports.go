@@ -14,7 +14,7 @@ func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []a
 	reports := make([]affinity.Report, len(clusterMap.Nodes))
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	own.Leading, own.Suspects = m.gossip.latest.Leading, l.Suspects
+	own.Leading, own.Suspects, own.Latency = m.gossip.latest.Leading, l.Suspects, m.gossip.latency
 	for i := range clusterMap.Nodes {
 		n, r := &clusterMap.Nodes[i], &reports[i]
 		r.Node, r.Active, r.Silent = n.ID, n.State == placement.NodeActive, slices.Contains(l.Silent, n.ID)
@@ -25,7 +25,7 @@ func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []a
 			gossip, r.Heard = &own, true
 		}
 		if gossip != nil {
-			r.Clients, r.DiskNearlyFull = gossip.Clients, gossip.DiskNearlyFull
+			r.Clients, r.DiskNearlyFull, r.Slow = gossip.Clients, gossip.DiskNearlyFull, gossip.Latency.Slow()
 			r.Leaving = r.Leaving || gossip.Stopping
 			r.Leads, r.Suspects = len(gossip.Leading), len(gossip.Suspects)
 		}

@@ -55,6 +55,7 @@ func TestPreferredNode(t *testing.T) {
 		{"idle", func(c *cluster) { c.reports[0].Plain = 1 }, false, false},
 		{"idle cache", func(c *cluster) { c.reports[0].Plain, c.m.Settings.Limits[1].MaxBytes = 1, 1<<20 }, false, true},
 		{"strained", func(c *cluster) { c.reports[0].Strained = true }, false, false},
+		{"slow", func(c *cluster) { c.reports[0].Slow = true }, false, false},
 		{"full disk", func(c *cluster) { c.reports[0].DiskNearlyFull = true }, false, false},
 		{"draining", func(c *cluster) { c.reports[0].Active = false }, false, false},
 		{"stopping", func(c *cluster) { c.reports[0].Leaving = true }, false, false},
@@ -144,5 +145,21 @@ func TestMeter(t *testing.T) {
 		if got := meter.Step(s); got != step.want {
 			t.Errorf("%s: got %+v, want %+v", step.name, got, step.want)
 		}
+	}
+}
+
+func TestSlowMaster(t *testing.T) {
+	c := newCluster()
+	c.reports[0].Slow, c.reports[1].Slow, c.reports[1].Leads = true, true, 9
+	if got := affinity.PlanMaster(&c.m, c.reports); got == nil || got.Node != 3 {
+		t.Errorf("got %v, want the fast node", got)
+	}
+	c.reports[2].Silent = true
+	if got := affinity.PlanMaster(&c.m, c.reports); got != nil {
+		t.Errorf("without a fast node: got %v, want no change", got)
+	}
+	c.reports[0].Leaving = true
+	if got := affinity.PlanMaster(&c.m, c.reports); got == nil || got.Node != 2 {
+		t.Errorf("when the master stops: got %v, want the other slow node", got)
 	}
 }

@@ -1,6 +1,7 @@
 // Package affinity decides which nodes serve the clients that know only one address.
 //
-//   - The master is the node that the sentinels name. [PlanMaster] replaces it when it is silent, stopping or drained.
+//   - The master is the node that the sentinels name. [PlanMaster] replaces it when it is silent, slow, stopping or
+//     drained.
 //   - The preferred node leads every shard that it can, because most requests arrive at its plain port. Each node
 //     measures its own load with a [Meter] and gossips it; the controller gives all loads to a [Policy].
 //

@@ -18,6 +18,8 @@ type Report struct {
 	// Heard says that the deciding node hears the node. Silent says that a majority does not.
 	Heard, Silent  bool
 	DiskNearlyFull bool
+	// Slow says that the node's disk or network is much slower than those of its peers.
+	Slow bool
 	// Leads is the number of shards that the node leads. Suspects is the number of nodes that it does not hear.
 	Leads, Suspects int
 }
@@ -38,17 +40,19 @@ func find(reports []Report, id katakv.NodeID) *Report {
 	return &Report{}
 }
 
-// PlanMaster returns the change that replaces a lost master, or nil. A cluster without sentinels needs no master.
+// PlanMaster returns the change that replaces a lost or slow master, or nil. A cluster without sentinels needs no
+// master.
 func PlanMaster(m *placement.Map, reports []Report) *placement.SetMaster {
-	if !find(reports, m.Master().ID).lost() ||
+	master := find(reports, m.Master().ID)
+	outpaced := master.Slow && slices.ContainsFunc(reports, func(r Report) bool { return r.eligible() && !r.Slow })
+	if !master.lost() && !outpaced ||
 		!slices.ContainsFunc(reports, func(r Report) bool { return r.Sentinel != "" }) {
 		return nil
 	}
 	return Failover(m, reports)
 }
 
-// Failover returns the change that makes the best other node the master, or nil if there is none. Among the nodes that
-// hear the most others, that is the one with the most leaders, because it forwards the fewest requests.
+// Failover returns the change that makes the best other node the master, or nil if there is none.
 func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 	var best *Report
 	master := m.Master().ID
@@ -57,7 +61,7 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 		if r.Node == master || !r.eligible() {
 			continue
 		}
-		if best == nil || r.Suspects < best.Suspects || r.Suspects == best.Suspects && r.Leads > best.Leads {
+		if best == nil || r.betterMasterThan(best) {
 			best = r
 		}
 	}
@@ -65,4 +69,13 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 		return nil
 	}
 	return &placement.SetMaster{Node: best.Node}
+}
+
+// betterMasterThan prefers a node that is not slow, then the one that hears more nodes, and then the one with more
+// leaders, because it forwards fewer requests.
+func (r *Report) betterMasterThan(other *Report) bool {
+	if r.Slow != other.Slow {
+		return other.Slow
+	}
+	return r.Suspects < other.Suspects || r.Suspects == other.Suspects && r.Leads > other.Leads
 }

@@ -103,7 +103,8 @@ func (p *Policy) choose(now time.Duration, reports []Report, settings *placement
 		p.candidate, p.dominant = busiest.Node, streak{}
 	}
 	dominates := busiest.Plain >= gainRate && 100*busiest.Plain >= gainPercent*total
-	suitable := busiest.Node != p.preferred && busiest.eligible() && !busiest.DiskNearlyFull && !busiest.Strained
+	suitable := busiest.Node != p.preferred && busiest.eligible() && !busiest.DiskNearlyFull && !busiest.Strained &&
+		!busiest.Slow
 	if p.dominant.lasts(now, dominates && suitable && !settings.Hold, gainAfter<<max(p.penalty-1, 0)) {
 		return p.candidate
 	}
@@ -115,7 +116,7 @@ func (p *Policy) choose(now time.Duration, reports []Report, settings *placement
 
 // keeps reports whether the preferred node keeps its leaders.
 func (p *Policy) keeps(now time.Duration, r *Report, total uint64, settings *placement.Settings) bool {
-	if r.lost() || r.DiskNearlyFull {
+	if r.lost() || r.DiskNearlyFull || r.Slow {
 		if r.Leaving {
 			p.penalty = 0 // a rolling restart moves the clients several times, and leaders should keep up
 		}

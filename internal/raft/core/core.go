@@ -104,6 +104,8 @@ type member struct {
 	// retireAt is the tick from which this replica may try again to transfer its leadership, if it leads but has to
 	// leave the shard.
 	retireAt uint64
+	// slowTransfers is used while this replica leads on a slow node.
+	slowTransfers slowTransfers
 	// returnedLeadership counts how often this replica has recently transferred the shard to its preferred leader, and
 	// returnLeadershipAt is the tick from which it may do so again.
 	returnedLeadership int
@@ -175,6 +177,8 @@ type Core struct {
 	full map[katakv.NodeID]bool
 	// fullChanged is set when full has changed, until a tick has looked at all shards.
 	fullChanged bool
+	// slow are the nodes that are much slower than their peers.
+	slow map[katakv.NodeID]bool
 	// retiring are the replicas that have to leave their shards or are quarantined. They lead only until another
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
@@ -199,6 +203,7 @@ func New(cfg Config) *Core {
 		suspects:   make(map[katakv.NodeID]bool),
 		stopping:   make(map[katakv.NodeID]bool),
 		full:       make(map[katakv.NodeID]bool),
+		slow:       make(map[katakv.NodeID]bool),
 		retiring:   make(map[katakv.ReplicaID]bool),
 	}
 	c.promises = promises{core: c, given: make(map[katakv.NodeID]wire.Session)}

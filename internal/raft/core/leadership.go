@@ -87,7 +87,9 @@ func (c *Core) adjustLeadership(m *member) {
 		m.Campaign()
 	case m.silent >= c.cfg.ElectionTicks+m.campaignDelay:
 		c.campaignIfNext(m)
-	case known.Leads && !c.ineligible(m.preferred) && !c.full[m.preferred] &&
+	case known.Leads && c.ticks%balanceTicks == 0 && c.slow[c.cfg.Self] && c.hasFastQuorum(m):
+		c.leaveSlowNode(m)
+	case known.Leads && !c.ineligible(m.preferred) && !c.full[m.preferred] && !c.slow[m.preferred] &&
 		m.preferred != c.cfg.Self && m.preferred != 0 && c.ticks%balanceTicks == 0:
 		c.returnLeadership(m)
 	}
@@ -229,22 +231,24 @@ func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || 
 
 // successors returns the voters that may lead a shard after replica last, by ascending id. The order of the nodes
 // differs from shard to shard, so the shards of a node that stops are spread over several others. If some of the voters
-// are on disks with room, only those are returned.
+// are on disks with room, only those are returned. Among the rest, the same goes for nodes that are not slow.
 func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
-	var all, roomy []katakv.ReplicaID
+	var all []katakv.ReplicaID
 	for _, id := range m.Voters() {
 		if id == last || c.retiring[id] || c.ineligible(c.nodeOf[id]) {
 			continue
 		}
 		all = append(all, id)
-		if len(c.full) > 0 && c.hasRoom(id) {
-			roomy = append(roomy, id)
-		}
 	}
-	if len(roomy) > 0 {
-		return roomy
+	return prefer(prefer(all, c.hasRoom), c.isFast)
+}
+
+// prefer removes the replicas that are not good, unless none would remain.
+func prefer(ids []katakv.ReplicaID, good func(katakv.ReplicaID) bool) []katakv.ReplicaID {
+	if !slices.ContainsFunc(ids, good) {
+		return ids
 	}
-	return all
+	return slices.DeleteFunc(ids, func(id katakv.ReplicaID) bool { return !good(id) })
 }
 
 // Leading returns how many shards this core leads.

@@ -101,6 +101,7 @@ type peer struct {
 	// lastAnswered is when the newest answered probe was sent; zero: none since the current process is known.
 	lastAnswered time.Duration
 	gaps         Gaps
+	trips        roundTrips
 }
 
 // New returns a watch without peers.
@@ -295,6 +296,7 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 		p.gaps.add(now - p.lastAnswered)
 	}
 	p.lastAnswered = max(p.lastAnswered, m.Sent)
+	p.trips.add(now - m.Sent)
 	w.setSuspect(p, false)
 	w.acceptPromise(p, m)
 	p.asked = !w.gossipConfirmed(now, p, m.GossipVersion)

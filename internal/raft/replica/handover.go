@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
@@ -68,6 +69,19 @@ func (r *Replica) TransferAway(candidates []katakv.ReplicaID) bool {
 	}
 	r.transfer(best)
 	return true
+}
+
+// StepDown gives up the leadership without naming a successor, so the other members elect one.
+func (r *Replica) StepDown() {
+	r.Wake()
+	r.giveUpLease()
+	// Raft has no call for this. But its leader steps down after a whole election timeout without answers, and no
+	// answer arrives between these ticks.
+	for range 2 * r.cfg.ElectionTicks {
+		if r.raft.BasicStatus().RaftState == raft.StateLeader {
+			r.raft.Tick()
+		}
+	}
 }
 
 func (r *Replica) transfer(target katakv.ReplicaID) {

@@ -134,6 +134,7 @@ func (d *decoder) reply() command.Reply {
 //	archived-until (uvarint) archive-problem (text) same-measured(1 B)
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
+//	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //
 // with what was measured as in codec_measured.go.
 func appendGossip(dst []byte, m *Gossip) []byte {
@@ -163,7 +164,7 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 		dst = binary.AppendUvarint(dst, l.Since)
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
-	return binary.AppendUvarint(dst, m.FullDatabases)
+	return appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -203,6 +204,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.CertificateExpiry, m.FullDatabases = d.uvarint(), d.uvarint()
+	}
+	if d.more() {
+		m.Latency = d.latency()
 	}
 	return m
 }

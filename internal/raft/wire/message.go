@@ -155,6 +155,8 @@ type Gossip struct {
 	CertificateExpiry uint64
 	// FullDatabases has a bit for each database that has recently rejected writes of the sender's clients with OOM.
 	FullDatabases uint64
+	// Latency says how fast the sender's disk and network are. Programs below feature level 12 ignore it.
+	Latency Latency
 }
 
 // Locked says since when a transaction has locked keys of a shard.

@@ -171,6 +171,17 @@ func (l *Log) Append(batches []*Batch) error {
 	return nil
 }
 
+// Probe writes and syncs an empty batch, so that the caller can measure the disk of an idle log. Any error is final.
+func (l *Log) Probe() error {
+	if l.err != nil {
+		return l.err
+	}
+	return l.writeEmpty()
+}
+
+// WrittenBytes returns the size of all batches that were written since the log was opened.
+func (l *Log) WrittenBytes() int64 { return l.counters.writtenBytes }
+
 // Appending returns about how many bytes a running Append is making durable, or 0 if none runs. It may be called from
 // any goroutine.
 func (l *Log) Appending() int64 { return l.appending.Load() }
@@ -221,6 +232,18 @@ func (l *Log) begin(size int64) error {
 	// Allocated at once: otherwise large values would be copied each time the buffer grows.
 	l.buf = beginBatch(slices.Grow(l.buf[:0], int(need)))
 	l.bufFlags = 0
+	return nil
+}
+
+// writeEmpty writes a batch without records.
+func (l *Log) writeEmpty() error {
+	err := l.begin(0)
+	if err == nil {
+		err = l.write()
+	}
+	if err != nil {
+		return l.fail("write empty batch", err)
+	}
 	return nil
 }
 

@@ -43,12 +43,8 @@ func (l *Log) tidy() error {
 		}
 	}
 	if !l.endsWithEmptyBatch || l.oldestNeeded() > l.durableOldest {
-		err := l.begin(0)
-		if err == nil {
-			err = l.write()
-		}
-		if err != nil {
-			return l.fail("write empty batch", err)
+		if err := l.writeEmpty(); err != nil {
+			return err
 		}
 	}
 	if err := l.removeUnneeded(); err != nil {

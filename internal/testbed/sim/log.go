@@ -38,6 +38,7 @@ func (n *Node) synced() {
 	if n.crashIfAt(crashBeforeSync) {
 		return
 	}
+	n.logWrites.Add(n.now()-n.syncBegan, 0)
 	done := n.inflight
 	n.writing, n.inflight = false, nil
 	if err := n.log.Append(batchesOf(done)); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/controller"
+	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -92,7 +93,8 @@ type Node struct {
 	answers  uint64 // replies of all replicas to clients
 	measured wire.Measured
 
-	clientLoad clientLoad // used if Options.Affinity is set
+	logWrites  slowness.Writes // since the last step of the latency monitor
+	clientLoad clientLoad      // used if Options.Affinity is set
 }
 
 func newNode(c *Cluster, id katakv.NodeID, m *placement.Map) (*Node, error) {
@@ -236,6 +238,7 @@ func (n *Node) startTimers() {
 	})
 	n.checkDeadlinesAfter(machine.RouterInterval)
 	n.pulse()
+	n.monitorLatency()
 	n.followCaches()
 	n.every(tidyInterval, kindTidy, n.tidy)
 	if n.cluster.opts.Controlled {

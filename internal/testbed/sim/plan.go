@@ -22,6 +22,8 @@ type Plan struct {
 	Safety time.Duration
 	// Severed is how one node stays cut off after the faults have ended; empty for none.
 	Severed Severance
+	// Slow is the part of one node that then becomes slow, until the cluster has recovered; empty for none.
+	Slow SlowPart
 }
 
 // Severance is the way in which a node stays cut off.
@@ -93,6 +95,9 @@ func Draw(seed uint64) Plan {
 		p.damageStates(rng)
 	} else if rng := newRand(seed, "contention"); chance(rng, contendedShare) {
 		p.Contend(rng)
+	}
+	if rng := newRand(seed, "slow node"); p.Severed == SeveredNot && chance(rng, slowShare) {
+		p.Slow = pick(rng, SlowDisk, SlowLink)
 	}
 	return p
 }
@@ -423,6 +428,9 @@ func (p Plan) String() string {
 	}
 	if o.History {
 		s += "; the history of changes is read"
+	}
+	if p.Slow != SlowNothing {
+		s += "; one slow " + string(p.Slow)
 	}
 	if p.Severed != SeveredNot {
 		s += "; one node " + string(p.Severed)

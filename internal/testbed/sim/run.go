@@ -154,6 +154,9 @@ func (r *run) checkLiveness() error {
 	if err := r.AwaitWrites(l); err != nil {
 		return err
 	}
+	if err := r.checkSlowNode(); err != nil {
+		return err
+	}
 	if err := r.Run(settleTime); err != nil {
 		return err
 	}

@@ -113,6 +113,7 @@ var Packages = map[string]Rule{
 	"internal/ops/importer":   {Goroutines: true},
 	"internal/ops/load":       {Goroutines: true},
 	"internal/ops/recovery":   {Pure: true},
+	"internal/ops/slowness":   {Pure: true},
 	"internal/ops/standby":    {Pure: true},
 	"internal/ops/usage":      {Pure: true},
 

@@ -149,6 +149,18 @@ tests:
             exp_annotations:
               summary: The disk of slow is full within three days if it goes on like this
               action: Add a node, or a larger disk.
+  - name: a slow node raises an alert
+    interval: 1m
+    input_series:
+      - { series: 'katakv_problem{instance="a", kind="slow-node", severity="warning"}', values: 1x10 }
+    alert_rule_test:
+      - alertname: KatakvProblem
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: ticket, kind: slow-node }
+            exp_annotations:
+              summary: "The cluster reports a problem: slow-node"
+              action: Run katakv status for the cause and the remedy.
   - name: a problem that all nodes report raises one alert
     interval: 1m
     input_series:

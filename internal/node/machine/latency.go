@@ -1,0 +1,52 @@
+package machine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/slowness"
+	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/liveness"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// LatencyMonitor compares this node's latencies with those of its partners, and passes the verdict to the cores and to
+// the other nodes. One goroutine at a time may use it.
+type LatencyMonitor struct {
+	Machine *Machine
+
+	detector slowness.Detector
+}
+
+// Step must be called every [slowness.Interval]. Its results are those of [slowness.Detector.Step].
+func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Duration) (_ wire.Latency, probeDisk bool) {
+	m, t := l.Machine, l.Machine.host.Topology()
+	var trips []liveness.RoundTrip
+	m.Watch(func(w *liveness.Watch) { trips = w.TakeRoundTrips() })
+	// Older nodes report no latencies, and would hand the leaderships back.
+	if t.Map == nil || t.Map.FeatureLevel < katakv.FeatureLevel12 || t.Map.Node(t.Self) == nil {
+		return wire.Latency{}, false
+	}
+	if slices.ContainsFunc(m.host.Cores(), func(c Core) bool { return c.Stalled(StallLimit) }) {
+		writes.Add(StallLimit, 0) // a write that hangs would never be measured
+	}
+	sample, zone := slowness.Sample{Writes: writes, SchedulingDelay: schedulingDelay}, t.Map.Node(t.Self).Zone
+	for _, trip := range trips {
+		if node, gossip := t.Map.Node(trip.Node), m.LastGossip(trip.Node); node != nil && gossip != nil {
+			sample.Peers = append(sample.Peers, slowness.Peer{
+				Node: node.ID, OtherZone: node.Zone != zone, RoundTrip: trip.Mean, Latency: gossip.Latency,
+			})
+		}
+	}
+	latency, probeDisk := l.detector.Step(sample)
+
+	m.locks.Router.Lock()
+	before := m.gossip.latency
+	m.gossip.latency, m.gossip.due = latency, m.gossip.due || latency != before
+	m.locks.Router.Unlock()
+	if latency.Slow() != before.Slow() {
+		m.onEveryCore(func(c *core.Core) { c.SetSlow(t.Self, latency.Slow()) })
+	}
+	return latency, probeDisk
+}

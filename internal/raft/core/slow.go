@@ -1,0 +1,60 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+)
+
+// maxSlowTransfers is how many transfers a slow leader tries before it steps down. A transfer waits until the target
+// has acknowledged the whole log, so it always times out in a busy shard whose round trips are long enough.
+const maxSlowTransfers = 2
+
+// slowTransfers counts the attempts to move a leader off a slow node within one term.
+type slowTransfers struct {
+	term  katakv.Term
+	count int
+}
+
+// SetSlow sets whether the disk or network of a node, perhaps this one, is much slower than those of its peers. Such a
+// node keeps replicating and voting, but gives up each shard that has a quorum without it.
+func (c *Core) SetSlow(node katakv.NodeID, slow bool) {
+	if slow {
+		c.slow[node] = true
+	} else {
+		delete(c.slow, node)
+	}
+}
+
+func (c *Core) isFast(id katakv.ReplicaID) bool { return !c.slow[c.nodeOf[id]] }
+
+// hasFastQuorum reports whether a shard has a quorum without any slow node. Voters that need a snapshot count: a slow
+// leader may be the reason why they never catch up.
+func (c *Core) hasFastQuorum(m *member) bool {
+	voters, fast := m.Voters(), 0
+	for _, id := range voters {
+		if c.isFast(id) && !c.ineligible(c.nodeOf[id]) {
+			fast++
+		}
+	}
+	return 2*fast > len(voters)
+}
+
+// leaveSlowNode makes one attempt to move the leadership of a shard to a fast node.
+func (c *Core) leaveSlowNode(m *member) {
+	// A node whose disk is nearly full would hand the shard back.
+	targets := slices.DeleteFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
+		return !c.isFast(id) || !c.hasRoom(id)
+	})
+	if len(targets) == 0 {
+		return
+	}
+	if term := m.Leadership().Term; m.slowTransfers.term != term {
+		m.slowTransfers = slowTransfers{term: term}
+	}
+	if m.slowTransfers.count >= maxSlowTransfers {
+		m.StepDown()
+	} else if m.TransferAway(targets) {
+		m.slowTransfers.count++
+	}
+}
