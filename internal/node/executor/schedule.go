@@ -59,7 +59,8 @@ func (l *Lane) applySchedule(o *kv.Outcome) bool {
 func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()
-	if s.expiry == 0 || s.expiry > now || now-earliest > maxCommitLead || l.limits.FeatureLevel < katakv.FeatureLevel12 {
+	expired, clocksAgree := s.expiry != 0 && s.expiry <= now, now-earliest <= maxCommitLead
+	if !expired || !clocksAgree || l.limits.FeatureLevel < katakv.FeatureLevel12 {
 		return
 	}
 	lead := max(min(2*(now-s.ranAt), s.sealedAt-s.ranAt+maxCommitLead), minLead)
