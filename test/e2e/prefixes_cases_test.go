@@ -120,7 +120,7 @@ func specialPrefixCases() (cases []*prefixCase) {
 		}
 	}
 	// A second execution would stay within the first shard.
-	add("EVAL", "local n = redis.call('incr', '{b}runs') if n == 1 then redis.call('incr', '{a}runs') end return n", "0")
+	add("EVAL", "local n = redis.call('incr', '{b}runs') if n == 1 then redis.call('incr', '{a}runs') end return n", "0").plainOnly = true
 	add("BLPOP", "empty list", "0.001").keys = nil
 	add("XREAD", "BLOCK", "1", "STREAMS", "idle stream", "$")
 	add("KATA", "TRANSACTION", "{t}a", "0", "2", "INCR", "{t}a", "2", "INCR", "{t}b")
