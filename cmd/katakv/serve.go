@@ -72,6 +72,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once.`,
 			for _, s := range strays() {
 				out.logger.Warn(describeStray(s))
 			}
+			defer panics.Contain(out.logger)()
 			return serve(ctx, &cfg, out)
 		},
 	}
@@ -104,7 +105,6 @@ func untilEOF(ctx context.Context, r io.Reader) context.Context {
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
 	memory, logger := cfg.Memory(), out.logger
-	defer panics.Contain(logger)()
 	limitHeap(memory.GoLimitBytes)
 	password, err := readNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {

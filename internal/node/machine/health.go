@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -77,6 +78,7 @@ func (m *Machine) Health() Health {
 		h.Lagging, h.Locked = append(h.Lagging, g.Lagging...), append(h.Locked, g.Locked...)
 	}
 	own := m.host.Own()
+	defer panics.Fatal() // the router would stay locked
 	m.locks.Router.Lock()
 	own.Leading, own.Latency = m.router.Leading(), m.gossip.latency
 	own.Lagging, own.Locked = m.troublesOf(own.Leading)

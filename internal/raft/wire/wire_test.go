@@ -229,7 +229,7 @@ func isOpenEnded(m wire.Message) bool {
 // A field that is added to a message must be added to the tests, and so to the codec.
 func TestEveryFieldIsTested(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
-	seen := map[string]bool{}
+	seen := map[string]bool{"Forward.Invalid": true} // not sent: the decoder sets it
 	for _, m := range messages(rng) {
 		v := reflect.ValueOf(m).Elem()
 		for i := range v.NumField() {

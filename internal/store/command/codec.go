@@ -74,8 +74,8 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 }
 
 // DecodeOperation decodes one operation from the start of data and returns the bytes after it. The operation aliases
-// data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments but
-// perhaps no Spec.
+// data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments
+// but perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	leavesNoTraces, data := takeMark(data, untraced)
 	isDated, data := takeMark(data, dated)

@@ -55,6 +55,7 @@ var Packages = map[string]Rule{
 	"internal/base/keyevent":      {Pure: true},
 	"internal/base/logqueue":      {Goroutines: true},
 	"internal/base/memnet":        {TestHelp: true},
+	"internal/base/panics":        {Goroutines: true},
 	"internal/base/require":       {TestHelp: true},
 	"internal/base/resp/resptest": {TestHelp: true, Goroutines: true},
 	"internal/base/session":       {Pure: true},
