@@ -94,7 +94,7 @@ func (r *Replica) propose() error {
 			return fmt.Errorf("%v: evaluate what is to be entry %d: %w", r.shard, index, err)
 		case data == nil:
 			r.answerWithoutEntry(requests, index-1)
-		case r.raft.Propose(data) != nil:
+		case !r.hasRoomFor(data) || r.raft.Propose(data) != nil:
 			// Too much is uncommitted, or a transfer of leadership is under way: the requests wait.
 			r.proposals.stalled = true
 			r.waits.undo()

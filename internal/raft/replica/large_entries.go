@@ -55,3 +55,9 @@ func (r *Replica) excuseFollowers() {
 		})
 	}
 }
+
+// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
+// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
+func (r *Replica) hasRoomFor(entry []byte) bool {
+	return r.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
+}

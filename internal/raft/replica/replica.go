@@ -159,7 +159,7 @@ func New(
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  maxApplyBytes,
-		MaxUncommittedEntriesSize: maxUncommittedBytes,
+		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasRoomFor
 		MaxInflightMsgs:           maxInflightAppends,
 		MaxInflightBytes:          maxInflightBytes,
 		CheckQuorum:               true,

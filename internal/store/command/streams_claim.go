@@ -222,6 +222,9 @@ var _ = register(&Spec{
 		"those that were deleted",
 })
 
+// maxClaimedAtOnce is more entries than a command may look up. Trying would take seconds.
+const maxClaimedAtOnce = 1 << 20
+
 func claimFrom(tx Tx, args [][]byte) Reply {
 	o, _ := parseClaimFrom(args)
 	s, g, err := openGroupAt(tx, args)
@@ -237,6 +240,9 @@ func claimFrom(tx Tx, args [][]byte) Reply {
 	var entries, deleted []Reply
 	var gone []stream.ID
 	attempts := o.count * attemptsForEach
+	if min(o.count, int64(g.PendingCount())) > maxClaimedAtOnce {
+		attempts = manyEntries // the cursor leads to the rest
+	}
 	g.EachPending(o.from, nil, func(p stream.Pending) bool {
 		if attempts == 0 || int64(len(claimed)+len(gone)) == o.count {
 			next = p.ID

@@ -9,6 +9,7 @@ import (
 // overlay holds the effects of entries that were proposed and are not applied yet.
 type overlay struct {
 	layers []layer // by ascending index
+	bytes  int     // of their effects
 	// parts holds the effects on parts, and others all other effects.
 	parts, others pendings
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
@@ -52,6 +53,9 @@ type pending struct {
 	value   []byte
 }
 
+// UnappliedBytes returns the size of the effects that were proposed and are not applied yet.
+func (e *Evaluator) UnappliedBytes() int { return e.overlay.bytes }
+
 func (o *overlay) last() (layer, bool) {
 	if len(o.layers) == 0 {
 		return layer{}, false
@@ -60,7 +64,7 @@ func (o *overlay) last() (layer, bool) {
 }
 
 func (o *overlay) add(l layer, cleared []engine.Span) {
-	o.layers = append(o.layers, l)
+	o.layers, o.bytes = append(o.layers, l), o.bytes+len(l.effects)+l.hidden
 	if len(cleared) > 0 {
 		o.cleared = append(o.cleared, clearing{l.index, cleared})
 	}
@@ -132,6 +136,7 @@ func (o *overlay) drop(index katakv.Index) {
 	n := 0
 	for n < len(o.layers) && o.layers[n].index <= index {
 		l := &o.layers[n]
+		o.bytes -= len(l.effects) + l.hidden
 		if n < max(o.parts.upTo, o.others.upTo) {
 			l.each(func(_ effect, key, _ []byte) {
 				if x := o.effectsOn(key); x.byKey[string(key)].index == l.index {
