@@ -142,6 +142,7 @@ func (n *Node) buildCore(
 	cfg.WindowBytes = n.cfg.WindowBytes / n.cfg.Cores
 	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
+	cfg.Busy = l.noteBusy
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)

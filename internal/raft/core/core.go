@@ -72,6 +72,8 @@ type Config struct {
 	Owns func(katakv.ShardID) bool
 	// Warn receives warnings; nil drops them.
 	Warn func(message string)
+	// Busy is [replica.Config.Busy]. It must not block.
+	Busy func()
 }
 
 func (cfg *Config) setDefaults() {
@@ -244,6 +246,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		MaySnapshot:    c.maySnapshot,
 		Boot:           c.cfg.Boot,
 		Warn:           c.cfg.Warn,
+		Busy:           c.cfg.Busy,
 		Now:            &c.now,
 		Promises:       &c.promises,
 		AwaitWalls:     c.cfg.AwaitWalls,

@@ -242,6 +242,16 @@ func TestDroppedProposalsTakeEffectOnce(t *testing.T) {
 	}
 }
 
+func TestVeryLargeEntryIsProposedBehindASmallOne(t *testing.T) {
+	a := newAlone(t)
+	a.submit(do("incr", "n"))
+	value := make([]byte, maxUncommittedBytes/2)
+	a.submit(command.New("rpush", []byte("large"), value, value, value))
+	if len(a.logged) != 2 {
+		t.Errorf("raft took %d entries; want 2", len(a.logged))
+	}
+}
+
 // aSplit gives the last slot to a new shard.
 var aSplit = Members{Voters: []katakv.ReplicaID{11}, Split: &kv.Split{
 	Child: 2, At: slot.All.Last, Replicas: []kv.SplitReplica{{Parent: 11, Child: 12}},

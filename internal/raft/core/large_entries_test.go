@@ -1,0 +1,52 @@
+package core_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A core reports large work, and its leader waits for followers that apply a large entry, but not for ever.
+func TestLeaderWaitsForBusyFollowers(t *testing.T) {
+	busy := 0
+	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { busy++ } })
+	m := *h.m
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), katakv.FeatureLevel12
+	for i := range m.Nodes {
+		m.Nodes[i].FeatureLevel = m.FeatureLevel
+	}
+	h.m = &m
+	h.elect()
+	at := h.leader(1)
+	isBusy := func(name string, args ...[]byte) bool {
+		busy = 0
+		op := command.New(name, append([][]byte{h.key(1)}, args...)...)
+		h.cores[at].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{op}})
+		h.settle()
+		h.take(1)
+		return busy > 0
+	}
+	if isBusy("rpush", nil) || !isBusy("rpush", make([][]byte, 20_000)...) || !isBusy("lrem", []byte("0"), []byte("x")) ||
+		!isBusy("set", make([]byte, 3<<20)) {
+		t.Fatal("the core must be busy with all writes but the first")
+	}
+	stepsDown := func() (down bool) {
+		for range 3 * core.DefaultElectionTicks {
+			h.cores[at].Tick()
+			for _, l := range h.pass(at).Leaderships { // no message is delivered
+				down = down || l.Shard == 1 && !l.Leads
+			}
+		}
+		return down
+	}
+	if stepsDown() {
+		t.Error("the leader has stepped down within the grace period")
+	}
+	if h.cores[at].SetTime(replica.Time{Monotonic: 2 * replica.BusyGrace}); !stepsDown() {
+		t.Error("the leader has not stepped down after the grace period")
+	}
+}
