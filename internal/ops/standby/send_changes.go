@@ -274,7 +274,7 @@ func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 // send emits the message, which then belongs to the receiver.
 func (b *batch) send(cursors Cursors) error {
 	if b.needed > b.level {
-		return fmt.Errorf("the primary has trimmed a large list or sorted set, which needs feature level %d: "+
+		return fmt.Errorf("the primary has trimmed a large collection, which needs feature level %d: "+
 			"upgrade the standby", b.needed)
 	}
 	m := b.message

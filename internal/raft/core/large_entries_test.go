@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -21,13 +22,18 @@ func TestLeaderWaitsForBusyFollowers(t *testing.T) {
 	}
 	h.m = &m
 	h.elect()
+	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.MinHistoryBytes}})
+	h.settle() // the change has given the cores the new level
 	at := h.leader(1)
 	isBusy := func(name string, args ...[]byte) bool {
 		busy = 0
 		op := command.New(name, append([][]byte{h.key(1)}, args...)...)
 		h.cores[at].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{op}})
 		h.settle()
-		h.take(1)
+		if done := h.take(1)[0]; done.Err != nil || done.Replies[0].Err != nil {
+			t.Fatalf("%s: %+v", name, done)
+		}
+		t.Logf("%s: %d reports", name, busy)
 		return busy > 0
 	}
 	if isBusy("rpush", nil) || !isBusy("rpush", make([][]byte, 20_000)...) || !isBusy("lrem", []byte("0"), []byte("x")) ||

@@ -83,10 +83,13 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	return drawn
 }
 
-// Pop removes n random members from a set, or all if there are fewer, and returns them. It draws the same members as
-// DrawDistinct. Call Save afterwards.
+// Pop removes n random members from a set, or all if there are fewer, and returns them. Within the budget it draws
+// the same members as DrawDistinct. Call Save afterwards.
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
-	if n = min(n, m.size); m.inParts() && n >= m.size/drawCost && n*partCost > smallRemoval {
+	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*partCost > m.store.Budget().available() {
+		return m.popRun(n, random)
+	}
+	if m.inParts() && n >= m.size/drawCost && n*partCost > smallRemoval {
 		return m.popMany(n, random)
 	}
 	drawn := m.DrawDistinct(n, random)
@@ -139,4 +142,30 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 		m.deletePart(part, 0)
 	}
 	return names
+}
+
+// popRun is Pop of members that follow each other from a random hash on, so that they can be deleted as a range. The
+// order of hashes is unrelated to the members' meaning.
+func (m *Map) popRun(n int, random func() uint64) [][]byte {
+	var popped batch
+	start := hashBound(uint32(random() % hashes))
+	for _, span := range [][2][]byte{{start, hashBound(hashes)}, {hashBound(0), start}} {
+		if popped.len() == n {
+			break
+		}
+		end := span[1]
+		m.store.Skim(func() {
+			m.store.Ascend(span[0], span[1], func(part, data []byte) bool {
+				if popped.len() == n {
+					end = bytes.Clone(part)
+					return false
+				}
+				popped.add(nil, m.readPart(part, data).Name)
+				return m.store.CanReturn(popped.len(), len(popped.data))
+			})
+		})
+		m.store.DeleteParts(span[0], end)
+	}
+	m.size, m.changed = m.size-popped.len(), true
+	return popped.values()
 }

@@ -129,3 +129,28 @@ func TestPopRemovesWhatDrawDistinctDraws(t *testing.T) {
 		}
 	}
 }
+
+func TestPopBeyondTheBudgetDeletesRanges(t *testing.T) {
+	const size, n = 3000, 2000
+	full, first := collectiontest.New(), map[string]bool{}
+	full.Removals = &collection.Budget{}
+	s := collection.OpenSet(full)
+	for i := range size {
+		s.Set(fmt.Append(nil, i), nil)
+	}
+	s.Save()
+	for seed := range uint64(10) {
+		store := full.Clone()
+		s = collection.OpenSet(store)
+		popped := s.Pop(n, rand.NewPCG(seed, 1).Uint64)
+		s.Save()
+		first[string(popped[0])] = true
+		if writes := store.Writes - full.Writes; len(popped) != n || slices.ContainsFunc(popped, s.Has) ||
+			store.Size() != size-n || store.Parts() != size-n || writes > 3 {
+			t.Errorf("seed %d: popped %d in %d writes, and left %d parts", seed, len(popped), writes, store.Parts())
+		}
+	}
+	if len(first) < 9 {
+		t.Errorf("only %d different results", len(first))
+	}
+}
