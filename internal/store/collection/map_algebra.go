@@ -56,6 +56,9 @@ func Intersect(sets []*Map, limit int) [][]byte {
 		}
 		return names
 	}
+	if !sets[0].CanRead(min(limit, sets[0].size)) {
+		return nil
+	}
 	var names [][]byte
 	for cursor, more := uint64(0), true; more && len(names) < limit; more = cursor > 0 {
 		var page [][]byte

@@ -130,6 +130,9 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 		if data, err = decodeReply(&element, data, depth+1); err != nil {
 			return nil, err
 		}
+		if size := len(r.Array); size == cap(r.Array) { // append would copy a long array five times over
+			r.Array = append(make([]Reply, 0, min(2*size, int(n))), r.Array...)
+		}
 		r.Array = append(r.Array, element)
 	}
 	return data, nil
