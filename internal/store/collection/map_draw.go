@@ -117,7 +117,7 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 				popped.add(nil, name)
 			} else if rewrite {
 				kept.add(nil, name)
-				if keptBytes += len(name); len(name) > maxShortName { // it is in both the name and the value of its part
+				if keptBytes += len(name); len(name) > maxShortName { // its part holds the name twice
 					keptBytes += maxShortName
 				}
 			}
