@@ -61,8 +61,12 @@ func TestWaitingClientsOutliveTheLeader(t *testing.T) {
 	for i := range 24 {
 		conn := harness.Dial(t, others[i%2].Plain)
 		command := [][]any{
-			{"BLPOP", "{jobs}list", 0}, {"BZPOPMIN", "{jobs}set", 0}, {"BLMPOP", 0, 1, "{jobs}list", "LEFT"}, {"BZMPOP", 0, 1, "{jobs}set", "MAX"},
-			{"BLPOP", "other", "{jobs}list", 0}, {"BZPOPMIN", "other", "{jobs}set", 0},
+			{"BLPOP", "{jobs}list", 0},
+			{"BZPOPMIN", "{jobs}set", 0},
+			{"BLMPOP", 0, 1, "{jobs}list", "LEFT"},
+			{"BZMPOP", 0, 1, "{jobs}set", "MAX"},
+			{"BLPOP", "other", "{jobs}list", 0},
+			{"BZPOPMIN", "other", "{jobs}set", 0},
 		}[i/2%6]
 		workers.Go(func() {
 			if err := jobs.work(ctx, conn, command); !errors.Is(err, context.Canceled) {
