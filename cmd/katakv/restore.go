@@ -102,11 +102,12 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 		return fmt.Errorf("restore: %w", err)
 	}
 	cluster := adminapi.BackupClient{Address: f.node.address(), Timeout: f.node.timeout}
+	into, err := cluster.Look(ctx)
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	cluster.Fallbacks = into.Addresses
 	if f.options.Progress == "" {
-		into, err := cluster.Look(ctx)
-		if err != nil {
-			return fmt.Errorf("restore: %w", err)
-		}
 		f.options.Progress = filepath.Join(dir, "restore-"+into.ID+".json")
 	}
 	total := m.Bytes

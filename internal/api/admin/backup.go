@@ -155,6 +155,7 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	// The client's time begins now: waiting for its turn does not count.
 	_ = http.NewResponseController(w).SetReadDeadline(clock.Wall().Add(adminapi.BackupStall))
+	began := clock.Monotonic()
 	frame, err := backup.ReadFrame(r.Body, nil)
 	if err != nil {
 		writeCode(w, katakv.CodeInvalid, "read a frame of a backup: "+err.Error())
@@ -179,12 +180,28 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	for _, batch := range backup.Batches(operations) {
+		if len(batch) > 0 && abandoned(r.Context(), began) {
+			panic(http.ErrAbortHandler)
+		}
 		if _, err := b.run(r.Context(), batch...); err != nil {
 			writeFailure(w, err)
 			return
 		}
 	}
 	writeJSON(w, http.StatusOK, written)
+}
+
+// abandoned reports whether the client of a restore has disconnected. If this process was paused, the restore may have
+// finished through other nodes, and the frame would overwrite newer writes. So a request that has taken long first
+// gives net/http time to notice a closed connection.
+func abandoned(ctx context.Context, began time.Duration) bool {
+	if clock.Monotonic()-began > adminapi.ProbeInterval {
+		select {
+		case <-ctx.Done():
+		case <-clock.After(adminapi.ProbeInterval / 4):
+		}
+	}
+	return ctx.Err() != nil
 }
 
 // parseChoice reads ?from=3&into=5: restore only the keys of one database, into another one.

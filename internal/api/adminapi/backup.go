@@ -38,11 +38,15 @@ type Database struct {
 }
 
 // restoreClient keeps connections open: a restore sends many frames over each.
-var restoreClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: MaxRestores}}
+var restoreClient = &http.Client{Transport: &http.Transport{
+	MaxIdleConnsPerHost: MaxRestores, ExpectContinueTimeout: BackupStall,
+}}
 
 // BackupClient connects package backup with a cluster, through the HTTP port of one of its nodes.
 type BackupClient struct {
 	Address string
+	// Fallbacks are the nodes through which a restore finishes if the one at Address hangs.
+	Fallbacks []string
 	// Timeout is for requests that need no data to be read or written.
 	Timeout time.Duration
 	// Rate limits how many bytes a second each node sends for a backup; zero: the limit for copying replicas.
@@ -154,7 +158,10 @@ func (c BackupClient) WriteExtras(
 	if err != nil {
 		return written, fmt.Errorf("encode: %w", err)
 	}
-	err = exchange(ctx, fetchClient, http.MethodPost, c.Address+"/v1/restore/extras", bytes.NewReader(data), &written)
+	err = c.atResponsiveNode(ctx, func(ctx context.Context, address string) error {
+		url := address + "/v1/restore/extras"
+		return exchange(ctx, restoreClient, http.MethodPost, url, deferredBody{bytes.NewReader(data)}, &written)
+	})
 	if reason := extrasRefusal(err); reason != "" {
 		return backup.ExtrasWritten{LeftOut: []string{reason}}, nil
 	}
@@ -178,7 +185,10 @@ func extrasRefusal(err error) string {
 // Count implements backup.Target. It takes long if there are many keys.
 func (c BackupClient) Count(ctx context.Context) (map[uint8]int64, error) {
 	var answer Databases
-	if err := Fetch(ctx, c.Address, "/v1/databases", &answer); err != nil {
+	err := c.atResponsiveNode(ctx, func(ctx context.Context, address string) error {
+		return Fetch(ctx, address, "/v1/databases", &answer)
+	})
+	if err != nil {
 		return nil, err
 	}
 	keys := make(map[uint8]int64)
@@ -198,7 +208,10 @@ func (c BackupClient) Write(
 	if choice.One {
 		query = fmt.Sprintf("?from=%d&into=%d", choice.From, choice.Into)
 	}
-	err = exchange(ctx, restoreClient, http.MethodPost, address+"/v1/restore"+query, bytes.NewReader(frame), &written)
+	err = whileResponsive(ctx, address, func(ctx context.Context) error {
+		body := deferredBody{bytes.NewReader(frame)}
+		return exchange(ctx, restoreClient, http.MethodPost, address+"/v1/restore"+query, body, &written)
+	})
 	return written, markFinal(err)
 }
 

@@ -103,11 +103,19 @@ func Refused(err error) (refused, wantsPassword bool) {
 	return wantsPassword || ok && e.status == http.StatusForbidden, wantsPassword
 }
 
+// deferredBody is sent only once the node asks for it. Otherwise it could wait in the socket of a paused node, and be
+// applied long after the client has given up.
+type deferredBody struct{ *bytes.Reader }
+
 // request sends a request and returns the answer. The caller closes its body. An error answer becomes a *refusedError.
 func request(ctx context.Context, client *http.Client, method, url string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+url, body)
 	if err != nil {
 		return nil, err
+	}
+	if deferred, ok := body.(deferredBody); ok {
+		request.ContentLength = deferred.Size()
+		request.Header.Set("Expect", "100-continue")
 	}
 	response, err := applyClientOptions(request, client).Do(request)
 	if err != nil {
