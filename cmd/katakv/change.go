@@ -35,9 +35,13 @@ func operations() []*operation {
 
 // command builds the cobra command of the operation. It calls run with the change that the arguments ask for.
 func (o *operation) command(run func(*cobra.Command, placement.Change) error) *cobra.Command {
+	count := cobra.RangeArgs(countWords(o.use)-1-strings.Count(o.use, "["), countWords(o.use)-1)
+	if strings.HasSuffix(o.use, "...") {
+		count = cobra.MinimumNArgs(countWords(o.use) - 1)
+	}
 	return &cobra.Command{
 		Use: o.use, Short: o.short, Long: o.long, Example: o.example,
-		Args: cobra.RangeArgs(countWords(o.use)-1-strings.Count(o.use, "["), countWords(o.use)-1),
+		Args: count,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change, err := o.parse(args)
 			if err != nil {

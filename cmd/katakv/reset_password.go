@@ -54,7 +54,7 @@ func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {
-		err := entry.SetUser(ctx, resettingNode{n, logger}, katakv.DefaultUser, fullAccessRules(password),
+		err := entry.Change(ctx, resettingNode{n, logger}, auth.SetUser(katakv.DefaultUser, fullAccessRules(password)),
 			"by", "--reset-password-file")
 		if err == nil {
 			logger.Warn("the default user has the password of --reset-password-file and may do everything: " +

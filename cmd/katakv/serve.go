@@ -149,6 +149,7 @@ func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
 	})
 
 	n.Start()
+	n.CatchUp(ctx)
 	clusterServer.Start()
 	plainServer.Start()
 	sentinelServer.Start()

@@ -296,26 +296,38 @@ func notZero[N int | int64 | time.Duration](value N, err error, advice adviceErr
 
 func setOperation() *operation {
 	long := strings.Builder{}
-	long.WriteString("Change a setting of the running cluster:\n")
+	long.WriteString("Change settings of the running cluster. Several settings are applied atomically;\n" +
+		"follow and read-only must be set alone.\n")
 	for _, s := range clusterSettings {
 		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.name, s.kind, s.initial, s.usage)
 	}
 	return &operation{
-		use:   "set NAME=VALUE",
+		use:   "set NAME=VALUE...",
 		short: "Change a setting of the running cluster",
 		long:  long.String(),
 		example: `  katakv set replicas=5 --wait
   katakv set hold=true
+  katakv set max-bytes=10GiB maxmemory-policy=allkeys-lru
   katakv set follow=none      # promote a standby
   katakv set follow=resync    # let a standby that has stopped copy a replaced primary`,
-		parse: parseSetting,
+		parse: parseSettings,
 	}
 }
 
-func parseSetting(args []string) (placement.Change, error) {
-	name, value, ok := strings.Cut(args[0], "=")
+func parseSettings(args []string) (_ placement.Change, err error) {
+	steps := make([]placement.Change, len(args))
+	for i, arg := range args {
+		if steps[i], err = parseSetting(arg); err != nil {
+			return placement.Change{}, err
+		}
+	}
+	return placement.Combine(steps...), nil
+}
+
+func parseSetting(arg string) (placement.Change, error) {
+	name, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return placement.Change{}, fmt.Errorf("%q is no setting: write NAME=VALUE", args[0])
+		return placement.Change{}, fmt.Errorf("%q is no setting: write NAME=VALUE", arg)
 	}
 	names := make([]string, len(clusterSettings))
 	for i, s := range clusterSettings {

@@ -13,7 +13,7 @@ func TestRefusedSettings(t *testing.T) {
 		{"follow=katakv://user:secret@host:1", "everybody can see the settings"},
 		{"moves=0", "hold=true"},
 	} {
-		if _, err := parseSetting([]string{c.setting}); err == nil || !strings.Contains(err.Error(), c.says) ||
+		if _, err := parseSetting(c.setting); err == nil || !strings.Contains(err.Error(), c.says) ||
 			strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want an error with %q", c.setting, err, c.says)
 		}

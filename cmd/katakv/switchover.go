@@ -68,7 +68,7 @@ interrupted, run it again.`,
 			return s.report(cmd, switchedOver{s.url, pause.Seconds()}, text)
 		},
 	}
-	s.add(cmd, "go ahead although users, scripts or functions were not replicated")
+	s.add(cmd, "go ahead although users, scripts, functions or size limits were not replicated")
 	flags := cmd.Flags()
 	flags.StringVar(&s.primary, "primary", "", "any client port of the primary (default: from the standby's setting)")
 	flags.StringVar(&s.url, "follow", "", "URL by which the old primary reaches the new one (default: its plain ports)")
@@ -199,9 +199,39 @@ func (s *switchover) prepare(ctx context.Context, role *standby.Role) error {
 	if probed.Primary.Cluster != role.Cluster {
 		return fmt.Errorf("%s leads the primary to another cluster than the standby: check --follow", s.url)
 	}
+	if !s.force {
+		if err := s.checkLimits(ctx); err != nil {
+			return err
+		}
+	}
 	return awaitRole(ctx, s.node.address(), func(now *standby.Role) bool {
 		return !now.Instant.IsZero() && !now.Instant.Equal(role.Instant)
 	})
+}
+
+// checkLimits refuses a standby whose own size limits would evict keys, which the old primary would then delete too. It
+// allows time for a recent change of the primary's limits to arrive.
+func (s *switchover) checkLimits(ctx context.Context) error {
+	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
+		var primary adminapi.ClusterView
+		if err := adminapi.Fetch(ctx, s.primary, "/v1/cluster", &primary); err != nil {
+			return err
+		}
+		view, err := s.node.view(ctx)
+		if err != nil {
+			return err
+		}
+		for database, own := range view.Settings.Limits {
+			if other := primary.Settings.Limits[database]; own.EvictsMoreThan(other) {
+				err = fmt.Errorf("the standby may evict keys that the primary keeps: on the standby, run "+
+					"'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v', or use --force",
+					database, other.MaxBytes, database, other.Eviction)
+			}
+		}
+		if err == nil || clock.Monotonic() > deadline {
+			return err
+		}
+	}
 }
 
 // drain freezes the primary, and waits until the standby has everything. If that fails, it opens the primary again,

@@ -37,9 +37,8 @@ func (n *Node) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 	}
 }
 
-// awaitOpen waits, but not for long, until leaders on all nodes that this one hears take writes again, after the map of
-// an epoch has opened the cluster.
-func (n *Node) awaitOpen(ctx context.Context, epoch katakv.Epoch) {
+// awaitBriefly gives the reachable nodes up to learnTimeout to get the map of an epoch.
+func (n *Node) awaitBriefly(ctx context.Context, epoch katakv.Epoch) {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
 	n.awaitKnown(ctx, epoch, n.silent)

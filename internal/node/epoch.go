@@ -20,12 +20,16 @@ const adoptTimeout = 5 * time.Second
 // until it is detected. The error has [katakv.CodeUnknown], and names the nodes that were still behind after a timeout
 // or when ctx ended.
 func (n *Node) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
+	return n.awaitEpochExcept(ctx, epoch)
+}
+
+func (n *Node) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, ignored ...katakv.NodeID) error {
 	ticks := clock.NewTicker(learnInterval)
 	defer ticks.Stop()
 	deadline := clock.Monotonic() + adoptTimeout + machine.GossipDelay(n.Topology().Map)
 	var detection time.Duration // extends the deadline, so that a failed node is suspected first
 	for {
-		behind := n.nodesBehind(epoch, n.silent())
+		behind := n.nodesBehind(epoch, slices.Concat(n.silent(), ignored))
 		if len(behind) == 0 {
 			return nil
 		}
@@ -70,7 +74,38 @@ func (n *Node) announceEpoch(before, now *placement.Map) {
 // clientAwaits reports whether two maps differ by a change whose client waits in [Node.AwaitEpoch]. This affects only
 // latency: other epochs are reported within [machine.GossipDelay], which saves messages during a rebalance.
 func clientAwaits(before, now *placement.Map) bool {
-	return !slices.EqualFunc(before.Users, now.Users, func(a, b placement.User) bool {
-		return a.Name == b.Name && a.Changed == b.Changed
-	})
+	sameUser := func(a, b placement.User) bool { return a.Name == b.Name && a.Changed == b.Changed }
+	stateChanged := func(was placement.Node) bool {
+		node := now.Node(was.ID)
+		return node == nil || node.State != was.State
+	}
+	return before.Settings != now.Settings || before.Affinity.Master != now.Affinity.Master ||
+		!slices.EqualFunc(before.Users, now.Users, sameUser) || slices.ContainsFunc(before.Nodes, stateChanged)
+}
+
+// CatchUp waits until a restarted node has the newest cluster map of the peers that it can reach. Call it between Start
+// and serving clients, who would otherwise get the users and settings from before the node went down. It needs no
+// quorum, and gives up after adoptTimeout.
+func (n *Node) CatchUp(ctx context.Context) {
+	ticks := clock.NewTicker(learnInterval)
+	defer ticks.Stop()
+	for deadline := clock.Monotonic() + adoptTimeout; ctx.Err() == nil && !n.failing.Load(); <-ticks.C {
+		t, silent := n.Topology(), n.silent()
+		if t.Map == nil {
+			return
+		}
+		pending := slices.DeleteFunc(t.Map.Others(t.Self), func(id katakv.NodeID) bool {
+			gossip := n.machine.LastGossip(id)
+			return gossip != nil && gossip.Epoch <= t.Map.Epoch || slices.Contains(silent, id) ||
+				t.Map.Node(id).State == placement.NodeDead
+		})
+		if len(pending) == 0 {
+			return
+		}
+		if clock.Monotonic() > deadline {
+			n.cfg.Logger.Warn("serving clients with users and settings that may be outdated: "+
+				"some nodes have not sent their cluster map", "nodes", pending)
+			return
+		}
+	}
 }

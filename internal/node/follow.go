@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -73,20 +73,25 @@ func (n standbyNode) Ask(ctx context.Context, operations []command.Operation) []
 	return replies
 }
 
-// Change implements [link.Node].
-func (n standbyNode) Change(ctx context.Context, c placement.Change) error {
-	e := machine.Propose(c)
-	n.execute(ctx, e.Batch)
-	if err := e.Batch.Calls[0].Reply.Err; err != nil {
-		return err
+// CurrentMap implements [link.Node].
+func (n standbyNode) CurrentMap(ctx context.Context) (*placement.Map, error) {
+	return mapchange.Current(ctx, n.Node)
+}
+
+// Commit implements [link.Node].
+func (n standbyNode) Commit(
+	ctx context.Context, plan func(*placement.Map) (placement.Change, error),
+) (katakv.Epoch, error) {
+	result, err := mapchange.Commit(ctx, n.Node, plan)
+	if err == nil && result.Changed() {
+		n.cfg.Logger.Info("replication has changed the cluster", "change", result.Change.String())
 	}
-	n.cfg.Logger.Info("replication has changed the cluster", "change", c.String())
-	return nil
+	return result.Epoch, err
 }
 
 // Administer implements [link.Node].
 func (n standbyNode) Administer(ctx context.Context, c placement.Change) error {
-	return n.Node.Change(ctx, c)
+	return n.Change(ctx, c)
 }
 
 // Source implements [link.Node].

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/blocking"
@@ -20,7 +19,6 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/cuts"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -28,7 +26,7 @@ import (
 )
 
 const (
-	// learnTimeout is how long Change waits until this node has the new map, and learnInterval how often it checks.
+	// learnTimeout is how long awaitBriefly waits for nodes to get a map, and learnInterval how often it checks.
 	learnTimeout  = time.Second
 	learnInterval = 5 * time.Millisecond
 )
@@ -233,72 +231,4 @@ func (n *Node) Health() machine.Health { return n.machine.Health() }
 func (n *Node) Ready() error {
 	h := n.Health()
 	return h.NodeProblem(n.Topology().Self)
-}
-
-// Change proposes a change of the cluster map and waits for the outcome, and then for up to learnTimeout until this
-// node has the new map. It returns nil if the map is as the change wants it. Else it returns an error; for a
-// *katakv.Error, the code says whether the change may still take effect.
-func (n *Node) Change(ctx context.Context, c placement.Change) error {
-	if c.SetPlainDatabase0 != nil {
-		if err := n.checkPlainDatabase0(ctx, c.SetPlainDatabase0.Database); err != nil {
-			return err
-		}
-	}
-	if err := n.Replicator().Admit(ctx, &c); err != nil {
-		return err
-	}
-	if c.SetArchive != nil {
-		if err := n.checkArchive(ctx, c.SetArchive.Archive); err != nil {
-			return err
-		}
-	}
-	if c.SetFeedStreams != nil {
-		if err := n.checkFeedStreams(ctx, c.SetFeedStreams.FeedStreams); err != nil {
-			return err
-		}
-	}
-	before := n.Topology().Map
-	e := machine.Propose(c)
-	n.execute(ctx, e.Batch)
-	if err := e.Batch.Calls[0].Reply.Err; err != nil {
-		return err
-	}
-	if !loggedByAll(&c) {
-		n.cfg.Logger.Info("the cluster was changed as asked", "change", c.String())
-	}
-	c.Epoch = 0
-	return n.awaitChange(ctx, &c, before)
-}
-
-// awaitChange returns once this node has the map with a change, and what else the change promises is done.
-func (n *Node) awaitChange(ctx context.Context, c *placement.Change, before *placement.Map) error {
-	closes := c.SetReadOnly != nil && c.SetReadOnly.ReadOnly
-	// A higher value limit admits more writes too, and clients may send them to any node as soon as this returns.
-	opens := c.SetReadOnly != nil && !c.SetReadOnly.ReadOnly || c.SetMaxValueBytes != nil
-	// It may have ended to follow another cluster before, and not have come to take writes.
-	becomesFirst := c.SetFollow != nil && c.SetFollow.Follow == "" && before.Settings.FollowSince != 0
-	for range learnTimeout / learnInterval {
-		m := n.Topology().Map
-		_, err := m.Apply(*c)
-		switch there := errors.Is(err, placement.ErrNoChange); {
-		case there && closes:
-			return n.awaitClosed(ctx, m.Epoch)
-		case there && becomesFirst:
-			return n.becomeFirst(m.Epoch)
-		case there && opens:
-			n.awaitOpen(ctx, m.Epoch)
-			return nil
-		case there, m.Epoch > before.Epoch && !closes && !becomesFirst && !opens:
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-clock.After(learnInterval):
-		}
-	}
-	if closes || becomesFirst {
-		return katakv.Errorf(katakv.CodeUnknown, "this node has not heard of the change yet: ask for it again")
-	}
-	return nil
 }

@@ -47,6 +47,10 @@ func (n *Node) Execute(ctx context.Context, mode router.Mode, calls []router.Cal
 // Run is like Execute, for a batch with more options, such as the consistency of its reads and a session. The session
 // is used until Run returns.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
+	if batch.Meta { // not client traffic
+		n.execute(ctx, batch)
+		return
+	}
 	begun := clock.Monotonic()
 	scripted, reading, err := n.prepareScripts(ctx, batch.Calls)
 	if err != nil { // a transaction must not be executed without one of its commands

@@ -14,7 +14,7 @@ var ErrNoChange = errors.New("no change")
 //
 // A change may arrive late or twice. If the map already is as the change wants it, [Map.Apply] returns [ErrNoChange].
 // To have late ones refused, changes of a shard's replicas name the [Shard.Configured] of the map for which they were
-// planned.
+// planned. The repeated removal of a user is refused too, so that only one client is told that it removed the user.
 type Change struct {
 	// Epoch, if not zero, is the only epoch of the map at which the change may be applied.
 	Epoch katakv.Epoch `json:"epoch,omitempty"`
@@ -67,6 +67,8 @@ type Change struct {
 	SetFollow       *SetFollow       `json:"setFollow,omitempty"`
 
 	ChangeUsers *ChangeUsers `json:"changeUsers,omitempty"`
+
+	Batch *Batch `json:"batch,omitempty"`
 
 	RaiseFeatureLevel  *RaiseFeatureLevel  `json:"raiseFeatureLevel,omitempty"`
 	SetMaxFeatureLevel *SetMaxFeatureLevel `json:"setMaxFeatureLevel,omitempty"`
@@ -149,6 +151,7 @@ func (c Change) step() (step, error) {
 	steps = appendStep(steps, c.SetFeedStreams)
 	steps = appendStep(steps, c.SetFollow)
 	steps = appendStep(steps, c.ChangeUsers)
+	steps = appendStep(steps, c.Batch)
 	steps = appendStep(steps, c.RaiseFeatureLevel)
 	steps = appendStep(steps, c.SetMaxFeatureLevel)
 	if len(steps) != 1 {

@@ -87,7 +87,7 @@ func (m *Map) changeUser(c *UserChange) (changed bool, err error) {
 		}
 	}
 	switch {
-	case !found && c.User == nil:
+	case !found && c.User == nil && c.Seen == 0:
 		return false, nil
 	case seen != c.Seen:
 		return false, ErrUserChanged

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -36,6 +37,18 @@ func Decode(data []byte) (*Map, error) {
 		return nil, fmt.Errorf("decode cluster map: %w", err)
 	}
 	return m, nil
+}
+
+// DecodeEpoch returns the epoch of an encoded map. It parses only the few fields that precede it.
+func DecodeEpoch(data []byte) (epoch katakv.Epoch, err error) {
+	d := json.NewDecoder(bytes.NewReader(data))
+	for _, err = d.Token(); err == nil; err = d.Decode(new(json.RawMessage)) {
+		if name, _ := d.Token(); name == "epoch" { // after an error, Decode fails too
+			err = d.Decode(&epoch)
+			return epoch, err
+		}
+	}
+	return 0, fmt.Errorf("decode the epoch of the cluster map: %w", err)
 }
 
 // explain adds to a decoding error what to do about it. If data is JSON at all, a newer program has written it.

@@ -66,6 +66,17 @@ type DatabaseLimit struct {
 	Eviction Eviction `json:"eviction"`
 }
 
+// below reports whether l allows fewer bytes than other.
+func (l DatabaseLimit) below(other DatabaseLimit) bool {
+	return l.MaxBytes != 0 && (other.MaxBytes == 0 || l.MaxBytes < other.MaxBytes)
+}
+
+// EvictsMoreThan reports whether l may evict keys that other keeps.
+func (l DatabaseLimit) EvictsMoreThan(other DatabaseLimit) bool {
+	return l.Eviction != NoEviction &&
+		(l.below(other) || l.MaxBytes != 0 && l.MaxBytes == other.MaxBytes && l.Eviction != other.Eviction)
+}
+
 // DatabaseLimits are the limits by the internal number of the database. Their JSON lists those databases that have any.
 type DatabaseLimits [slot.Single + 1]DatabaseLimit
 

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
@@ -44,12 +45,11 @@ func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 // A change without an epoch is applied even if the cluster map has changed since it was planned.
 func (h *handler) change(carryOut func(context.Context, placement.Change) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		t := h.backend.Topology()
-		if t.Map == nil {
+		if mapchange.Latest(r.Context(), h.backend, h.backend.Health()) == nil {
 			writeFailure(w, router.ErrNoCluster)
 			return
 		}
-		change, plan, err := readPlan(r.Body, t, h.backend.Survey())
+		change, plan, err := readPlan(r.Body, h.backend.Topology(), h.backend.Survey())
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
 			writeCode(w, katakv.CodeTooLarge, fmt.Sprintf("a change is at most %d KiB", maxBodyBytes>>10))
 			return
@@ -95,6 +95,15 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 		return 0
 	}
 	switch {
+	case c.Batch != nil:
+		for i := range c.Batch.Steps {
+			if c.Batch.Steps[i].Batch != nil {
+				return errors.New("batches cannot be nested: list all steps in one")
+			}
+			if err := completeChange(&c.Batch.Steps[i], m, shards); err != nil {
+				return err
+			}
+		}
 	case c.UpdateNode != nil, c.PromoteMove != nil, c.FinishMove != nil, c.FinishSplit != nil,
 		c.RecordAudit != nil, c.RaiseFeatureLevel != nil, c.SetPreferred != nil:
 		return fmt.Errorf("%v: that is for the cluster itself to do", c)

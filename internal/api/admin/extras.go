@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -37,21 +38,21 @@ const (
 
 // extras answers with users and scripts. The hashes of passwords are only for who may run ACL LIST.
 func (b *backups) extras(w http.ResponseWriter, r *http.Request) {
-	t := b.backend.Topology()
-	if t.Map == nil {
+	m := mapchange.Latest(r.Context(), b.backend, b.backend.Health())
+	if m == nil {
 		writeFailure(w, router.ErrNoCluster)
 		return
 	}
-	extras := backup.Extras{Users: t.Map.Users}
+	extras := backup.Extras{Users: m.Users}
 	if user := auth.UserOf(r.Context()); !user.MayRun("acl|list") {
 		extras.Users = nil
 		extras.LeftOut = append(extras.LeftOut, "users: "+lacks(user, "acl|list"))
 	}
 	var err error
-	if t.Map.FeatureLevel >= command.FunctionsLevel {
+	if m.FeatureLevel >= command.FunctionsLevel {
 		extras.Functions, err = b.functions(r.Context())
 	}
-	if err == nil && t.Map.FeatureLevel >= command.ScriptsLevel {
+	if err == nil && m.FeatureLevel >= command.ScriptsLevel {
 		extras.Scripts, err = b.scripts(r.Context())
 	}
 	if errors.Is(err, errManyScripts) || errors.Is(err, errSlowScripts) {

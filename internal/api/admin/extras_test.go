@@ -29,7 +29,7 @@ func (s scripted) Run(ctx context.Context, batch router.Batch) {
 		switch args := call.Operation.Args; call.Operation.Spec.Name {
 		case "changemap":
 			change, err := placement.DecodeChange(args[1])
-			if err == nil {
+			if err == nil && change.RaiseFeatureLevel == nil { // a barrier succeeds
 				err = s.Change(ctx, change)
 			}
 			if err != nil {

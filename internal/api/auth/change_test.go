@@ -1,10 +1,12 @@
 package auth_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -25,13 +27,23 @@ type fakeCluster struct {
 	awaited     []katakv.Epoch
 
 	failures []katakv.Code // of the first proposals
-	lost     bool          // a proposal has failed with UNKNOWN
+	proposed bool
+	lost     bool // a proposal has failed with UNKNOWN
 }
 
 func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map: c.local} }
 
 func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
 	change, err := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
+	if change.RaiseFeatureLevel != nil { // a barrier
+		if !c.oldLeader {
+			batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch))
+		} else if c.stale && c.proposed && change.Epoch != 0 {
+			batch.Calls[0].Reply = command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "another epoch"))
+		}
+		return
+	}
+	c.proposed = true
 	if c.lost && change.Epoch != c.local.Epoch {
 		panic("a change that may have been applied is repeated without its epoch")
 	}
@@ -109,4 +121,46 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// racingCluster is a meta shard on which a rival's change commits between the plan and the proposal of another.
+type racingCluster struct {
+	fakeCluster
+	rival func()
+}
+
+func (c *racingCluster) Run(_ context.Context, batch router.Batch) {
+	change, _ := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
+	if rival := c.rival; rival != nil && change.ChangeUsers != nil {
+		c.rival = nil
+		rival()
+	}
+	if next, err := c.local.Apply(change); err == nil {
+		c.local = next
+	} else if !errors.Is(err, placement.ErrNoChange) {
+		batch.Calls[0].Reply = command.ErrorReply(c.local.Refusal(err))
+		return
+	}
+	batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch))
+}
+
+func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
+	m, err := placement.Bootstrap(1, make([]placement.Node, 3), 1, placement.Settings{Replicas: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.FeatureLevel = katakv.FeatureLevel12 - 1
+	c, a := &racingCluster{fakeCluster: fakeCluster{local: m}}, auth.New(slog.New(slog.DiscardHandler))
+	set := func(name, rules, refusal string) {
+		t.Helper()
+		err := a.Change(t.Context(), c, auth.SetUser(name, bytes.Fields([]byte(rules))))
+		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("ACL SETUSER %s %s: got %v, want %q", name, rules, err, refusal)
+		}
+	}
+	set("admin", "on >secret +@all -@array", "needs feature level 12")
+	m.FeatureLevel = katakv.FeatureLevel12
+	set("admin", "on >secret +@all -@array", "")
+	c.rival = func() { set("default", "off", "") }
+	set("admin", "off", "nobody could change users")
 }

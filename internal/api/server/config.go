@@ -192,7 +192,7 @@ type Backend interface {
 	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.
 	TryRead(batch router.Batch) bool
 
-	// Change changes the cluster map, and returns once this node has the new one. An error is a [*katakv.Error].
+	// Change changes the cluster map, and waits until reachable nodes enforce it. An error is a [*katakv.Error].
 	Change(ctx context.Context, change placement.Change) error
 
 	// AwaitEpoch waits until every reachable node has the cluster map of an epoch. An error is a [*katakv.Error].

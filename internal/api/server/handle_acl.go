@@ -4,11 +4,14 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -30,7 +33,7 @@ var aclHandlers = map[string]func(*request){
 
 // changeUsers changes the cluster's users: plan gets the present ones and returns the changes. It returns once every
 // reachable node enforces them.
-func (r *request) changeUsers(plan func(*auth.Users) ([]placement.UserChange, error)) error {
+func (r *request) changeUsers(plan auth.Plan) error {
 	return r.server.auth.Change(r.server.ctx, r.server.config.Backend, plan, r.changedBy()...)
 }
 
@@ -39,10 +42,14 @@ func (r *request) changedBy() []any {
 	return []any{"by", r.userName(), "client", r.net.RemoteAddr().String()}
 }
 
-// setUser creates or changes a user by the rules of ACL SETUSER.
-func (r *request) setUser(name string, modifiers [][]byte) error {
-	return r.server.auth.SetUser(r.server.ctx, r.server.config.Backend, name, modifiers, r.changedBy()...)
+// refreshMap brings the node's cluster map up to date, for a command that reports users or settings.
+func (r *request) refreshMap() *placement.Map {
+	backend := r.server.config.Backend
+	return mapchange.Latest(r.server.ctx, backend, backend.Health())
 }
+
+// latestUsers returns the users for a command that reports them.
+func (r *request) latestUsers() *auth.Users { return r.server.auth.Users(r.refreshMap()) }
 
 // failWith writes an error, with its own code if it comes from the cluster.
 func (r *request) failWith(err error) {
@@ -56,7 +63,7 @@ func (r *request) failWith(err error) {
 
 // aclSetUser is ACL SETUSER username [rule ...].
 func (r *request) aclSetUser() {
-	if err := r.setUser(string(r.args[2]), r.args[3:]); err != nil {
+	if err := r.changeUsers(auth.SetUser(string(r.args[2]), r.args[3:])); err != nil {
 		r.failWith(err)
 		return
 	}
@@ -74,12 +81,15 @@ func (r *request) aclDelUser() {
 		names[string(name)] = true
 	}
 	err := r.changeUsers(func(users *auth.Users) (changes []placement.UserChange, _ error) {
-		for _, user := range users.All() {
-			if names[user.Name()] {
-				changes = append(changes, placement.UserChange{Name: user.Name(), Seen: user.Changed()})
+		deleted = 0
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			change := placement.UserChange{Name: name}
+			if user := users.Find(name); user != nil {
+				change.Seen = user.Changed()
+				deleted++
 			}
+			changes = append(changes, change)
 		}
-		deleted = len(changes)
 		return changes, nil
 	})
 	if err != nil {
@@ -92,7 +102,7 @@ func (r *request) aclDelUser() {
 
 // aclGetUser is ACL GETUSER username.
 func (r *request) aclGetUser() {
-	user := r.users().Find(string(r.args[2]))
+	user := r.latestUsers().Find(string(r.args[2]))
 	if user == nil {
 		r.w.Null()
 		return
@@ -126,7 +136,7 @@ func (r *request) writeRules(rules *access.Rules) {
 }
 
 func (r *request) aclList() {
-	all := r.users().All()
+	all := r.latestUsers().All()
 	r.w.ArrayHeader(len(all))
 	for _, user := range all {
 		r.w.BulkString(user.String())
@@ -134,7 +144,7 @@ func (r *request) aclList() {
 }
 
 func (r *request) aclUsers() {
-	all := r.users().All()
+	all := r.latestUsers().All()
 	r.w.ArrayHeader(len(all))
 	for _, user := range all {
 		r.w.BulkString(user.Name())
@@ -200,7 +210,7 @@ func (r *request) aclGenPass() {
 
 // aclDryRun is ACL DRYRUN username command [argument ...].
 func (r *request) aclDryRun() {
-	user := r.users().Find(string(r.args[2]))
+	user := r.latestUsers().Find(string(r.args[2]))
 	if user == nil {
 		r.fail("User '" + printable(r.args[2]) + "' not found")
 		return
@@ -224,12 +234,12 @@ func (r *request) aclDryRun() {
 
 // setPassword is CONFIG SET requirepass: it replaces the default user's passwords. An empty one means that none is
 // needed.
-func (r *request) setPassword(password string) error {
+func setPassword(c *clusterChange, password string) {
 	modifiers := [][]byte{[]byte("resetpass"), []byte(">" + password)}
 	if password == "" {
 		modifiers = [][]byte{[]byte("nopass")}
 	}
-	return r.setUser(katakv.DefaultUser, modifiers)
+	c.users = auth.SetUser(katakv.DefaultUser, modifiers)
 }
 
 // equalFold compares an argument with a word.

@@ -16,7 +16,7 @@ import (
 
 var limitParameters = []parameter{
 	{
-		name: "maxmemory", change: (*request).setMaxMemory,
+		name: "maxmemory", change: setMaxMemory,
 		of: func(r *request) string { return strconv.FormatInt(r.limit().MaxBytes, 10) },
 		parse: func(_ *Server, value string) (func(), string) {
 			n, ok := parseMemory(value)
@@ -30,7 +30,7 @@ var limitParameters = []parameter{
 		},
 	},
 	{
-		name: "maxmemory-policy", change: (*request).setMaxMemoryPolicy,
+		name: "maxmemory-policy", change: setMaxMemoryPolicy,
 		of: func(r *request) string { return r.limit().Eviction.String() },
 		parse: func(_ *Server, value string) (func(), string) {
 			if _, err := placement.ParseEviction(value); err != nil {
@@ -72,25 +72,15 @@ func parseMemory(value string) (int64, bool) {
 }
 
 // setMaxMemory is CONFIG SET maxmemory.
-func (r *request) setMaxMemory(value string) error {
+func setMaxMemory(c *clusterChange, value string) {
 	n, _ := parseMemory(value)
-	if n == r.limit().MaxBytes {
-		return nil
-	}
-	return r.server.config.Backend.Change(r.server.ctx, placement.Change{
-		SetMaxBytes: &placement.SetMaxBytes{Database: r.database(), MaxBytes: n},
-	})
+	c.add(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: c.database, MaxBytes: n}})
 }
 
 // setMaxMemoryPolicy is CONFIG SET maxmemory-policy.
-func (r *request) setMaxMemoryPolicy(value string) error {
-	eviction, err := placement.ParseEviction(value)
-	if err != nil || eviction == r.limit().Eviction {
-		return err
-	}
-	return r.server.config.Backend.Change(r.server.ctx, placement.Change{
-		SetEviction: &placement.SetEviction{Database: r.database(), Eviction: eviction},
-	})
+func setMaxMemoryPolicy(c *clusterChange, value string) {
+	eviction, _ := placement.ParseEviction(value)
+	c.add(placement.Change{SetEviction: &placement.SetEviction{Database: c.database, Eviction: eviction}})
 }
 
 // maxMemoryInfo returns the fields of INFO about the limit of database 0.

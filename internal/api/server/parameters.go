@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -48,9 +49,31 @@ type parameter struct {
 	// parse checks a value, and returns a function that applies it or the reason why it is wrong. Without parse, CONFIG
 	// SET accepts the present value only, and the error says howToChange.
 	parse func(s *Server, value string) (apply func(), wrong string)
-	// change changes the value for the whole cluster. CONFIG SET calls it before it applies other parameters.
-	change      func(r *request, value string) error
+	// change adds a value that parse has accepted to a change of the whole cluster.
+	change      func(c *clusterChange, value string)
 	howToChange string
+	// inMap marks a parameter without change whose value comes from the cluster map.
+	inMap bool
+}
+
+// clusterChange collects what one CONFIG SET changes in the cluster map, to apply it atomically.
+type clusterChange struct {
+	database uint8 // selected by the client
+	settings []placement.Change
+	users    auth.Plan
+}
+
+func (c *clusterChange) add(setting placement.Change) { c.settings = append(c.settings, setting) }
+
+// commit returns once every reachable node enforces the change.
+func (c *clusterChange) commit(r *request) error {
+	switch s := r.server; {
+	case c.users != nil:
+		return s.auth.ChangeWithSettings(s.ctx, s.config.Backend, c.users, c.settings, r.changedBy()...)
+	case len(c.settings) > 0:
+		return s.config.Backend.Change(s.ctx, placement.Combine(c.settings...))
+	}
+	return nil
 }
 
 // parameters are sorted by name. Settings of the whole cluster have the same names as in `katakv set`.
@@ -164,7 +187,7 @@ var fixedParameters = []parameter{
 	fixed("tcp-keepalive", "15", "it is fixed"),
 	fixed("timeout", "0", "idle connections are never closed"),
 	{
-		name: "requirepass", change: (*request).setPassword,
+		name: "requirepass", change: setPassword,
 		get: func(s *Server, t *router.Topology) string {
 			if s.auth.Users(t.Map).Default().AnyPassword() {
 				return ""
@@ -193,6 +216,7 @@ var fixedParameters = []parameter{
 		name:        "proto-max-bulk-len",
 		get:         func(s *Server, t *router.Topology) string { return strconv.Itoa(s.limits(t).MaxValueBytes) },
 		howToChange: "it is a setting of the whole cluster: raise it with `katakv set max-value-bytes=SIZE`",
+		inMap:       true,
 	},
 }
 
@@ -203,7 +227,7 @@ func fixed(name, value, way string) parameter {
 // clusterParameters are settings in the cluster map. Most can only be changed with `katakv set`.
 var clusterParameters = []parameter{
 	{
-		name: "notify-keyspace-events", change: (*request).setKeyspaceEvents,
+		name: "notify-keyspace-events", change: setKeyspaceEvents,
 		parse: func(_ *Server, value string) (func(), string) {
 			if _, err := keyevent.Parse(value); err != nil {
 				return nil, err.Error()
@@ -228,13 +252,9 @@ var clusterParameters = []parameter{
 }
 
 // setKeyspaceEvents is CONFIG SET notify-keyspace-events. It changes the setting for all nodes.
-func (r *request) setKeyspaceEvents(value string) error {
-	events, err := keyevent.Parse(value)
-	if err != nil || events == r.topology.Map.Settings.KeyspaceEvents {
-		return err
-	}
-	return r.server.config.Backend.Change(r.server.ctx,
-		placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}})
+func setKeyspaceEvents(c *clusterChange, value string) {
+	events, _ := keyevent.Parse(value)
+	c.add(placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}})
 }
 
 // ofCluster returns a parameter that CONFIG GET shows from the settings of the cluster, and CONFIG SET refuses to
@@ -242,6 +262,7 @@ func (r *request) setKeyspaceEvents(value string) error {
 func ofCluster(name string, get func(*placement.Settings) any) parameter {
 	return parameter{
 		name: name, howToChange: "it is a setting of the whole cluster: use `katakv set " + name + "=VALUE`",
+		inMap: true,
 		get: func(_ *Server, t *router.Topology) string {
 			if t.Map == nil {
 				return ""
@@ -279,6 +300,10 @@ func (r *request) configGet() {
 			}
 		}
 	}
+	if slices.ContainsFunc(answers, func(a answer) bool { return a.change != nil || a.inMap }) {
+		r.refreshMap()
+		r.topology = r.server.config.Backend.Topology()
+	}
 	r.w.MapHeader(len(answers))
 	for _, a := range answers {
 		r.w.BulkString(a.name)
@@ -299,7 +324,7 @@ func (r *request) configSet() {
 		return
 	}
 	var changes []func()
-	var inCluster []func() error
+	inCluster := clusterChange{database: r.database()}
 	set := make(map[string]bool)
 	for i := 0; i < len(args); i += 2 {
 		name, value := strings.ToLower(string(args[i])), string(args[i+1])
@@ -325,14 +350,12 @@ func (r *request) configSet() {
 		set[name] = true
 		changes = append(changes, apply)
 		if p.change != nil {
-			inCluster = append(inCluster, func() error { return p.change(r, value) })
+			p.change(&inCluster, value)
 		}
 	}
-	for _, change := range inCluster {
-		if err := change(); err != nil {
-			r.failWith(err)
-			return
-		}
+	if err := inCluster.commit(r); err != nil {
+		r.failWith(err)
+		return
 	}
 	for _, apply := range changes {
 		apply()

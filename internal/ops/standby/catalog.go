@@ -44,9 +44,13 @@ func catalogOf(m *placement.Map, denied Denied) *Catalog {
 // applyCatalog changes the standby's cluster map. A change that fails does not hold up the keys: it is reported, and
 // tried again with the next cut. The caller stores the state.
 func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
-	s, m := &a.state, a.cluster.Map()
-	applied := &s.Catalog
-	changes, names := settingChanges(m, &applied.catalogSettings, &c.catalogSettings), applied.Users
+	s, applied := &a.state, &a.state.Catalog
+	m, err := a.cluster.CurrentMap()
+	if err != nil {
+		return err
+	}
+	changes := []placement.Change{placement.Combine(settingChanges(m, applied, &c.catalogSettings)...)}
+	names := applied.Users
 	leftOut := denied.describe()
 	if !denied.Users {
 		var users placement.ChangeUsers
@@ -75,6 +79,7 @@ func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 	if failure == nil {
 		applied.Epoch, applied.Users, applied.catalogSettings = c.Epoch, names, c.catalogSettings
 	} else {
+		applied.Epoch = 0 // some of the catalog may be applied, so the next one cannot be compared with the last
 		leftOut = append(leftOut, "users or settings: "+failure.Error())
 	}
 	s.LeftOut = strings.Join(leftOut, "; ")
@@ -92,8 +97,9 @@ func (d Denied) describe() (leftOut []string) {
 }
 
 // settingChanges returns the changes that give the standby the primary's settings. A database limit that an operator
-// has set at the standby stays until the primary's changes.
-func settingChanges(m *placement.Map, was, now *catalogSettings) (changes []placement.Change) {
+// sets during replication stays until the primary's changes. One from before, as on a former primary, is replaced. Size
+// and policy are copied together: a mix of both clusters' values could evict keys that neither cluster would.
+func settingChanges(m *placement.Map, was *appliedCatalog, now *catalogSettings) (changes []placement.Change) {
 	if now.PlainDatabase0.OrDefault() != m.Settings.PlainDatabase0.OrDefault() {
 		change := &placement.SetPlainDatabase0{Database: now.PlainDatabase0.OrDefault()}
 		changes = append(changes, placement.Change{SetPlainDatabase0: change})
@@ -103,13 +109,10 @@ func settingChanges(m *placement.Map, was, now *catalogSettings) (changes []plac
 		changes = append(changes, placement.Change{SetMaxValueBytes: change})
 	}
 	for i, limit := range now.Limits {
-		if limit.Eviction != was.Limits[i].Eviction {
-			change := &placement.SetEviction{Database: uint8(i), Eviction: limit.Eviction}
-			changes = append(changes, placement.Change{SetEviction: change})
-		}
-		if limit.MaxBytes != was.Limits[i].MaxBytes {
-			change := &placement.SetMaxBytes{Database: uint8(i), MaxBytes: limit.MaxBytes}
-			changes = append(changes, placement.Change{SetMaxBytes: change})
+		if limit != m.Settings.Limits[i] && (was.Epoch == 0 || limit != was.Limits[i]) {
+			changes = append(changes,
+				placement.Change{SetEviction: &placement.SetEviction{Database: uint8(i), Eviction: limit.Eviction}},
+				placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: uint8(i), MaxBytes: limit.MaxBytes}})
 		}
 	}
 	return changes

@@ -213,6 +213,8 @@ func (p *pair) restart() { p.applier = standby.NewApplier(p, p.link, standby.Ori
 
 func (p *pair) Map() *placement.Map { return p.standby.m }
 
+func (p *pair) CurrentMap() (*placement.Map, error) { return p.standby.m, nil }
+
 func (p *pair) Change(c placement.Change) error {
 	if c.ChangeUsers != nil {
 		c.ChangeUsers.TokenKey = make([]byte, placement.TokenKeyBytes)

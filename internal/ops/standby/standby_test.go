@@ -283,6 +283,31 @@ func TestCatalogFollows(t *testing.T) {
 	want("local:false own:false ")
 }
 
+func TestLimitsFollowAsPairs(t *testing.T) {
+	p := newPair(t, 1, 1)
+	primary := &pair{standby: p.primary}
+	set := func(on *pair, size int64, policy placement.Eviction) {
+		t.Helper()
+		must(t, on.Change(placement.Combine(
+			placement.Change{SetMaxBytes: &placement.SetMaxBytes{MaxBytes: size}},
+			placement.Change{SetEviction: &placement.SetEviction{Eviction: policy}})))
+	}
+	want := func(size int64, policy placement.Eviction) {
+		t.Helper()
+		p.catchUp()
+		if got := p.Map().Settings.Limits[0]; got.MaxBytes != size || got.Eviction != policy {
+			t.Errorf("the standby's limit is %+v, want %d and %v", got, size, policy)
+		}
+	}
+	set(p, 2<<20, placement.AllKeysLRU) // from its time as a primary
+	want(0, placement.NoEviction)
+	set(p, 2<<20, placement.NoEviction) // by an operator
+	must(t, primary.Change(placement.Change{SetHold: &placement.SetHold{Hold: true}}))
+	want(2<<20, placement.NoEviction)
+	set(primary, 0, placement.AllKeysLRU)
+	want(0, placement.AllKeysLRU)
+}
+
 func TestDamagedAnswerIsRejected(t *testing.T) {
 	p := newPair(t, 1, 1)
 	p.catchUp()

@@ -20,6 +20,8 @@ type Cluster interface {
 	Ask(operations []command.Operation) []command.Reply
 	// Map returns the cluster map.
 	Map() *placement.Map
+	// CurrentMap returns the cluster map with all committed changes.
+	CurrentMap() (*placement.Map, error)
 	// Change changes the cluster map.
 	Change(c placement.Change) error
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/katakv/katakv"
@@ -9,6 +10,8 @@ import (
 )
 
 var errNoMeta = &katakv.Error{Code: katakv.CodeInvalid, Message: "only the meta shard holds the cluster map"}
+
+var encodedBarrier = placement.EncodeChange(placement.Barrier())
 
 // ChangeMap implements [command.Tx]. The entry holds the whole new map, so that other replicas need not compute it.
 func (t *tx) ChangeMap(change []byte) command.Reply {
@@ -35,6 +38,10 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 // changedMap applies an encoded change to an encoded map. It returns nil if the map already is as the change wants it,
 // perhaps because an earlier attempt has succeeded. Either way, the map of epoch contains the change.
 func changedMap(encoded, change []byte) (next []byte, epoch katakv.Epoch, refusal *katakv.Error, err error) {
+	if bytes.Equal(change, encodedBarrier) { // reads of settings send it, so it must be cheap even for a large map
+		epoch, err = placement.DecodeEpoch(encoded)
+		return nil, epoch, nil, err
+	}
 	old, err := placement.Decode(encoded)
 	if err != nil {
 		return nil, 0, nil, err

@@ -72,6 +72,9 @@ func (s *standbyShards) Change(c placement.Change) error {
 	return err
 }
 
+// CurrentMap implements [standby.Cluster].
+func (s *standbyShards) CurrentMap() (*placement.Map, error) { return s.m, nil }
+
 // Ask implements [standby.Cluster].
 func (s *standbyShards) Ask(operations []command.Operation) (replies []command.Reply) {
 	for _, op := range operations {

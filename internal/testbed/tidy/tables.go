@@ -123,6 +123,7 @@ var Packages = map[string]Rule{
 
 	"internal/node":             {Goroutines: true},
 	"internal/node/activity":    {Goroutines: true},
+	"internal/node/mapchange":   {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
@@ -133,9 +134,10 @@ var Packages = map[string]Rule{
 
 	"internal/node/router/routertest": {TestHelp: true},
 
-	"internal/api/access": {Pure: true},
-	"internal/api/admin":  {Goroutines: true},
-	"internal/api/server": {Goroutines: true},
+	"internal/api/access":   {Pure: true},
+	"internal/api/adminapi": {Goroutines: true},
+	"internal/api/admin":    {Goroutines: true},
+	"internal/api/server":   {Goroutines: true},
 
 	"internal/api/events":    {Pure: true},
 	"internal/api/problems":  {Pure: true},

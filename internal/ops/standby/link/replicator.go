@@ -37,8 +37,12 @@ type Node interface {
 	LeadsMeta() bool
 	// Ask executes operations and returns their replies. Reads are strong.
 	Ask(ctx context.Context, operations []command.Operation) []command.Reply
-	// Change changes the cluster map, without the checks that apply to operators.
-	Change(ctx context.Context, c placement.Change) error
+	// CurrentMap returns the cluster map with all committed changes.
+	CurrentMap(ctx context.Context) (*placement.Map, error)
+	// Commit makes the change that plan returns for the current map, without the checks that apply to operators.
+	Commit(ctx context.Context, plan func(*placement.Map) (placement.Change, error)) (katakv.Epoch, error)
+	// AwaitEpoch waits until every reachable node enforces the map of an epoch.
+	AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 	// Administer changes the cluster map as an operator does, and waits for the change's effect.
 	Administer(ctx context.Context, c placement.Change) error
 	// Source returns the cluster as a primary.
@@ -87,13 +91,23 @@ func (c cluster) Ask(operations []command.Operation) []command.Reply {
 // Map implements [standby.Cluster].
 func (c cluster) Map() *placement.Map { return c.node.Map() }
 
+// CurrentMap implements [standby.Cluster].
+func (c cluster) CurrentMap() (*placement.Map, error) { return c.node.CurrentMap(c.ctx) }
+
 // Change implements [standby.Cluster]. The standby signs its tokens with a key of its own.
 func (c cluster) Change(change placement.Change) error {
 	if change.ChangeUsers != nil {
 		change.ChangeUsers.TokenKey = make([]byte, placement.TokenKeyBytes)
 		_, _ = rand.Read(change.ChangeUsers.TokenKey) // it never fails
 	}
-	return c.node.Change(c.ctx, change)
+	_, err := c.node.Commit(c.ctx, func(m *placement.Map) (placement.Change, error) {
+		if m.Settings.Follow == "" {
+			return change, standby.ErrPromoted
+		}
+		change.Epoch = m.Epoch // so that it cannot take effect after a promotion
+		return change, nil
+	})
+	return err
 }
 
 // link returns the cluster's link, or the zero value if it is no standby.

@@ -30,9 +30,17 @@ func (r *Replicator) Role(ctx context.Context) (role standby.Role, err error) {
 	return role, err
 }
 
+// currentRole is Role for a change of roles, which must be planned on the current cluster map.
+func (r *Replicator) currentRole(ctx context.Context) (standby.Role, error) {
+	if err := retry(ctx, func() error { _, err := r.config.Node.CurrentMap(ctx); return err }); err != nil {
+		return standby.Role{}, err
+	}
+	return r.Role(ctx)
+}
+
 // Promote makes a standby accept writes, and keep its changes for a standby of its own.
 func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.Role, error) {
-	role, err := r.Role(ctx)
+	role, err := r.currentRole(ctx)
 	link := standby.LinkOf(r.config.Node.Map())
 	switch {
 	case err != nil, link.Since == 0 && role.Promoted && !r.config.Node.Map().Settings.ReadOnly:
@@ -71,7 +79,7 @@ var closeForWrites = placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOn
 
 // Freeze closes a primary for a switchover. The setting read-only=false opens it again.
 func (r *Replicator) Freeze(ctx context.Context) (frozen standby.Frozen, err error) {
-	switch role, err := r.Role(ctx); {
+	switch role, err := r.currentRole(ctx); {
 	case err != nil:
 		return frozen, err
 	case role.Follow != "":
@@ -89,7 +97,7 @@ func (r *Replicator) Freeze(ctx context.Context) (frozen standby.Frozen, err err
 
 // Demote makes the cluster a standby, although it has keys.
 func (r *Replicator) Demote(ctx context.Context, d standby.Demotion) (done standby.Demoted, err error) {
-	own, err := r.Role(ctx)
+	own, err := r.currentRole(ctx)
 	if err != nil {
 		return done, err
 	}
@@ -110,14 +118,13 @@ func (r *Replicator) Demote(ctx context.Context, d standby.Demotion) (done stand
 		return done, err
 	}
 	return done, retry(ctx, func() error {
-		follow := placement.Change{SetFollow: &placement.SetFollow{Follow: d.Follow}}
-		if err := r.config.Node.Change(ctx, follow); err != nil {
+		epoch, err := r.config.Node.Commit(ctx, func(*placement.Map) (placement.Change, error) {
+			return placement.Change{SetFollow: &placement.SetFollow{Follow: d.Follow}}, nil
+		})
+		if err != nil {
 			return err
 		}
-		if r.link().Follow != d.Follow {
-			return errors.New("this node has not received the new cluster map yet")
-		}
-		return nil
+		return r.config.Node.AwaitEpoch(ctx, epoch)
 	})
 }
 

@@ -1,0 +1,109 @@
+package mapchange
+
+import (
+	"context"
+	"errors"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// maxAttempts is how often a change is planned because others came first. One change wins each round, so this many
+// clients can change the same user at once.
+const maxAttempts = 256
+
+// ErrNotReceived is the error for a committed change that has not reached the local node.
+var ErrNotReceived = katakv.Errorf(katakv.CodeUnknown, "the change is committed, but this node has not received it: "+
+	"retry, and check the node's log and disk if this persists")
+
+// Plan returns the change to make to the current map. If the change is valid only for exactly that map, it sets
+// [placement.Change.Epoch].
+type Plan func(current *placement.Map) (placement.Change, error)
+
+// Result describes a committed change.
+type Result struct {
+	// Change was planned on Before.
+	Change placement.Change
+	Before *placement.Map
+	// Epoch is that of a map that includes the change.
+	Epoch katakv.Epoch
+}
+
+// Changed is false if the map already was as the change wanted it.
+func (r *Result) Changed() bool { return r.Epoch > r.Before.Epoch }
+
+// Commit plans a change on the current map and commits it. It plans again whenever a concurrent change invalidates the
+// plan. An error comes from plan, or is a [*katakv.Error] whose code says whether the change may have taken effect.
+func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
+	m, err := Current(ctx, n)
+	for attempt := 1; err == nil; attempt++ {
+		result := Result{Before: m, Epoch: m.Epoch}
+		if result.Change, err = plan(m); err != nil {
+			break
+		}
+		steps, refusal := m.Proposals(result.Change)
+		if errors.Is(refusal, placement.ErrNoChange) {
+			return result, nil
+		} else if refusal != nil {
+			return Result{}, m.Refusal(refusal)
+		}
+		var failure *katakv.Error
+		if result.Epoch, failure = proposeAll(ctx, n, steps, m.Epoch); failure == nil {
+			return result, nil
+		}
+		if attempt == maxAttempts || failure.Code != katakv.CodeOvertaken && failure.Code != katakv.CodeInvalid {
+			return Result{}, failure
+		}
+		// The leader refused what fits the map here. Unless its map is newer, it would do so again.
+		if m, err = Current(ctx, n); err == nil && m.Epoch == result.Before.Epoch {
+			err = failure
+		}
+	}
+	return Result{}, err
+}
+
+// proposeAll commits steps in order, and returns an epoch that includes them.
+func proposeAll(
+	ctx context.Context, n Node, steps []placement.Change, planned katakv.Epoch,
+) (katakv.Epoch, *katakv.Error) {
+	var reply command.Reply
+	for i := range steps {
+		switch reply = propose(ctx, n, steps[i], planned); {
+		case reply.Err == nil:
+		case i == 0:
+			return 0, reply.Err
+		default:
+			return 0, katakv.Errorf(katakv.CodeUnknown, "the change was applied in part (%s): retry it",
+				reply.Err.Message)
+		}
+	}
+	if reply.Kind == command.ReplyInt {
+		return katakv.Epoch(reply.Int), nil
+	}
+	// A leader of an earlier release reports no epoch, and a removed node can no longer ask for it.
+	if removal := steps[0].RemoveNode; removal != nil && removal.ID == n.Topology().Self {
+		return planned + 1, nil
+	}
+	m, err := Current(ctx, n)
+	if err != nil {
+		return 0, ErrNotReceived
+	}
+	return m.Epoch, nil
+}
+
+// propose sends a change that was planned at an epoch. If the leader is lost meanwhile, it repeats a conditional
+// change. An unconditional one could be applied twice, and undo a change in between.
+func propose(ctx context.Context, n Node, change placement.Change, planned katakv.Epoch) command.Reply {
+	first := send(ctx, n, change)
+	if !unknown(first) || change.Epoch == 0 && change.ChangeUsers == nil {
+		return first
+	}
+	// If the first attempt took effect, the epoch has risen and the second is refused. So a refusal leaves the outcome
+	// unknown.
+	change.Epoch = planned
+	if second := send(ctx, n, change); second.Err == nil {
+		return second
+	}
+	return first
+}

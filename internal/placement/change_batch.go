@@ -1,0 +1,115 @@
+package placement
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+)
+
+// Batch changes several settings and users in one epoch, or none of them. Nodes below feature level 12 cannot decode
+// it: propose what [Map.Proposals] returns.
+type Batch struct {
+	Steps []Change `json:"steps"`
+}
+
+// Barrier returns a change that never has an effect. The reply to it confirms the current epoch.
+func Barrier() Change { return Change{RaiseFeatureLevel: &RaiseFeatureLevel{}} }
+
+// Combine returns one change that applies all steps atomically.
+func Combine(steps ...Change) Change {
+	switch len(steps) {
+	case 0:
+		return Barrier()
+	case 1:
+		return steps[0]
+	}
+	return Change{Batch: &Batch{Steps: steps}}
+}
+
+// Steps returns the steps of a batch, or else the change itself.
+func (c Change) Steps() []Change {
+	if c.Batch != nil {
+		return c.Batch.Steps
+	}
+	return []Change{c}
+}
+
+// String says what the steps do.
+func (b *Batch) String() string {
+	parts := make([]string, len(b.Steps))
+	for i := range b.Steps {
+		parts[i] = b.Steps[i].String()
+	}
+	return cmp.Or(strings.Join(parts, "; "), "change nothing")
+}
+
+func (b *Batch) apply(m *Map) (*Map, error) {
+	next := m
+	for i := range b.Steps {
+		s, err := b.Steps[i].step()
+		switch {
+		case err != nil:
+			return nil, err
+		case b.Steps[i].Epoch != 0:
+			return nil, errors.New("a step of a batch has an epoch: set it on the batch instead")
+		case !combinable(s):
+			return nil, fmt.Errorf("%q cannot be combined with other changes: apply it separately", s)
+		}
+		if changed, err := s.apply(next); err == nil {
+			next = changed
+		} else if !errors.Is(err, ErrNoChange) {
+			return nil, err
+		}
+	}
+	if next == m {
+		return nil, ErrNoChange
+	}
+	return next, nil
+}
+
+// combinable reports whether a step may be part of a batch. The others start protocols of several phases.
+func combinable(s step) bool {
+	switch s.(type) {
+	case *SetReplicas, *SetLeaderPlacement, *SetHold, *SetDeadAfter, *SetAuditEvery, *SetAutoSplit, *SetSplitBytes,
+		*SetMoves, *SetPlainDatabase0, *SetKeyspaceEvents, *SetMaxBytes, *SetEviction, *SetMaxValueBytes,
+		*SetPipelineOrder, *SetMultiKeyCommands, *SetArchive, *SetArchiveKeep, *SetHistoryBytes, *SetFeed,
+		*SetFeedStreams, *SetMaxFeatureLevel, *ChangeUsers:
+		return true
+	}
+	return false
+}
+
+// Proposals returns what to propose, in order, for a change, or the error of [Map.Apply].
+//
+// That is the change itself, except for a batch below feature level 12, which is divided. Size limits are then raised
+// before the eviction policy changes and lowered after it, so that no intermediate map evicts keys that the first and
+// the last would both keep. Users come first, since a concurrent change can invalidate them.
+func (m *Map) Proposals(c Change) ([]Change, error) {
+	next, err := m.Apply(c)
+	if err != nil {
+		return nil, err
+	}
+	if c.Batch == nil || m.FeatureLevel >= katakv.FeatureLevel12 {
+		return []Change{c}, nil
+	}
+	var users, raised, others, lowered []Change
+	for _, s := range c.Batch.Steps {
+		switch {
+		case s.ChangeUsers != nil:
+			users = append(users, s)
+		case s.SetMaxBytes == nil:
+			others = append(others, s)
+		case next.Settings.Limits[s.SetMaxBytes.Database].below(m.Settings.Limits[s.SetMaxBytes.Database]):
+			lowered = append(lowered, s)
+		default:
+			raised = append(raised, s)
+		}
+	}
+	steps := slices.Concat(users, raised, others, lowered)
+	steps[0].Epoch = c.Epoch
+	return steps, nil
+}
