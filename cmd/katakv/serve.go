@@ -148,12 +148,7 @@ func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
 	})
 
-	n.Start()
-	n.CatchUp(ctx)
-	clusterServer.Start()
-	plainServer.Start()
-	sentinelServer.Start()
-	httpServer.Start()
+	startServing(ctx, n, clusterServer, plainServer, sentinelServer, httpServer)
 	announce(out.stdout, n, ports, cfg)
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
@@ -183,6 +178,15 @@ func serve(ctx context.Context, cfg *config.Config, out *nodeOutput) error {
 	httpServer.Stop()
 	logger.Info("stopped")
 	return err
+}
+
+// startServing starts the node, and then its client ports once it has the current users and settings.
+func startServing(ctx context.Context, n *node.Node, ports ...interface{ Start() }) {
+	n.Start()
+	n.CatchUp(ctx)
+	for _, port := range ports {
+		port.Start()
+	}
 }
 
 // giveUp stops the replicas of a node that cannot continue, and returns the error with which the process exits.

@@ -123,6 +123,8 @@ func (b *fakeBackend) Replicator() *link.Replicator { return link.New(link.Confi
 // oldNode is at feature level 0, so its role cannot be read or changed.
 type oldNode struct{ link.Node }
 
+func (n oldNode) CurrentMap(context.Context) (*placement.Map, error) { return n.Map(), nil }
+
 func (oldNode) Map() *placement.Map { return &placement.Map{} }
 
 func (b *fakeBackend) SendCopy(_ context.Context, request *standby.Request, w io.Writer) error {
