@@ -46,6 +46,8 @@ type logWriter struct {
 	stats atomic.Pointer[raftlog.Stats]
 	// began is when the current write to the disk began, by the monotonic clock; 0: there is none.
 	began atomic.Int64
+	// tidyBegan is the same for tidying the log.
+	tidyBegan atomic.Int64
 	// writes has the durations of the writes.
 	writes latencies
 
@@ -125,7 +127,10 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 		}
 		if sinceTidy++; tidy || sinceTidy >= busyTidyBatches {
 			sinceTidy = 0
-			if err := w.log.Tidy(); err != nil {
+			w.tidyBegan.Store(int64(clock.Monotonic()))
+			err := w.log.Tidy()
+			w.tidyBegan.Store(0)
+			if err != nil {
 				return fmt.Errorf("tidy the raft log: %w", err)
 			}
 			w.publish()
@@ -181,9 +186,15 @@ func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 	return err
 }
 
-// stalled reports whether the current write has taken longer than limit, plus an allowance for its size.
+// stalled reports whether the current write has taken longer than limit, plus an allowance for its size. Tidying
+// counts only while it delays a batch.
 func (w *logWriter) stalled(limit time.Duration) bool {
 	began := w.began.Load()
+	w.mu.Lock()
+	if began == 0 && len(w.mu.batches) > 0 {
+		began = w.tidyBegan.Load()
+	}
+	w.mu.Unlock()
 	return began != 0 && clock.Monotonic()-time.Duration(began) > limit+liveness.WriteAllowance(w.log.Appending())
 }
 

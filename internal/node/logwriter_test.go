@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -60,5 +61,42 @@ func TestLargeBatchIsNoStall(t *testing.T) {
 		if err := w.close(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// TestHungTidyIsAStall hangs the sync that an idle log makes after its last append.
+func TestHungTidyIsAStall(t *testing.T) {
+	syncing, stop := make(chan struct{}), make(chan struct{})
+	var hang errorfs.Toggle
+	hang.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData {
+			hang.Off()
+			close(syncing)
+			<-stop
+		}
+		return nil
+	})
+	log, _, err := raftlog.Open("log", raftlog.Options{FS: errorfs.Wrap(vfs.NewMem(), &hang)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	vote := &raftlog.Batch{Updates: []raftlog.Update{{Shard: 1, Replica: 2, HardState: &raftpb.HardState{Term: new(uint64(1))}}}}
+	if err := log.Append([]*raftlog.Batch{vote}); err != nil {
+		t.Fatal(err)
+	}
+	hang.On()
+	w, ended := newLogWriter(log, func(int, uint64) {}), make(chan error)
+	go func() { ended <- w.run(stop) }()
+	<-syncing
+	const exceeded = -time.Nanosecond
+	if w.stalled(exceeded) {
+		t.Error("the log counts as stalled although no batch waits")
+	}
+	if w.put(0, vote, 1); !w.stalled(exceeded) {
+		t.Error("the log does not count as stalled although a batch waits")
+	}
+	close(stop)
+	if err := errors.Join(<-ended, w.close()); err != nil || w.stalled(exceeded) {
+		t.Errorf("after the sync: error %v, stalled %v", err, w.stalled(exceeded))
 	}
 }

@@ -132,7 +132,7 @@ type Log struct {
 	bufFlags byte
 	err      error // the first failure; all later calls return it
 	counters counters
-	// appending is the size of the running Append.
+	// appending is the size of the running Append or Tidy.
 	appending atomic.Int64
 }
 
@@ -182,8 +182,8 @@ func (l *Log) Probe() error {
 // WrittenBytes returns the size of all batches that were written since the log was opened.
 func (l *Log) WrittenBytes() int64 { return l.counters.writtenBytes }
 
-// Appending returns about how many bytes a running Append is making durable, or 0 if none runs. It may be called from
-// any goroutine.
+// Appending returns about how many bytes a running Append or Tidy is making durable, or 0 if none runs. It may be
+// called from any goroutine.
 func (l *Log) Appending() int64 { return l.appending.Load() }
 
 // appendAll writes the updates, which take up to total bytes, as one batch if that is within the limit, else as one

@@ -30,6 +30,7 @@ func (l *Log) Tidy() error {
 	if l.err != nil {
 		return l.err
 	}
+	defer l.appending.Store(0)
 	if err := l.trimSpares(); err != nil {
 		return l.fail("remove a spare segment", err)
 	}
@@ -79,6 +80,7 @@ func (l *Log) oversized() bool {
 // and removeUnneeded can remove it after the next sync.
 func (l *Log) moveOldest() error {
 	source := *l.firstLive()
+	l.appending.Add(source.live) // until Append or Tidy returns
 	name := segmentName(source.id)
 	f, err := l.opts.FS.Open(l.path(name))
 	if err != nil {
