@@ -56,3 +56,21 @@ func TestIdleTimeWithoutLimit(t *testing.T) {
 		return nil
 	})
 }
+
+// TestInfoShowsNoReplicaLag checks the offsets that exporters subtract from master_repl_offset.
+func TestInfoShowsNoReplicaLag(t *testing.T) {
+	t.Parallel()
+	replicas := 0
+	for _, n := range harness.Borrow(t).Nodes {
+		info := harness.Do(t, harness.Dial(t, n.Cluster), "INFO", "replication").Text()
+		_, offset, _ := strings.Cut(info, "master_repl_offset:")
+		online := strings.Count(info, "state=online")
+		if strings.Count(info, ",offset="+strings.Fields(offset)[0]+",") != online {
+			t.Errorf("the offsets differ: %q", info)
+		}
+		replicas += online
+	}
+	if replicas == 0 {
+		t.Error("no node lists a replica")
+	}
+}

@@ -37,8 +37,9 @@ func (r *request) info() {
 // infoSections returns the server's own sections together with the node's. Sections with the same name are merged; of
 // fields with the same name the node's counts.
 func (s *Server) infoSections(shown func(name string) bool, recount bool) []InfoSection {
-	sections := s.ownInfo(shown, recount)
-	for _, theirs := range s.config.Backend.Info() {
+	ofNode := s.config.Backend.Info()
+	sections := s.ownInfo(shown, recount, replicationOffset(ofNode))
+	for _, theirs := range ofNode {
 		at := slices.IndexFunc(sections, func(own InfoSection) bool { return own.Name == theirs.Name })
 		if at < 0 {
 			sections = append(sections, theirs)
@@ -62,7 +63,7 @@ func mergeFields(own, theirs []InfoField) []InfoField {
 }
 
 // ownInfo returns the sections that the server itself knows, in Redis's order. recount asks for a new count of keys.
-func (s *Server) ownInfo(shown func(name string) bool, recount bool) []InfoSection {
+func (s *Server) ownInfo(shown func(name string) bool, recount bool, offset string) []InfoSection {
 	var sections []InfoSection
 	for _, section := range []struct {
 		name   string
@@ -73,7 +74,7 @@ func (s *Server) ownInfo(shown func(name string) bool, recount bool) []InfoSecti
 		{"Memory", s.memoryInfo},
 		{"Persistence", s.persistenceInfo},
 		{"Stats", s.statsInfo},
-		{"Replication", s.replicationInfo},
+		{"Replication", func() []InfoField { return s.replicationInfo(offset) }},
 		{"CPU", processorInfo},
 		{"Commandstats", s.commandStats},
 		{"Errorstats", s.errorStats},
@@ -102,13 +103,27 @@ func (s *Server) replicas() []*viewNode {
 	return nil
 }
 
-func (s *Server) replicationInfo() []InfoField {
+// replicationOffset returns the master_repl_offset in the node's sections.
+func replicationOffset(sections []InfoSection) string {
+	for _, section := range sections {
+		for _, field := range section.Fields {
+			if field.Name == "master_repl_offset" {
+				return field.Value
+			}
+		}
+	}
+	return "0"
+}
+
+// replicationInfo lists each replica with this node's own offset. The offsets of different nodes cover different
+// shards, and exporters would report any difference as lag.
+func (s *Server) replicationInfo(offset string) []InfoField {
 	replicas := s.replicas()
 	fields := []InfoField{{"role", "master"}, {"connected_slaves", strconv.Itoa(len(replicas))}}
 	for i, n := range replicas {
 		fields = append(fields, InfoField{
 			Name:  fmt.Sprintf("slave%d", i),
-			Value: fmt.Sprintf("ip=%s,port=%d,state=online,offset=0,lag=0", n.host, n.port),
+			Value: fmt.Sprintf("ip=%s,port=%d,state=online,offset=%s,lag=0", n.host, n.port, offset),
 		})
 	}
 	return fields
