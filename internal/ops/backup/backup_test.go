@@ -361,6 +361,29 @@ func TestFormatOfStreams(t *testing.T) {
 	}
 }
 
+// Releases below level 12 would misread the head of a sorted set with stale members, so they must refuse its backup.
+func TestFormatOfStaleMembers(t *testing.T) {
+	s := newSource(t, 1)
+	for i := range 900 {
+		score := strconv.Itoa(i)
+		s.execute(t, command.New("zadd", []byte("z"), []byte(score), []byte(score+strings.Repeat("m", 32<<10))))
+	}
+	s.execute(t, command.New("zremrangebyrank", []byte("z"), []byte("0"), []byte("449")))
+	dir, d := save(t, s), newTarget()
+	if m, err := backup.ReadManifest(dir); err != nil || m.Format != 4 || m.Files[0].Format != 4 {
+		t.Errorf("got %+v, %v, want format 4", m, err)
+	}
+	d.level = katakv.FeatureLevel12 - 1
+	_, err := restore(t, dir, d, backup.RestoreOptions{})
+	if err == nil || !strings.Contains(err.Error(), "needs feature level 12") || d.writes != 0 {
+		t.Errorf("got %v after %d frames", err, d.writes)
+	}
+	s.execute(t, command.New("del", []byte("z")))
+	if m, err := backup.ReadManifest(save(t, s)); err != nil || m.Format != 2 {
+		t.Errorf("without the set: got %+v, %v, want format 2", m, err)
+	}
+}
+
 // TestUnfitTargets refuses clusters that could not take everything, before anything is written.
 func TestUnfitTargets(t *testing.T) {
 	s := newSource(t, 3)

@@ -15,13 +15,17 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
 const (
 	// Format is the version of manifest, frames and records. It must rise with every change that older programs would
 	// misunderstand, but not for new fields that they may ignore.
-	Format = 3
+	Format = 4
+	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
+	// feature level 12 would misread.
+	formatBeforeStaleMembers = 3
 	// formatBeforeStreams is the Format of what holds no streams, so that releases that know none can read it.
 	formatBeforeStreams = 2
 
@@ -30,6 +34,17 @@ const (
 	// progressPrefix begins the names of progress files, from which interrupted restores continue.
 	progressPrefix = "restore-"
 )
+
+// formatFor returns the lowest format for values that need a feature level.
+func formatFor(level katakv.FeatureLevel) int {
+	switch {
+	case level >= katakv.FeatureLevel12:
+		return Format
+	case level >= command.StreamsLevel:
+		return formatBeforeStaleMembers
+	}
+	return formatBeforeStreams
+}
 
 // Manifest describes a backup and its files.
 type Manifest struct {

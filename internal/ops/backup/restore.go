@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -168,6 +169,10 @@ func damaged(file *File, err error) error {
 func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
+	}
+	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < katakv.FeatureLevel12 {
+		const what = "a backup of a sorted set after a very large removal"
+		return errors.New(command.FeatureLevelError(what, katakv.FeatureLevel12, cluster.FeatureLevel).Message)
 	}
 	if m.Format > formatBeforeStreams && cluster.FeatureLevel < command.StreamsLevel {
 		refusal := command.FeatureLevelError("a backup with streams", command.StreamsLevel, cluster.FeatureLevel)

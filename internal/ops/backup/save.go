@@ -219,9 +219,7 @@ func (s *attempt) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.manifest.Files = append(s.manifest.Files, entry)
-	if check.streams {
-		s.manifest.Format = Format
-	}
+	s.manifest.Format = max(s.manifest.Format, formatFor(check.level))
 	return nil
 }
 
@@ -263,8 +261,8 @@ type checker struct {
 	begun  bool
 	ended  bool
 	counts Counts
-	// streams says that one of the records is a stream.
-	streams bool
+	// level is the highest [command.PieceLevel] of the records.
+	level katakv.FeatureLevel
 }
 
 // add checks the next frame: first the head, then records, at last the end, whose counts must match the records.
@@ -286,7 +284,9 @@ func (c *checker) add(frame Frame) error {
 	case frame.kind() == kindRecords:
 		return frame.Records(func(r Record) {
 			c.counts.count(&r)
-			c.streams = c.streams || r.Collects && command.PieceType(r.Value) == command.TypeStream
+			if r.Collects && r.Ends { // all pieces of a collection have the same head
+				c.level = max(c.level, command.PieceLevel(r.Value))
+			}
 		})
 	}
 	var stated Counts

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -133,10 +132,8 @@ func newSending(views []ShardView, now time.Time, emit func(frame []byte) error)
 		if err != nil {
 			return nil, err
 		}
-		head := Head{Format: formatBeforeStreams, Shard: v.Shard, Slots: *meta.Slots, Index: meta.Applied, Time: now}
-		if meta.Level >= command.StreamsLevel { // it has held a stream, and may still
-			head.Format = Format
-		}
+		format := formatFor(katakv.FeatureLevel(meta.Level)) // the shard may still hold a value of that level
+		head := Head{Format: format, Shard: v.Shard, Slots: *meta.Slots, Index: meta.Applied, Time: now}
 		s.metas[i], s.heads[i] = meta, head
 	}
 	return s, nil

@@ -75,6 +75,18 @@ func PieceType(piece []byte) Type {
 	return Type(piece[0])
 }
 
+// PieceLevel returns the [HeadLevel] of an encoded piece; zero if it is malformed.
+func PieceLevel(piece []byte) katakv.FeatureLevel {
+	if of := PieceType(piece); of != TypeStream && of != TypeSortedSet {
+		return 0
+	}
+	p, err := DecodePiece(piece)
+	if err != nil {
+		return 0
+	}
+	return HeadLevel(p.Type, p.Head)
+}
+
 // PieceContinues reports whether an encoded piece follows another one of its collection.
 func PieceContinues(piece []byte) bool { return len(piece) > 1 && piece[1]&pieceFirst == 0 }
 
@@ -108,13 +120,7 @@ func AddPiece(key, piece []byte, expireAt int64) Operation {
 var _ = registerForNodes(&Spec{
 	Name: "addpiece", Arity: 4, FirstKey: 1, LastKey: 1, Step: 1, Flags: SpecWrite | SpecDenyOOM, FeatureLevel: 4,
 	ValueOverhead: katakv.MaxCommandBytes, Exec: addPiece, Options: checkPiece,
-	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		if of := PieceType(args[2]); of != TypeStream && of != TypeSortedSet {
-			return 0
-		}
-		p, _ := DecodePiece(args[2])
-		return HeadLevel(p.Type, p.Head)
-	},
+	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { return PieceLevel(args[2]) },
 })
 
 func addPiece(tx Tx, args [][]byte) Reply {
