@@ -124,6 +124,10 @@ func restore(tx Tx, args [][]byte) Reply {
 	if err != nil {
 		return ErrorReply(err)
 	}
+	// An older leader may have to apply the transaction part that this one accepts.
+	if level := tx.FeatureLevel(); level < katakv.FeatureLevel12 && rdb.HoldsTemplateHash(args[3]) {
+		return ErrorReply(FeatureLevelError("a template hash", katakv.FeatureLevel12, level))
+	}
 	expireAt, _ := ParseInt(args[2])
 	if expireAt != 0 && !o.absolute {
 		if expireAt > math.MaxInt64-tx.Now() {

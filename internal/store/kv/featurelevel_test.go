@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -39,5 +40,20 @@ func TestNoExtendedStreamsBelowTheirFeatureLevel(t *testing.T) {
 		if data, replies := l.propose(t, noon, do("eval", args...)); data != nil || !strings.Contains(replies, "needs feature level 11") {
 			t.Errorf("%s: got %s and an entry of %d bytes", call, replies, len(data))
 		}
+	}
+}
+
+// An older leader may have to apply the transaction part that this one accepts, and would skip the RESTORE.
+func TestNoTemplateHashesBelowTheirFeatureLevel(t *testing.T) {
+	l := newLeader(t)
+	// A hash with the field a and the value x, then the RDB version and the checksum.
+	restore := do("restore", "h", "0", "\x1f\x01\x01\x01a\x01x"+"\x0f\x00"+"\x7c\x0b\xb3\xc7\xe8\xb2\x0a\x32")
+	l.evaluator.FeatureLevel = katakv.FeatureLevel12 - 1
+	if data, replies := l.propose(t, noon, restore); data != nil || !strings.Contains(replies, "needs feature level 12") {
+		t.Fatalf("got %s and an entry of %d bytes", replies, len(data))
+	}
+	l.evaluator.FeatureLevel = katakv.FeatureLevel12
+	if _, replies := l.propose(t, noon, restore, do("hlen", "h")); replies != "OK; 1; " {
+		t.Errorf("at level 12: got %s", replies)
 	}
 }

@@ -53,6 +53,11 @@ func templatedListpack(d *decoder) [][]byte {
 	return d.pairFields(d.templates[uint64(number)], values[1:])
 }
 
+// HoldsTemplateHash reports whether a DUMP payload is a hash that includes its template.
+func HoldsTemplateHash(payload []byte) bool {
+	return len(payload) > 0 && (payload[0] == formInlineTemplateListpack || payload[0] == formInlineTemplateValues)
+}
+
 func inlineTemplateListpack(d *decoder) [][]byte {
 	names := d.inlineTemplate()
 	values := packed((*packedDecoder).listpack)(d)
