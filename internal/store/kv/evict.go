@@ -78,7 +78,9 @@ func (e *Evaluator) mustEvict(database int, size, now int64) bool {
 // evict adds to the entry the deletion of keys for which there is no room.
 func (e *Evaluator) evict() {
 	l, d := e.limited, &e.draft
-	e.countGrowth()
+	if e.countGrowth(); l.recount { // the entry frees more than was counted
+		return
+	}
 	steps := evictionSteps + evictionStepsPerWrite*len(d.list) + d.bytes/evictionBytesPerStep
 	steps = min(steps, maxEvictionSteps)
 	for database := range l.limits {

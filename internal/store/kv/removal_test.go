@@ -145,3 +145,20 @@ func TestLargeRemovalIsCountedAgain(t *testing.T) {
 		}
 	}
 }
+
+// The entry with a large removal knows only part of the space that it frees, and must not evict by that figure.
+func TestLargeRemovalEvictsNothing(t *testing.T) {
+	kv.SetRemovalBudget(t, 0)
+	l := newLeader(t)
+	data, _ := l.propose(t, noon, do("set", "bystander", "v"),
+		do("rpush", append([]string{"l"}, slices.Repeat([]string{"a"}, 140_000)...)...))
+	l.apply(t, data)
+	size := l.counted(t, limit(1<<60, placement.NoEviction, 0))[0].Bytes
+	l.evaluator.SetLimits(limit(size+1, placement.AllKeysRandom, 0))
+	l.measure(t)
+	data, _ = l.propose(t, noon, do("ltrim", "l", "135000", "-1"), do("set", "new", strings.Repeat("v", int(size*3/4))))
+	l.apply(t, data)
+	if _, got := l.propose(t, noon, do("exists", "new"), do("exists", "bystander")); got != "1; 1; " {
+		t.Errorf("got %s, want both keys: the database has shrunk", got)
+	}
+}
