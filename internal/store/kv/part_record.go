@@ -56,6 +56,16 @@ type trial struct {
 	time     int64
 	random   random
 	maxValue int // the limit for the size of values
+	// level12 is set if the leader was at [katakv.FeatureLevel12], which changes the results of some commands.
+	level12 bool
+}
+
+// featureLevel returns the level at which a leader with the given one repeats the trial.
+func (t *trial) featureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
+	if t.level12 {
+		return max(present, katakv.FeatureLevel12)
+	}
+	return min(present, katakv.FeatureLevel12-1)
 }
 
 // loggedPart is the value under the key of a part:
@@ -74,15 +84,23 @@ type loggedPart struct {
 	operation []byte
 }
 
-const partVersion = 1
+const (
+	partVersion = 1
+	// level12Mark is the bit of a nonzero stored count of changes that holds [trial.level12]. No count reaches it, and
+	// older programs only compare the count with zero.
+	level12Mark = 1 << 34
+)
 
 // encode returns the value of the part with an operation.
 func (p *loggedPart) encode(op *command.Operation) []byte {
-	l := p.lock
+	l, changes := p.lock, uint64(p.changes)
+	if p.level12 && changes > 0 {
+		changes |= level12Mark
+	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), partVersion)
 	for _, n := range [...]uint64{
 		uint64(p.index), uint64(p.position), uint64(p.time), uint64(p.random), uint64(p.maxValue), uint64(p.anchor),
-		uint64(p.changes), l.repeats, uint64(l.slots.First), uint64(l.slots.Last), uint64(l.databases),
+		changes, l.repeats, uint64(l.slots.First), uint64(l.slots.Last), uint64(l.databases),
 		uint64(len(l.keys)),
 	} {
 		data = binary.AppendUvarint(data, n)
@@ -105,7 +123,8 @@ func decodeLoggedPart(key, data []byte) (p loggedPart, err error) {
 	p.index, p.position = katakv.Index(r.uvarint(any64)), int(r.uvarint(maxPosition))
 	p.time, p.random = int64(r.uvarint(maxStamp)), random(r.uvarint(any64))
 	p.maxValue, p.anchor = int(r.uvarint(katakv.MaxValueBytes)), katakv.Slot(r.uvarint(lastSlot))
-	p.changes = int(r.uvarint(1 << 62))
+	changes := r.uvarint(1 << 62)
+	p.changes, p.level12 = int(changes&^level12Mark), changes&level12Mark != 0
 	l := &lock{index: p.index, repeats: r.uvarint(any64)}
 	l.home, l.holder = splitTransactionKey(key)
 	l.slots = slot.Range{First: katakv.Slot(r.uvarint(lastSlot)), Last: katakv.Slot(r.uvarint(lastSlot))}

@@ -66,7 +66,7 @@ func (t *tx) preparePart(p *command.Part) command.PartAnswer {
 	}
 	logged := loggedPart{anchor: p.Anchor, trial: trial{
 		index: e.draft.index, position: e.draft.position, time: e.draft.state.Time, random: t.random,
-		maxValue: e.MaxValueBytes,
+		maxValue: e.MaxValueBytes, level12: e.FeatureLevel >= katakv.FeatureLevel12,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -194,11 +194,12 @@ func (t *tx) replayPart(op *command.Operation, p *command.Part, logged *loggedPa
 	d := &e.draft
 	present, time, random, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
 	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.time, logged.random, logged.maxValue
-	d.trial = &logged.trial
+	level := e.FeatureLevel
+	d.trial, e.FeatureLevel = &logged.trial, logged.featureLevel(level)
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	replies, _ := t.executePart(&commands)
-	d.trial = nil
+	d.trial, e.FeatureLevel = nil, level
 	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, random, maxValue
 	t.last = found{}
 	return replies

@@ -529,3 +529,34 @@ func TestFailedRewrite(t *testing.T) {
 	}
 	p.want("afterwards", `"0"`, get("a"))
 }
+
+// A large SPOP chooses other members from feature level 12 on. The level may rise before a part is applied, or a new
+// leader may not know yet that it has risen.
+func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
+	kv.SetRemovalBudget(t, 0)
+	const older, newer = katakv.FeatureLevel12 - 1, katakv.FeatureLevel12
+	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
+		p, id, members := newPlace(t), attempt(1), []string{"a"}
+		atLevel := func(level katakv.FeatureLevel, op command.Operation) *command.Reply {
+			e := kv.NewEvaluator(p.e, p.m)
+			e.FeatureLevel = level
+			data, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, op)
+			applyEntry(t, p.w, p.m, data)
+			return &replies[0]
+		}
+		for i := range 2000 {
+			members = append(members, fmt.Sprint(i))
+		}
+		p.do(do("sadd", members...))
+		answer, err := atLevel(levels[0], partOf(id, "a", do("spop", "a", "1000")).Operation()).PartAnswer()
+		if err != nil {
+			t.Fatal(err)
+		}
+		atLevel(levels[1], command.StepOf(id, slot.Of([]byte("a")), command.StepCommit))
+		popped := []string{"a"}
+		for _, member := range answer.Replies[0].Array {
+			popped = append(popped, string(member.Bulk))
+		}
+		p.want(fmt.Sprint("levels ", levels), "1000; 0", do("scard", "a"), do("srem", popped...))
+	}
+}
