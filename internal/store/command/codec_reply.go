@@ -43,6 +43,8 @@ const (
 	// firstArrayRoom limits the elements for which memory is allocated before they are decoded, so that a wrong count
 	// in a damaged message cannot exhaust the memory.
 	firstArrayRoom = 64
+	// arrayGrowth is the factor by which that room grows once it is full, up to the announced count.
+	arrayGrowth = 8
 )
 
 // AppendReply appends the binary form of r to dst and returns the extended slice, which does not alias r.
@@ -131,7 +133,7 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 			return nil, err
 		}
 		if size := len(r.Array); size == cap(r.Array) { // append would copy a long array five times over
-			r.Array = append(make([]Reply, 0, min(2*size, int(n))), r.Array...)
+			r.Array = append(make([]Reply, 0, min(arrayGrowth*size, int(n))), r.Array...)
 		}
 		r.Array = append(r.Array, element)
 	}

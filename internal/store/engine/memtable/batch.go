@@ -78,6 +78,9 @@ func (b *Batch) add(kind changeKind, key, value []byte) {
 func (b *Batch) allocate(kind changeKind, keyBytes, valueBytes int) (key, value []byte) {
 	n := keyBytes + valueBytes
 	data := make([]byte, n) // one allocation for each change, so that it is freed when the key is overwritten
+	if len(b.changes) == cap(b.changes) {
+		b.changes = slices.Grow(b.changes, len(b.changes)+1) // append would copy a long batch five times over
+	}
 	b.changes = append(b.changes, change{kind: kind, keyBytes: keyBytes, data: data})
 	b.bytes += n + recordBytes
 	return data[:keyBytes:keyBytes], data[keyBytes:]
