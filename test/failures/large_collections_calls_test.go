@@ -49,8 +49,8 @@ var largeCalls = []largeCall{
 	{"list", "lpos list absent", 0},
 	{"list", "linsert list before absent new", 0},
 	{"list", "sort list alpha store {list}to", 0},
-	{"list", "lrem list 0 odd", 50},
 	{"list", "lrem list -100% tenth", 10},
+	{"list", "lrem list 0 odd", 50},
 	{"list", "ltrim list 50% -1", 50},
 	{"list", "ltrim list -1% -1", 99},
 	{"list", "lpop list 100%", 100},
@@ -84,12 +84,12 @@ var largeCalls = []largeCall{
 	{"zset", "georadiusbymember zset " + largeMember(0) + wholeEarth + " desc", 0},
 	{"zset", "georadiusbymember_ro zset " + largeMember(0) + wholeEarth, 0},
 	{"zset", "zremrangebyscore zset -inf (70%", 70},
-	{"zset", "zremrangebyrank zset 5% -1", 95},
 	{"zset", "zremrangebylex zset [50% +", 50},
 	{"zset", "zpopmin zset 40%", 40},
 	{"zset", "zpopmax zset 5%", 5},
 	{"zset", "zmpop 1 zset max count 30%", 30},
 	{"zset", "bzmpop 1 1 zset min count 10%", 10},
+	{"zset", "zremrangebyrank zset 5% -1", 95},
 
 	{"stream", "xrange stream - +", 0},
 	{"stream", "xrevrange stream + -", 0},
@@ -117,7 +117,11 @@ func TestLargeCallsCoverTheCommandTable(t *testing.T) {
 		command.GroupHash, command.GroupSet, command.GroupList, command.GroupSortedSet, command.GroupGeo,
 		command.GroupStream, command.GroupKeyspace,
 	}
+	var specs []*command.Spec
 	for _, spec := range command.All() {
+		specs = append(append(specs, spec), spec.Subcommands...)
+	}
+	for _, spec := range specs {
 		growth := strings.NewReplacer("O(1)", "", "O(log(N))", "").Replace(spec.Complexity)
 		name := strings.ReplaceAll(spec.FullName(), "|", " ")
 		if !slices.Contains(groups, spec.Group) || !strings.Contains(growth, "O(") {

@@ -44,7 +44,7 @@ func TestLargeCollections(t *testing.T) {
 				continue
 			}
 			t.Run(call.key+"/"+strings.Fields(call.words)[0]+"/"+mode, func(t *testing.T) {
-				keys.load(t, call.key)
+				keys.load(t, call)
 				before, stop := termsOf(t, c), useOtherKeys(t, c)
 				began := time.Now()
 				err := keys.call(t, call, mode)
@@ -118,43 +118,65 @@ func useOtherKeys(t *testing.T, c *localcluster.Cluster) (stop func() time.Durat
 type largeKeys struct {
 	conn *client.Conn
 	size int
-	// loaded is the key that has all its elements, if any.
-	loaded string
+	// last is the previous call; zero if the state of its key is unknown.
+	last largeCall
+	// missing is how many elements the key lacks, and next is the number of the next new one.
+	missing, next int
 }
+
+// maxRefill is the percentage of removed elements up to which a key is refilled instead of loaded again.
+const maxRefill = 60
 
 // largeMember is as long as a UUID.
 func largeMember(i int) string { return fmt.Sprintf("%036d", i) }
 
-func (k *largeKeys) load(t *testing.T, key string) {
+// load brings the key of a call to its full size. Loading takes most of the test's time, so it reuses what the last call
+// has left, unless that has removed the very elements that this one needs.
+func (k *largeKeys) load(t *testing.T, call largeCall) {
 	t.Helper()
-	if k.loaded == key {
-		return
+	switch {
+	case k.last.key == call.key && k.missing == 0:
+	case k.last.key == call.key && strings.HasPrefix(k.last.words, "rename"):
+		harness.Do(t, k.conn, "RENAME", strings.Fields(k.last.words)[2], call.key)
+		k.missing = 0
+	case k.last.key != call.key || k.last == call || k.last.removes > maxRefill:
+		harness.Do(t, k.conn, "FLUSHALL")
+		k.missing, k.next = k.size, 0
 	}
-	harness.Do(t, k.conn, "FLUSHALL")
-	step := min(k.size, 10_000)
-	for first := 0; first < k.size; first += step {
-		if key == "stream" {
-			harness.Do(t, k.conn, "EVAL", `for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'field', i) end
-				redis.pcall('XGROUP', 'CREATE', KEYS[1], 'group', 0)
-				redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', KEYS[1], '>')`, 1, key, step)
-			continue
+	k.last = largeCall{} // in case loading fails
+	for k.missing > 0 {
+		n := min(k.missing, 10_000)
+		if _, err := k.conn.Do(t.Context(), k.addition(call.key, n)...); err != nil {
+			t.Fatalf("load %s from element %d: %v", call.key, k.next, err)
 		}
-		args := []any{map[string]string{"hash": "HSET", "set": "SADD", "list": "RPUSH", "zset": "ZADD"}[key], key}
-		for i := first; i < first+step; i++ {
-			switch {
-			case key == "hash" || key == "zset":
-				args = append(args, i, largeMember(i))
-			case key == "list" && i%2 == 1:
-				args = append(args, "odd")
-			case key == "list" && i%10 == 0:
-				args = append(args, "tenth")
-			default:
-				args = append(args, largeMember(i))
-			}
-		}
-		harness.Do(t, k.conn, args...)
+		k.missing, k.next = k.missing-n, k.next+n
 	}
-	k.loaded = key
+	k.last = call
+}
+
+// addition returns the command that adds the next n elements to a key.
+func (k *largeKeys) addition(key string, n int) []any {
+	if key == "stream" {
+		return []any{"EVAL", `for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'field', i) end
+			redis.pcall('XGROUP', 'CREATE', KEYS[1], 'group', 0)
+			redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', KEYS[1], '>')`, 1, key, n}
+	}
+	args := []any{map[string]string{"hash": "HSET", "set": "SADD", "list": "RPUSH", "zset": "ZADD"}[key], key}
+	for i := k.next; i < k.next+n; i++ {
+		switch {
+		case key == "hash" || key == "zset":
+			args = append(args, i, largeMember(i))
+		case key == "set" || i%2 == 0 && i%10 != 0:
+			args = append(args, largeMember(i))
+		case i >= k.size: // a refill adds no matches for LREM
+			args = append(args, "new")
+		case i%2 == 1:
+			args = append(args, "odd")
+		default:
+			args = append(args, "tenth")
+		}
+	}
+	return args
 }
 
 var percentage = regexp.MustCompile(`\[?\d+%`)
@@ -194,13 +216,13 @@ func (k *largeKeys) call(t *testing.T, call largeCall, mode string) error {
 
 func (k *largeKeys) checkSize(t *testing.T, call largeCall, succeeded bool) {
 	t.Helper()
-	want := k.size
-	if succeeded && call.removes > 0 {
-		k.loaded, want = "", k.size*(100-call.removes)/100
+	if succeeded {
+		k.missing = k.size * call.removes / 100
 	}
+	want := k.size - k.missing
 	length := map[string]string{"hash": "HLEN", "set": "SCARD", "list": "LLEN", "zset": "ZCARD", "stream": "XLEN"}
 	if got := harness.Do(t, k.conn, length[call.key], call.key).Int; int(got) != want {
-		k.loaded = ""
+		k.last = largeCall{}
 		t.Errorf("%s leaves %d elements, want %d", call.words, got, want)
 	}
 }
