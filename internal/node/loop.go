@@ -40,13 +40,8 @@ type coreLoop struct {
 // noteBusy is [core.Config.Busy].
 func (l *coreLoop) noteBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
 
-// WaitingSince hides the events that wait for a core with large work, so that it does not count as hung.
-func (l *coreLoop) WaitingSince() time.Duration {
-	if clock.BootByNow() < time.Duration(l.busyUntil.Load()) {
-		return 0
-	}
-	return l.inbox.WaitingSince()
-}
+// Busy reports whether the core has recently reported large work.
+func (l *coreLoop) Busy() bool { return clock.BootByNow() < time.Duration(l.busyUntil.Load()) }
 
 // run handles events until stop is closed. It returns nil then, or earlier the reason why the node must stop.
 func (l *coreLoop) run(stop <-chan struct{}) (err error) {

@@ -146,7 +146,10 @@ func (n *Node) stopGroup() {
 		case <-ended:
 			return
 		case <-clock.After(machine.RouterInterval):
-			n.machine.Route(func(r *router.Router) { r.Tick(clock.Monotonic() + n.cfg.RequestTimeout) })
+			n.machine.Route(func(r *router.Router) {
+				r.EndOvertime()
+				r.Tick(clock.Monotonic() + n.cfg.RequestTimeout)
+			})
 		}
 	}
 }

@@ -95,6 +95,8 @@ type Coordinator struct {
 	CountsWriters bool
 	// Healthy is set while no node is suspected or overloaded. Slow attempts are then repeated after RepeatUntil too.
 	Healthy bool
+	// Overtime is how long after its Deadline a transaction still waits for an attempt that is under way.
+	Overtime time.Duration
 
 	homeOf func(katakv.Slot) katakv.Slot
 
@@ -174,6 +176,7 @@ func (c *Coordinator) Tick() {
 	for _, t := range c.waiting { // transactions that are admitted meanwhile are not due yet
 		switch {
 		case t.answered:
+		case t.attempt != nil && c.now < t.Deadline+c.Overtime:
 		case t.Deadline <= c.now:
 			c.expire(t)
 		case t.attempt == nil && t.repeatAt <= c.now && !c.keepsWaiting(t):

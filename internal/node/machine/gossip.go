@@ -18,6 +18,7 @@ import (
 //
 //	who leads, who lags, who stops, a full disk    all nodes: they send requests there, and report on all shards
 //	this node is slow, or has recovered            all nodes
+//	large work begins or ends                      all nodes: their requests wait longer
 //	other changes of its latency                   its partners, which compare themselves with it
 //	a node next to this one by id is silent        all nodes: they ask that node
 //	a newer cluster map                            all nodes, if this one has a replica of it, or if the map says that
@@ -48,6 +49,7 @@ type ownGossip struct {
 
 	announced katakv.Epoch // gossip is urgent until spread has this epoch
 	latency   wire.Latency // the latest result of the LatencyMonitor
+	busy      bool         // a core has large work
 }
 
 // writes says whether clients may write, and if not, why. It also has the limit on the values that they write.
@@ -103,7 +105,7 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
-	next.Latency = g.latency
+	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= katakv.FeatureLevel12
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
@@ -135,7 +137,8 @@ func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Go
 	if before.GossipVersion == 0 || !slices.Equal(before.Leading, next.Leading) ||
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
 		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
-		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() {
+		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() ||
+		before.Busy != next.Busy {
 		return true
 	}
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {
@@ -185,6 +188,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		}
 		m.lastGossip[from] = g
 		r.Gossip(from, g.Leading)
+		r.SetBusy(from, g.Busy)
 		if g.Stopping {
 			r.Stopping(from, g.Leading)
 		}

@@ -73,6 +73,8 @@ type Core interface {
 	Submit(requests []*replica.Request)
 	// WaitingSince returns since when, by Boot, the oldest event waits for a turn; zero: none waits.
 	WaitingSince() time.Duration
+	// Busy reports whether the core has reported large work within the last [replica.BusyGrace].
+	Busy() bool
 	// Wake requests a turn.
 	Wake()
 

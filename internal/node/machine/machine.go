@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -171,7 +172,12 @@ func (m *Machine) Tick(interval time.Duration) {
 func (m *Machine) CheckDeadlines() (next time.Duration) {
 	soon := false
 	next = RouterInterval
+	busy := slices.ContainsFunc(m.host.Cores(), Core.Busy)
 	m.Route(func(r *router.Router) {
+		if busy != m.gossip.busy {
+			m.gossip.busy, m.gossip.due = busy, true
+			r.SetBusy(m.host.Topology().Self, busy)
+		}
 		r.Tick(m.host.Monotonic())
 		if m.use.note(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
 			next = restInterval

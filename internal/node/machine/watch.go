@@ -91,12 +91,13 @@ func (m *Machine) Pulse() (next time.Duration) {
 	return next
 }
 
-// progresses reports whether there are cores, and none has let an event wait for longer than limit.
+// progresses reports whether there are cores, and none has let an event wait for longer than limit. A core
+// with large work does not count as hung.
 func (m *Machine) progresses(limit time.Duration) bool {
 	cores := m.host.Cores()
 	now := m.host.Boot()
 	for _, c := range cores {
-		if since := c.WaitingSince(); since != 0 && now-since > limit {
+		if since := c.WaitingSince(); since != 0 && now-since > limit && !c.Busy() {
 			return false
 		}
 	}

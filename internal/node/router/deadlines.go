@@ -48,6 +48,11 @@ func (r *Router) renewDeadlines(g *group) {
 		return
 	}
 	g.postponeDeadlines(r.now + r.timeout - g.deadline)
+	r.moveToEnd(g)
+}
+
+// moveToEnd keeps r.active sorted after a group has got the latest deadline.
+func (r *Router) moveToEnd(g *group) {
 	at := slices.Index(r.active, g)
 	r.active = append(slices.Delete(r.active, at, at+1), g)
 }
@@ -61,10 +66,10 @@ func (r *Router) healthy() bool { return len(r.suspects) == 0 && r.excess.client
 
 // grantGrace extends the time in which an overdue write may be proposed, and reports whether it did. In a healthy
 // cluster the write has waited for a locked key, a busy leader or a leader transfer, and most applications do not retry
-// an error. All extensions end before the request timeout, which would leave the outcome unknown.
+// an error. All extensions end before the group's deadline, which would leave the outcome unknown.
 func (r *Router) grantGrace(g *group) bool {
 	extra := max(r.now-g.sendBy, 0) + graceTime
-	if !r.healthy() || g.doubtful || g.waits || g.batch.Client == nil || g.sendBy+extra > g.deadline-graceTime {
+	if !r.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !r.coverWithDeadline(g, g.sendBy+extra) {
 		return false
 	}
 	if g.sendBy += extra; g.request.Until != 0 {
@@ -150,10 +155,17 @@ const (
 	maxReadTime = time.Minute
 )
 
+// takesRestorePoint reports whether a group holds or resumes writes. Waiting for its lost answer would delay the next
+// restore point.
+func (g *group) takesRestorePoint() bool {
+	first := &g.request.Operations[0]
+	return first.HoldsWrites() || first.ResumesWrites()
+}
+
 // mayReadMuch reports whether a leader may need long for the reads of a group, or has said so.
 func (g *group) mayReadMuch() bool {
-	if first := &g.request.Operations[0]; first.HoldsWrites() || first.ResumesWrites() {
-		return false // waiting for a lost answer would delay the next restore point
+	if g.takesRestorePoint() {
+		return false
 	}
 	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) && !op.AsksLeader() }
 	return g.leaderBusy || replica.Long(g.request.Operations) || slices.ContainsFunc(g.request.Operations, slow)

@@ -40,6 +40,7 @@ type group struct {
 	deadline   time.Duration // when the group is answered at the latest
 	sendBy     time.Duration // when it stops waiting for a leader
 	extended   int           // how often the deadline was extended
+	overtime   time.Duration // how far the deadline was moved because of large work
 	retryAt    time.Duration // in state waiting: when it is sent again
 	tried      katakv.NodeID // the node to which it was last sent
 	hops       int           // how often it was sent on at once after a refusal

@@ -86,7 +86,7 @@ func (r *Router) markDoubtful(g *group) {
 	if g.waits {
 		g.sendBy = min(g.waitsUntil, r.now+g.safeTime())
 	} else {
-		g.sendBy = min(g.sendBy, g.deadline-r.timeout+g.safeTime())
+		g.sendBy = min(g.sendBy, r.startOf(g)+g.safeTime())
 	}
 	if g.identified {
 		for i := range ops {

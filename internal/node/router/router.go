@@ -120,6 +120,8 @@ type Router struct {
 	leaders  map[katakv.ShardID]leader
 	// suspects are the nodes that are probably dead or cut off. Nothing is sent to them.
 	suspects map[katakv.NodeID]bool
+	// busy are the nodes that report large work; see overtime.go.
+	busy []katakv.NodeID
 
 	nextForward uint64
 	forwards    map[uint64]*group
@@ -194,6 +196,7 @@ func (r *Router) Tick(now time.Duration) {
 	r.loads.update(now)
 	r.releaseHeld()
 	r.setCoordinatorTime()
+	r.transactions.coordinator.Overtime = r.allowedOvertime()
 	r.transactions.coordinator.Tick()
 }
 
@@ -361,6 +364,10 @@ func (r *Router) expireGroups() {
 		}
 		mayBeRead := g.state != waiting || g.leaderBusy || g.readsAnew
 		if g.waits && r.extendWait(g) || mayBeRead && r.extendDeadline(g) {
+			continue
+		}
+		if g.state != waiting && r.grantOvertime(g) {
+			r.active = append(r.active, g)
 			continue
 		}
 		r.trace(g, journey.Step{Kind: journey.Expired})

@@ -17,8 +17,8 @@ const (
 	// largeEntryBytes is the size from which an entry may have 100,000 effects.
 	largeEntryBytes = 2 << 20
 
-	// BusyGrace is for how long a core may be silent after it has called [Config.Busy]. By then the requests that wait
-	// for it have timed out, and another leader is better.
+	// BusyGrace is for how long a core may be silent after it has called [Config.Busy]. After that it counts as hung,
+	// and another leader is better.
 	BusyGrace = katakv.DefaultRequestTimeout
 )
 

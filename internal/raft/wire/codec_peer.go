@@ -135,6 +135,7 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
+//	busy(1 B)
 //
 // with what was measured as in codec_measured.go.
 func appendGossip(dst []byte, m *Gossip) []byte {
@@ -164,7 +165,7 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 		dst = binary.AppendUvarint(dst, l.Since)
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
-	return appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency)
+	return appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -206,7 +207,7 @@ func decodeGossip(d *decoder) Message {
 		m.CertificateExpiry, m.FullDatabases = d.uvarint(), d.uvarint()
 	}
 	if d.more() {
-		m.Latency = d.latency()
+		m.Latency, m.Busy = d.latency(), d.bool()
 	}
 	return m
 }

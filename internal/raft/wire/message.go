@@ -157,6 +157,8 @@ type Gossip struct {
 	FullDatabases uint64
 	// Latency says how fast the sender's disk and network are. Programs below feature level 12 ignore it.
 	Latency Latency
+	// Busy says that a core of the sender has large work, which delays requests. It needs feature level 12.
+	Busy bool
 }
 
 // Locked says since when a transaction has locked keys of a shard.

@@ -244,6 +244,9 @@ func (n *crowdNode) Submit(requests []*replica.Request) {
 	}
 }
 
+// Busy returns false: large commands take no simulated time.
+func (n *crowdNode) Busy() bool { return false }
+
 // WaitingSince returns 0: every turn handles all events.
 func (n *crowdNode) WaitingSince() time.Duration { return 0 }
 

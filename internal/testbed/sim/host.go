@@ -143,6 +143,9 @@ func (h host) PutLater(after time.Duration, e machine.Event) {
 	h.after(h.clock.takes(after), kindPass, func() { h.Put(e) })
 }
 
+// Busy returns false: large commands take no simulated time.
+func (h host) Busy() bool { return false }
+
 // WaitingSince returns when the oldest waiting event arrived, 0 if none waits.
 func (h host) WaitingSince() time.Duration {
 	if len(h.events) == 0 {

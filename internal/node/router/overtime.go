@@ -1,0 +1,79 @@
+package router
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// A command on a very large collection holds the cores of its shard's replicas for seconds, and through locks it delays
+// other shards too. That is no failure. So while a node reports such work and the cluster is healthy, requests get
+// overtime: they wait beyond the request timeout.
+
+// maxOvertime is the overtime after which a request gets no more. It is several times what the largest commands take.
+const maxOvertime = 30 * time.Second
+
+// SetBusy records whether a node, which may be this one, has a core with large work.
+func (r *Router) SetBusy(node katakv.NodeID, busy bool) {
+	r.busy = slices.DeleteFunc(r.busy, func(id katakv.NodeID) bool { return id == node })
+	if busy {
+		r.busy = append(r.busy, node)
+	}
+}
+
+// EndOvertime forgets all reports of large work, so that no request delays the shutdown of this node.
+func (r *Router) EndOvertime() { r.busy = nil }
+
+// allowedOvertime returns how much overtime requests may have now.
+func (r *Router) allowedOvertime() time.Duration {
+	isMember := func(id katakv.NodeID) bool { return r.topology.Node(id) != nil }
+	if r.healthy() && slices.ContainsFunc(r.busy, isMember) {
+		return maxOvertime
+	}
+	return 0
+}
+
+// grantOvertime lets a group wait for its answer for another request timeout, and reports whether it did. The caller
+// must then move the group to the end of r.active. The time in which writes may be proposed does not change.
+func (r *Router) grantOvertime(g *group) bool {
+	if g.overtime >= r.allowedOvertime() || g.doubtful || g.takesRestorePoint() {
+		return false
+	}
+	if b := g.batch; b != nil && (b.Meta || b.Client != nil && b.Client.Gone()) {
+		return false
+	}
+	g.overtime += r.now + r.timeout - g.deadline
+	g.deadline = r.now + r.timeout
+	return true
+}
+
+// startOf returns the time from which a group's request timeout counts.
+func (r *Router) startOf(g *group) time.Duration { return g.deadline - g.overtime - r.timeout }
+
+// coverWithDeadline reports whether a group that no leader has accepted may be sent until sendBy, and still be answered
+// before its deadline. It grants overtime if necessary.
+func (r *Router) coverWithDeadline(g *group, sendBy time.Duration) bool {
+	answerBy := sendBy + graceTime
+	switch age := answerBy - r.startOf(g); {
+	case age > r.timeout && !g.maySendLate(age):
+		return false
+	case answerBy <= g.deadline:
+		return true
+	case answerBy > r.now+r.timeout || !r.grantOvertime(g):
+		return false
+	}
+	r.moveToEnd(g)
+	return true
+}
+
+// maySendLate reports whether a group may be sent at an age above the request timeout. Shards remember request ids and
+// aborted transactions for a limited time. The router's own ids have no earlier attempt that could be forgotten.
+func (g *group) maySendLate(age time.Duration) bool {
+	if request := g.batch.request; request != nil && request.Transaction != nil {
+		return request.Transaction.Once == nil && age <= command.AnswerTime
+	}
+	hasID := func(op command.Operation) bool { return op.Once != nil }
+	return g.identified || !slices.ContainsFunc(g.request.Operations, hasID)
+}
