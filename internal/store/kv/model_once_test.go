@@ -54,7 +54,7 @@ func (m *modelEntry) answer(op *command.Operation) string {
 		return r.reply
 	}
 	reply := "error too-large: the value to be answered is over 64 KiB, more than is remembered with a request id: " +
-		"nothing was changed; write without asking for the old value"
+		"nothing was changed; take fewer elements, or write without asking for the old value"
 	if !m.answersTooMuch(op) {
 		reply = m.execute(op)
 	}

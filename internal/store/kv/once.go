@@ -36,7 +36,8 @@ var (
 		"send fewer with a request id, or wait until it has forgotten some"}
 	errLargeReply = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the value to be answered is over %d KiB, "+
-			"more than is remembered with a request id: nothing was changed; write without asking for the old value",
+			"more than is remembered with a request id: nothing was changed; "+
+			"take fewer elements, or write without asking for the old value",
 		katakv.MaxRememberedReplyBytes>>10)}
 	// errLostReply is remembered in place of a reply that takes too much room.
 	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "it took effect, but the reply was lost, " +
