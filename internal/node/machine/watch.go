@@ -42,10 +42,17 @@ func (m *Machine) StopProbing() {
 // connection. Then it carries out the effects. Order matters: a new promise must be in the queues of the cores before
 // the answer that gives it is in the queue of the connection.
 func (m *Machine) Watch(change func(*liveness.Watch)) {
+	for _, v := range m.changeWatch(change) {
+		m.host.Judged(v)
+	}
+}
+
+// changeWatch is the part of Watch that holds the lock. It returns the verdicts, which the host logs.
+func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
 	if m.watch == nil {
-		return
+		return nil
 	}
 	change(m.watch)
 	m.host.SetPromises(m.watch.Promises())
@@ -67,6 +74,7 @@ func (m *Machine) Watch(change func(*liveness.Watch)) {
 	if len(fx.SendGossipTo) > 0 {
 		m.sendGossip(fx.SendGossipTo)
 	}
+	return fx.Verdicts
 }
 
 // progressLimit is how long an event may wait for a core before this node stops to probe others, so that they elect
@@ -118,7 +126,6 @@ func (m *Machine) applyPromiseChange(h liveness.PromiseChange) {
 // applyVerdict tells the router and the cores that a node is suspected, or answers again. If a node is cut off, so may
 // be the nodes that it shares shards with. This node may not watch those: it asks them.
 func (m *Machine) applyVerdict(v liveness.Verdict) {
-	m.host.Judged(v)
 	if v.Suspect {
 		m.watch.Ask(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
 	}
