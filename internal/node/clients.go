@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/affinity"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -17,6 +18,8 @@ type clients struct {
 	needsHandOff          atomic.Bool
 	// mapChanged wakes the goroutine of HandOffWhenDrained; nil: there is none.
 	mapChanged chan struct{}
+	// failover is from the newest received map that changed the master, even if the node could not store that map.
+	failover atomic.Pointer[placement.Affinity]
 }
 
 // CountPlain records operations that have arrived at the plain port, so that leaders can follow them.

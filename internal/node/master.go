@@ -18,11 +18,44 @@ const leaveTimeout = 1500 * time.Millisecond
 // Members returns the cluster map and a report on each of its nodes, in the map's order. Both are nil while the node
 // waits for a cluster.
 func (n *Node) Members() (*placement.Map, []affinity.Report) {
-	m := n.Topology().Map
+	m := n.withLatestMaster(n.Topology().Map)
 	if m == nil {
 		return nil, nil
 	}
 	return m, n.machine.Living(m).Reports
+}
+
+// noteFailover lets the sentinel name the master of a received map even if the disk hangs or fails, which may be why
+// this node has lost the role. The delay lets a healthy node adopt the whole map first.
+func (n *Node) noteFailover(received *placement.Map) {
+	known, next := n.withLatestMaster(n.Topology().Map), received.Affinity
+	if received.Cluster != known.Cluster || next.MasterEpoch <= known.Affinity.MasterEpoch {
+		return
+	}
+	n.group.Start(func() {
+		select {
+		case <-n.group.Stopped():
+			return
+		case <-clock.After(learnTimeout):
+		}
+		for {
+			old := n.clients.failover.Load()
+			if old != nil && old.MasterEpoch >= next.MasterEpoch || n.clients.failover.CompareAndSwap(old, &next) {
+				return
+			}
+		}
+	})
+}
+
+// withLatestMaster returns a map, or a copy of it with the master that noteFailover has recorded.
+func (n *Node) withLatestMaster(m *placement.Map) *placement.Map {
+	latest := n.clients.failover.Load()
+	if m == nil || latest == nil || latest.MasterEpoch <= m.Epoch || m.Node(latest.Master) == nil {
+		return m
+	}
+	next := *m
+	next.Affinity.Master, next.Affinity.MasterEpoch = latest.Master, latest.MasterEpoch
+	return &next
 }
 
 // MembersChanged returns a channel, for a single receiver, that has a token after the cluster map or the liveness of a
@@ -67,7 +100,8 @@ func (n *Node) SentinelUsed() bool { return n.clients.sentinelUsed.Load() }
 // has none, and neither has a cluster whose last Sentinel port was closed.
 func (n *Node) ServesSentinelClients() bool {
 	t := n.Topology()
-	if !n.SentinelUsed() || t.Map == nil || t.Map.Master().ID != t.Self || t.Map.Settings.Follow != "" {
+	m := n.withLatestMaster(t.Map)
+	if !n.SentinelUsed() || m == nil || m.Master().ID != t.Self || m.Settings.Follow != "" {
 		return false
 	}
 	_, reports := n.Members()

@@ -73,6 +73,7 @@ func (n *Node) mapChanged(encoded []byte) {
 }
 
 func (n *Node) adopt(clusterMap *placement.Map) {
+	n.noteFailover(clusterMap) // before the lock, whose holder may hang on the disk
 	n.bootstrapMu.Lock()
 	defer n.bootstrapMu.Unlock()
 	before := n.Topology()

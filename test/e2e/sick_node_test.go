@@ -92,3 +92,24 @@ func TestFrozenFileSystemDoesNotHangTheProcess(t *testing.T) {
 	noError(t, thaw())
 	harness.DoIdempotent(t, harness.Dial(t, n.Plain), "SET", "key", "thawed")
 }
+
+func TestMasterThatCannotStoreTheMapNamesItsSuccessor(t *testing.T) {
+	require.Linux(t, "the watchdog")
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 1, Sentinel: true})
+	old := awaitWatchdog(t, true, c.Nodes...) // so it knows that it has Sentinel clients
+	conn := harness.Dial(t, old.Plain)
+	harness.Do(t, conn, "PING")
+	// The node may be writing this file right now.
+	harness.Eventually(t, func() error { return os.MkdirAll(filepath.Join(old.Data, "MAP.new", "obstacle"), 0o700) })
+	harness.Do(t, harness.Dial(t, allBut(c, old)[0].Sentinel), "SENTINEL", "FAILOVER", "mymaster")
+	if awaitMaster(t, c.Nodes...) == old {
+		t.Fatal("the sentinels name the former master")
+	}
+	harness.Eventually(t, func() error {
+		if _, err := conn.Do(t.Context(), "PING"); err == nil {
+			return errors.New("the former master keeps its clients")
+		}
+		return nil
+	})
+}
