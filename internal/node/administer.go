@@ -10,6 +10,15 @@ import (
 // Change checks a change against the current cluster map, commits it, and waits until it is in force. For an error that
 // is a *katakv.Error, the code says whether the change may still take effect.
 func (n *Node) Change(ctx context.Context, c placement.Change) error {
+	result, err := n.commitChange(ctx, c)
+	if err != nil {
+		return err
+	}
+	return n.awaitChange(ctx, &result)
+}
+
+// commitChange is Change without the wait.
+func (n *Node) commitChange(ctx context.Context, c placement.Change) (mapchange.Result, error) {
 	result, err := mapchange.Commit(ctx, n, func(*placement.Map) (placement.Change, error) {
 		for _, step := range c.Steps() {
 			if err := n.admitChange(ctx, &step); err != nil {
@@ -18,13 +27,10 @@ func (n *Node) Change(ctx context.Context, c placement.Change) error {
 		}
 		return c, n.Replicator().Admit(ctx, &c)
 	})
-	if err != nil {
-		return err
-	}
-	if result.Changed() && !loggedByAll(&c) {
+	if err == nil && result.Changed() && !loggedByAll(&c) {
 		n.cfg.Logger.Info("the cluster was changed as asked", "change", c.String())
 	}
-	return n.awaitChange(ctx, &result)
+	return result, err
 }
 
 // admitChange makes the checks of a setting that need more than the cluster map.

@@ -25,8 +25,9 @@ import (
 func (n *Node) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 	for {
 		if !n.awaitKnown(ctx, epoch, n.silentToAll) {
-			return katakv.Errorf(katakv.CodeUnknown, "the cluster is being closed for writes, but some node does "+
-				"not have the new cluster map yet, and may still take some: ask for it again")
+			return katakv.Errorf(katakv.CodeUnknown, "the cluster is being closed for writes, but nodes %v do "+
+				"not have the new cluster map yet, and may still take some: ask for it again, and stop them if "+
+				"their disks hang", n.nodesBehind(epoch, n.silentToAll()))
 		}
 		if err := n.awaitLogged(ctx); err != nil {
 			return err

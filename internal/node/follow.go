@@ -112,10 +112,12 @@ func (n *Node) becomeFirst(epoch katakv.Epoch) error {
 	ctx, cancel := context.WithTimeout(n.ctx, promoteTimeout+n.keyCopyPause())
 	defer cancel()
 	status, err := n.Replicator().ReadStatus(ctx, standby.LinkOf(n.Topology().Map))
-	if !n.awaitKnown(ctx, epoch, n.silent) {
-		return errNotPromoted
-	}
-	if err != nil || !status.Patches { // nothing fences the importer's writes
+	if err == nil && status.Patches { // standby.Promote stops a node that still replicates
+		n.awaitBriefly(ctx, epoch)
+	} else { // nothing fences the importer's writes
+		if !n.awaitKnown(ctx, epoch, n.silent) {
+			return errNotPromoted
+		}
 		pause := router.ProposeTimeout(n.cfg.RequestTimeout)
 		if !n.allKnow(epoch, nil) {
 			pause = n.keyCopyPause()
@@ -126,5 +128,22 @@ func (n *Node) becomeFirst(epoch katakv.Epoch) error {
 		case <-clock.After(pause):
 		}
 	}
-	return n.Change(n.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}}) // first applies the last cut
+	return n.openAfterPromotion()
+}
+
+// openAfterPromotion applies the last cut and admits writes. A faulty node must not fail a disaster recovery: until it
+// has the map, it only rejects writes.
+func (n *Node) openAfterPromotion() error {
+	opened, err := n.commitChange(n.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}})
+	if err != nil {
+		return err
+	}
+	if err := n.AwaitEpoch(n.ctx, opened.Epoch); err != nil {
+		if n.Topology().Map.Epoch < opened.Epoch {
+			return err
+		}
+		n.cfg.Logger.Warn("the cluster is promoted, but some nodes still reject writes: repair or stop them",
+			"nodes", n.nodesBehind(opened.Epoch, n.silent()))
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package failures_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -84,4 +85,25 @@ func TestSwitchover(t *testing.T) {
 	wantRefused(b, "is a standby", "export", startRedis(t).url(), "--switch", "--state", filepath.Join(t.TempDir(), "state"))
 	a.wantNoDivergence(t)
 	b.wantNoDivergence(t)
+}
+
+func TestPromotionDespiteANodeThatCannotStoreTheMap(t *testing.T) {
+	t.Parallel()
+	a, b := startRegion(t, 1, 1, 0), startRegion(t, 3, 1, 0)
+	a.insist(t, "set", "feed=true")
+	b.insist(t, "set", "follow="+a.link.URL)
+	awaitFollowed(t, b.Cluster, time.Now())
+	obstacle := filepath.Join(b.Nodes[2].Data, "MAP.new")
+	harness.Eventually(t, func() error { return os.MkdirAll(filepath.Join(obstacle, "full"), 0o700) })
+	if r := harness.RunKatakv(t, "promote", "--addr", b.Nodes[0].HTTP); r.Code != 0 {
+		t.Fatalf("got %+v, want a promotion", r)
+	}
+	if s := harness.View(t, b.Nodes[1]).Settings; s.Closed() || !s.Feed {
+		t.Errorf("got %+v, want an open cluster with a feed", s)
+	}
+	if err := os.Rename(obstacle, filepath.Join(b.Nodes[2].Data, "removed")); err != nil {
+		t.Fatal(err)
+	}
+	conn := harness.Dial(t, b.Nodes[2].Plain)
+	harness.Eventually(t, func() error { _, err := conn.Do(t.Context(), "SET", "key", 1); return err })
 }

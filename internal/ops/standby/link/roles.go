@@ -53,7 +53,12 @@ func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.
 			return role, err
 		}
 	}
-	err = r.administer(ctx, placement.Change{SetFeed: &placement.SetFeed{Feed: true}})
+	err = retry(ctx, func() error { // no node need confirm it: the map that opens the cluster includes it
+		_, err := r.config.Node.Commit(ctx, func(*placement.Map) (placement.Change, error) {
+			return placement.Change{SetFeed: &placement.SetFeed{Feed: true}}, nil
+		})
+		return err
+	})
 	if err == nil {
 		err = r.administer(ctx, placement.Change{SetFollow: &placement.SetFollow{}})
 	}
