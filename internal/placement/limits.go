@@ -34,8 +34,8 @@ const (
 	// below it. A decoder needs a small multiple of it in memory.
 	MaxMapBytes = 16 << 20
 
-	// MaxChangeBytes bounds an encoded change, which names one node or shard.
-	MaxChangeBytes = 64 << 10
+	// MaxChangeBytes bounds an encoded change. A restore or a standby sets all users of a map in one change.
+	MaxChangeBytes = MaxMapBytes
 
 	// MaxAddressBytes bounds one address: the longest host name (253), a colon and a port.
 	MaxAddressBytes = 260
