@@ -284,3 +284,10 @@ func TestLists(t *testing.T) {
 		t.Errorf("a list of maps: got %v, want an error that names the line", err)
 	}
 }
+
+func TestNullIsEmpty(t *testing.T) {
+	cfg, err := load(t, []string{"data=d"}, nil, "join: null\ntls-cert: ~\nzone: \"null\"\n")
+	if err != nil || cfg.Join != "" || cfg.TLS.Cert != "" || cfg.Zone != "null" {
+		t.Errorf("got join %q, tls-cert %q, zone %q, %v", cfg.Join, cfg.TLS.Cert, cfg.Zone, err)
+	}
+}

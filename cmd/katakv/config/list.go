@@ -29,6 +29,9 @@ func TrimList(items []string) (trimmed []string) {
 
 // flagText converts the YAML value of a setting to the syntax of its flag.
 func flagText(name string, node *yaml.Node) (string, error) {
+	if node.Tag == "!!null" {
+		return "", nil
+	}
 	if node.Kind == yaml.ScalarNode {
 		return node.Value, nil
 	}
