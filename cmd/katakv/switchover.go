@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -241,7 +242,9 @@ func (s *switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen
 	// Ctrl-C must not abandon this request, which could then close the primary after it was opened again.
 	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), roleTimeout+s.maxPause)
 	defer cancel()
-	err := adminapi.Post(lasting, s.primary, standby.FreezePath, struct{}{}, frozen)
+	// So the primary enforces the limit, and gets enough time to learn whether its change was committed.
+	path := fmt.Sprint(standby.FreezePath, "?timeout=", max(s.maxPause, katakv.DefaultRequestTimeout))
+	err := adminapi.Post(lasting, s.primary, path, struct{}{}, frozen)
 	if err == nil {
 		limited, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()

@@ -102,7 +102,7 @@ func allPostRoutes(g *authorizer) map[string]http.HandlerFunc {
 	routes[standby.ChangesPath], routes[standby.CopyPath] = g.sendChanges, g.sendCopy
 	routes[standby.PromotePath] = serveRole(g.backend, (*link.Replicator).Promote)
 	routes[standby.DemotePath] = serveRole(g.backend, (*link.Replicator).Demote)
-	routes[standby.FreezePath] = serveRole(g.backend, withoutRequest((*link.Replicator).Freeze))
+	routes[standby.FreezePath] = withTimeout(serveRole(g.backend, withoutRequest((*link.Replicator).Freeze)))
 	return routes
 }
 

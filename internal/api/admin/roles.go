@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
@@ -40,6 +41,24 @@ func serveRole[Request, Answer any](
 			hideUsers(&answer)
 		}
 		writeJSON(w, http.StatusOK, answer)
+	}
+}
+
+// withTimeout bounds a handler by the query parameter timeout. It is not a field of the body, because older nodes
+// reject unknown fields.
+func withTimeout(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if text := r.URL.Query().Get("timeout"); text != "" {
+			timeout, err := time.ParseDuration(text)
+			if err != nil || timeout <= 0 {
+				writeCode(w, katakv.CodeInvalid, "timeout must be a positive duration, such as 15s")
+				return
+			}
+			ctx, cancel := context.WithTimeout(r.Context(), timeout)
+			defer cancel()
+			r = r.WithContext(ctx)
+		}
+		next(w, r)
 	}
 }
 
