@@ -64,8 +64,8 @@ type Config struct {
 	Admit func(hello *wire.Hello, speaks bool) (reason string, outdated bool)
 	// Outdated is called when another node says that this node's data directory is an old copy. Nil ignores it.
 	Outdated func(reason string)
-	// MayConnect reports whether this node may connect to others before it has anything to send. It must not block.
-	// Nil: always.
+	// MayConnect reports whether this node may connect to others, which then record its start. Until it may, Send
+	// returns false. It must not block. Nil: always.
 	MayConnect func() bool
 	Handler    Handler
 	Logger     *slog.Logger // nil discards

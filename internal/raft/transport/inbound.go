@@ -152,9 +152,7 @@ func (t *Transport) receive(conn net.Conn, l lane) {
 			return
 		}
 	}
-	if t.cfg.MayConnect == nil || t.cfg.MayConnect() {
-		t.sender(l) // connects back, so that the first answer, which has the same class, is not lost
-	}
+	t.sender(l) // connects back, so that the first answer, which has the same class, is not lost
 	for _, s := range t.sendersOf(l.node) {
 		s.retrySoon() // the node can be reached
 	}

@@ -127,6 +127,9 @@ func (t *Transport) sender(l lane) *sender {
 	if s != nil {
 		return s
 	}
+	if t.cfg.MayConnect != nil && !t.cfg.MayConnect() {
+		return nil
+	}
 	if _, known := t.cfg.Resolve(l.node); !known {
 		return nil
 	}

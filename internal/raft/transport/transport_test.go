@@ -521,3 +521,17 @@ func TestOldCopyIsToldSo(t *testing.T) {
 		t.Errorf("got %v, %v", who, err)
 	}
 }
+
+// A connection announces this start of the node. From a copy of its data directory, that would stop the original.
+func TestSendWaitsForPermissionToConnect(t *testing.T) {
+	where := &addresses{}
+	var allowed atomic.Bool
+	a := startNode(t, 1, where, nil)
+	b := startNode(t, 2, where, func(cfg *Config) { cfg.MayConnect = allowed.Load })
+	if b.Send(1, &wire.MapRequest{Epoch: 1}) || len(b.Stats()) > 0 {
+		t.Errorf("the node connects without permission: %+v", b.Stats())
+	}
+	allowed.Store(true)
+	b.send(t, 1, &wire.MapRequest{Epoch: 2})
+	a.await(t, "message", wire.ClassControl)
+}
