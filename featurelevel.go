@@ -24,8 +24,5 @@ package katakv
 //	12     see docs/formats.md
 type FeatureLevel uint32
 
-// FeatureLevel12 gates every format and message that release 0.4.0 does not understand.
-const FeatureLevel12 FeatureLevel = 12
-
 // MaxFeatureLevel is the highest level that this program supports.
-const MaxFeatureLevel = FeatureLevel12
+const MaxFeatureLevel FeatureLevel = 12

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // defaultBackupRate is low enough that clients of a busy cluster keep most of its disk and processor time.
@@ -98,7 +98,7 @@ func inconsistentWarning(what, reason string) string {
 // levelReason explains that a cluster's feature level is too low for consistent snapshots.
 func levelReason(level katakv.FeatureLevel) string {
 	return fmt.Sprintf("the cluster is at feature level %d. Upgrade all nodes to reach level %d, or stop the writers "+
-		"first", level, command.SnapshotLevel)
+		"first", level, feature.Level11)
 }
 
 // writeLeftOut names what a backup or restore has left out.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/importer"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -114,7 +114,7 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 		}
 		client := adminapi.BackupClient{Address: found.Address, Timeout: exportRequestTimeout}
 		cluster, err := client.Look(ctx)
-		if err == nil && cluster.FeatureLevel < command.SnapshotLevel {
+		if err == nil && cluster.FeatureLevel < feature.Level11 {
 			return client, &noSnapshotError{levelReason(cluster.FeatureLevel)}
 		}
 		if refused, _ := adminapi.Refused(err); !refused { // the export retries other errors, such as an election

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archiver"
 	"github.com/katakv/katakv/internal/ops/cuts"
@@ -118,7 +119,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 		switch {
 		case i < len(s.last.Shards) && s.last.Shards[i] == p:
 			located[i] = s.located[i]
-		case s.node.Topology().Map.FeatureLevel >= command.TimelineLevel:
+		case s.node.Topology().Map.FeatureLevel >= feature.Level11:
 			q := command.ChangesQuery{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
 			queries, asked = append(queries, q.Operation()), append(asked, &located[i])
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/cuts"
@@ -45,8 +46,8 @@ func (n *Node) takeCut(
 	if m == nil {
 		return 0, nil, router.ErrNoCluster
 	}
-	if m.FeatureLevel < command.SnapshotLevel {
-		return 0, nil, command.FeatureLevelError("a consistent snapshot", command.SnapshotLevel, m.FeatureLevel)
+	if m.FeatureLevel < feature.Level11 {
+		return 0, nil, command.FeatureLevelError("a consistent snapshot", feature.Level11, m.FeatureLevel)
 	}
 	random := rand.New(rand.NewPCG(uint64(clock.Wall().UnixNano()), uint64(n.Topology().Self)))
 	id := command.SnapshotID(1 + random.Int64N(math.MaxInt64))

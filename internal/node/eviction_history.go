@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/traces"
@@ -70,7 +71,7 @@ func (n *Node) retireEvictionHistory(place *atomic.Pointer[evictionHistory]) {
 // requestEvictionHistory asks every peer, because the former leader's replica may have been moved away.
 func (n *Node) requestEvictionHistory(shard katakv.ShardID) {
 	t := n.Topology()
-	if t.Map.FeatureLevel < wire.TracesLevel {
+	if t.Map.FeatureLevel < feature.Level11 {
 		return
 	}
 	for i := range t.Map.Nodes {

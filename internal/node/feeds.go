@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/feed"
@@ -123,12 +124,12 @@ func (n *Node) checkFeedStreams(ctx context.Context, text string) error {
 	if err != nil {
 		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
-	if m.FeatureLevel < placement.HistoryLevel {
+	if m.FeatureLevel < feature.Level9 {
 		return nil // it will be refused
 	}
 	for i := range streams {
-		if streams[i].Query.Applied && m.FeatureLevel < command.AnnotationLevel {
-			return command.FeatureLevelError("applied=true", command.AnnotationLevel, m.FeatureLevel)
+		if streams[i].Query.Applied && m.FeatureLevel < feature.Level11 {
+			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
 		}
 		where := command.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		answers := asking{n, ctx}.Ask([]command.Operation{where.Operation()}, katakv.Consistency{})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/cuts"
@@ -20,7 +21,7 @@ import (
 func (n *Node) hasFence() bool {
 	m := n.Topology().Map
 	return m != nil && (m.Settings.Follow != "" || m.Settings.FollowSince != 0) &&
-		m.FeatureLevel >= command.StandbyLevel
+		m.FeatureLevel >= feature.Level11
 }
 
 // needsFence reports whether a batch must be executed by runFenced: its commands together may read several keys. Those

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/script"
@@ -25,7 +26,7 @@ type functions struct {
 // findFunction returns the source that calls a function of a library. It returns nil if functions are not known yet in
 // the cluster.
 func (n *Node) findFunction(ctx context.Context, name string) ([]byte, *katakv.Error) {
-	if t := n.Topology(); t.Map == nil || t.Map.FeatureLevel < command.FunctionsLevel {
+	if t := n.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Level9 {
 		return nil, nil
 	}
 	libraries, err := n.functions.get(clock.Boot(), func(op command.Operation) command.Reply {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -148,7 +149,7 @@ func (n *Node) announce() {
 		self, update := t.Map.Node(t.Self), placement.UpdateNode{
 			ID: t.Self, Zone: n.cfg.Zone, Addresses: n.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 		}
-		if t.Map.FeatureLevel >= katakv.FeatureLevel12 {
+		if t.Map.FeatureLevel >= feature.Level12 {
 			update.Sentinel = n.cfg.Sentinel
 		}
 		var err error

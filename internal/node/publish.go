@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
@@ -15,9 +16,6 @@ import (
 
 // A publication is sent to every other node at most once, without acknowledgement. It is lost where a connection is
 // broken or its queue is full. So a subscriber gets what is published after its subscription, through any node.
-
-// publicationLevel is the feature level that publications need.
-const publicationLevel = 4
 
 // subscriptionsTimeout is how long Subscriptions waits for other nodes. Those that do not answer in time are left out.
 const subscriptionsTimeout = time.Second
@@ -34,7 +32,7 @@ type subscriberNetwork struct{ node *Node }
 
 func (s subscriberNetwork) Peers() (all, suspects []katakv.NodeID) {
 	t := s.node.Topology()
-	if t.Map == nil || t.Map.FeatureLevel < katakv.FeatureLevel12 {
+	if t.Map == nil || t.Map.FeatureLevel < feature.Level12 {
 		return nil, nil
 	}
 	suspects, _ = s.node.machine.PeerStates()
@@ -68,7 +66,7 @@ func (n *Node) publishKeyEvents(events []keyevent.Event) {
 // broadcast sends a message to all other nodes. It returns to how many it was sent.
 func (n *Node) broadcast(m wire.Message) (others int) {
 	t := n.Topology()
-	if t.Map == nil || t.Map.FeatureLevel < publicationLevel {
+	if t.Map == nil || t.Map.FeatureLevel < feature.Level4 {
 		return 0
 	}
 	for i := range t.Map.Nodes {

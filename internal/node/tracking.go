@@ -7,12 +7,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // coverageTimeout is how long CLIENT TRACKING ON waits until all leaders report. Without a leader's reports, clients
@@ -63,7 +63,7 @@ func (n *Node) followTracking() {
 			return
 		}
 		before := level
-		if level = n.FeatureLevel(); before != 0 && before < command.ScriptReadsLevel && level > before {
+		if level = n.FeatureLevel(); before != 0 && before < feature.Level11 && level > before {
 			n.tracking.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
 		}
 		if n.tracking.Clients() > 0 {
@@ -75,7 +75,7 @@ func (n *Node) followTracking() {
 }
 
 func (n *Node) askForReports(now bool) {
-	if t := n.Topology(); t.Map == nil || t.Map.FeatureLevel < command.TrackingLevel {
+	if t := n.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Level9 {
 		return
 	}
 	n.reportTo(n.Topology().Self, now)

@@ -6,10 +6,8 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// AffinityLevel is the feature level that introduced [Affinity] and [LeaderPlacement].
-const AffinityLevel katakv.FeatureLevel = 11
 
 // Affinity records the nodes that serve clients which know only one address. The id of a node that has left the map
 // counts as zero.
@@ -64,7 +62,7 @@ func (s *SetMaster) apply(m *Map) (*Map, error) {
 	if s.Node == m.Master().ID {
 		return nil, ErrNoChange
 	}
-	if err := cmp.Or(m.RequireLevel("Sentinel failovers", AffinityLevel), m.checkActive(s.Node)); err != nil {
+	if err := cmp.Or(m.RequireLevel("Sentinel failovers", feature.Level11), m.checkActive(s.Node)); err != nil {
 		return nil, err
 	}
 	next := *m
@@ -90,7 +88,7 @@ func (s *SetPreferred) apply(m *Map) (*Map, error) {
 		return nil, ErrNoChange
 	}
 	if s.Node != 0 {
-		if err := cmp.Or(m.RequireLevel("preferred nodes", AffinityLevel), m.checkActive(s.Node)); err != nil {
+		if err := cmp.Or(m.RequireLevel("preferred nodes", feature.Level11), m.checkActive(s.Node)); err != nil {
 			return nil, err
 		}
 	}
@@ -145,7 +143,7 @@ func (s *SetLeaderPlacement) apply(m *Map) (*Map, error) {
 	if s.Placement.OrDefault() == m.Settings.LeaderPlacement.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of leader-placement", AffinityLevel); err != nil {
+	if err := m.RequireLevel("changes of leader-placement", feature.Level11); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(settings *Settings) { settings.LeaderPlacement = s.Placement })

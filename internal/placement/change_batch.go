@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // Batch changes several settings and users in one epoch, or none of them. Nodes below feature level 12 cannot decode
@@ -93,7 +93,7 @@ func (m *Map) Proposals(c Change) ([]Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Batch == nil || m.FeatureLevel >= katakv.FeatureLevel12 {
+	if c.Batch == nil || m.FeatureLevel >= feature.Level12 {
 		return []Change{c}, nil
 	}
 	var users, raised, others, lowered []Change

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -19,7 +20,7 @@ func mapForBatches(t *testing.T, level katakv.FeatureLevel) *placement.Map {
 }
 
 func TestBatchIsAtomic(t *testing.T) {
-	m := mapForBatches(t, katakv.FeatureLevel12)
+	m := mapForBatches(t, feature.Level12)
 	hold := placement.Change{SetHold: &placement.SetHold{Hold: true}}
 	both := placement.Combine(hold, placement.Change{SetMoves: &placement.SetMoves{Moves: 2}})
 	next, err := m.Apply(both)
@@ -56,7 +57,7 @@ func TestDividedBatchEvictsNothingExtra(t *testing.T) {
 	}
 	for _, from := range limits {
 		for _, to := range limits {
-			m := mapForBatches(t, katakv.FeatureLevel12-1)
+			m := mapForBatches(t, feature.Level12-1)
 			m.Settings.Limits[0] = from
 			steps, _ := m.Proposals(placement.Combine(
 				placement.Change{SetMaxBytes: &placement.SetMaxBytes{MaxBytes: to.MaxBytes}},

@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
-
-// EventsLevel is the feature level that [Settings.KeyspaceEvents] needs.
-const EventsLevel katakv.FeatureLevel = 6
 
 // SetKeyspaceEvents chooses the keyspace events to which clients may subscribe.
 type SetKeyspaceEvents struct {
@@ -22,7 +19,7 @@ func (e *SetKeyspaceEvents) String() string {
 }
 
 func (e *SetKeyspaceEvents) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("events on keys", EventsLevel); err != nil && e.Events != m.Settings.KeyspaceEvents {
+	if err := m.RequireLevel("events on keys", feature.Level6); err != nil && e.Events != m.Settings.KeyspaceEvents {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.KeyspaceEvents = e.Events })

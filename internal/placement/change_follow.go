@@ -7,11 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// ResyncLevel is the feature level that introduced [SetFollow.Resync].
-const ResyncLevel katakv.FeatureLevel = 11
 
 // maxFollowBytes bounds the setting that names another cluster: every node holds it in memory.
 const maxFollowBytes = 1 << 10
@@ -71,7 +68,7 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 		return f.resync(m)
 	}
 	if f.Follow != "" {
-		if err := m.RequireLevel("clusters that follow others", ReadOnlyLevel); err != nil {
+		if err := m.RequireLevel("clusters that follow others", feature.Level9); err != nil {
 			return nil, err
 		}
 		if _, err := ParseFollowed(f.Follow); err != nil {
@@ -91,7 +88,7 @@ func (f *SetFollow) resync(m *Map) (*Map, error) {
 	if m.Settings.Follow == "" || m.Settings.Follow != f.Follow {
 		return nil, errors.New("this cluster is not a standby of that primary: use 'katakv set follow=URL'")
 	}
-	if err := m.RequireLevel("resyncs of a standby", ResyncLevel); err != nil {
+	if err := m.RequireLevel("resyncs of a standby", feature.Level11); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.FollowResync = m.Epoch })

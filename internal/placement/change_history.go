@@ -8,12 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
-	// HistoryLevel is the feature level that the history of changes and its settings need.
-	HistoryLevel katakv.FeatureLevel = 9
 
 	// DefaultHistoryBytes is enough for a reader that pauses for some seconds while a shard takes as many writes as it
 	// can. A new replica gets that much more.
@@ -32,7 +30,7 @@ const (
 // KeptHistoryBytes returns how much of its history of changes each shard keeps for readers that fall behind, or zero if
 // nothing needs the history.
 func (m *Map) KeptHistoryBytes() uint64 {
-	if m.Settings.Archive == "" && !m.Settings.HasFeeds() || m.FeatureLevel < HistoryLevel {
+	if m.Settings.Archive == "" && !m.Settings.HasFeeds() || m.FeatureLevel < feature.Level9 {
 		return 0
 	}
 	return uint64(cmp.Or(m.Settings.HistoryBytes, DefaultHistoryBytes))
@@ -52,7 +50,7 @@ func (a *SetArchive) String() string {
 }
 
 func (a *SetArchive) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("an archive", HistoryLevel); err != nil && a.Archive != m.Settings.Archive {
+	if err := m.RequireLevel("an archive", feature.Level9); err != nil && a.Archive != m.Settings.Archive {
 		return nil, err
 	}
 	if err := checkArchive(a.Archive); err != nil {
@@ -78,7 +76,7 @@ func (k *SetArchiveKeep) String() string {
 }
 
 func (k *SetArchiveKeep) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("an archive", HistoryLevel); err != nil && k.ArchiveKeep != m.Settings.ArchiveKeep {
+	if err := m.RequireLevel("an archive", feature.Level9); err != nil && k.ArchiveKeep != m.Settings.ArchiveKeep {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
@@ -95,7 +93,7 @@ func (b *SetHistoryBytes) String() string {
 }
 
 func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("a history of changes", HistoryLevel); err != nil &&
+	if err := m.RequireLevel("a history of changes", feature.Level9); err != nil &&
 		b.HistoryBytes != m.Settings.HistoryBytes {
 		return nil, err
 	}
@@ -116,7 +114,7 @@ func (f *SetFeed) String() string {
 }
 
 func (f *SetFeed) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("a feed of changes", HistoryLevel); err != nil && f.Feed != m.Settings.Feed {
+	if err := m.RequireLevel("a feed of changes", feature.Level9); err != nil && f.Feed != m.Settings.Feed {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.Feed = f.Feed })
@@ -140,7 +138,7 @@ func (f *SetFeedStreams) String() string {
 }
 
 func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("streams of changes", HistoryLevel); err != nil &&
+	if err := m.RequireLevel("streams of changes", feature.Level9); err != nil &&
 		f.FeedStreams != m.Settings.FeedStreams {
 		return nil, err
 	}

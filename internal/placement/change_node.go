@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var errNoNode = errors.New("it is not in the map")
@@ -85,7 +86,7 @@ func (u *UpdateNode) apply(m *Map) (*Map, error) {
 	if err := m.checkSupport(u.FeatureLevel); err != nil {
 		return nil, err
 	}
-	if err := m.RequireLevel("Sentinel addresses", katakv.FeatureLevel12); err != nil && u.Sentinel != "" {
+	if err := m.RequireLevel("Sentinel addresses", feature.Level12); err != nil && u.Sentinel != "" {
 		return nil, err
 	}
 	return m.withNode(u.ID, u.update)

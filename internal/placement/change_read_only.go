@@ -1,9 +1,6 @@
 package placement
 
-import "github.com/katakv/katakv"
-
-// ReadOnlyLevel is the feature level that introduced clusters that take no writes.
-const ReadOnlyLevel katakv.FeatureLevel = 9
+import "github.com/katakv/katakv/internal/base/feature"
 
 // SetReadOnly closes the cluster for writes of clients, or opens it again.
 type SetReadOnly struct {
@@ -19,7 +16,7 @@ func (r *SetReadOnly) String() string {
 }
 
 func (r *SetReadOnly) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("closed clusters", ReadOnlyLevel); err != nil && r.ReadOnly != m.Settings.ReadOnly {
+	if err := m.RequireLevel("closed clusters", feature.Level9); err != nil && r.ReadOnly != m.Settings.ReadOnly {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) {

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// SemanticsLevel is the feature level that introduced [PipelineOrder] and [MultiKeyCommands].
-const SemanticsLevel katakv.FeatureLevel = 11
 
 // PipelineOrder chooses in which order the commands of a pipeline take effect on the plain port.
 type PipelineOrder string
@@ -50,7 +47,7 @@ func (o *SetPipelineOrder) apply(m *Map) (*Map, error) {
 	if o.Order.OrDefault() == m.Settings.PipelineOrder.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of pipeline-order", SemanticsLevel); err != nil {
+	if err := m.RequireLevel("changes of pipeline-order", feature.Level11); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.PipelineOrder = o.Order })
@@ -95,7 +92,7 @@ func (c *SetMultiKeyCommands) apply(m *Map) (*Map, error) {
 	if c.Commands.OrDefault() == m.Settings.MultiKeyCommands.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of multi-key-commands", SemanticsLevel); err != nil {
+	if err := m.RequireLevel("changes of multi-key-commands", feature.Level11); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.MultiKeyCommands = c.Commands })

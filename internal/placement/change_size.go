@@ -3,12 +3,10 @@ package placement
 import (
 	"fmt"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
-	// LimitsLevel is the feature level that limits on databases need.
-	LimitsLevel katakv.FeatureLevel = 9
 
 	// MinMaxBytes is the smallest limit of a database. A smaller one is a slip, as a forgotten unit, and would evict
 	// nearly everything.
@@ -54,7 +52,7 @@ func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, erro
 	}
 	next, err := m.withSettings(func(s *Settings) { change(&s.Limits[database]) })
 	if err == nil {
-		err = m.RequireLevel("limits on databases", LimitsLevel)
+		err = m.RequireLevel("limits on databases", feature.Level9)
 	}
 	if err != nil {
 		return nil, err

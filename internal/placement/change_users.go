@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // ErrUserChanged says that a user has been changed since the proposer read it. Its text must not change, since
@@ -48,7 +49,7 @@ func (c *ChangeUsers) String() string {
 }
 
 func (c *ChangeUsers) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("users", UsersLevel); err != nil {
+	if err := m.RequireLevel("users", feature.Level3); err != nil {
 		return nil, err
 	}
 	next, changed := *m, false

@@ -4,10 +4,8 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// ValueLimitLevel is the feature level from which the value limit of a running cluster can be raised.
-const ValueLimitLevel katakv.FeatureLevel = 11
 
 // SetMaxValueBytes raises the limit on the size of a value. It never lowers it: stored values may be as large as the
 // current limit, and above a lower one clients could neither modify them nor write them back after a DUMP.
@@ -31,7 +29,7 @@ func (v *SetMaxValueBytes) apply(m *Map) (*Map, error) {
 		return nil, fmt.Errorf("max-value-bytes is at most %dMiB: split larger values over several keys",
 			katakv.MaxValueBytes>>20)
 	}
-	if err := m.RequireLevel("changes of max-value-bytes", ValueLimitLevel); err != nil {
+	if err := m.RequireLevel("changes of max-value-bytes", feature.Level11); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.MaxValueBytes = v.MaxValueBytes })

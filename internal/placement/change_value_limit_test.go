@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 func TestSetMaxValueBytes(t *testing.T) {
@@ -15,14 +16,14 @@ func TestSetMaxValueBytes(t *testing.T) {
 		bytes   int
 		refusal string
 	}{
-		{ValueLimitLevel, current + 1, ""},
-		{ValueLimitLevel, katakv.MaxValueBytes, ""},
-		{ValueLimitLevel, katakv.MaxValueBytes + 1, "at most 64MiB"},
-		{ValueLimitLevel, current - 1, "cannot be lowered"},
-		{ValueLimitLevel, 0, "cannot be lowered"},
-		{ValueLimitLevel, current, ErrNoChange.Error()},
-		{ValueLimitLevel - 1, current, ErrNoChange.Error()},
-		{ValueLimitLevel - 1, current + 1, "need feature level 11"},
+		{feature.Level11, current + 1, ""},
+		{feature.Level11, katakv.MaxValueBytes, ""},
+		{feature.Level11, katakv.MaxValueBytes + 1, "at most 64MiB"},
+		{feature.Level11, current - 1, "cannot be lowered"},
+		{feature.Level11, 0, "cannot be lowered"},
+		{feature.Level11, current, ErrNoChange.Error()},
+		{feature.Level11 - 1, current, ErrNoChange.Error()},
+		{feature.Level11 - 1, current + 1, "need feature level 11"},
 	} {
 		m := &Map{FeatureLevel: test.level, Settings: Settings{Replicas: 1, MaxValueBytes: current}}
 		next, err := m.Apply(Change{SetMaxValueBytes: &SetMaxValueBytes{MaxValueBytes: test.bytes}})

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
@@ -49,10 +50,10 @@ func (b *backups) extras(w http.ResponseWriter, r *http.Request) {
 		extras.LeftOut = append(extras.LeftOut, "users: "+lacks(user, "acl|list"))
 	}
 	var err error
-	if m.FeatureLevel >= command.FunctionsLevel {
+	if m.FeatureLevel >= feature.Level9 {
 		extras.Functions, err = b.functions(r.Context())
 	}
-	if err == nil && m.FeatureLevel >= command.ScriptsLevel {
+	if err == nil && m.FeatureLevel >= feature.Level4 {
 		extras.Scripts, err = b.scripts(r.Context())
 	}
 	if errors.Is(err, errManyScripts) || errors.Is(err, errSlowScripts) {
@@ -165,7 +166,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	}
 	switch {
 	case len(extras.Functions) == 0:
-	case t.Map.FeatureLevel < command.FunctionsLevel:
+	case t.Map.FeatureLevel < feature.Level9:
 		written.LeftOut = append(written.LeftOut, "functions: not all nodes have the release that knows them")
 	case !user.MayRun("function|restore"):
 		written.LeftOut = append(written.LeftOut, "functions: "+lacks(user, "function|restore"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -58,7 +59,7 @@ func (a *Authenticator) ChangeWithSettings(
 		return errors.New("this node is not part of a cluster yet, and users belong to one")
 	}
 	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
-		if err := m.RequireLevel("users", placement.UsersLevel); err != nil {
+		if err := m.RequireLevel("users", feature.Level3); err != nil {
 			return placement.Change{}, err
 		}
 		users, err := plan(a.Users(m))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -85,7 +86,7 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = placement.UsersLevel
+	m.FeatureLevel = feature.Level3
 	add := []placement.UserChange{{Name: "alice", User: &placement.User{Rules: [][]byte{[]byte("-@all")}}}}
 	late := katakv.Errorf(katakv.CodeUnknown, "n3 is late")
 	for _, test := range []struct {
@@ -149,7 +150,7 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = katakv.FeatureLevel12 - 1
+	m.FeatureLevel = feature.Level12 - 1
 	c, a := &racingCluster{fakeCluster: fakeCluster{local: m}}, auth.New(slog.New(slog.DiscardHandler))
 	set := func(name, rules, refusal string) {
 		t.Helper()
@@ -159,7 +160,7 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 		}
 	}
 	set("admin", "on >secret +@all -@array", "needs feature level 12")
-	m.FeatureLevel = katakv.FeatureLevel12
+	m.FeatureLevel = feature.Level12
 	set("admin", "on >secret +@all -@array", "")
 	c.rival = func() { set("default", "off", "") }
 	set("admin", "off", "nobody could change users")

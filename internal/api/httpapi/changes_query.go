@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -34,8 +35,8 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	if err := x.checkLevel(f.Query.Operation()); err != nil {
 		return nil, problemOf(err)
 	}
-	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < command.AnnotationLevel {
-		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", command.AnnotationLevel, level))
+	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < feature.Level11 {
+		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", feature.Level11, level))
 	}
 	after := values.Get("after")
 	if after == "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -114,7 +115,7 @@ func (x *exchange) checkTransaction(t *command.Transaction) *katakv.Error {
 			return err
 		}
 	}
-	if !t.OneSlot() && x.topology.Map.FeatureLevel < command.PartsLevel {
+	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.Level10 {
 		return errKeysInSeveralSlots
 	}
 	return nil

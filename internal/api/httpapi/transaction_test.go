@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -120,7 +121,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d.ask("POST", "/v1/kv?ttl=1s", "").want(t, "a parameter", 400, "takes no parameter")
 	d.ask("POST", "/v1/kv", "", "If-Match", "*").want(t, "a header", 400, `under \"if\"`)
 
-	d.node.topology.Map.FeatureLevel = command.PartsLevel - 1
+	d.node.topology.Map.FeatureLevel = feature.Level10 - 1
 	for _, body := range []string{`{"do":[{"get":{"key":"a"}},{"get":{"key":"b"}}]}`, `{"if":[{"key":"b","absent":true}],"do":[{"get":{"key":"a"}}]}`} {
 		d.ask("POST", "/v1/kv", body).want(t, body, 400, "the keys do not go together")
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -44,7 +45,7 @@ func (s *Server) view() *view {
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
 	v := &view{
 		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, standby: m.Settings.Follow != "",
-		unavailable: m.RequireLevel("sentinels", placement.AffinityLevel),
+		unavailable: m.RequireLevel("sentinels", feature.Level11),
 	}
 	for i := range reports {
 		r := &reports[i]

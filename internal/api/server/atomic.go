@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
@@ -18,7 +19,7 @@ import (
 
 // writesAnywhere reports whether the connection's transactions may use keys of several slots.
 func (c *conn) writesAnywhere(topology *router.Topology) bool {
-	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= command.PartsLevel
+	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= feature.Level10
 }
 
 // kataCrossSlot is KATA CROSSSLOT ON | OFF.
@@ -26,8 +27,8 @@ func (r *request) kataCrossSlot() {
 	switch word := strings.ToLower(string(r.args[2])); {
 	case word != "on" && word != "off":
 		r.fail("syntax error")
-	case word == "on" && r.topology.Map.FeatureLevel < command.PartsLevel:
-		r.failed(command.FeatureLevelError("KATA CROSSSLOT", command.PartsLevel, r.topology.Map.FeatureLevel))
+	case word == "on" && r.topology.Map.FeatureLevel < feature.Level10:
+		r.failed(command.FeatureLevelError("KATA CROSSSLOT", feature.Level10, r.topology.Map.FeatureLevel))
 	default:
 		r.anySlots = word == "on"
 		r.ok()

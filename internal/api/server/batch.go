@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -202,8 +203,8 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
-	if level := topology.Map.FeatureLevel; level < command.PartsLevel && op.KeylessOnce() {
-		return command.FeatureLevelError("a request id for a script without keys", command.PartsLevel, level)
+	if level := topology.Map.FeatureLevel; level < feature.Level10 && op.KeylessOnce() {
+		return command.FeatureLevelError("a request id for a script without keys", feature.Level10, level)
 	}
 	return c.limits.Check(op)
 }
@@ -220,7 +221,7 @@ func (c *conn) checkTransaction(t *command.Transaction, topology *router.Topolog
 			return err
 		}
 	}
-	if !t.OneSlot() && topology.Map.FeatureLevel < command.PartsLevel {
+	if !t.OneSlot() && topology.Map.FeatureLevel < feature.Level10 {
 		return c.crossSlot()
 	}
 	return nil

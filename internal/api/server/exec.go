@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
@@ -110,8 +111,8 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
-	case flushes && r.topology.Map.FeatureLevel < command.AtomicFlushLevel:
-		return call, command.FeatureLevelError("a transaction that flushes several shards", command.AtomicFlushLevel,
+	case flushes && r.topology.Map.FeatureLevel < feature.Level11:
+		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.Level11,
 			r.topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.writesAnywhere(r.topology):

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -20,7 +21,7 @@ func (r *request) function() {
 		writeError(r.w, r.topology, err)
 		return
 	}
-	if r.topology.Map.FeatureLevel < command.FunctionsLevel { // nodes of an earlier release have none
+	if r.topology.Map.FeatureLevel < feature.Level9 { // nodes of an earlier release have none
 		switch r.spec.Name {
 		case "flush":
 			r.ok()

@@ -2,12 +2,13 @@ package server
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
-	"only the plain port has more than one database, from feature level %d of the cluster on", command.PartsLevel)
+	"only the plain port has more than one database, from feature level %d of the cluster on", feature.Level10)
 
 // move is MOVE key db.
 func (r *request) move() {

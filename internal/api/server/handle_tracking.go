@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -30,7 +31,7 @@ func (r *request) clientNoTouch() {
 
 // leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
 func (c *conn) leavesNoTraces(topology *router.Topology) bool {
-	return c.noTouch && topology.Map.FeatureLevel >= command.PartsLevel
+	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
 }
 
 // clientTracking is CLIENT TRACKING <ON | OFF> [option ...].
@@ -45,7 +46,7 @@ func (r *request) clientTracking() {
 		return
 	case choice != "on":
 		problem = "syntax error"
-	case r.topology.Map == nil || r.topology.Map.FeatureLevel < command.TrackingLevel:
+	case r.topology.Map == nil || r.topology.Map.FeatureLevel < feature.Level9:
 		problem = "CLIENT TRACKING is not supported before all nodes run a release that knows it; " +
 			"disable the cache in the client"
 	default:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
@@ -45,7 +46,7 @@ func (c *conn) runTracked(ctx context.Context, batch router.Batch, topology *rou
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts() &&
-			topology.Map.FeatureLevel >= command.ScriptReadsLevel
+			topology.Map.FeatureLevel >= feature.Level11
 		if c.tracking.skipOwnWrite && !batch.Waits() {
 			eachCommand(call, k.suspend)
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -228,7 +229,7 @@ func (r *request) watch() {
 
 // watchOperation returns the read of the keys of WATCH.
 func (r *request) watchOperation() (op command.Operation) {
-	if r.topology.Map.FeatureLevel < command.AbsenceLevel {
+	if r.topology.Map.FeatureLevel < feature.Level11 {
 		op = command.Revisions(r.args[1:])
 	} else {
 		keys := make([]command.Watched, len(r.args)-1)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -14,7 +15,7 @@ import (
 
 func TestTransactionKeysGoTogether(t *testing.T) {
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
-		b.topo.Map.FeatureLevel = command.PartsLevel - 1
+		b.topo.Map.FeatureLevel = feature.Level10 - 1
 	})
 	c := connect(t, n.address())
 	const apart = "-CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, " +

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/census"
@@ -164,7 +165,7 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 // askShards renews k.results, and returns how long to rest afterwards.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
 	operation := command.CensusRange
-	if t.Map.FeatureLevel < command.CensusLevel {
+	if t.Map.FeatureLevel < feature.Level11 {
 		operation = command.CountRange
 	}
 	results := make(map[Part]census.Result)

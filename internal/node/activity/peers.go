@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -125,7 +126,7 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 }
 
 func (h *Hub) send(to katakv.NodeID, id uint64, q query) bool {
-	return h.cfg.Shards.Topology().Map.FeatureLevel >= wire.ActivityLevel &&
+	return h.cfg.Shards.Topology().Map.FeatureLevel >= feature.Level11 &&
 		h.cfg.Send(to, &wire.Activity{ID: id, Body: encode(&q)})
 }
 

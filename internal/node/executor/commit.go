@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -35,7 +36,7 @@ func (l *Lane) seal() {
 		switch {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
-		case len(o.Watched) > 0 && (l.limits.FeatureLevel < command.AbsenceLevel || l.schedule.lead > 0):
+		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.Level11 || l.schedule.lead > 0):
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:
@@ -64,7 +65,7 @@ func (l *Lane) admissionProbes(o *kv.Outcome) []command.Operation {
 // mismatch, the next attempt takes its time from the shards.
 func (l *Lane) limitTime(o *kv.Outcome) {
 	switch {
-	case l.limits.FeatureLevel < command.PatchLevel:
+	case l.limits.FeatureLevel < feature.Level11:
 		for i := range o.Watched {
 			o.Watched[i].From, o.Watched[i].Until = 0, 0
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/router"
@@ -107,7 +108,7 @@ func writesKey(b *router.Batch, key string) bool {
 }
 
 func TestGroupDropsTheWritesOfAFailedScript(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{command.PartsLevel, katakv.MaxFeatureLevel} {
+	for _, level := range []katakv.FeatureLevel{feature.Level10, katakv.MaxFeatureLevel} {
 		f := newFixture(t)
 		f.View.Map.FeatureLevel = level
 		f.submit(script(incrementBoth, "a", "b"), script("redis.call('incr', 'a') error('no')", "a", "b"),

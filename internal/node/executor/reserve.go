@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -58,7 +59,7 @@ func (l *Lane) reserve(then func()) {
 			keys = append(keys, m.keys...)
 		}
 	}
-	if len(keys) == 0 || l.limits.FeatureLevel < command.ReservationLevel {
+	if len(keys) == 0 || l.limits.FeatureLevel < feature.Level11 {
 		c.rivals, l.step = false, then
 		return
 	}
@@ -85,7 +86,7 @@ func (l *Lane) reserve(then func()) {
 // reserveForLong reserves all keys of the group while it copies a large collection or a database.
 func (l *Lane) reserveForLong(then func()) {
 	r := &l.reservation
-	if r.long = true; l.limits.FeatureLevel < command.ReservationLevel {
+	if r.long = true; l.limits.FeatureLevel < feature.Level11 {
 		l.step = then
 		return
 	}

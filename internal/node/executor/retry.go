@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -31,7 +32,7 @@ func (l *Lane) conflicted(watched []command.WatchedIn) {
 		m.conflicts++
 		m.slow = m.slow || l.reservation.lapsed(l.host.Monotonic())
 		hopeless := l.age(m) > l.executor.cfg.Timeout &&
-			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < command.ReservationLevel)
+			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.Level11)
 		if hopeless {
 			m.fail(errContended)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -33,8 +34,6 @@ const (
 	// spreadPause is the time, for each node of the cluster, between two gossips that tell all nodes what is not
 	// urgent. So a node gets no more than twenty of them a second.
 	spreadPause = 50 * time.Millisecond
-	// sameMeasuredLevel is the feature level at which nodes understand [wire.Gossip].SameMeasured.
-	sameMeasuredLevel = 9
 )
 
 // ownGossip is what this node says of itself.
@@ -105,7 +104,7 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
-	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= katakv.FeatureLevel12
+	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.Level12
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
@@ -158,7 +157,7 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 	m.locks.Router.Unlock()
 	short := whole
 	short.Measured, short.SameMeasured = wire.Measured{}, true
-	mayShorten := m.host.Topology().Map.FeatureLevel >= sameMeasuredLevel
+	mayShorten := m.host.Topology().Map.FeatureLevel >= feature.Level9
 	for _, id := range nodes {
 		if mayShorten && m.watch.Confirmed(id) >= measuredSince {
 			m.host.Send(id, &short)

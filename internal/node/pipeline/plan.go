@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -107,7 +108,7 @@ func (p *planner) firstStep(calls []router.Call) step {
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
 	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
-		op.KeylessOnce() && p.topology.Map.FeatureLevel < katakv.FeatureLevel12 ||
+		op.KeylessOnce() && p.topology.Map.FeatureLevel < feature.Level12 ||
 		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -46,7 +47,7 @@ func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more boo
 	if !s.begun {
 		s.begun = true
 		if s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil ||
-			topology.Map.FeatureLevel < command.PartsLevel {
+			topology.Map.FeatureLevel < feature.Level10 {
 			stage, s.batch.Calls = s.batch, nil
 			return stage, true
 		}
@@ -61,7 +62,7 @@ func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more boo
 	}
 	p := planner{
 		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
-		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= command.PatchLevel,
+		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= feature.Level11,
 	}
 	s.stage = s.plan(&p)
 	return s.beginStage(&p), true

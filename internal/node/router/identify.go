@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -19,11 +20,6 @@ import (
 // Nor would it help RQ, whose worker exits if the connection breaks anywhere but while it waits for a job.
 
 const (
-	// ownLevel is the feature level from which on leaders hold such ids to higher limits than those of clients.
-	ownLevel katakv.FeatureLevel = 6
-	// lostReplyLevel is the level from which on a leader that has not remembered a reply, because it is large, says so
-	// to a later attempt. Leaders of lower levels execute the command again.
-	lostReplyLevel katakv.FeatureLevel = 9
 	// maxIdentified is the number of operations of a pipeline up to which they get ids. Applications send jobs one by
 	// one or in tens; thousands in one pipeline are an import, which ids would slow down.
 	maxIdentified = 64
@@ -37,7 +33,7 @@ func (r *Router) addRequestIDs(g *group) {
 	ops, level := g.request.Operations, r.topology.Map.FeatureLevel
 	switch {
 	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
-	case level >= ownLevel:
+	case level >= feature.Level6: // leaders give such ids higher limits than those of clients
 		for i := range ops {
 			if ops[i].Once != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
 				return
@@ -66,10 +62,11 @@ func (r *Router) addRequestIDs(g *group) {
 // which take jobs from a queue, get ids for all their writes, because they exit if one fails.
 func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
 	length := len(g.request.Operations)
+	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
-	case length > 1 && level < lostReplyLevel, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
+	case length > 1 && level < feature.Level9, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), op.AnySlot, level >= lostReplyLevel && g.batch.Worker:
+	case op.MayHaveScripts(), op.AnySlot, level >= feature.Level9 && g.batch.Worker:
 		return true
 	case length == 1:
 		return makesQueues(op)

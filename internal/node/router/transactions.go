@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -14,7 +15,7 @@ import (
 // batches of its own, whose operations each name their slot. The coordinator repeats what may be repeated.
 
 // Atomic makes the calls of a batch one transaction, whose keys may be in any slots and databases. The cluster must
-// have reached [command.PartsLevel].
+// have reached feature level 10.
 type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []command.WatchedIn
@@ -71,7 +72,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
 		op := b.Calls[i].Operation
-		op.AllowOOM = op.AllowOOM && r.topology.Map.FeatureLevel >= command.AllowOOMLevel
+		op.AllowOOM = op.AllowOOM && r.topology.Map.FeatureLevel >= feature.Level11
 		t.Commands = append(t.Commands, op)
 	}
 	if t.Once == nil { // the client may send it again
@@ -81,7 +82,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	}
 	r.setCoordinatorTime()
 	m := r.topology.Map
-	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= command.AnnotationLevel && m.KeptHistoryBytes() > 0
+	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Level11 && m.KeptHistoryBytes() > 0
 	r.transactions.coordinator.Start(r.self, t)
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -120,7 +121,7 @@ func TestTransactionOverShards(t *testing.T) {
 
 // TestAllowOOMNeedsItsLevel: older nodes cannot parse a part that carries the flag.
 func TestAllowOOMNeedsItsLevel(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{command.AllowOOMLevel - 1: false, command.AllowOOMLevel: true} {
+	for level, want := range map[katakv.FeatureLevel]bool{feature.Level11 - 1: false, feature.Level11: true} {
 		h := newHarness(t)
 		h.setLevel(level)
 		op := set(h.key(2, 0))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -20,7 +21,7 @@ type cluster struct {
 }
 
 func newCluster() *cluster {
-	c := &cluster{m: placement.Map{FeatureLevel: placement.AffinityLevel, Settings: placement.Settings{Replicas: 3}}}
+	c := &cluster{m: placement.Map{FeatureLevel: feature.Level11, Settings: placement.Settings{Replicas: 3}}}
 	c.m.Affinity.Master = 1
 	for id := katakv.NodeID(1); id <= 3; id++ {
 		c.m.Nodes = append(c.m.Nodes, placement.Node{ID: id})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -65,7 +66,7 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 			best = r
 		}
 	}
-	if best == nil || m.FeatureLevel < placement.AffinityLevel {
+	if best == nil || m.FeatureLevel < feature.Level11 {
 		return nil
 	}
 	return &placement.SetMaster{Node: best.Node}

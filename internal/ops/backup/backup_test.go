@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -373,7 +374,7 @@ func TestFormatOfStaleMembers(t *testing.T) {
 	if m, err := backup.ReadManifest(dir); err != nil || m.Format != 4 || m.Files[0].Format != 4 {
 		t.Errorf("got %+v, %v, want format 4", m, err)
 	}
-	d.level = katakv.FeatureLevel12 - 1
+	d.level = feature.Level12 - 1
 	_, err := restore(t, dir, d, backup.RestoreOptions{})
 	if err == nil || !strings.Contains(err.Error(), "needs feature level 12") || d.writes != 0 {
 		t.Errorf("got %v after %d frames", err, d.writes)
@@ -398,7 +399,7 @@ func TestUnfitTargets(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	s.execute(t, command.New("xadd", []byte("s"), []byte("1-1"), []byte("f"), []byte("v")))
-	d.settings, d.level = newTarget().settings, command.StreamsLevel-1
+	d.settings, d.level = newTarget().settings, feature.Level8-1
 	if _, err := restore(t, save(t, s), d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "needs feature level") {
 		t.Errorf("got %v", err)
 	}

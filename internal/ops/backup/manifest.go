@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -38,9 +38,9 @@ const (
 // formatFor returns the lowest format for values that need a feature level.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
-	case level >= katakv.FeatureLevel12:
+	case level >= feature.Level12:
 		return Format
-	case level >= command.StreamsLevel:
+	case level >= feature.Level8:
 		return formatBeforeStaleMembers
 	}
 	return formatBeforeStreams

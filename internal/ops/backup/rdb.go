@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -43,8 +44,8 @@ func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, option
 		if err != nil {
 			return err
 		}
-		if cluster.FeatureLevel < command.SnapshotLevel {
-			return final(command.FeatureLevelError("a consistent snapshot", command.SnapshotLevel,
+		if cluster.FeatureLevel < feature.Level11 {
+			return final(command.FeatureLevelError("a consistent snapshot", feature.Level11,
 				cluster.FeatureLevel))
 		}
 		nodes, err := openStreams(ctx, source, cluster)

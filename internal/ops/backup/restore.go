@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -170,12 +170,12 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
-	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < katakv.FeatureLevel12 {
+	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.Level12 {
 		const what = "a backup of a sorted set after a very large removal"
-		return errors.New(command.FeatureLevelError(what, katakv.FeatureLevel12, cluster.FeatureLevel).Message)
+		return errors.New(command.FeatureLevelError(what, feature.Level12, cluster.FeatureLevel).Message)
 	}
-	if m.Format > formatBeforeStreams && cluster.FeatureLevel < command.StreamsLevel {
-		refusal := command.FeatureLevelError("a backup with streams", command.StreamsLevel, cluster.FeatureLevel)
+	if m.Format > formatBeforeStreams && cluster.FeatureLevel < feature.Level8 {
+		refusal := command.FeatureLevelError("a backup with streams", feature.Level8, cluster.FeatureLevel)
 		return errors.New(refusal.Message)
 	}
 	if limit := cluster.Settings.MaxValueBytes; m.LargestValue > limit {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -35,7 +36,7 @@ type snapshots struct {
 
 func newSnapshots(t *testing.T) *snapshots {
 	t.Helper()
-	s := &snapshots{source: newSource(t, 4), level: command.SnapshotLevel}
+	s := &snapshots{source: newSource(t, 4), level: feature.Level11}
 	s.set(t, slot.Functions, string(command.LibrariesKey), string(testFunctions), 0)
 	return s
 }
@@ -195,7 +196,7 @@ func TestExportSaysWhatItLeavesOut(t *testing.T) {
 }
 
 func TestBackupSaysWhetherItIsConsistent(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]int{command.SnapshotLevel - 1: 0, command.SnapshotLevel: 2} {
+	for level, want := range map[katakv.FeatureLevel]int{feature.Level11 - 1: 0, feature.Level11: 2} {
 		s, dir := newSnapshots(t), t.TempDir()
 		s.level, s.stale, s.extras.Functions = level, true, []byte("read later")
 		if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err != nil {

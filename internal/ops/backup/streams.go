@@ -10,10 +10,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has [command.SnapshotLevel].
+// SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has feature level 11.
 type SnapshotSource interface {
 	Source
 	// TakeSnapshot lets the nodes pin a consistent snapshot of all shards.
@@ -68,7 +69,7 @@ func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams
 	ctx, cancel := context.WithCancel(ctx)
 	s := &streams{cancel: cancel}
 	var err error
-	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= command.SnapshotLevel {
+	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= feature.Level11 {
 		err = s.openSnapshot(ctx, snapshots)
 	} else {
 		err = s.openViews(ctx, source, cluster)

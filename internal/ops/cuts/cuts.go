@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -71,7 +72,7 @@ type Attempt struct {
 
 // Begin begins an attempt, or returns nil if none is due. now is monotonic.
 func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
-	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < command.CutLevel {
+	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < feature.Level9 {
 		return nil
 	}
 	c.next = max(c.next+Interval, now+Interval/2)

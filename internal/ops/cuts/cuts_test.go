@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
@@ -23,7 +24,7 @@ func aMap(t *testing.T) *placement.Map {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = command.CutLevel
+	m.FeatureLevel = feature.Level9
 	return m
 }
 

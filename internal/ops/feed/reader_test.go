@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/store/command"
@@ -49,7 +50,7 @@ func (c *cluster) position() session.Position {
 func TestReaderJudgesPositions(t *testing.T) {
 	first := branch(t, 2, 20)
 	position := first.position()
-	first.layout.FeatureLevel = command.TimelineLevel - 1
+	first.layout.FeatureLevel = feature.Level11 - 1
 	old := first.position()
 	if old.HasTimelines() || !position.HasTimelines() {
 		t.Fatalf("got %v below the feature level and %v at it", old, position)
@@ -84,7 +85,7 @@ func TestReaderJudgesPositions(t *testing.T) {
 		if _, err := r.Read(test.cluster, &m, 0); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
-		if test.want != nil || test.level < command.TimelineLevel {
+		if test.want != nil || test.level < feature.Level11 {
 			continue
 		}
 		for i := range r.Pages {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
@@ -74,8 +75,8 @@ func checkRequest(source Source, request *Request) error {
 	switch m := source.Map(); {
 	case request.Cluster != 0 && request.Cluster != m.Cluster:
 		return errOtherCluster
-	case min(m.FeatureLevel, request.FeatureLevel) < command.StandbyLevel:
-		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", command.StandbyLevel)
+	case min(m.FeatureLevel, request.FeatureLevel) < feature.Level11:
+		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", feature.Level11)
 	case !m.Settings.Feed:
 		return errors.New("the primary keeps no changes for a standby: run 'katakv set feed=true' there")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -18,9 +19,9 @@ import (
 func archived(t *testing.T) *harness {
 	h := newHarness(t, 3, 1)
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), placement.HistoryLevel
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level9
 	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = placement.HistoryLevel
+		m.Nodes[i].FeatureLevel = feature.Level9
 	}
 	h.m = &m
 	h.elect()

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -16,7 +16,7 @@ func TestLeaderWaitsForBusyFollowers(t *testing.T) {
 	busy := 0
 	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { busy++ } })
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), katakv.FeatureLevel12
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level12
 	for i := range m.Nodes {
 		m.Nodes[i].FeatureLevel = m.FeatureLevel
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -35,9 +36,9 @@ func (h *harness) size() int64 {
 func TestLimitsFollowTheMap(t *testing.T) {
 	h := newHarness(t, 3, 1)
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), placement.LimitsLevel
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level9
 	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = placement.LimitsLevel
+		m.Nodes[i].FeatureLevel = feature.Level9
 	}
 	h.m = &m
 	h.elect()

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -35,7 +35,7 @@ func (r *Replica) SeedTimelines(seed uint64) { r.history.seed = seed }
 // wantsTimeline reports whether the shard is to have a history, and this leader has yet to start a timeline for it.
 func (r *Replica) wantsTimeline() bool {
 	target := &r.members.target
-	return r.leads && target.HistoryBytes > 0 && target.FeatureLevel >= command.TimelineLevel &&
+	return r.leads && target.HistoryBytes > 0 && target.FeatureLevel >= feature.Level11 &&
 		(r.history.started != r.term || !r.state.Meta().History.On())
 }
 

@@ -1,13 +1,6 @@
 package wire
 
-import (
-	"encoding/binary"
-
-	"github.com/katakv/katakv"
-)
-
-// ActivityLevel is the feature level from which nodes send [Activity].
-const ActivityLevel katakv.FeatureLevel = 11
+import "encoding/binary"
 
 // Activity is a query about a node's client activity, or the response with the same ID. Package activity defines the
 // body.

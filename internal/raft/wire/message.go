@@ -93,7 +93,7 @@ type Forward struct {
 	// Journey asks for a report of how the operations were executed.
 	Journey bool
 	// UseScriptTable lets the transport send scripts through the connection's [ScriptTable], which needs
-	// [ScriptTableLevel]. Scripts is only set between the two tables.
+	// feature level 11. Scripts is only set between the two tables.
 	UseScriptTable bool
 	Scripts        []ScriptEntry
 	// Invalid is set by the decoder if this program cannot execute one of the operations. The receiver must answer with

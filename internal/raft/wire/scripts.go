@@ -4,12 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
-
-// ScriptTableLevel is the feature level from which a [Forward] may refer to a [ScriptTable].
-const ScriptTableLevel katakv.FeatureLevel = 11
 
 const (
 	// scriptTableEntries is more than the number of scripts that a job queue library has.

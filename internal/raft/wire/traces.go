@@ -7,9 +7,6 @@ import (
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
-// TracesLevel is the feature level from which a new leader asks for its predecessor's eviction history.
-const TracesLevel katakv.FeatureLevel = 11
-
 // TracesRequest asks for a page of a shard's eviction history. A node that has none does not answer.
 type TracesRequest struct {
 	Shard  katakv.ShardID

@@ -1,10 +1,5 @@
 package command
 
-import "github.com/katakv/katakv"
-
-// AllowOOMLevel is the feature level from which the parts of cross-slot transactions carry [Operation.AllowOOM].
-const AllowOOMLevel katakv.FeatureLevel = 11
-
 // DeclaresWrites reports whether a shard that accepts no writes must refuse the operation before executing it. It is
 // false for a transaction, whose commands are checked one by one, and for a script without a shebang, which is refused
 // when it calls a write command. It is also false for the bookkeeping of cross-slot transactions, which changes no key.

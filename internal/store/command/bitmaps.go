@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
@@ -286,10 +287,10 @@ var bitOperations = map[string]bitOperation{
 	"or":    {fold: orBits, result: orBits},
 	"xor":   {fold: xorBits, result: xorBits},
 	"not":   {},
-	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: Redis8Level},
-	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: Redis8Level},
-	"andor": {fold: orBits, result: andBits, minSources: 2, level: Redis8Level},
-	"one":   {fold: orBits, result: xorBits, exclusive: true, level: Redis8Level},
+	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: feature.Level11},
+	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: feature.Level11},
+	"andor": {fold: orBits, result: andBits, minSources: 2, level: feature.Level11},
+	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Level11},
 }
 
 func checkBitOp(args [][]byte) *katakv.Error {

@@ -30,7 +30,7 @@ const (
 	// maxReplyDepth limits how deeply arrays are nested, because decoding is recursive. Replies of Redis's commands
 	// have up to seven levels, a transaction adds one, and scripts put them into tables of their own.
 	maxReplyDepth = 16
-	// oldReplyDepth is the limit of nodes below StreamsLevel.
+	// oldReplyDepth is the limit of nodes below feature level 8.
 	oldReplyDepth = 8
 
 	// maxMessageBytes limits the message of an error; a longer one is cut when it is encoded.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
@@ -20,7 +21,7 @@ func HeadLevel(of Type, head []byte) katakv.FeatureLevel {
 	case of == TypeStream:
 		return StreamLevel(head)
 	case of == TypeSortedSet && collection.HasStaleMembers(head):
-		return katakv.FeatureLevel12
+		return feature.Level12
 	}
 	return 0
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -125,8 +126,8 @@ func restore(tx Tx, args [][]byte) Reply {
 		return ErrorReply(err)
 	}
 	// An older leader may have to apply the transaction part that this one accepts.
-	if level := tx.FeatureLevel(); level < katakv.FeatureLevel12 && rdb.HoldsTemplateHash(args[3]) {
-		return ErrorReply(FeatureLevelError("a template hash", katakv.FeatureLevel12, level))
+	if level := tx.FeatureLevel(); level < feature.Level12 && rdb.HoldsTemplateHash(args[3]) {
+		return ErrorReply(FeatureLevelError("a template hash", feature.Level12, level))
 	}
 	expireAt, _ := ParseInt(args[2])
 	if expireAt != 0 && !o.absolute {

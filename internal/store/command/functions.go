@@ -4,13 +4,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/script"
 )
-
-// FunctionsLevel is the feature level that introduced functions.
-const FunctionsLevel = 9
 
 var (
 	errNoFunction    = katakv.Errorf(katakv.CodeInvalid, "Function not found")
@@ -25,7 +23,7 @@ var _ = register(
 func functionSpec(name, summary string, flags SpecFlags) *Spec {
 	s := scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
 		func(Tx, [][]byte) Reply { return ErrorReply(errNoFunction) }) // nodes replace the name by the library
-	s.FeatureLevel = FunctionsLevel
+	s.FeatureLevel = feature.Level9
 	return s
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/script"
 )
@@ -33,7 +34,7 @@ func librarySpec(name, syntax string, arity int, flags SpecFlags, summary string
 ) *Spec {
 	return &Spec{
 		Name: "function|" + name, Syntax: syntax, Arity: arity, Flags: flags, Group: GroupScripting,
-		Since: "7.0.0", FeatureLevel: FunctionsLevel, Target: TargetFunctions, Complexity: "O(N) for N functions",
+		Since: "7.0.0", FeatureLevel: feature.Level9, Target: TargetFunctions, Complexity: "O(N) for N functions",
 		Summary: summary, Options: check, Exec: func(tx Tx, args [][]byte) Reply {
 			all, err := readLibraries(tx)
 			if err != nil {

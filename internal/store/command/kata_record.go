@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// recordExpiry is the feature level at which KATA GET and KATA SET learned to return and set when a key expires.
-const recordExpiry katakv.FeatureLevel = 2
 
 // Condition says when a write takes effect. The zero value means always.
 type Condition struct {
@@ -126,7 +124,7 @@ func checkDeleteRecord(args [][]byte) *katakv.Error {
 // GetRecord returns the operation that reads a key's record; see [Reply.Record]. The record contains the expiry only if
 // the cluster's feature level is high enough.
 func GetRecord(key []byte, level katakv.FeatureLevel) Operation {
-	if level < recordExpiry {
+	if level < feature.Level2 {
 		return New("kata|get", key)
 	}
 	return New("kata|get", key, []byte("PEXPIRETIME"))
@@ -179,7 +177,7 @@ var _ = register(&Spec{
 	Since: sinceRedis, Complexity: "O(1)", Exec: getRecord, Options: checkGetRecord,
 	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		if len(args) > 3 {
-			return recordExpiry
+			return feature.Level2
 		}
 		return 0
 	},
@@ -212,7 +210,7 @@ var _ = register(&Spec{
 	Exec: setRecord, Options: checkSetRecord,
 	optionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		if o, _ := parseSetRecord(args); o.keepTTL || o.expiry.option != nil {
-			return recordExpiry
+			return feature.Level2
 		}
 		return 0
 	},

@@ -1,16 +1,13 @@
 package command
 
-import "github.com/katakv/katakv"
-
-// descriptionLevel is the feature level that introduced KATA TYPE.
-const descriptionLevel katakv.FeatureLevel = 5
+import "github.com/katakv/katakv/internal/base/feature"
 
 // Describe returns the operation that reads the type, revision, size and expiry of a key; see [Reply.Description].
 func Describe(key []byte) Operation { return New("kata|type", key) }
 
 var _ = register(&Spec{
 	Name: "kata|type", Syntax: "key", Arity: 3, Flags: SpecReadOnly | SpecFast, Group: GroupKata, Since: sinceRedis,
-	FeatureLevel: descriptionLevel, Complexity: "O(1)", Exec: describe,
+	FeatureLevel: feature.Level5, Complexity: "O(1)", Exec: describe,
 	Summary: "Returns what TYPE returns, the revision of a key's record, how many elements it has, or bytes if it is " +
 		"a string, and what PEXPIRETIME returns",
 })

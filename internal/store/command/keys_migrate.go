@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var _ = register(&Spec{
 	Name: "migrate", Arity: -6, Flags: SpecWrite | SpecDangerous, Group: GroupKeyspace, Since: "2.6.0",
-	FeatureLevel: descriptionLevel,
+	FeatureLevel: feature.Level5,
 	Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 		"[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
 	FirstKey: migrateKey, LastKey: migrateKey, Step: 1, findKeys: migrateKeys,

@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -93,11 +94,11 @@ var errNoTraces = &katakv.Error{
 
 var _ = register(&Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "2.2.3",
-	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectIdleTime,
+	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectIdleTime,
 	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: SpecReadOnly, Group: GroupKeyspace, Since: "4.0.0",
-	Complexity: "O(1)", FeatureLevel: tracesLevel, Exec: objectFrequency,
+	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectFrequency,
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
 
@@ -105,9 +106,6 @@ var _ = register(&Spec{
 func (r *Reply) LacksTraces() bool {
 	return r.Kind == ReplyError && r.Err.Message == errNoTraces.Message
 }
-
-// tracesLevel is the feature level that introduced limits on databases.
-const tracesLevel = 9
 
 func objectIdleTime(tx Tx, args [][]byte) Reply {
 	if !tx.Find(args[2]).Found() {

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // A command such as BLPOP can wait for lists in several slots only if somebody else does so for it: the node that was
 // asked. It waits for each key by an operation that takes nothing, and then sends commands that do not wait.
 
 var _ = registerForNodes(&Spec{
-	Name: "awaitelements", Arity: 4, Flags: SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PartsLevel,
+	Name: "awaitelements", Arity: 4, Flags: SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level10,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		if of, _ := ParseInt(args[2]); tx.Find(args[1]).Type == Type(of) {
 			return IntReply(1)

@@ -3,13 +3,10 @@ package command
 import (
 	"math"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/census"
 )
-
-// CensusLevel is the feature level that introduced [CensusRange].
-const CensusLevel katakv.FeatureLevel = 11
 
 // CensusRange is like [CountRange], and also reports TTLs and the biggest keys. [Reply.Census] decodes its reply.
 func CensusRange(r slot.Range) Operation { return New("census", number(r.First), number(r.Last)) }
@@ -20,7 +17,7 @@ func (op *Operation) TakesCensus() bool {
 }
 
 var _ = registerForNodes(&Spec{
-	Name: "census", Arity: 3, Flags: SpecReadOnly | SpecCountsKeys, Target: TargetSlot, FeatureLevel: CensusLevel,
+	Name: "census", Arity: 3, Flags: SpecReadOnly | SpecCountsKeys, Target: TargetSlot, FeatureLevel: feature.Level11,
 	Options: checkNumbers(1, 2), Exec: takeCensus,
 })
 

@@ -6,18 +6,10 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 )
-
-// ChangesLevel is the feature level that introduced [ChangesQuery].
-const ChangesLevel katakv.FeatureLevel = 9
-
-// TimelineLevel is the feature level that introduced the timelines of a shard's log.
-const TimelineLevel katakv.FeatureLevel = 11
-
-// AnnotationLevel is the feature level that introduced [KeyChange.CrossShard] and [KeyChange.Edits].
-const AnnotationLevel katakv.FeatureLevel = 11
 
 // CrossShard identifies a transaction that has write commands for several shards. The zero value stands for none.
 type CrossShard struct {
@@ -97,7 +89,7 @@ type ChangesQuery struct {
 	Shard katakv.ShardID
 	// From is the first log index that is wanted. Zero asks for no changes, but where the next one will be.
 	From katakv.Index
-	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs [TimelineLevel].
+	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs feature level 11.
 	Timelines bool
 	// Timeline is the one on which the reader has come to From; zero: not known.
 	Timeline katakv.TimelineID
@@ -120,7 +112,7 @@ type ChangesQuery struct {
 	// Applied asks for the changes with the effect PartApplied, whatever keys are wanted.
 	Applied bool
 	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
-	// [StandbyLevel]. The page's Changes then hold what kv.EachEntry reads.
+	// feature level 11. The page's Changes then hold what kv.EachEntry reads.
 	Entries bool
 }
 
@@ -172,10 +164,10 @@ func (q *ChangesQuery) Operation() Operation {
 const argTimeline = 8
 
 var _ = registerForNodes(&Spec{
-	Name: "readchanges", Arity: 8, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: ChangesLevel,
+	Name: "readchanges", Arity: 8, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: feature.Level9,
 	Options: checkChangesQuery, Exec: readChanges,
 }, &Spec{
-	Name: "readtimeline", Arity: 9, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: TimelineLevel,
+	Name: "readtimeline", Arity: 9, Flags: SpecReadOnly | SpecFast, Target: TargetShard, FeatureLevel: feature.Level11,
 	Options: checkChangesQuery, Exec: readChanges,
 })
 

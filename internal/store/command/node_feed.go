@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/stream"
 )
@@ -67,7 +68,7 @@ var errFeedKeyTaken = katakv.Errorf(katakv.CodeKeyExists,
 	"the key of a stream that the cluster is to fill is already in use: rename or delete it, or choose another name")
 
 var _ = registerForNodes(&Spec{
-	Name: "appendfeed", Arity: 6, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: ChangesLevel,
+	Name: "appendfeed", Arity: 6, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level9,
 	ValueOverhead: katakv.MaxValueBytes,
 	Options: func(args [][]byte) *katakv.Error {
 		if n, ok := ParseInt(args[4]); !ok || n < 0 || !FeedEntries(args[5]).Each(func([][]byte) {}) {

@@ -2,11 +2,9 @@ package command
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
-
-// CutLevel is the feature level that introduced HoldWrites and ResumeWrites.
-const CutLevel katakv.FeatureLevel = 9
 
 // HoldWrites returns the operation that makes the leader of a shard propose nothing for a moment. It is answered with
 // the index of the last entry in the leader's log, once that entry is applied. See docs/decisions/0045.
@@ -24,12 +22,12 @@ func (op *Operation) ResumesWrites() bool { return op.Spec == resumeSpec }
 
 var holdSpec = &Spec{
 	Name: "holdwrites", Arity: 2, Target: TargetShard, Flags: SpecReadOnly | SpecAsksLeader, Options: checkShard,
-	FeatureLevel: CutLevel,
+	FeatureLevel: feature.Level9,
 }
 
 var resumeSpec = &Spec{
 	Name: "resumewrites", Arity: 2, Target: TargetShard, Flags: SpecReadOnly | SpecAsksLeader, Options: checkShard,
-	FeatureLevel: CutLevel,
+	FeatureLevel: feature.Level9,
 }
 
 var _ = registerForNodes(holdSpec, resumeSpec)

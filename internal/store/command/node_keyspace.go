@@ -80,9 +80,6 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) Operation {
 	return New("listkeys", number(r.First), number(r.Last), pattern, number(uint64(bytes)), number(uint64(most)))
 }
 
-// AtomicFlushLevel is the feature level from which a [FlushRange] may be a command of a cross-slot transaction.
-const AtomicFlushLevel katakv.FeatureLevel = 11
-
 // Flushes returns the arguments of [FlushRange] if that has made the operation.
 func (op *Operation) Flushes() (r slot.Range, all, ok bool) {
 	if op.Spec.Name != "flushkeys" {

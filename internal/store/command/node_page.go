@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // Scan asks one shard for a [Page] of the records whose keys begin with Prefix. They come in the order of slots, and
@@ -22,7 +23,7 @@ type Scan struct {
 // Operation returns the scan as an operation, which keeps its slices. If the cluster's feature level is too low for
 // expiry, pages lack it, and only database 0 can be read.
 func (s *Scan) Operation(level katakv.FeatureLevel) Operation {
-	if level < recordExpiry {
+	if level < feature.Level2 {
 		return New("page", number(s.Slot), s.Prefix, s.Start)
 	}
 	return New("page", number(s.Slot), s.Prefix, s.Start, []byte("expiry"))

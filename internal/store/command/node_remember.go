@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // A request on keys in several slots that no shard can execute alone, such as RENAME, is executed by the node that was
@@ -33,7 +34,7 @@ func Recall(key []byte, r *Remembered) Operation {
 }
 
 var rememberSpec = &Spec{
-	Name: "rememberreply", Arity: 6, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PartsLevel,
+	Name: "rememberreply", Arity: 6, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level10,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		r, _ := parseRemembered(args)
 		tx.Remember(args[1], r)
@@ -60,7 +61,7 @@ func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 }
 
 var _ = registerForNodes(&Spec{
-	Name: "recallreply", Arity: 4, Flags: SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PartsLevel,
+	Name: "recallreply", Arity: 4, Flags: SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level10,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
 		return tx.Recall(args[1], args[2], sum)

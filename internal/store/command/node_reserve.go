@@ -1,9 +1,9 @@
 package command
 
-import "github.com/katakv/katakv"
-
-// ReservationLevel is the feature level that introduced [Reserve] and [Unreserve].
-const ReservationLevel katakv.FeatureLevel = 11
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+)
 
 const (
 	// LongReservation is the priority of an executor that copies much data. No transaction passes it.
@@ -99,7 +99,7 @@ func checkReservation(args [][]byte) *katakv.Error {
 }
 
 var _ = registerForNodes(&Spec{
-	Name: reserveName, Arity: 5, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: ReservationLevel,
+	Name: reserveName, Arity: 5, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level11,
 	Options: checkReservation,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		r, _ := parseReservation(args)
@@ -108,7 +108,7 @@ var _ = registerForNodes(&Spec{
 	},
 }, &Spec{
 	Name: unreserveName, Arity: unreserveArity, Flags: SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: ReservationLevel, Options: checkReservation,
+	FeatureLevel: feature.Level11, Options: checkReservation,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		r, _ := parseReservation(args)
 		tx.Unreserve(args[1], r.Holder)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -22,7 +23,7 @@ func Rewrite(key, payload []byte, expireAt int64, events []keyevent.Event) Opera
 
 var _ = registerForNodes(&Spec{
 	Name: "rewrite", Arity: -4, Flags: SpecWrite | SpecDenyOOM, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: PartsLevel, ValueOverhead: MaxValueOverhead, Exec: rewrite,
+	FeatureLevel: feature.Level10, ValueOverhead: MaxValueOverhead, Exec: rewrite,
 	Options: func(args [][]byte) *katakv.Error {
 		_, ok := ParseInt(args[2])
 		for i := 4; i < len(args); i += 2 {

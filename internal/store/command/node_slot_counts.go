@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
@@ -13,7 +14,7 @@ import (
 func CountSlots(r slot.Range) Operation { return New("countslots", number(r.First), number(r.Last)) }
 
 var _ = registerForNodes(&Spec{
-	Name: "countslots", Arity: 3, Flags: SpecReadOnly | SpecCountsKeys, Target: TargetSlot, FeatureLevel: Redis8Level,
+	Name: "countslots", Arity: 3, Flags: SpecReadOnly | SpecCountsKeys, Target: TargetSlot, FeatureLevel: feature.Level11,
 	Options: checkNumbers(1, 2), Exec: countSlots,
 })
 

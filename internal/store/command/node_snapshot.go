@@ -4,10 +4,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
-
-// SnapshotLevel is the feature level that introduced consistent snapshots of all shards.
-const SnapshotLevel katakv.FeatureLevel = 11
 
 // MaxFreeze bounds [SnapshotStep.Freeze]. It is below the request timeout, so that frozen writes can still be answered.
 const MaxFreeze = 3200 * time.Millisecond
@@ -88,7 +86,7 @@ func checkSnapshotStep(args [][]byte) *katakv.Error {
 
 var snapshotSpec = &Spec{
 	Name: "snapshotstep", Arity: 6, Target: TargetShard, Flags: SpecReadOnly | SpecAsksLeader,
-	Options: checkSnapshotStep, FeatureLevel: SnapshotLevel,
+	Options: checkSnapshotStep, FeatureLevel: feature.Level11,
 }
 
 var _ = registerForNodes(snapshotSpec)

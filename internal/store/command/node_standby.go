@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
-
-// StandbyLevel is the feature level that introduced replication to a standby cluster by key patches.
-const StandbyLevel katakv.FeatureLevel = 11
 
 // StandbyStepKind says what a [StandbyStep] does.
 type StandbyStepKind uint8
@@ -210,10 +208,10 @@ func standbyStore(tx Tx, args [][]byte) Reply {
 }
 
 var _ = registerForNodes(&Spec{
-	Name: "standbyapply", Arity: -5, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: StandbyLevel,
+	Name: "standbyapply", Arity: -5, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: feature.Level11,
 	Options: checkStandbyApply, Exec: standbyApply,
 }, &Spec{
-	Name: "standbystore", Arity: -3, Flags: SpecWrite, Target: TargetDatabase, FeatureLevel: StandbyLevel,
+	Name: "standbystore", Arity: -3, Flags: SpecWrite, Target: TargetDatabase, FeatureLevel: feature.Level11,
 	Options: func(args [][]byte) *katakv.Error {
 		if len(args)%2 == 0 {
 			return errSyntax

@@ -27,17 +27,17 @@ type Operation struct {
 	// Internal is set for writes that the cluster makes itself, also while it takes none of clients.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
-	// script that is allowed there. It reaches other nodes only within a [Part], from [AllowOOMLevel] on.
+	// script that is allowed there. It reaches other nodes only within a [Part], from feature level 11 on.
 	AllowOOM bool
 	// Untraced is set if the operation does not count as a use of its keys, unless it is a TOUCH.
 	Untraced bool
 	// Dated is set for a read whose reply also says since when its keys are as it has found them; see [DatedReply].
 	Dated bool
 	// ReportsReads is set if the replies of scripts also name the undeclared keys that they have read; see
-	// [ScriptReads]. It needs [ScriptReadsLevel].
+	// [ScriptReads]. It needs feature level 11.
 	ReportsReads bool
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
-	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs [PatchLevel].
+	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs feature level 11.
 	AnySlot bool
 	// PerShard is set if each shard may execute its share of the keys for itself: the client has said KATA EACH. It is
 	// not sent to other nodes.

@@ -10,15 +10,13 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
 // A transaction over several slots consists of one part for each shard. Its coordinator, a node's router, sends the
 // parts and then the steps (see part_step.go) as operations to the leaders. They name the shard by its first slot,
 // which stays with it when it is split. docs/decisions/0046 has the protocol.
-
-// PartsLevel is the feature level that introduced transactions over several slots.
-const PartsLevel katakv.FeatureLevel = 10
 
 // TransactionID names one attempt of a transaction over slots. A repetition has another id.
 type TransactionID struct {
@@ -45,7 +43,7 @@ type Part struct {
 	Anchor katakv.Slot
 	Slots  []katakv.Slot
 	// Writers is the number of parts with write commands, in each of them, if change feeds are to link these parts.
-	// Otherwise it is zero. It needs [AnnotationLevel].
+	// Otherwise it is zero. It needs feature level 11.
 	Writers int
 	// Once is the request id of the whole transaction; nil: it has none. With one, the keys of each command are in
 	// one slot, which remembers its reply.
@@ -280,13 +278,10 @@ type PartAnswer struct {
 	// DB and Key name the locked key of a PartConflict, if there is one.
 	DB  uint8
 	Key []byte
-	// Priority is the [Part.Repeats] of the transaction that has locked the key, from [PriorityLevel] on.
+	// Priority is the [Part.Repeats] of the transaction that has locked the key, from feature level 11 on.
 	Priority    uint64
 	HasPriority bool
 }
-
-// PriorityLevel is the feature level that introduced [PartAnswer.Priority].
-const PriorityLevel katakv.FeatureLevel = 11
 
 // Reply returns the answer as a reply.
 func (a *PartAnswer) Reply() Reply {
@@ -319,7 +314,7 @@ func (r *Reply) PartAnswer() (PartAnswer, error) {
 }
 
 var partSpec = &Spec{
-	Name: "transactionpart", Arity: -4, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: PartsLevel,
+	Name: "transactionpart", Arity: -4, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: feature.Level10,
 	hasCommands: true,
 	Options: func(args [][]byte) *katakv.Error {
 		if err := checkSlot(1)(args); err != nil {

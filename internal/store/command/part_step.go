@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // TransactionRetention is how long a shard keeps in mind that a transaction was aborted, or that its part was refused,
@@ -117,7 +118,7 @@ func (r *Reply) TransactionState() (s TransactionState, err error) {
 }
 
 var stepSpec = &Spec{
-	Name: "transactionstep", Arity: 5, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: PartsLevel,
+	Name: "transactionstep", Arity: 5, Flags: SpecWrite, Target: TargetSlot, FeatureLevel: feature.Level10,
 	Options: func(args [][]byte) *katakv.Error {
 		_, _, _, err := ParseStep(args)
 		return err

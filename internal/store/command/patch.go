@@ -5,14 +5,11 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 )
-
-// PatchLevel is the feature level that introduced key patches, fetches, [Operation.AnySlot] and the time limits of
-// [Watched].
-const PatchLevel katakv.FeatureLevel = 11
 
 // Patch describes a change of one key, so that another shard or cluster can repeat it at a cost that depends on the
 // change, not on the size of the value. It names parts without the creation revision that their engine keys contain:
@@ -132,7 +129,7 @@ var (
 
 func newPatchSpec(name string, flags SpecFlags) *Spec {
 	return &Spec{
-		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: PatchLevel,
+		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level11,
 		ValueOverhead: katakv.MaxCommandBytes, Exec: applyPatch,
 	}
 }
@@ -155,8 +152,8 @@ func applyPatch(tx Tx, args [][]byte) Reply {
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	for i := range p.Parts {
 		if p.Parts[i].Kind == PartDeleteRange && p.Type != TypeStream { // only streams never use the range again
-			return katakv.FeatureLevel12
+			return feature.Level12
 		}
 	}
-	return max(PatchLevel, HeadLevel(p.Type, p.Head))
+	return max(feature.Level11, HeadLevel(p.Type, p.Head))
 }

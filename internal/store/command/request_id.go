@@ -48,7 +48,7 @@ func (op *Operation) takesRequestID() bool {
 }
 
 // KeylessOnce reports whether the operation is a script that has a request id and declares no keys. Nodes below
-// [katakv.FeatureLevel12] cannot decode it.
+// feature level 12 cannot decode it.
 func (op *Operation) KeylessOnce() bool { return op.Once != nil && op.NumKeys() == 0 }
 
 // checkOnce returns an error if the request id is invalid, or if the operation must not have one.

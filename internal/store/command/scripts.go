@@ -4,12 +4,10 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/script"
 )
-
-// ScriptsLevel is the feature level that introduced scripts.
-const ScriptsLevel = 4
 
 // The positions of the arguments of EVAL.
 const (
@@ -37,7 +35,7 @@ func scriptSubcommands() []*Spec {
 	row := func(name string, arity int, syntax, complexity, summary string) *Spec {
 		return &Spec{
 			Name: name, Arity: arity, Group: GroupScripting, Syntax: syntax, Since: "2.6.0", Complexity: complexity,
-			Summary: summary, FeatureLevel: ScriptsLevel,
+			Summary: summary, FeatureLevel: feature.Level4,
 		}
 	}
 	help := row("help", 2, "", "O(1)", "Lists the subcommands")
@@ -82,7 +80,7 @@ func scriptSpec(name, source, since, summary string, flags SpecFlags, check func
 ) *Spec {
 	return &Spec{
 		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
-		Flags: flags | SpecScript | SpecStale, Group: GroupScripting, Since: since, FeatureLevel: ScriptsLevel,
+		Flags: flags | SpecScript | SpecStale, Group: GroupScripting, Since: since, FeatureLevel: feature.Level4,
 		Complexity: "that of the script", Exec: exec, Options: check, Summary: summary,
 	}
 }

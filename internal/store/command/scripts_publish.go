@@ -1,6 +1,9 @@
 package command
 
-import "github.com/katakv/katakv"
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+)
 
 // SubscriberCounter counts the subscribers of all nodes without blocking.
 type SubscriberCounter interface {
@@ -42,8 +45,8 @@ func (r *scriptRun) publish(args [][]byte) Reply {
 		return ErrorReply(errManyPublished)
 	case len(args[1]) > katakv.MaxKeyBytes || len(args[2]) > katakv.MaxValueBytes: // other nodes could not decode it
 		return ErrorReply(errLargeMessage)
-	case sharded && r.tx.FeatureLevel() < katakv.FeatureLevel12: // an older node would drop the message
-		return ErrorReply(FeatureLevelError("SPUBLISH in a script", katakv.FeatureLevel12, r.tx.FeatureLevel()))
+	case sharded && r.tx.FeatureLevel() < feature.Level12: // an older node would drop the message
+		return ErrorReply(FeatureLevelError("SPUBLISH in a script", feature.Level12, r.tx.FeatureLevel()))
 	case sharded:
 		channel.Kind = ReplyStatus
 	}

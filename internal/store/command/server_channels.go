@@ -1,7 +1,6 @@
 package command
 
-// channelsLevel is the feature level at which nodes began to forward published messages.
-const channelsLevel = 4
+import "github.com/katakv/katakv/internal/base/feature"
 
 // channelSpecs are the commands to publish and subscribe. Every node accepts those for shard channels, too, because
 // messages go to all nodes.
@@ -9,7 +8,7 @@ func channelSpecs() []*Spec {
 	const flags = SpecLoading | SpecStale
 	row := func(name string, arity int, syntax, since, complexity, summary string) *Spec {
 		return &Spec{
-			Name: name, Arity: arity, Flags: flags, Group: GroupPubSub, FeatureLevel: channelsLevel,
+			Name: name, Arity: arity, Flags: flags, Group: GroupPubSub, FeatureLevel: feature.Level4,
 			Syntax: syntax, Since: since, Complexity: complexity, Summary: summary,
 		}
 	}

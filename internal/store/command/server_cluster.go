@@ -1,6 +1,9 @@
 package command
 
-import "github.com/katakv/katakv"
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+)
 
 // clusterSpecs are the commands that describe the cluster to its clients.
 func clusterSpecs() []*Spec {
@@ -85,7 +88,7 @@ func clusterSubcommands() []*Spec {
 			Summary: "Returns keys of a slot, wherever it is led",
 		},
 		{
-			Name: "slot-stats", Arity: -4, Flags: SpecStale, Group: GroupCluster, FeatureLevel: Redis8Level,
+			Name: "slot-stats", Arity: -4, Flags: SpecStale, Group: GroupCluster, FeatureLevel: feature.Level11,
 			Syntax: "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>", Since: "8.2.0",
 			Complexity: "O(N) for N keys in the slots", Summary: "Counts the keys of each slot that this node leads",
 		},

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
@@ -32,12 +33,12 @@ func databaseSpecs() []*Spec {
 	return []*Spec{
 		{
 			Name: "move", Syntax: "key db", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupKeyspace, Since: "1.0.0",
-			FeatureLevel: PartsLevel, FirstKey: 1, LastKey: 1, Step: 1, Complexity: "O(N) for a value of N bytes",
+			FeatureLevel: feature.Level10, FirstKey: 1, LastKey: 1, Step: 1, Complexity: "O(N) for a value of N bytes",
 			Summary: "Moves a key to another database, unless it exists there",
 		},
 		{
 			Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupServer,
-			Since: "4.0.0", FeatureLevel: PartsLevel, Complexity: "O(N) for N bytes in both databases",
+			Since: "4.0.0", FeatureLevel: feature.Level10, Complexity: "O(N) for N bytes in both databases",
 			Summary: "Exchanges the keys of two databases from 1 to 15",
 		},
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // register adds commands that clients can use to the table. A row stands directly above the function that executes the
@@ -25,16 +26,10 @@ func registerForNodes(specs ...*Spec) struct{} {
 
 var registered, registeredForNodes []*Spec
 
-// StreamsLevel is the feature level that introduced streams.
-const StreamsLevel = 8
-
-// Redis8Level is the feature level that introduced the commands and options of Redis 8.8 and Valkey 9.
-const Redis8Level katakv.FeatureLevel = 11
-
 // redis8LevelIf returns the feature level of a call that may use such options.
 func redis8LevelIf(used bool) katakv.FeatureLevel {
 	if used {
-		return Redis8Level
+		return feature.Level11
 	}
 	return 0
 }
@@ -42,7 +37,7 @@ func redis8LevelIf(used bool) katakv.FeatureLevel {
 // groupLevels are the feature levels that introduced whole groups of commands.
 var groupLevels = map[Group]katakv.FeatureLevel{
 	GroupHash: 4, GroupList: 4, GroupSet: 4, GroupSortedSet: 4, GroupGeo: 6,
-	GroupStream: StreamsLevel,
+	GroupStream: feature.Level8,
 }
 
 // setDefaults completes a row that was registered.

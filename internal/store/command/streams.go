@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/stream"
 )
@@ -17,7 +18,7 @@ var (
 
 // StreamLevel returns the feature level that is needed to store a stream with a head.
 func StreamLevel(head []byte) katakv.FeatureLevel {
-	return max(StreamsLevel, redis8LevelIf(stream.IsExtended(head)))
+	return max(feature.Level8, redis8LevelIf(stream.IsExtended(head)))
 }
 
 // openStream returns the stream under the key. It does not exist if the key is absent.

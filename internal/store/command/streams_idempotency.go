@@ -9,6 +9,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/stream"
 )
@@ -91,7 +92,7 @@ func openExistingStream(tx Tx, key []byte) (*stream.Stream, *katakv.Error) {
 
 var _ = register(&Spec{
 	Name: "xidmprecord", Syntax: "key pid iid id", Arity: 5, Flags: SpecWrite | SpecDenyOOM | SpecFast,
-	Group: GroupStream, Since: "8.6.2", FeatureLevel: Redis8Level, Complexity: "O(1)", Exec: recordIdempotencyID,
+	Group: GroupStream, Since: "8.6.2", FeatureLevel: feature.Level11, Complexity: "O(1)", Exec: recordIdempotencyID,
 	Summary: "Records the idempotency id of an existing entry, for tools that copy streams",
 })
 
@@ -124,7 +125,7 @@ func recordIdempotencyID(tx Tx, args [][]byte) Reply {
 
 var _ = register(&Spec{
 	Name: "xcfgset", Syntax: "key [IDMP-DURATION duration] [IDMP-MAXSIZE maxsize]", Arity: -2,
-	Flags: SpecWrite | SpecFast, Group: GroupStream, Since: "8.6.0", FeatureLevel: Redis8Level, Complexity: "O(1)",
+	Flags: SpecWrite | SpecFast, Group: GroupStream, Since: "8.6.0", FeatureLevel: feature.Level11, Complexity: "O(1)",
 	Exec:    configureStream,
 	Summary: "Sets for how many seconds, and how many for each producer, idempotency ids are kept; a change drops all",
 })

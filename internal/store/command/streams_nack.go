@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/stream"
 )
 
@@ -54,7 +55,7 @@ func parseNack(args [][]byte) (o nackOptions, err *katakv.Error) {
 
 var _ = register(&Spec{
 	Name: "xnack", Syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
-	Arity: -7, Flags: SpecWrite | SpecFast, Group: GroupStream, Since: "8.8.0", FeatureLevel: Redis8Level,
+	Arity: -7, Flags: SpecWrite | SpecFast, Group: GroupStream, Since: "8.8.0", FeatureLevel: feature.Level11,
 	Complexity: "O(1) for each id", Exec: nack,
 	Summary: "Releases pending entries so that any consumer can claim them at once. The delivery count decreases " +
 		"(SILENT), stays (FAIL) or becomes the maximum (FATAL)",

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // SpreadRead is an XREAD or XREADGROUP whose streams are in several slots. The node that was asked executes it: it
@@ -20,7 +21,7 @@ type SpreadRead struct {
 // A group must not deliver entries of one stream if another stream has no such group: as in Redis, the command then
 // fails as a whole. So this command comes first. It returns the last id of the stream.
 var _ = registerForNodes(&Spec{
-	Name: "xreadgroupcheck", Arity: -7, Flags: SpecReadOnly, StreamsAt: 4, FeatureLevel: PartsLevel,
+	Name: "xreadgroupcheck", Arity: -7, Flags: SpecReadOnly, StreamsAt: 4, FeatureLevel: feature.Level10,
 	Options: checkStreamRead,
 	Exec: func(tx Tx, args [][]byte) Reply {
 		o, _ := parseStreamRead(args)

@@ -5,6 +5,7 @@ import (
 	"math/big"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
@@ -98,7 +99,7 @@ func (o *boundedIncrement) parseNumber(what string, text []byte) (*big.Float, *k
 var _ = register(&Spec{
 	Name: "increx", Syntax: "key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [" +
 		expirySyntax + " | PERSIST] [ENX]",
-	Arity: -2, Flags: SpecWrite | SpecDenyOOM | SpecFast, Group: GroupString, Since: "8.8.0", FeatureLevel: Redis8Level,
+	Arity: -2, Flags: SpecWrite | SpecDenyOOM | SpecFast, Group: GroupString, Since: "8.8.0", FeatureLevel: feature.Level11,
 	Complexity: "O(1)", Exec: requireString(incrEx), Options: checkIncrEx,
 	Summary: "Increments a number within bounds, sets its expiry, and returns the new value and the applied " +
 		"increment. A result out of bounds changes nothing, or is capped with SATURATE",

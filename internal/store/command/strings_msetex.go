@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
@@ -34,7 +35,7 @@ func checkMSetEx(args [][]byte) *katakv.Error {
 var _ = register(&Spec{
 	Name: "msetex", Syntax: "numkeys key value [key value ...] [NX | XX] [" + expirySyntax + " | KEEPTTL]", Arity: -4,
 	CountAt: 1, countsPairs: true, Flags: SpecWrite | SpecDenyOOM, Group: GroupString, Since: "8.4.0",
-	FeatureLevel: Redis8Level, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
+	FeatureLevel: feature.Level11, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
 	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
 })
 

@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
@@ -247,7 +248,7 @@ func delEx(tx Tx, args [][]byte) Reply {
 
 var _ = register(&Spec{
 	Name: "delifeq", Syntax: "key value", Arity: 3, Flags: SpecWrite | SpecFast, Group: GroupString, Since: "9.0.0",
-	FeatureLevel: Redis8Level, Complexity: "O(N) for a value of N bytes",
+	FeatureLevel: feature.Level11, Complexity: "O(N) for a value of N bytes",
 	Exec: func(tx Tx, args [][]byte) Reply {
 		return deleteIf(tx, args[1], comparison{by: compareEqual, operand: args[2]})
 	},

@@ -6,13 +6,6 @@ import (
 	"github.com/katakv/katakv"
 )
 
-const (
-	// TrackingLevel is the feature level that introduced CLIENT TRACKING.
-	TrackingLevel = 9
-	// ScriptReadsLevel is the feature level that introduced [Operation.ReportsReads].
-	ScriptReadsLevel katakv.FeatureLevel = 11
-)
-
 // maxScriptReadsBytes limits the undeclared keys that one script reports: some thousand. Half of what is remembered
 // with a request id leaves room for the reply itself.
 const maxScriptReadsBytes = katakv.MaxRememberedReplyBytes / 2

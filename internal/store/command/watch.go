@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
-	// AbsenceLevel is the feature level that introduced [Watched.AbsentSince].
-	AbsenceLevel katakv.FeatureLevel = 11
 	// WatchRenewal is how often a connection renews [Watched.AbsentSince], because replicas only remember their latest
 	// writes.
 	WatchRenewal = 500 * time.Millisecond
@@ -26,7 +25,7 @@ type Watched struct {
 	// a later entry has written it, even if it is absent again. With zero it only has to be absent.
 	AbsentSince katakv.Index
 	// From and Until limit the shard's time, in milliseconds since 1970; zero means no limit. The key counts as changed
-	// before From, and from Until on: fields of a hash expire without a new revision. They need [PatchLevel].
+	// before From, and from Until on: fields of a hash expire without a new revision. They need feature level 11.
 	From, Until int64
 }
 
@@ -106,7 +105,7 @@ var _ = registerForNodes(&Spec{
 		return Reply{Kind: ReplyArray, Array: revisions}
 	},
 }, &Spec{
-	Name: "watchkeys", Arity: -3, Flags: SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2, FeatureLevel: AbsenceLevel,
+	Name: "watchkeys", Arity: -3, Flags: SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2, FeatureLevel: feature.Level11,
 	Exec: watchKeys,
 	Options: func(args [][]byte) *katakv.Error {
 		for i := 1; i < len(args); i += 2 {
@@ -122,7 +121,7 @@ var _ = registerForNodes(&Spec{
 })
 
 // Revisions returns the operation that reads the revisions of keys, as an array. The revision of an absent key is zero.
-// It is for clusters below [AbsenceLevel].
+// It is for clusters below feature level 11.
 func Revisions(keys [][]byte) Operation { return New("revisions", keys...) }
 
 // Watch returns the operation that reads the current state of keys. Its reply has an integer for [WatchedAs] for each

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -65,7 +66,7 @@ func (e *Evaluator) annotatePart(p *command.Part, apply func()) {
 	d.annotations.parts = append(d.annotations.parts, part)
 }
 
-func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= command.AnnotationLevel }
+func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
 
 // wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
 func (t *tx) wantsEdits(r *record) bool {

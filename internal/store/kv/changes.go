@@ -223,7 +223,7 @@ func (t *tx) Changes(q command.ChangesQuery) command.Reply {
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
 	}
-	// Nodes below command.TimelineLevel ask without timelines, and get the whole log as timeline 0.
+	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
 	timelines := OnlyTimelineZero()
 	if timelines.End = meta.Applied; q.Timelines {
 		var err error

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -76,7 +77,7 @@ func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
 	}
 	t.addNewEvent(to)
 	var stageable *cachedKey
-	if w := t.workspace(); w != nil && w.limits.FeatureLevel >= command.PatchLevel {
+	if w := t.workspace(); w != nil && w.limits.FeatureLevel >= feature.Level11 {
 		stageable = w.cache.owners[source]
 	}
 	if stageable != nil && t.adoptStaged(stageable, r, to) {
@@ -129,7 +130,7 @@ func (t *tx) detach(key []byte, r *record) {
 	if r.isCollection() && r.mayHaveParts() { // see partsWritten
 		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, r.creation, nil)})
 	}
-	if r.kind != kindString && (t.writer.FeatureLevel >= command.PatchLevel || t.workspace() != nil) {
+	if r.kind != kindString && (t.writer.FeatureLevel >= feature.Level11 || t.workspace() != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.creation)), key...)
 		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, renameMarkCreation, name)})
 	}

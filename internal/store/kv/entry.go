@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/commandlog"
@@ -34,19 +35,14 @@ import (
 const (
 	entryVersion = 3
 
-	// entryLevel is the feature level that introduced this format. Entries may write collections from collectionLevel
-	// on, streams from command.StreamLevel on, and flag 16 from level 9 on.
-	entryLevel      = 1
-	collectionLevel = 4
-
 	entrySlots   = 1
 	entryMemory  = 2
 	entryAudit   = 4
 	entrySplit   = 8
 	entryHistory = 16
-	// entryTransactions needs command.PartsLevel.
+	// entryTransactions needs feature level 10.
 	entryTransactions = 32
-	// entryAnnotated needs command.AnnotationLevel.
+	// entryAnnotated needs feature level 11.
 	entryAnnotated = 64
 
 	// maxStamp limits clocks that are read. It is far beyond any date, and sums with it do not overflow.
@@ -70,7 +66,7 @@ type memory struct {
 
 // entry is the decoded head of a payload; data is the rest, which holds the effects or a split.
 type entry struct {
-	level  byte // zero means entryLevel
+	level  byte // zero means 1
 	flags  byte
 	stamp  Stamp
 	slots  *slot.Range
@@ -82,7 +78,7 @@ type entry struct {
 }
 
 func appendEntryHead(dst []byte, e *entry) []byte {
-	dst = append(dst, entryVersion, max(e.level, entryLevel), e.flags)
+	dst = append(dst, entryVersion, max(e.level, byte(feature.Level1)), e.flags)
 	dst = binary.AppendUvarint(dst, uint64(e.stamp.Clock))
 	dst = binary.AppendVarint(dst, e.stamp.Time-e.stamp.Clock)
 	if e.flags&entrySlots != 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
@@ -86,7 +87,7 @@ type draft struct {
 	state, before       state
 	position            int // of the next record within the entry, for its revision
 	operations          int
-	level               byte // feature level that a program needs to apply the entry; zero means entryLevel
+	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
 	clocked             bool // a reply depends on the entry's time, so the entry must be made even without effects
 	// expiring are the expiry notes among the writes. expired are the records that the entry deletes because they have
@@ -101,7 +102,7 @@ type draft struct {
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
 func (t *tx) needs(r *record) (ok bool) {
-	level := max(collectionLevel, command.HeadLevel(types[r.kind], r.payload))
+	level := max(feature.Level4, command.HeadLevel(types[r.kind], r.payload))
 	if level > t.writer.FeatureLevel {
 		t.refuse(command.FeatureLevelError("this "+types[r.kind].String(), level, t.writer.FeatureLevel))
 		return false
@@ -271,7 +272,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		}
 	}
 	if head.annotations = new(e.finalAnnotations()).encode(); head.annotations != nil {
-		head.flags, head.level = head.flags|entryAnnotated, max(head.level, byte(command.AnnotationLevel))
+		head.flags, head.level = head.flags|entryAnnotated, max(head.level, byte(feature.Level11))
 	}
 	data := appendEntryHead(make([]byte, 0, len(head.annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)
 	return d.expired.appendTo(d.appendTo(data)), nil

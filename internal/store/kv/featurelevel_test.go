@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -32,7 +32,7 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 // Scripts must not give a stream state that older nodes cannot read.
 func TestNoExtendedStreamsBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = command.Redis8Level - 1
+	l.evaluator.FeatureLevel = feature.Level11 - 1
 	data, _ := l.propose(t, noon, do("xadd", "s", "1-0", "a", "b"), do("xgroup|create", "s", "g", "0"))
 	l.apply(t, data)
 	for _, call := range []string{"xadd s IDMP p i * a b", "xcfgset s IDMP-MAXSIZE 5", "xnack s g FAIL IDS 1 1-0 FORCE"} {
@@ -48,11 +48,11 @@ func TestNoTemplateHashesBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
 	// A hash with the field a and the value x, then the RDB version and the checksum.
 	restore := do("restore", "h", "0", "\x1f\x01\x01\x01a\x01x"+"\x0f\x00"+"\x7c\x0b\xb3\xc7\xe8\xb2\x0a\x32")
-	l.evaluator.FeatureLevel = katakv.FeatureLevel12 - 1
+	l.evaluator.FeatureLevel = feature.Level12 - 1
 	if data, replies := l.propose(t, noon, restore); data != nil || !strings.Contains(replies, "needs feature level 12") {
 		t.Fatalf("got %s and an entry of %d bytes", replies, len(data))
 	}
-	l.evaluator.FeatureLevel = katakv.FeatureLevel12
+	l.evaluator.FeatureLevel = feature.Level12
 	if _, replies := l.propose(t, noon, restore, do("hlen", "h")); replies != "OK; 1; " {
 		t.Errorf("at level 12: got %s", replies)
 	}

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -17,7 +18,7 @@ func FeedDatabase(m *placement.Map) uint8 {
 
 // FeedStreams returns the streams that the cluster fills with changes.
 func FeedStreams(m *placement.Map) []command.FeedStream {
-	if m.FeatureLevel < placement.HistoryLevel {
+	if m.FeatureLevel < feature.Level9 {
 		return nil
 	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.

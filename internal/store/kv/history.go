@@ -7,9 +7,8 @@ import (
 	"sort"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -45,13 +44,13 @@ var ErrHistoryGone = errors.New("the history of changes does not go back that fa
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
 // leader's cluster map.
 func HistoryEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
-	return historyEntry(placement.HistoryLevel, slots, from, epoch)
+	return historyEntry(feature.Level9, slots, from, epoch)
 }
 
 // TimelineEntry returns the payload of the entry that starts a timeline, whose id must not be zero. It also switches
 // the history on if there is none.
 func TimelineEntry(slots *slot.Range, id katakv.TimelineID, epoch katakv.Epoch) []byte {
-	return binary.AppendUvarint(historyEntry(command.TimelineLevel, slots, 1, epoch), uint64(id))
+	return binary.AppendUvarint(historyEntry(feature.Level11, slots, 1, epoch), uint64(id))
 }
 
 func historyEntry(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
@@ -71,7 +72,7 @@ func (c *elements) Skim(read func()) {
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.writer; e == nil || e.FeatureLevel < katakv.FeatureLevel12 {
+	if e := c.tx.writer; e == nil || e.FeatureLevel < feature.Level12 {
 		return nil
 	}
 	return &c.tx.meter.budget

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -56,16 +57,16 @@ type trial struct {
 	time     int64
 	random   random
 	maxValue int // the limit for the size of values
-	// level12 is set if the leader was at [katakv.FeatureLevel12], which changes the results of some commands.
+	// level12 is set if the leader was at feature level 12, which changes the results of some commands.
 	level12 bool
 }
 
 // featureLevel returns the level at which a leader with the given one repeats the trial.
 func (t *trial) featureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 	if t.level12 {
-		return max(present, katakv.FeatureLevel12)
+		return max(present, feature.Level12)
 	}
-	return min(present, katakv.FeatureLevel12-1)
+	return min(present, feature.Level12-1)
 }
 
 // loggedPart is the value under the key of a part:

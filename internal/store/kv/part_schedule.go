@@ -3,7 +3,7 @@ package kv
 import (
 	"math"
 
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -21,7 +21,7 @@ func (t *tx) awaitsSchedule(p *command.Part) bool {
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)
 	}
-	if at <= t.time() || at > t.time()+maxScheduleWait || t.writer.FeatureLevel < katakv.FeatureLevel12 {
+	if at <= t.time() || at > t.time()+maxScheduleWait || t.writer.FeatureLevel < feature.Level12 {
 		return false
 	}
 	t.refuseLocked(nil, nil)

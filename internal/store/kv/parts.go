@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -26,7 +27,7 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	if e.FeatureLevel < command.PartsLevel { // the coordinator has a newer map, which is about to arrive here
+	if e.FeatureLevel < feature.Level10 { // the coordinator has a newer map, which is about to arrive here
 		later := command.PartAnswer{Outcome: command.PartConflict}
 		return later.Reply()
 	}
@@ -37,7 +38,7 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 		if e.RefuseParts || !t.locks.met.mayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = command.PartAnswer{Outcome: command.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
-			if !e.RefuseParts && e.FeatureLevel >= command.PriorityLevel {
+			if !e.RefuseParts && e.FeatureLevel >= feature.Level11 {
 				answer.HasPriority = true
 				if t.locks.met != reservedLock {
 					answer.Priority = t.locks.met.repeats
@@ -66,7 +67,7 @@ func (t *tx) preparePart(p *command.Part) command.PartAnswer {
 	}
 	logged := loggedPart{anchor: p.Anchor, trial: trial{
 		index: e.draft.index, position: e.draft.position, time: e.draft.state.Time, random: t.random,
-		maxValue: e.MaxValueBytes, level12: e.FeatureLevel >= katakv.FeatureLevel12,
+		maxValue: e.MaxValueBytes, level12: e.FeatureLevel >= feature.Level12,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -151,7 +152,7 @@ func (t *tx) logPart(p *command.Part, logged *loggedPart, changed int) {
 	}
 	if p.Writers > 1 {
 		logged.changes++ // change feeds count the part, even if it changes nothing
-		d.level = max(d.level, byte(command.AnnotationLevel))
+		d.level = max(d.level, byte(feature.Level11))
 	}
 	if changed+partsReserve > maxChangeBytes {
 		t.refuse(errLargeTransaction)
@@ -161,7 +162,7 @@ func (t *tx) logPart(p *command.Part, logged *loggedPart, changed int) {
 	d.put(write{effect: effectPut, key: transactionKey(subPart, p.Slot, p.Transaction), value: logged.encode(t.op)})
 	d.locks = d.locks.with(logged.lock)
 	d.transactions++
-	d.level = max(d.level, byte(command.PartsLevel))
+	d.level = max(d.level, byte(feature.Level10))
 }
 
 // endPart executes a logged part for good, or drops it, and releases its keys.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -500,7 +501,7 @@ func TestDatedReads(t *testing.T) {
 func TestPartBeforeFeatureLevel(t *testing.T) {
 	p := newPlace(t)
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.FeatureLevel = command.PartsLevel - 1
+	evaluator.FeatureLevel = feature.Level10 - 1
 	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardPart(attempt(1), set("a", "1")).Operation())
 	if got, err := replies[0].PartAnswer(); err != nil || got.Outcome != command.PartConflict || data != nil {
 		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
@@ -534,7 +535,7 @@ func TestFailedRewrite(t *testing.T) {
 // leader may not know yet that it has risen.
 func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
-	const older, newer = katakv.FeatureLevel12 - 1, katakv.FeatureLevel12
+	const older, newer = feature.Level12 - 1, feature.Level12
 	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
 		p, id, members := newPlace(t), attempt(1), []string{"a"}
 		atLevel := func(level katakv.FeatureLevel, op command.Operation) *command.Reply {

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// ErrUnknownSource is the error for an entry that renames a collection and was made below [command.PatchLevel].
+// ErrUnknownSource is the error for an entry that renames a collection and was made below feature level 11.
 var ErrUnknownSource = errors.New("the entry renames a collection without naming the source")
 
 // PatchesOf returns the net effect of the log entry at index as patches, which must be applied in order. They alias the

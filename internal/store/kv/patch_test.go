@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -190,7 +191,7 @@ func TestMismatchedPatchRefusesItsTransaction(t *testing.T) {
 
 func TestRenameBeforePatchLevelHasNoSource(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = command.PatchLevel - 1
+	l.evaluator.FeatureLevel = feature.Level11 - 1
 	data, _ := l.propose(t, noon, manyElements("sadd", "{k}a", 0, 1000))
 	l.apply(t, data)
 	data, _ = l.propose(t, noon, do("rename", "{k}a", "{k}b"))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -52,7 +53,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	for seed := range uint64(2) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
 		h := newHost(t, katakv.MaxFeatureLevel)
-		old.evaluator.FeatureLevel = katakv.FeatureLevel12 - 1
+		old.evaluator.FeatureLevel = feature.Level12 - 1
 		l.evaluator.SetLimits(limits)
 		l.measure(t)
 		var waiting [][]byte
@@ -102,7 +103,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p command.Patch) bool { return p.FeatureLevel() == katakv.FeatureLevel12 }
+func needsLevel12(p command.Patch) bool { return p.FeatureLevel() == feature.Level12 }
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -90,7 +91,7 @@ func (t *tx) ApplyStandby(a command.StandbyApply) command.Reply {
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return command.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	if e.FeatureLevel < command.StandbyLevel {
+	if e.FeatureLevel < feature.Level11 {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the shard's leader has an old cluster map"))
 	}
 	t.allowRollback()
@@ -113,7 +114,7 @@ func (t *tx) ApplyStandby(a command.StandbyApply) command.Reply {
 		}
 	}
 	e.draft.put(write{effect: effectPut, key: metaKey(t.shard.shard, subStandby), value: s.encode()})
-	e.draft.level = max(e.draft.level, byte(command.StandbyLevel))
+	e.draft.level = max(e.draft.level, byte(feature.Level11))
 	return command.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 

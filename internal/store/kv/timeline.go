@@ -8,7 +8,7 @@ import (
 	"sort"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -226,4 +226,4 @@ func (w *Writer) splitTimelines(parent, child katakv.ShardID, index katakv.Index
 }
 
 // mayHaveTimelines reports whether the shard has applied an entry of the feature level that introduced timelines.
-func (m *Meta) mayHaveTimelines() bool { return katakv.FeatureLevel(m.Level) >= command.TimelineLevel }
+func (m *Meta) mayHaveTimelines() bool { return katakv.FeatureLevel(m.Level) >= feature.Level11 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -44,7 +45,7 @@ type Workspace struct {
 // WorkspaceLimits are what the cluster allows commands.
 type WorkspaceLimits struct {
 	MaxValueBytes int
-	// FeatureLevel is that of the cluster. Below [command.PatchLevel], keys are read and written whole.
+	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
 	FeatureLevel katakv.FeatureLevel
 	// Journals is [Evaluator.Journals].
 	Journals bool
@@ -179,7 +180,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	if g.members == 0 && (!g.retrying || now-e.draft.state.Time > maxRetryAge) {
 		e.draft.state.Time = now
 	}
-	if w.limits.FeatureLevel < command.PatchLevel {
+	if w.limits.FeatureLevel < feature.Level11 {
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[UsedKey]bool)}

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Below [command.PatchLevel], some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
+// Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
 // and writes it with [command.Rewrite].
 
 // takeDump takes the reply to a [command.DumpRecord].

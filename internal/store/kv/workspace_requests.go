@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -231,7 +232,7 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 // fetchRequest returns the request for what is missing of a key, and the function that takes its reply.
 func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
-	if w.limits.FeatureLevel < command.PatchLevel {
+	if w.limits.FeatureLevel < feature.Level11 {
 		return command.DumpRecord(id.DB, []byte(id.Key)),
 			func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
 	}

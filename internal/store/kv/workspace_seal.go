@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -47,7 +48,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	defer w.beginGroup()
 	w.needs.copies = slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.done })
-	if w.limits.FeatureLevel < command.PatchLevel {
+	if w.limits.FeatureLevel < feature.Level11 {
 		return w.rewrites(o, patches[len(patches)-len(records):])
 	}
 	o.Writes = slices.Grow(o.Writes, len(patches))

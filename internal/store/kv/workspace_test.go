@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -144,7 +145,7 @@ func TestWorkspaceAgreesWithAShard(t *testing.T) {
 	for seed := range uint64(6) {
 		level := katakv.MaxFeatureLevel
 		if seed%6 == 5 {
-			level = command.PatchLevel - 1
+			level = feature.Level11 - 1
 		}
 		rng, h, single := rand.New(rand.NewPCG(seed, 2)), newHost(t, level), newHost(t, level)
 		replica := h.e.NewSnapshot()

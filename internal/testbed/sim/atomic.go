@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
@@ -49,7 +50,7 @@ const (
 // plans, and in all that are [Workload.Contended].
 func newSpreadLedger(c *Cluster, contended bool) *ledger {
 	rng := newRand(c.opts.Seed, "ledger over slots")
-	l := &ledger{load: load{cluster: c, level: command.PartsLevel}, databases: make(map[string]uint8)}
+	l := &ledger{load: load{cluster: c, level: feature.Level10}, databases: make(map[string]uint8)}
 	if !c.runsLoad("spread-ledger", rng, spreadLedgerShare) && !contended {
 		return l
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -28,8 +29,6 @@ type collectionClient struct {
 }
 
 const (
-	// collectionsLevel is the feature level that introduced collections.
-	collectionsLevel = 4
 	// firstCollectionClient is the first client number of these clients. Others use other ranges.
 	firstCollectionClient = 1 << 22
 	collectionClients     = 3
@@ -75,7 +74,7 @@ func (g *collectionClient) sendBatch() {
 		return
 	}
 	n := c.anyNode(g.rng)
-	if n == nil || n.savedMap.FeatureLevel < collectionsLevel {
+	if n == nil || n.savedMap.FeatureLevel < feature.Level4 {
 		g.later()
 		return
 	}

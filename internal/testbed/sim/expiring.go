@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -96,7 +97,7 @@ func (x *expiring) write() {
 	}
 	op := command.New("set", m.key, []byte("v"), []byte("px"), strconv.AppendInt(nil, m.life.Milliseconds(), 10))
 	batch, submit := &router.Batch{}, n.submit
-	if n.router.Topology().Map.FeatureLevel >= command.PatchLevel && x.keys%2 == 0 { // the executor chooses the time
+	if n.router.Topology().Map.FeatureLevel >= feature.Level11 && x.keys%2 == 0 { // the executor chooses the time
 		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", string(m.key),
 			string(op.Args[4]))
 		batch.Atomic, submit = &router.Atomic{}, n.submitInStages

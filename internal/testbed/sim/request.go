@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -24,7 +25,7 @@ type request struct {
 	read   katakv.Consistency
 	// patience is how long the client waits for the answer to each attempt.
 	patience time.Duration
-	// level is the feature level that the command needs, if it is higher than collectionsLevel.
+	// level is the feature level that the command needs, if it is higher than feature level 4.
 	level katakv.FeatureLevel
 	// done receives the result.
 	done func(requestResult)
@@ -65,7 +66,7 @@ func (e *request) run() {
 // node, as those of an application with one URL do, so that its executor forms groups.
 func (e *request) chooseNode() *Node {
 	n := e.cluster.anyNode(e.rng)
-	if first := e.cluster.nodes[0]; e.level >= command.PartsLevel && first.reachable() && chance(e.rng, 0.5) {
+	if first := e.cluster.nodes[0]; e.level >= feature.Level10 && first.reachable() && chance(e.rng, 0.5) {
 		n = first
 	}
 	if n == nil || !e.isOfferedBy(n) {
@@ -78,10 +79,10 @@ func (e *request) chooseNode() *Node {
 // of its router, which gets a map last: until then it reads each shard at a moment of its own.
 func (e *request) isOfferedBy(n *Node) bool {
 	m := n.savedMap
-	if e.level >= command.PartsLevel {
+	if e.level >= feature.Level10 {
 		m = n.router.Topology().Map
 	}
-	return m != nil && m.FeatureLevel >= max(collectionsLevel, e.level)
+	return m != nil && m.FeatureLevel >= max(feature.Level4, e.level)
 }
 
 // sendTo sends the next attempt.
@@ -105,7 +106,7 @@ func (e *request) sendTo(n *Node) {
 		c.logf("c%d sends %.100q as %q to %v", e.number, b.Calls[0].Operation.Args, e.id, n.id)
 	}
 	submit := n.submit
-	if e.level >= command.PartsLevel {
+	if e.level >= feature.Level10 {
 		b.Order, submit = router.OrderStrict, n.submitInStages
 	}
 	submit(e.number, b, func(calls []router.Call) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/stream"
@@ -28,10 +29,8 @@ type streams struct {
 
 const (
 	// firstStreamClient is the first client number of these clients. Others use other ranges.
-	firstStreamClient = 1 << 25
-	streamsShare      = 0.4
-	// streamsLevel is the feature level that introduced streams.
-	streamsLevel                                   = 8
+	firstStreamClient                              = 1 << 25
+	streamsShare                                   = 0.4
 	streamProducers, streamReaders, groupConsumers = 2, 2, 3
 	// keptEntries is how many entries a reader has read since the one up to which it trims the stream.
 	keptEntries = 40
@@ -40,7 +39,7 @@ const (
 // newStreams starts the clients in a share of the plans.
 func newStreams(c *Cluster, faults []Fault) *streams {
 	rng := newRand(c.opts.Seed, "streams")
-	s := &streams{load: load{cluster: c, level: streamsLevel}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
+	s := &streams{load: load{cluster: c, level: feature.Level8}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
 	s.quiet = chance(rng, 0.4)
 	s.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
 	if !c.runsLoad("streams", rng, streamsShare) {

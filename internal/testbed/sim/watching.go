@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -23,7 +24,7 @@ type watcher struct {
 
 // newWatchers starts the clients in a share of the plans.
 func newWatchers(c *Cluster) *load {
-	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: command.AbsenceLevel}
+	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: feature.Level11}
 	if !c.runsLoad("watching", rng, watchingShare) {
 		return l
 	}

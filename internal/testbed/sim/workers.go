@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -52,7 +53,7 @@ func (w *worker) takeNewKey() {
 // work sends a pipeline, and compares the replies up to the first one that is in doubt.
 func (w *worker) work() {
 	n := w.cluster.anyNode(w.rng)
-	if n == nil || n.savedMap.FeatureLevel < collectionsLevel {
+	if n == nil || n.savedMap.FeatureLevel < feature.Level4 {
 		w.next()
 		return
 	}

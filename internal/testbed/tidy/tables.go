@@ -49,7 +49,9 @@ type Rule struct {
 var Packages = map[string]Rule{
 	".": {Pure: true},
 
+	"internal/base/backoff":       {Pure: true},
 	"internal/base/cast":          {Pure: true},
+	"internal/base/feature":       {Pure: true},
 	"internal/base/group":         {Goroutines: true, OnlyFrom: []string{"internal/node", "internal/raft/transport"}},
 	"internal/base/journey":       {Pure: true},
 	"internal/base/keyevent":      {Pure: true},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
@@ -33,7 +34,7 @@ func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
 	m := r.config.Node.Map()
-	if err != nil || m.FeatureLevel < placement.ReadOnlyLevel {
+	if err != nil || m.FeatureLevel < feature.Level9 {
 		return nil // a promotion, or a change that the cluster map refuses
 	}
 	if change.Follow == m.Settings.Follow && !change.Resync {

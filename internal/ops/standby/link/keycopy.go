@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/importer"
@@ -18,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Below command.StandbyLevel, the importer reads each key that the primary's change feed names. Nodes of earlier
+// Below feature level 11, the importer reads each key that the primary's change feed names. Nodes of earlier
 // releases do the same, and share the state with this one during an upgrade.
 
 // keyCopyInterval is how often the importer's state is stored, and the feature levels are checked.
@@ -137,11 +138,11 @@ func (r *Replicator) awaitPatches(
 
 // supportPatches reports whether both clusters have the feature level for key patches.
 func (r *Replicator) supportPatches(p *primary) (bool, error) {
-	if r.config.Node.Map().FeatureLevel < command.StandbyLevel {
+	if r.config.Node.Map().FeatureLevel < feature.Level11 {
 		return false, nil
 	}
 	level, err := p.featureLevel()
-	return err == nil && level >= command.StandbyLevel, err
+	return err == nil && level >= feature.Level11, err
 }
 
 // copyKeys runs the importer until it fails, the context ends, or both clusters support key patches.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -22,9 +22,9 @@ const (
 
 // Role returns the cluster's role.
 func (r *Replicator) Role(ctx context.Context) (role standby.Role, err error) {
-	if level := r.config.Node.Map().FeatureLevel; level < command.StandbyLevel {
+	if level := r.config.Node.Map().FeatureLevel; level < feature.Level11 {
 		return role, invalid("changing roles needs feature level %d, and this cluster has %d: finish its upgrade, or "+
-			"promote a standby with 'katakv set follow=none'", command.StandbyLevel, level)
+			"promote a standby with 'katakv set follow=none'", feature.Level11, level)
 	}
 	err = retry(ctx, func() (err error) { role, err = standby.ReadRole(r.Cluster(ctx)); return err })
 	return role, err
@@ -160,7 +160,7 @@ func (r *Replicator) probe(ctx context.Context, d standby.Demotion, own *standby
 func (r *Replicator) prepareWrites(ctx context.Context) error {
 	return retry(ctx, func() (err error) {
 		switch m := r.config.Node.Map(); {
-		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < command.StandbyLevel:
+		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < feature.Level11:
 		case m.Settings.FollowSince != 0:
 			_, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true)
 		default:

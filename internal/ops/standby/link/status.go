@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/standby"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // stoppedAdvice tells the operator of a standby what to do once the primary's identity has changed.
@@ -50,7 +50,7 @@ func (r *Replicator) refreshStatus(ctx context.Context) {
 // ReadStatus reads the progress over a link from the cluster. The link need not be the present one.
 func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status, error) {
 	status := Status{Link: link}
-	if r.config.Node.Map().FeatureLevel >= command.StandbyLevel {
+	if r.config.Node.Map().FeatureLevel >= feature.Level11 {
 		s, err := standby.ReadState(r.Cluster(ctx))
 		if err != nil {
 			return status, err
