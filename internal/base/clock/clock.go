@@ -1,6 +1,9 @@
 package clock
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // start is the zero of Monotonic.
 var start = time.Now()
@@ -19,3 +22,21 @@ func NewTimer(d time.Duration) *time.Timer { return time.NewTimer(d) }
 
 // After returns a channel that receives once d has passed.
 func After(d time.Duration) <-chan time.Time { return time.After(d) }
+
+// Sleep waits for d. If ctx ends first, it returns the cause.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if !SleepUnless(ctx.Done(), d) {
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+// SleepUnless waits for d. It returns false if stop is ready first.
+func SleepUnless(stop <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-stop:
+		return false
+	}
+}
