@@ -50,13 +50,13 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The archive lacks the changes of {{ $value | humanizeDuration }} of shards that {{ $labels.instance }} leads"
-          action: katakv status says why. See docs/archive.md.
+          action: katakv status says why. See docs/point-in-time-recovery.md.
       - alert: KatakvArchiveLostObjects
         expr: increase(katakv_archive_losses_total[1h]) > 0
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} found that objects have disappeared from the archive; earlier restore points may be lost"
-          action: New base copies are taken automatically. Find out what deletes the objects. See docs/archive.md.
+          action: New base copies are taken automatically. Find out what deletes the objects. See docs/point-in-time-recovery.md.
       - alert: KatakvReplicasUndecided
         expr: increase(katakv_audits_undecided_total[1h]) > 0
         labels: { severity: page }

@@ -14,11 +14,11 @@ func TestIndex(t *testing.T) {
 	links := regexp.MustCompile(`\[([^]]+)\]\(docs/([^)#]+)`).FindAllStringSubmatch(index, -1)
 	for term, page := range map[string]string{
 		"authentication":     "access.md",
-		"cdc":                "changes.md",
+		"cdc":                "cdc.md",
 		"disaster":           "recovery.md",
 		"high availability":  "high-availability.md",
 		"migration":          "importing.md",
-		"point-in-time":      "archive.md",
+		"point-in-time":      "point-in-time-recovery.md",
 		"pub/sub":            "redis.md",
 		"rebalance":          "operating.md",
 		"replication factor": "sizing.md",
