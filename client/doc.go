@@ -1,6 +1,6 @@
 // Package client is KataKV's Go client.
 //
-//	c, err := client.Open(ctx, client.Config{Addresses: []string{"10.0.0.1:7001", "10.0.0.2:7001"}})
+//	c, err := client.Open(ctx, client.Config{Addresses: []string{"10.0.0.1:7200", "10.0.0.2:7200"}})
 //	if err != nil {
 //		return err
 //	}

@@ -18,6 +18,7 @@ func TestIndex(t *testing.T) {
 		"disaster":           "recovery.md",
 		"high availability":  "high-availability.md",
 		"migration":          "importing.md",
+		"mtls":               "tls.md",
 		"point-in-time":      "point-in-time-recovery.md",
 		"pub/sub":            "redis.md",
 		"rebalance":          "operating.md",
