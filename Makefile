@@ -18,7 +18,7 @@ COMMANDS := $(wildcard cmd/*/)
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
 
-.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -117,6 +117,11 @@ redis-suite:
 ## compat: unmodified clients and applications for Redis against a cluster whose nodes are killed, or the tests whose name matches ONLY; what is not installed is skipped
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
+
+## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; four minutes.
+## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'
+bench-commands:
+	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands $(ARGS)
 
 ## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with durable Redis; ten minutes. ARGS selects, as in
 ## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -112,7 +113,13 @@ func (to target) spreadLeaders(t *testing.T) {
 // startKatakv starts a local cluster, and returns its directory, too.
 func startKatakv(t *testing.T, args ...string) (to target, dir string) {
 	t.Helper()
-	binary, dir := os.Getenv("KATAKV_BIN"), filepath.Join(t.TempDir(), "data")
+	return startKatakvBinary(t, "", args...)
+}
+
+// startKatakvBinary is startKatakv with another build of the program, unless binary is empty.
+func startKatakvBinary(t *testing.T, binary string, args ...string) (to target, dir string) {
+	t.Helper()
+	binary, dir = cmp.Or(binary, os.Getenv("KATAKV_BIN")), filepath.Join(t.TempDir(), "data")
 	if binary == "" {
 		binary = filepath.Join(t.TempDir(), "katakv")
 		build := exec.Command("go", "build", "-trimpath", "-o", binary, "./cmd/katakv")
