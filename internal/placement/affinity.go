@@ -143,8 +143,6 @@ func (s *SetLeaderPlacement) apply(m *Map) (*Map, error) {
 	if s.Placement.OrDefault() == m.Settings.LeaderPlacement.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of leader-placement", feature.Level11); err != nil {
-		return nil, err
-	}
-	return m.withSettings(func(settings *Settings) { settings.LeaderPlacement = s.Placement })
+	return m.withFeature("changes of leader-placement", feature.Level11,
+		func(settings *Settings) { settings.LeaderPlacement = s.Placement })
 }

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,9 +15,7 @@ import (
 // MaxValueBytes of 0 means the default. [Plan] and [PlanLeaders] find nothing to change in the result; see [spread].
 // The feature level is the highest that all nodes support.
 func Bootstrap(cluster katakv.ClusterID, nodes []Node, shards int, settings Settings) (*Map, error) {
-	if settings.MaxValueBytes == 0 {
-		settings.MaxValueBytes = katakv.DefaultMaxValueBytes
-	}
+	settings.MaxValueBytes = cmp.Or(settings.MaxValueBytes, katakv.DefaultMaxValueBytes)
 	if shards < 1 || shards > katakv.MaxShards {
 		return nil, fmt.Errorf("bootstrap: %d shards, want 1 to %d", shards, katakv.MaxShards)
 	}
@@ -50,9 +49,7 @@ func (m *Map) numberNodes(nodes []Node) error {
 	seen := make(map[string]katakv.NodeID, len(nodes))
 	for i, n := range nodes {
 		n.ID = katakv.NodeID(i + 1)
-		if n.Weight == 0 {
-			n.Weight = 1
-		}
+		n.Weight = cmp.Or(n.Weight, 1)
 		if other, ok := seen[n.Addresses.Peer]; ok && n.Addresses.Peer != "" {
 			return fmt.Errorf("nodes %v and %v have the same peer address %s", other, n.ID, n.Addresses.Peer)
 		}

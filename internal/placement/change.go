@@ -3,6 +3,7 @@ package placement
 import (
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/katakv/katakv"
 )
@@ -113,60 +114,14 @@ func (c Change) String() string {
 // step returns the only field that is set.
 func (c Change) step() (step, error) {
 	var steps []step
-	steps = appendStep(steps, c.AddNode)
-	steps = appendStep(steps, c.UpdateNode)
-	steps = appendStep(steps, c.SetNodeState)
-	steps = appendStep(steps, c.RemoveNode)
-	steps = appendStep(steps, c.BeginMove)
-	steps = appendStep(steps, c.PromoteMove)
-	steps = appendStep(steps, c.CancelMove)
-	steps = appendStep(steps, c.FinishMove)
-	steps = appendStep(steps, c.SplitShard)
-	steps = appendStep(steps, c.FinishSplit)
-	steps = appendStep(steps, c.SplitShards)
-	steps = appendStep(steps, c.SetLeader)
-	steps = appendStep(steps, c.SetReplicas)
-	steps = appendStep(steps, c.SetMaster)
-	steps = appendStep(steps, c.SetPreferred)
-	steps = appendStep(steps, c.SetLeaderPlacement)
-	steps = appendStep(steps, c.SetHold)
-	steps = appendStep(steps, c.SetDeadAfter)
-	steps = appendStep(steps, c.RecordAudit)
-	steps = appendStep(steps, c.SetAuditEvery)
-	steps = appendStep(steps, c.SetAutoSplit)
-	steps = appendStep(steps, c.SetSplitBytes)
-	steps = appendStep(steps, c.SetMoves)
-	steps = appendStep(steps, c.SetPlainDatabase0)
-	steps = appendStep(steps, c.SetKeyspaceEvents)
-	steps = appendStep(steps, c.SetMaxBytes)
-	steps = appendStep(steps, c.SetEviction)
-	steps = appendStep(steps, c.SetMaxValueBytes)
-	steps = appendStep(steps, c.SetPipelineOrder)
-	steps = appendStep(steps, c.SetMultiKeyCommands)
-	steps = appendStep(steps, c.SetArchive)
-	steps = appendStep(steps, c.SetArchiveKeep)
-	steps = appendStep(steps, c.SetHistoryBytes)
-	steps = appendStep(steps, c.SetFeed)
-	steps = appendStep(steps, c.SetReadOnly)
-	steps = appendStep(steps, c.SetFeedStreams)
-	steps = appendStep(steps, c.SetFollow)
-	steps = appendStep(steps, c.ChangeUsers)
-	steps = appendStep(steps, c.Batch)
-	steps = appendStep(steps, c.RaiseFeatureLevel)
-	steps = appendStep(steps, c.SetMaxFeatureLevel)
+	fields := reflect.ValueOf(c)
+	for i := range fields.NumField() {
+		if field := fields.Field(i); field.Kind() == reflect.Pointer && !field.IsNil() {
+			steps = append(steps, field.Interface().(step))
+		}
+	}
 	if len(steps) != 1 {
 		return nil, fmt.Errorf("it holds %d steps, want 1", len(steps))
 	}
 	return steps[0], nil
-}
-
-// appendStep appends s unless it is nil. The check must be here: a nil pointer in an interface is not a nil interface.
-func appendStep[T any, P interface {
-	*T
-	step
-}](steps []step, s P) []step {
-	if s == nil {
-		return steps
-	}
-	return append(steps, s)
 }

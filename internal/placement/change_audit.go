@@ -35,7 +35,7 @@ func (a *RecordAudit) String() string {
 func (a *RecordAudit) apply(m *Map) (*Map, error) {
 	old := m.Shard(a.Shard)
 	if old == nil {
-		return nil, errors.New("there is no such shard")
+		return nil, errNoShard
 	}
 	next := *m
 	next.Shards = slices.Clone(m.Shards)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/katakv/katakv/internal/base/feature"
@@ -85,9 +84,7 @@ func combinable(s step) bool {
 
 // Proposals returns what to propose, in order, for a change, or the error of [Map.Apply].
 //
-// That is the change itself, except for a batch below feature level 12, which is divided. Size limits are then raised
-// before the eviction policy changes and lowered after it, so that no intermediate map evicts keys that the first and
-// the last would both keep. Users come first, since a concurrent change can invalidate them.
+// That is the change itself, except for a batch below feature level 12, which is divided.
 func (m *Map) Proposals(c Change) ([]Change, error) {
 	next, err := m.Apply(c)
 	if err != nil {
@@ -96,20 +93,5 @@ func (m *Map) Proposals(c Change) ([]Change, error) {
 	if c.Batch == nil || m.FeatureLevel >= feature.Level12 {
 		return []Change{c}, nil
 	}
-	var users, raised, others, lowered []Change
-	for _, s := range c.Batch.Steps {
-		switch {
-		case s.ChangeUsers != nil:
-			users = append(users, s)
-		case s.SetMaxBytes == nil:
-			others = append(others, s)
-		case next.Settings.Limits[s.SetMaxBytes.Database].below(m.Settings.Limits[s.SetMaxBytes.Database]):
-			lowered = append(lowered, s)
-		default:
-			raised = append(raised, s)
-		}
-	}
-	steps := slices.Concat(users, raised, others, lowered)
-	steps[0].Epoch = c.Epoch
-	return steps, nil
+	return legacySteps(c, m, next), nil
 }

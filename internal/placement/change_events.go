@@ -19,8 +19,5 @@ func (e *SetKeyspaceEvents) String() string {
 }
 
 func (e *SetKeyspaceEvents) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("events on keys", feature.Level6); err != nil && e.Events != m.Settings.KeyspaceEvents {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.KeyspaceEvents = e.Events })
+	return m.withFeature("events on keys", feature.Level6, func(s *Settings) { s.KeyspaceEvents = e.Events })
 }

@@ -35,13 +35,3 @@ func (d *SetDeadAfter) String() string {
 func (d *SetDeadAfter) apply(m *Map) (*Map, error) {
 	return m.withSettings(func(s *Settings) { s.DeadAfter = d.DeadAfter })
 }
-
-// withSettings returns the map with changed settings, or [ErrNoChange].
-func (m *Map) withSettings(change func(*Settings)) (*Map, error) {
-	next := *m
-	change(&next.Settings)
-	if next.Settings == m.Settings {
-		return nil, ErrNoChange
-	}
-	return &next, next.Settings.validate()
-}

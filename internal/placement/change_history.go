@@ -76,10 +76,7 @@ func (k *SetArchiveKeep) String() string {
 }
 
 func (k *SetArchiveKeep) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("an archive", feature.Level9); err != nil && k.ArchiveKeep != m.Settings.ArchiveKeep {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
+	return m.withFeature("an archive", feature.Level9, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
 }
 
 // SetHistoryBytes sets how much of its history a shard keeps for readers that fall behind; zero means the default.
@@ -93,11 +90,7 @@ func (b *SetHistoryBytes) String() string {
 }
 
 func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("a history of changes", feature.Level9); err != nil &&
-		b.HistoryBytes != m.Settings.HistoryBytes {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
+	return m.withFeature("a history of changes", feature.Level9, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
 }
 
 // SetFeed lets applications follow the changes of keys, or ends that.
@@ -114,10 +107,7 @@ func (f *SetFeed) String() string {
 }
 
 func (f *SetFeed) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("a feed of changes", feature.Level9); err != nil && f.Feed != m.Settings.Feed {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.Feed = f.Feed })
+	return m.withFeature("a feed of changes", feature.Level9, func(s *Settings) { s.Feed = f.Feed })
 }
 
 // HasFeeds reports whether somebody reads the history besides the archive.
@@ -138,11 +128,7 @@ func (f *SetFeedStreams) String() string {
 }
 
 func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("streams of changes", feature.Level9); err != nil &&
-		f.FeedStreams != m.Settings.FeedStreams {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.FeedStreams = f.FeedStreams })
+	return m.withFeature("streams of changes", feature.Level9, func(s *Settings) { s.FeedStreams = f.FeedStreams })
 }
 
 // secretWords are in the names of parameters that hold secrets.

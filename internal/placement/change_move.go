@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
+var errNoShard = errors.New("there is no such shard")
+
 // BeginMove starts to move a replica from the source node to the target node. Without a source the shard gets one more
 // replica; without a target it gets one less, and the source leaves at once.
 type BeginMove struct {
@@ -164,7 +166,7 @@ var ErrOvertaken = errors.New("its replicas have changed since the step was plan
 func (m *Map) withShard(id katakv.ShardID, configured katakv.Epoch, change func(*Map, *Shard) error) (*Map, error) {
 	old := m.Shard(id)
 	if old == nil {
-		return nil, errors.New("there is no such shard")
+		return nil, errNoShard
 	}
 	if old.Configured != configured {
 		return nil, fmt.Errorf("%w: they are those of epoch %d, and it was planned for those of epoch %d",

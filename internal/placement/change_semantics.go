@@ -47,10 +47,7 @@ func (o *SetPipelineOrder) apply(m *Map) (*Map, error) {
 	if o.Order.OrDefault() == m.Settings.PipelineOrder.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of pipeline-order", feature.Level11); err != nil {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.PipelineOrder = o.Order })
+	return m.withFeature("changes of pipeline-order", feature.Level11, func(s *Settings) { s.PipelineOrder = o.Order })
 }
 
 // MultiKeyCommands chooses how MSET, DEL, UNLINK, MGET, EXISTS and TOUCH are executed on keys of several shards.
@@ -92,8 +89,6 @@ func (c *SetMultiKeyCommands) apply(m *Map) (*Map, error) {
 	if c.Commands.OrDefault() == m.Settings.MultiKeyCommands.OrDefault() {
 		return nil, ErrNoChange
 	}
-	if err := m.RequireLevel("changes of multi-key-commands", feature.Level11); err != nil {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.MultiKeyCommands = c.Commands })
+	return m.withFeature("changes of multi-key-commands", feature.Level11,
+		func(s *Settings) { s.MultiKeyCommands = c.Commands })
 }

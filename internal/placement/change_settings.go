@@ -1,12 +1,32 @@
 package placement
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/katakv/katakv"
 )
+
+// withSettings returns the map with changed settings, or [ErrNoChange].
+func (m *Map) withSettings(change func(*Settings)) (*Map, error) {
+	next := *m
+	change(&next.Settings)
+	if next.Settings == m.Settings {
+		return nil, ErrNoChange
+	}
+	return &next, next.Settings.validate()
+}
+
+// withFeature is withSettings for settings that can only be changed from a feature level on.
+func (m *Map) withFeature(name string, level katakv.FeatureLevel, change func(*Settings)) (*Map, error) {
+	next, err := m.withSettings(change)
+	if errors.Is(err, ErrNoChange) {
+		return nil, err
+	}
+	return next, cmp.Or(m.RequireLevel(name, level), err)
+}
 
 // SetLeader chooses the node whose replica should lead a shard whenever it can.
 type SetLeader struct {
@@ -20,7 +40,7 @@ func (l *SetLeader) String() string { return fmt.Sprintf("let %v lead %v", l.Nod
 func (l *SetLeader) apply(m *Map) (*Map, error) {
 	old := m.Shard(l.Shard)
 	if old == nil {
-		return nil, errors.New("there is no such shard")
+		return nil, errNoShard
 	}
 	if old.Leader == l.Node {
 		return nil, ErrNoChange
@@ -43,16 +63,9 @@ type SetReplicas struct {
 func (r *SetReplicas) String() string { return fmt.Sprintf("ask for %d replicas a shard", r.Replicas) }
 
 func (r *SetReplicas) apply(m *Map) (*Map, error) {
-	if m.Settings.Replicas == r.Replicas {
-		return nil, ErrNoChange
+	next, err := m.withSettings(func(s *Settings) { s.Replicas = r.Replicas })
+	if err == nil && r.Replicas > m.Settings.Replicas {
+		err = next.checkEnoughNodes()
 	}
-	next := *m
-	next.Settings.Replicas = r.Replicas
-	if err := next.Settings.validate(); err != nil {
-		return nil, err
-	}
-	if r.Replicas > m.Settings.Replicas {
-		return &next, next.checkEnoughNodes()
-	}
-	return &next, nil
+	return next, err
 }

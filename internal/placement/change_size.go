@@ -54,10 +54,7 @@ func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, erro
 	if err == nil {
 		err = m.RequireLevel("limits on databases", feature.Level9)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return next, nil
+	return next, err
 }
 
 // validate checks that every limit is large enough.

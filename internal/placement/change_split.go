@@ -90,7 +90,7 @@ func (f *FinishSplit) apply(m *Map) (*Map, error) {
 	s := m.Shard(f.Shard)
 	switch {
 	case s == nil:
-		return nil, errors.New("there is no such shard")
+		return nil, errNoShard
 	case !s.Splitting:
 		return nil, ErrNoChange
 	}

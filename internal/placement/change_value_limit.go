@@ -29,8 +29,6 @@ func (v *SetMaxValueBytes) apply(m *Map) (*Map, error) {
 		return nil, fmt.Errorf("max-value-bytes is at most %dMiB: split larger values over several keys",
 			katakv.MaxValueBytes>>20)
 	}
-	if err := m.RequireLevel("changes of max-value-bytes", feature.Level11); err != nil {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.MaxValueBytes = v.MaxValueBytes })
+	return m.withFeature("changes of max-value-bytes", feature.Level11,
+		func(s *Settings) { s.MaxValueBytes = v.MaxValueBytes })
 }
