@@ -1,11 +1,8 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,7 +16,6 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/secure"
-	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
@@ -91,7 +87,7 @@ func (f *accessFlags) read() (*access, error) {
 	a := &access{files: f.files, user: f.user, password: os.Getenv(config.EnvName(passwordVariable))}
 	if f.passwordFile != "" {
 		var err error
-		if a.password, err = readPassword(passwordFileVariable, f.passwordFile); err != nil {
+		if a.password, err = secure.ReadPassword(passwordFileVariable, f.passwordFile); err != nil {
 			return nil, err
 		}
 	}
@@ -106,43 +102,8 @@ func (f *accessFlags) read() (*access, error) {
 		return a, nil
 	}
 	var err error
-	a.tls, err = readTLS(f.files, "tls-")
+	a.tls, err = secure.ReadClientConfig(f.files, "tls-")
 	return a, err
-}
-
-// readTLS reads the files that the flags ca, cert and key name, whose names begin with a prefix. Without a file of
-// authorities it trusts those of this machine.
-func readTLS(files secure.Files, prefix string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if files.CA != "" {
-		authorities, err := textfile.Read(files.CA)
-		if err != nil {
-			return nil, fmt.Errorf("%sca: %w", prefix, err)
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("%sca: %s holds no certificate", prefix, files.CA)
-		}
-	}
-	if files.Cert != "" || files.Key != "" {
-		cert, certErr := textfile.Read(files.Cert)
-		key, keyErr := textfile.Read(files.Key)
-		pair, err := tls.X509KeyPair(cert, key)
-		if err := cmp.Or(certErr, keyErr, err); err != nil {
-			return nil, fmt.Errorf("%scert and %skey: %w", prefix, prefix, err)
-		}
-		config.Certificates = []tls.Certificate{pair}
-	}
-	return config, nil
-}
-
-// readPassword reads a password from the file that a flag names, without line ends behind it.
-func readPassword(flag, file string) (string, error) {
-	text, err := textfile.Read(file)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
-	}
-	return string(bytes.TrimRight(text, "\r\n")), nil
 }
 
 // accessOf returns what the command's accessFlags say. For commands without these flags that is no TLS and no user.

@@ -56,7 +56,7 @@ func TestPasswordFileEncodings(t *testing.T) {
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readPassword("password-file", file); got != want || err != nil {
+		if got, err := secure.ReadPassword("password-file", file); got != want || err != nil {
 			t.Errorf("%q: got %q, %v, want %q", content, got, err, want)
 		}
 	}

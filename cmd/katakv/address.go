@@ -80,29 +80,18 @@ func upAddresses() []placement.Addresses {
 func defaultAddress(
 	ctx context.Context, port discovery.Port, serve placement.Addresses, up []placement.Addresses,
 ) string {
-	if isOpen(ctx, addressOf(serve, port)) {
-		return addressOf(serve, port)
+	if isOpen(ctx, port.In(serve)) {
+		return port.In(serve)
 	}
 	if address := os.Getenv(config.EnvName(addrVariable)); address != "" {
 		return address
 	}
 	for _, node := range up {
-		if isOpen(ctx, addressOf(node, port)) {
-			return addressOf(node, port)
+		if isOpen(ctx, port.In(node)) {
+			return port.In(node)
 		}
 	}
-	return addressOf(serve, port)
-}
-
-func addressOf(node placement.Addresses, port discovery.Port) string {
-	switch port {
-	case discovery.Cluster:
-		return node.Cluster
-	case discovery.Plain:
-		return node.Plain
-	default:
-		return node.HTTP
-	}
+	return port.In(serve)
 }
 
 func isOpen(ctx context.Context, address string) bool {

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 )
 
@@ -70,7 +70,7 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	options.Peers, options.Cluster = f.peers, localcluster.NewClusterID()
+	options.Peers, options.Cluster = f.peers, bootstrap.NewClusterID(rand.Reader)
 	dial, err := nodeDialer(cmd.Context())
 	if err != nil {
 		return err

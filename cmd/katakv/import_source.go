@@ -52,7 +52,7 @@ func (f *redisFlags) source(url string) (importer.Source, error) {
 		source.Password = password
 	}
 	if f.passwordFile != "" {
-		if source.Password, err = readPassword(redisPasswordFileVariable, f.passwordFile); err != nil {
+		if source.Password, err = secure.ReadPassword(redisPasswordFileVariable, f.passwordFile); err != nil {
 			return source, &usageError{err}
 		}
 	}
@@ -70,7 +70,7 @@ func (f *redisFlags) source(url string) (importer.Source, error) {
 	if source.TLS == nil {
 		return source, usagef("--redis-ca, --redis-cert and --redis-key go with rediss://")
 	}
-	if source.TLS, err = readTLS(f.files, "--redis-"); err != nil {
+	if source.TLS, err = secure.ReadClientConfig(f.files, "--redis-"); err != nil {
 		return source, &usageError{err}
 	}
 	return source, nil

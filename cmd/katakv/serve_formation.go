@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	users "github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -22,7 +22,7 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	}
 	options, err := parseInitialSettings(cfg.Formation.Settings)
 	if err == nil {
-		options.Peers, options.Cluster = cfg.JoinPeers(), localcluster.NewClusterID()
+		options.Peers, options.Cluster = cfg.JoinPeers(), bootstrap.NewClusterID(rand.Reader)
 		_, err = bootstrap.Plan(make([]placement.Node, len(options.Peers)), options)
 	}
 	if err != nil {
@@ -53,11 +53,11 @@ func parseInitialSettings(text string) (bootstrap.Options, error) {
 
 // requirePassword gives a new cluster's default user the password in the file that a flag names, if there is one.
 func requirePassword(options *bootstrap.Options, flag, file string) error {
-	password, err := readNewPassword(flag, file)
+	password, err := secure.ReadNewPassword(flag, file)
 	if password == "" || err != nil {
 		return err
 	}
-	user, err := users.New(katakv.DefaultUser).With(fullAccessRules(password))
+	user, err := users.New(katakv.DefaultUser).With(users.FullAccessRules(password))
 	if err != nil {
 		return err
 	}

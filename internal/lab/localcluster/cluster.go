@@ -3,7 +3,6 @@ package localcluster
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -287,7 +286,8 @@ func (c *Cluster) create(ctx context.Context) error {
 // bootstrap returns the settings of the cluster, without its nodes.
 func (o *Options) bootstrap() bootstrap.Options {
 	return bootstrap.Options{
-		Cluster: NewClusterID(), Shards: o.Shards, Replicas: o.Replicas, MaxValueBytes: o.MaxValueBytes,
+		Cluster: bootstrap.NewClusterID(rand.Reader), Shards: o.Shards,
+		Replicas: o.Replicas, MaxValueBytes: o.MaxValueBytes,
 		Consistency: o.Consistency, RequestRetention: o.RequestRetention, StrongReads: o.StrongReads,
 	}
 }
@@ -297,17 +297,6 @@ func (o *Options) SetCluster(settings bootstrap.Options) {
 	o.Shards, o.Replicas, o.MaxValueBytes = settings.Shards, settings.Replicas, settings.MaxValueBytes
 	o.Consistency, o.RequestRetention, o.StrongReads = settings.Consistency, settings.RequestRetention,
 		settings.StrongReads
-}
-
-// NewClusterID draws an id for a new cluster.
-func NewClusterID() katakv.ClusterID {
-	for {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails
-		if id := binary.LittleEndian.Uint64(b[:]); id != 0 {
-			return katakv.ClusterID(id)
-		}
-	}
 }
 
 // processExited is called when a process has ended.

@@ -161,8 +161,9 @@ var Packages = map[string]Rule{
 	"internal/testbed/sim":     {OnlyFrom: []string{"cmd/katasim"}},
 	"internal/testbed/tidy":    {TestHelp: true},
 
-	"cmd/katakv":  {Goroutines: true},
-	"cmd/katasim": {Goroutines: true},
+	"cmd/katakv":        {Goroutines: true},
+	"cmd/katakv/daemon": {Goroutines: true},
+	"cmd/katasim":       {Goroutines: true},
 
 	"bench":              {Goroutines: true, TestHelp: true, OnlyFrom: []string{"bench/compare"}},
 	"bench/compare":      {TestHelp: true},
@@ -193,7 +194,7 @@ const (
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
 	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
-	"internal/store/engine/pebble", "internal/store/datadir",
+	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
@@ -241,13 +242,13 @@ var Owners = []Owner{
 	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
 	{"github.com/zeebo/xxh3", []string{"internal/store/command", "internal/store/kv"}},
 
-	// localcluster asks its processes whether they are ready. cmd/katakv opens the listeners, and node passes one
+	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
 	// on. importer follows a Redis as its replicas do.
 	{"net", []string{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
-		"internal/base/freeport",
+		"internal/base/freeport", "cmd/katakv/daemon",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",

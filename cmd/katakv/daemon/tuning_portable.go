@@ -1,9 +1,10 @@
 //go:build !linux || portable
 
-package main
+package daemon
 
 // Timer slack and transparent huge pages are Linux features. Both only save CPU time.
 
-func relaxTimers() {}
+// RelaxTimers does nothing on this system.
+func RelaxTimers() {}
 
 func growOnHugePages(int64) {}

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"crypto/tls"
@@ -7,7 +7,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -25,7 +24,7 @@ type openPorts struct {
 }
 
 // listen opens all ports. If one fails, it closes the others.
-func listen(cfg *config.Config) (*openPorts, error) {
+func listen(cfg *Config) (*openPorts, error) {
 	d := &openPorts{}
 	var opened []net.Listener
 	for _, port := range []struct {

@@ -1,9 +1,8 @@
-package main
+package daemon
 
 import (
 	"time"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/sentinel"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
@@ -14,11 +13,11 @@ const switchTime = 200 * time.Millisecond
 
 // newSentinel builds the node's sentinel. A node without a Sentinel port has one too, because it can be the master.
 func newSentinel(
-	cfg *config.Config, ports *openPorts, n *node.Node, plain *server.Server, out *nodeOutput,
+	cfg *Config, ports *openPorts, n *node.Node, plain *server.Server, out *Output,
 ) *sentinel.Server {
 	open, limit := plain.ConnectionLimit()
 	return sentinel.New(sentinel.Config{
-		Listener: ports.sentinel, Backend: n, Logger: out.logger, MasterName: cfg.Sentinel.MasterName,
+		Listener: ports.sentinel, Backend: n, Logger: out.Logger, MasterName: cfg.Sentinel.MasterName,
 		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
 		Open: open, MaxConnections: limit, DisconnectClients: plain.Disconnect, DismissClients: plain.Dismiss,
 		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines,

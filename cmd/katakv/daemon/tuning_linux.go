@@ -1,6 +1,6 @@
 //go:build !portable
 
-package main
+package daemon
 
 import (
 	"os"
@@ -21,14 +21,14 @@ const (
 	nodeSlack = 200_000
 )
 
-// init keeps main on the process's first thread, for relaxTimers. Linux sends the signal for a parent's death to that
+// init keeps main on the process's first thread, for RelaxTimers. Linux sends the signal for a parent's death to that
 // thread, and the signal would be lost if another thread executed the program again.
 func init() { runtime.LockOSThread() }
 
-// relaxTimers sets the timer slack to nodeSlack, and executes the program again in the same process: threads inherit
+// RelaxTimers sets the timer slack to nodeSlack, and executes the program again in the same process: threads inherit
 // the slack from the thread that starts them, and those of Go's runtime run already. It keeps a slack that is not the
 // default, since the operator has chosen it. The slack is only an optimization: errors are ignored.
-func relaxTimers() {
+func RelaxTimers() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil || slack != defaultSlack {
 		return

@@ -1,10 +1,11 @@
-package main
+package daemon
 
 import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"net"
+	"strings"
 
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/node"
@@ -23,9 +24,10 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 	for kind, listener := range map[discovery.Port]net.Listener{
 		discovery.Cluster: ports.cluster, discovery.Plain: ports.plain, discovery.HTTP: ports.http,
 	} {
-		advertised := addressOf(ports.advertised, kind)
+		advertised := kind.In(ports.advertised)
 		a.addresses[kind] = []string{advertised}
-		if listening := port(listener.Addr().String()); listening != port(advertised) {
+		_, listening, _ := net.SplitHostPort(listener.Addr().String())
+		if !strings.HasSuffix(advertised, ":"+listening) {
 			a.addresses[kind] = append(a.addresses[kind], ":"+listening)
 		}
 	}

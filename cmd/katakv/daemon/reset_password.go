@@ -1,12 +1,12 @@
-package main
+package daemon
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
@@ -14,26 +14,6 @@ import (
 
 // resetInterval is the time between two attempts to set the new password.
 const resetInterval = 200 * time.Millisecond
-
-// fullAccessRules returns the arguments of ACL SETUSER for a user with the password and all permissions.
-func fullAccessRules(password string) [][]byte {
-	return [][]byte{
-		[]byte("reset"), []byte("on"), []byte(">" + password),
-		[]byte("allkeys"), []byte("allchannels"), []byte("allcommands"),
-	}
-}
-
-// readNewPassword reads a password that is to be set from the file that a flag names. Without a file it returns "".
-func readNewPassword(flag, file string) (string, error) {
-	if file == "" {
-		return "", nil
-	}
-	password, err := readPassword(flag, file)
-	if err == nil && password == "" {
-		err = fmt.Errorf("%s: %s holds no password", flag, file)
-	}
-	return password, err
-}
 
 // resettingNode is the node through which the password is reset.
 type resettingNode struct {
@@ -54,7 +34,7 @@ func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {
-		err := entry.Change(ctx, resettingNode{n, logger}, auth.SetUser(katakv.DefaultUser, fullAccessRules(password)),
+		err := entry.Change(ctx, resettingNode{n, logger}, auth.SetUser(katakv.DefaultUser, access.FullAccessRules(password)),
 			"by", "--reset-password-file")
 		if err == nil {
 			logger.Warn("the default user has the password of --reset-password-file and may do everything: " +
@@ -65,9 +45,6 @@ func resetPassword(ctx context.Context, n *node.Node, password string, logger *s
 			lastError = err.Error()
 			logger.Info("the default user's password cannot be reset yet", "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-clock.After(resetInterval):
-		}
+		clock.SleepUnless(ctx.Done(), resetInterval)
 	}
 }

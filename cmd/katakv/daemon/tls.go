@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
@@ -25,7 +25,7 @@ const (
 
 // secure adds TLS to all ports, and returns the function that connects to other nodes. Without TLS in the settings it
 // changes nothing and returns nil. A goroutine reloads replaced certificates until ctx ends.
-func (d *openPorts) secure(ctx context.Context, cfg *config.Config, logger *slog.Logger) (transport.DialFunc, error) {
+func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (transport.DialFunc, error) {
 	if !cfg.Secured() {
 		return nil, nil
 	}
@@ -35,13 +35,8 @@ func (d *openPorts) secure(ctx context.Context, cfg *config.Config, logger *slog
 	}
 	d.certificateExpiry = keeper.Expiry
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(refreshInterval):
-				keeper.Refresh()
-			}
+		for clock.SleepUnless(ctx.Done(), refreshInterval) {
+			keeper.Refresh()
 		}
 	}()
 	d.peer = secure.Listen(d.peer, secure.Port{

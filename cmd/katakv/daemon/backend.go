@@ -1,0 +1,112 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/katakv/katakv/cmd/katakv/metrics"
+	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// redisBackend implements server.Backend, which the Redis ports use, with a node.
+type redisBackend struct{ *node.Node }
+
+func (b redisBackend) Info() []server.InfoSection {
+	sections := b.Node.Info()
+	out := make([]server.InfoSection, len(sections))
+	for i, s := range sections {
+		out[i].Name = s.Name
+		for _, f := range s.Fields {
+			out[i].Fields = append(out[i].Fields, server.InfoField{Name: f.Key, Value: f.Value})
+		}
+	}
+	return out
+}
+
+func (b redisBackend) Peers() []server.Peer {
+	statuses := b.PeerStatuses()
+	peers := make([]server.Peer, len(statuses))
+	for i, s := range statuses {
+		peers[i] = server.Peer(s)
+	}
+	return peers
+}
+
+// plainBackend is the backend of the plain port. It counts operations, so that leaders can follow them.
+type plainBackend struct{ redisBackend }
+
+func (b plainBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
+	b.Run(ctx, router.Batch{Mode: mode, Calls: calls})
+}
+
+func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
+	b.Node.Run(ctx, batch)
+	b.CountPlain(len(batch.Calls))
+}
+
+func (b plainBackend) TryRead(batch router.Batch) bool {
+	answered := b.Node.TryRead(batch)
+	if answered {
+		b.CountPlain(len(batch.Calls))
+	}
+	return answered
+}
+
+// backend implements admin.Backend, which the HTTP port uses, with a node.
+type backend struct {
+	*node.Node
+	config     *Config
+	advertised placement.Addresses
+	series     metrics.Source
+}
+
+// Metrics implements admin.Backend.
+func (b *backend) Metrics() []admin.Metric { return b.series.Metrics() }
+
+// Traffic implements admin.Backend.
+func (b *backend) Traffic() admin.Traffic { return b.series.Traffic() }
+
+// Change implements admin.Backend. A removal first waits until the node has handed off its clients.
+func (b *backend) Change(ctx context.Context, c placement.Change) error {
+	if c.RemoveNode != nil {
+		if err := b.AwaitHandOff(ctx, c.RemoveNode.ID); err != nil {
+			return err
+		}
+	}
+	return b.Node.Change(ctx, c)
+}
+
+// NodeInfo implements admin.Backend.
+func (b *backend) NodeInfo() adminapi.NodeInfo {
+	t, m := b.Topology(), b.Node.Metrics()
+	info := adminapi.NodeInfo{
+		ID: t.Self, Boot: m.Boot, Version: b.config.Version, Zone: b.config.Zone, Addresses: b.advertised,
+		Data: dataInfo(b.config.Data),
+	}
+	info.Data.StateBytes = m.Engine.DiskBytes + m.Engine.MemTableBytes
+	if t.Map != nil {
+		info.Cluster = t.Map.Cluster.String()
+	}
+	return info
+}
+
+// Checksums implements admin.Backend.
+func (b *backend) Checksums() ([]adminapi.Checksum, error) {
+	sums, err := b.Node.Checksums()
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]adminapi.Checksum, len(sums))
+	for i, s := range sums {
+		rows[i] = adminapi.Checksum{
+			Shard: s.Shard, Replica: s.Replica, Applied: s.Applied,
+			Checksum: fmt.Sprintf("%016x", s.Sum), Bytes: s.Bytes,
+		}
+	}
+	return rows, nil
+}

@@ -1,0 +1,193 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/metrics"
+	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/raft/transport"
+)
+
+// Config describes the node to run.
+type Config struct {
+	config.Config
+	Version string
+	// NewCluster is the cluster that the node forms with its peers; nil without --peers.
+	NewCluster *bootstrap.Options
+}
+
+// minDrainDelay is the least time that load balancers get to notice that a node is drained. Unlike a stopped node it
+// still accepts connections, so clients that are dismissed too early would be sent back to it.
+const minDrainDelay = 2 * time.Second
+
+// Run runs a node until ctx ends or the node fails.
+func Run(ctx context.Context, cfg *Config, out *Output) error {
+	memory, logger := cfg.Memory(), out.Logger
+	limitHeap(memory.GoLimitBytes)
+	password, err := secure.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
+	if err != nil {
+		return err
+	}
+	follow, err := followAccess(cfg)
+	if err != nil {
+		return err
+	}
+	ports, err := listen(cfg)
+	if err != nil {
+		return err
+	}
+	dial, err := ports.secure(ctx, cfg, logger)
+	if err != nil {
+		ports.close()
+		return err
+	}
+	n, err := node.Open(nodeConfig(cfg, ports, dial, follow, logger))
+	if err != nil {
+		ports.closeClientPorts()
+		return err
+	}
+	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
+	announcer := newAnnouncer(n, ports)
+	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
+		return server.New(server.Config{
+			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version,
+			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity(), ResidentBytes: residentBytes,
+			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
+		})
+	}
+	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, redisBackend{n})
+	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{redisBackend{n}})
+	n.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
+	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
+	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
+	b := &backend{Node: n, config: cfg, advertised: ports.advertised, series: metrics.Source{
+		Node: n, Log: out.Stderr, MemoryBytes: cfg.MemoryBytes,
+		Redis: map[string]*server.Server{"cluster": clusterServer, "plain": plainServer},
+	}}
+	kv := httpapi.New(httpapi.Config{
+		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge, Activity: n.Activity(),
+	})
+	httpServer := admin.New(admin.Config{
+		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
+		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
+	})
+
+	startServing(ctx, n, clusterServer, plainServer, sentinelServer, httpServer)
+	announce(out.Stdout, n, ports, cfg)
+	notify(notifyReady, logger)
+	var group sync.WaitGroup
+	if password != "" {
+		resetting, done := context.WithCancel(ctx)
+		defer done()
+		group.Go(func() { resetPassword(resetting, n, password, logger) })
+	}
+
+	select {
+	case <-ctx.Done():
+		logger.Info("stopping")
+		notify(notifyStopping, logger)
+		err = leave(n, plainServer, cfg.ShutdownDelay)
+	case err = <-n.Failed():
+		err = giveUp(n, err)
+		notify(notifyStopping, logger)
+	}
+	// First the client ports answer their running requests and close. Then the node hands its leadership over, so that
+	// clients of other nodes are not disturbed. The HTTP port stops last, to report the node's health until then.
+	group.Go(clusterServer.Stop)
+	group.Go(plainServer.Stop)
+	group.Go(kv.Stop)
+	group.Wait()
+	sentinelServer.Stop()
+	n.Stop()
+	httpServer.Stop()
+	logger.Info("stopped")
+	return err
+}
+
+// startServing starts the node, and then its client ports once it has the current users and settings.
+func startServing(ctx context.Context, n *node.Node, ports ...interface{ Start() }) {
+	n.Start()
+	n.CatchUp(ctx)
+	for _, port := range ports {
+		port.Start()
+	}
+}
+
+// giveUp stops the replicas of a node that cannot continue, and returns the error with which the process exits.
+func giveUp(n *node.Node, reason error) error {
+	n.GiveUp()
+	if _, planned := errors.AsType[*node.RemovedError](reason); planned {
+		return nil // success: the service manager must not start the node again
+	}
+	return fmt.Errorf("the node stopped: %w", reason)
+}
+
+// followAccess reads how to sign in to a cluster that this one follows.
+func followAccess(cfg *Config) (access node.FollowAccess, err error) {
+	if cfg.FollowPasswordFile != "" {
+		if access.Password, err = secure.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
+			return access, err
+		}
+	}
+	if cfg.FollowCA != "" {
+		access.TLS, err = secure.ReadClientConfig(secure.Files{CA: cfg.FollowCA}, "follow-")
+	}
+	return access, err
+}
+
+// nodeConfig returns the configuration of the node for the settings and the open ports.
+func nodeConfig(
+	cfg *Config, ports *openPorts, dial transport.DialFunc, follow node.FollowAccess, logger *slog.Logger,
+) node.Config {
+	memory := cfg.Memory()
+	return node.Config{
+		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: dial, Advertised: ports.advertised,
+		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
+		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
+		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
+		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
+		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
+		Formation: cfg.NewCluster, Follow: follow, Logger: logger, Version: cfg.Version,
+	}
+}
+
+// announce writes the addresses of the node, and what it waits for.
+func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *Config) {
+	a := ports.advertised
+	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster, a.Plain, a.HTTP)
+	if ports.sentinel != nil {
+		where += ", sentinel " + ports.advertisedSentinel
+	}
+	if t := n.Topology(); t.Map != nil {
+		_, _ = fmt.Fprintf(w, "katakv: node %v of cluster %v listens: %s; waiting for leaders\n",
+			t.Self, t.Map.Cluster, where)
+		return
+	}
+	if peers := cfg.Formation.Peers; peers != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; forming or joining the cluster of %s\n", where, peers)
+		return
+	}
+	if cfg.Join != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; joining the cluster of %s\n", where, cfg.Join)
+		return
+	}
+	_, _ = fmt.Fprintf(w, "katakv: listens: %s; in no cluster yet: run "+
+		"katakv cluster create --peers %s[,...], or start it again with --join HOST:PORT, "+
+		"the peer address of a member\n", where, a.Peer)
+}

@@ -1,0 +1,60 @@
+package daemon
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+// diskUsageInterval is how often the size of the data directory is measured for charts, which visits every file.
+const diskUsageInterval = 30 * time.Second
+
+// vitalsReader returns the function for admin.Config.Vitals.
+func (b *backend) vitalsReader() func() admin.Vitals {
+	var diskBytes int64
+	var measured time.Time
+	return func() admin.Vitals {
+		if time.Since(measured) >= diskUsageInterval && b.Topology().Map != nil {
+			diskBytes, measured = dataInfo(b.config.Data).Bytes, time.Now()
+		}
+		v := admin.Vitals{CPU: clock.CPU(), MemoryBytes: residentBytes(), DiskBytes: diskBytes}
+		for _, port := range b.series.Redis {
+			v.Errors += port.Figures().Errors
+		}
+		return v
+	}
+}
+
+// residentBytes returns the resident memory of this process, or zero if /proc cannot be read.
+func residentBytes() int64 {
+	text, err := os.ReadFile("/proc/self/statm")
+	if err != nil {
+		return 0
+	}
+	var all, resident int64
+	_, _ = fmt.Sscan(string(text), &all, &resident) // resident stays zero if this fails
+	return resident * int64(os.Getpagesize())
+}
+
+// dataInfo measures a data directory. Files that cannot be read are not counted.
+func dataInfo(dir string) adminapi.DataInfo {
+	info := adminapi.DataInfo{Path: dir}
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return nil //nolint:nilerr // files are created and removed meanwhile
+		}
+		if i, err := entry.Info(); err == nil {
+			info.Bytes += i.Size()
+		}
+		return nil
+	})
+	info.FreeBytes, info.TotalBytes, _ = disk.Space(dir)
+	return info
+}
