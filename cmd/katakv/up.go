@@ -160,14 +160,14 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	if f.asJSON {
 		err = writeJSON(stdout, newReadyLine(c))
 	} else {
-		_, err = ask(adminapi.WithClientOptions(ctx, anonymous), c.Nodes[0])
+		_, err = adminapi.FetchCluster(adminapi.WithClientOptions(ctx, anonymous), c.Nodes[0].HTTP, watchTimeout)
 		_, locked := adminapi.Refused(err)
 		err = writeReady(stdout, c, time.Since(began), ca, locked)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = ask(ctx, c.Nodes[0])
+	_, err = adminapi.FetchCluster(ctx, c.Nodes[0].HTTP, watchTimeout)
 	if _, wrong := adminapi.Refused(err); wrong && signIn.password != "" {
 		_, _ = fmt.Fprintln(progress, "The password is wrong: the cluster runs, and tells nothing of itself here.")
 		ctx = adminapi.WithClientOptions(ctx, anonymous) // each further wrong password would delay the next answer

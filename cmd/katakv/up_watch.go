@@ -59,7 +59,7 @@ func describe(e localcluster.Event) string {
 // again by hand.
 func look(ctx context.Context, c *localcluster.Cluster) string {
 	for _, n := range c.Nodes {
-		view, err := ask(ctx, n)
+		view, err := adminapi.FetchCluster(ctx, n.HTTP, watchTimeout)
 		switch refused, _ := adminapi.Refused(err); {
 		case refused:
 			return "the cluster wants a password: with --" + passwordFileVariable +
@@ -78,11 +78,4 @@ func look(ctx context.Context, c *localcluster.Cluster) string {
 		return fmt.Sprintf("%s; leaders: %s; epoch %d", state, strings.Join(leaders, ", "), view.Epoch)
 	}
 	return "no node answers"
-}
-
-func ask(ctx context.Context, n *localcluster.Node) (*adminapi.ClusterView, error) {
-	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
-	defer cancel()
-	view := &adminapi.ClusterView{}
-	return view, adminapi.Fetch(ctx, n.HTTP, "/v1/cluster", view)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
@@ -22,10 +23,15 @@ var fetchClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: tru
 // Fetch gets path from the HTTP port of a node ("host:port") and decodes the JSON answer. An error answer becomes an
 // error with the node's message.
 func Fetch(ctx context.Context, address, path string, into any) error {
-	if err := FetchBy(ctx, fetchClient, address, path, into); err != nil {
-		return fmt.Errorf("ask node at http://%s%s: %w", address, path, err)
-	}
-	return nil
+	return call(ctx, http.MethodGet, address+path, http.NoBody, into)
+}
+
+// FetchCluster returns the state of the cluster as the node at address knows it.
+func FetchCluster(ctx context.Context, address string, timeout time.Duration) (*ClusterView, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	view := &ClusterView{}
+	return view, Fetch(ctx, address, "/v1/cluster", view)
 }
 
 // Change asks a node to change the cluster, or with apply unset, only to plan the change. After an error nothing was
@@ -37,8 +43,8 @@ func Change(ctx context.Context, address string, change placement.Change, apply 
 	}
 	plan := &Plan{}
 	body := bytes.NewReader(placement.EncodeChange(change))
-	if err := exchange(ctx, fetchClient, http.MethodPost, address+path, body, plan); err != nil {
-		return nil, fmt.Errorf("ask node at http://%s%s: %w", address, path, err)
+	if err := call(ctx, http.MethodPost, address+path, body, plan); err != nil {
+		return nil, err
 	}
 	return plan, nil
 }
@@ -46,20 +52,17 @@ func Change(ctx context.Context, address string, change placement.Change, apply 
 // Post is [Fetch] with a request, which is sent as JSON.
 func Post(ctx context.Context, address, path string, request, into any) error {
 	body, err := json.Marshal(request)
-	if err == nil {
-		err = exchange(ctx, fetchClient, http.MethodPost, address+path, bytes.NewReader(body), into)
-	}
 	if err != nil {
-		return fmt.Errorf("ask node at http://%s%s: %w", address, path, err)
+		return fmt.Errorf("encode the request: %w", err)
 	}
-	return nil
+	return call(ctx, http.MethodPost, address+path, bytes.NewReader(body), into)
 }
 
 // BeginAudit asks a node to compare the replicas of a shard. /v1/audit returns the result.
 func BeginAudit(ctx context.Context, address string, shard katakv.ShardID) (*Audit, error) {
 	path, audit := fmt.Sprintf("/v1/cluster/audit?shard=%d", uint64(shard)), &Audit{}
-	if err := exchange(ctx, fetchClient, http.MethodPost, address+path, http.NoBody, audit); err != nil {
-		return nil, fmt.Errorf("ask node at http://%s%s: %w", address, path, err)
+	if err := call(ctx, http.MethodPost, address+path, http.NoBody, audit); err != nil {
+		return nil, err
 	}
 	return audit, nil
 }
@@ -67,6 +70,14 @@ func BeginAudit(ctx context.Context, address string, shard katakv.ShardID) (*Aud
 // FetchBy is Fetch over the connections of a given client. Its error does not name the address.
 func FetchBy(ctx context.Context, client *http.Client, address, path string, into any) error {
 	return exchange(ctx, client, http.MethodGet, address+path, http.NoBody, into)
+}
+
+// call is exchange over a new connection. Its error names the URL.
+func call(ctx context.Context, method, url string, body io.Reader, into any) error {
+	if err := exchange(ctx, fetchClient, method, url, body, into); err != nil {
+		return fmt.Errorf("ask node at http://%s: %w", url, err)
+	}
+	return nil
 }
 
 // exchange sends a request and decodes the JSON answer.

@@ -1,0 +1,7 @@
+// Package switchover swaps the roles of a primary cluster and its standby without data loss, through their admin APIs.
+// Decision 0056 describes the protocol.
+//
+// # Concurrency
+//
+// A [Switchover] belongs to one goroutine.
+package switchover

@@ -1,0 +1,259 @@
+package switchover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+const (
+	rolePollInterval = 25 * time.Millisecond
+	// probePatience is how long the old primary may fail to replicate the standby, whose nodes have just been told to
+	// keep their changes.
+	probePatience = 5 * time.Second
+	// reopenTimeout covers the elections that may delay freezing the primary and reopening it.
+	reopenTimeout = 2 * time.Minute
+)
+
+// Switchover describes one exchange of roles.
+type Switchover struct {
+	// Standby is an HTTP address of the cluster that becomes the primary.
+	Standby string
+	// Primary is an address of the old primary, and Follow the URL at which it reaches the new one. Both are optional;
+	// Run sets them to the values that it uses.
+	Primary, Follow string
+	// Force accepts a standby that lacks users, scripts, functions or size limits.
+	Force bool
+	// Timeout bounds the whole switchover, and MaxPause the time for which the standby may catch up.
+	Timeout, MaxPause time.Duration
+	// Resolve returns the HTTP addresses of the nodes with the given client addresses.
+	Resolve func(context.Context, []string) []string
+	Warn    func(message string)
+}
+
+// Run swaps the roles, and returns how long writes were rejected. It also completes an interrupted switchover.
+func (s *Switchover) Run(ctx context.Context) (pause time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	role, err := fetchRole(ctx, s.Standby)
+	if err != nil {
+		return 0, err
+	}
+	if err := s.check(&role); err != nil {
+		return 0, err
+	}
+	old, err := s.locate(ctx, &role)
+	if err != nil {
+		return 0, err
+	}
+	var request standby.Promotion
+	var closed time.Duration
+	if !role.Promoted { // otherwise an interrupted run has already drained the primary
+		if err := s.prepare(ctx, &role); err != nil {
+			return 0, fmt.Errorf("the switchover has not begun: %w", err)
+		}
+		if old.Settings.ReadOnly {
+			s.Warn("the primary is read-only, but the new primary will accept writes")
+		}
+		closed = clock.Monotonic()
+		if request.From, err = s.drain(ctx, old.Settings.ReadOnly); err != nil {
+			return 0, err
+		}
+	}
+	if err := adminapi.Post(ctx, s.Standby, standby.PromotePath, request, &role); err != nil {
+		return 0, fmt.Errorf("promote the standby: %w\nThe primary stays closed for writes: repeat the command", err)
+	}
+	if request.From != nil {
+		pause = clock.Monotonic() - closed
+	}
+	if err := s.demote(ctx); err != nil {
+		return 0, fmt.Errorf("the standby is promoted, but the old primary does not replicate it yet: %w", err)
+	}
+	return pause, nil
+}
+
+// check returns an error unless the cluster is a healthy standby, or was promoted by a switchover.
+func (s *Switchover) check(role *standby.Role) error {
+	switch {
+	case role.Promoted && role.Handover != nil:
+	case role.Follow == "" || role.Promoted:
+		return errors.New("this cluster is not a standby: give --addr a node of the cluster that is to be the primary")
+	case role.Instant.IsZero():
+		return standby.ErrInconsistent
+	case role.LeftOut != "" && !s.Force:
+		return fmt.Errorf("not everything is replicated (%s). Correct that, or use --force", role.LeftOut)
+	}
+	return nil
+}
+
+// locate completes Primary and Follow, and returns the state of the old primary.
+func (s *Switchover) locate(ctx context.Context, role *standby.Role) (*adminapi.ClusterView, error) {
+	followed, err := placement.ParseFollowed(role.PrimaryURL)
+	if err != nil {
+		return nil, err
+	}
+	view, err := adminapi.FetchCluster(ctx, s.Standby, s.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	if s.Primary != "" {
+		followed.Addrs = []string{s.Primary}
+	}
+	for _, s.Primary = range s.Resolve(ctx, followed.Addrs) {
+		var old *adminapi.ClusterView
+		if old, err = adminapi.FetchCluster(ctx, s.Primary, probePatience); err != nil {
+			continue
+		}
+		if old.Cluster != role.Primary.String() {
+			return nil, fmt.Errorf("the cluster at %s is not the primary of this standby", s.Primary)
+		}
+		s.Follow = cmp.Or(old.Settings.Follow, s.Follow, reverseURL(followed, view))
+		return old, nil
+	}
+	return nil, fmt.Errorf("%w\nA switchover needs the primary. If that is lost, use 'katakv promote'", err)
+}
+
+// reverseURL returns the URL of a standby's plain ports, with the scheme and user by which it reaches its primary.
+func reverseURL(followed placement.Followed, view *adminapi.ClusterView) string {
+	const maxAddresses = 5 // enough to survive failures, and short enough for the setting
+	url := "katakv://"
+	if followed.TLS {
+		url = "katakvs://"
+	}
+	if followed.User != "" {
+		url += followed.User + "@"
+	}
+	var addresses []string
+	for i := range view.Nodes {
+		if n := &view.Nodes[i]; n.State != placement.NodeDead.String() && len(addresses) < maxAddresses {
+			addresses = append(addresses, n.Addresses.Plain)
+		}
+	}
+	return url + strings.Join(addresses, ",")
+}
+
+// prepare checks that replication works in both directions, before clients notice anything.
+func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
+	feed := placement.Change{SetFeed: &placement.SetFeed{Feed: true}}
+	if _, err := adminapi.Change(ctx, s.Standby, feed, true); err != nil {
+		return err
+	}
+	var probed standby.Demoted
+	request := standby.Demotion{Follow: s.Follow, Check: true}
+	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
+		err := adminapi.Post(ctx, s.Primary, standby.DemotePath, request, &probed)
+		if err == nil {
+			break
+		}
+		if ctx.Err() != nil || clock.Monotonic() > deadline {
+			return fmt.Errorf("%w\nCheck --follow, and the primary's follow-password-file and follow-ca", err)
+		}
+	}
+	if probed.Primary.Cluster != role.Cluster {
+		return fmt.Errorf("%s leads the primary to another cluster than the standby: check --follow", s.Follow)
+	}
+	if !s.Force {
+		if err := s.checkLimits(ctx); err != nil {
+			return err
+		}
+	}
+	return awaitRole(ctx, s.Standby, func(now *standby.Role) bool {
+		return !now.Instant.IsZero() && !now.Instant.Equal(role.Instant)
+	})
+}
+
+// checkLimits refuses a standby whose own size limits would evict keys, which the old primary would then delete too. It
+// allows time for a recent change of the primary's limits to arrive.
+func (s *Switchover) checkLimits(ctx context.Context) error {
+	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
+		var primary adminapi.ClusterView
+		if err := adminapi.Fetch(ctx, s.Primary, "/v1/cluster", &primary); err != nil {
+			return err
+		}
+		view, err := adminapi.FetchCluster(ctx, s.Standby, s.Timeout)
+		if err != nil {
+			return err
+		}
+		for database, own := range view.Settings.Limits {
+			if other := primary.Settings.Limits[database]; own.EvictsMoreThan(other) {
+				err = fmt.Errorf("the standby may evict keys that the primary keeps: on the standby, run "+
+					"'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v', or use --force",
+					database, other.MaxBytes, database, other.Eviction)
+			}
+		}
+		if err == nil || clock.Monotonic() > deadline {
+			return err
+		}
+	}
+}
+
+// drain freezes the primary, and waits until the standby has everything.
+func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen, error) {
+	frozen, deadline := &standby.Frozen{}, clock.Wall().Add(s.MaxPause)
+	// Ctrl-C must not abandon this request, which could then close the primary after it was opened again.
+	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout+s.MaxPause)
+	defer cancel()
+	// So the primary enforces the limit, and gets enough time to learn whether its change was committed.
+	path := fmt.Sprint(standby.FreezePath, "?timeout=", max(s.MaxPause, katakv.DefaultRequestTimeout))
+	err := adminapi.Post(lasting, s.Primary, path, struct{}{}, frozen)
+	if err == nil {
+		limited, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		err = awaitRole(limited, s.Standby, func(r *standby.Role) bool { return r.Has(frozen) })
+	}
+	if err == nil {
+		return frozen, nil
+	}
+	// A primary that was already read-only stays so: an earlier run may be promoting the standby.
+	if !wasClosed {
+		open := placement.Change{SetReadOnly: &placement.SetReadOnly{}}
+		if _, failure := adminapi.Change(lasting, s.Primary, open, true); failure == nil {
+			return nil, fmt.Errorf("the switchover has failed, and the primary accepts writes again: %w", err)
+		}
+	}
+	return nil, fmt.Errorf("the switchover has failed: %w\nThe primary may be closed for writes: repeat the command, "+
+		"or run 'katakv set read-only=false' there", err)
+}
+
+// demote makes the old primary a standby, and waits until it has applied a cut or begun to copy a shard.
+func (s *Switchover) demote(ctx context.Context) error {
+	var done standby.Demoted
+	request := standby.Demotion{Follow: s.Follow, Lossless: true}
+	if err := adminapi.Post(ctx, s.Primary, standby.DemotePath, request, &done); err != nil {
+		return err
+	}
+	return awaitRole(ctx, s.Primary, func(r *standby.Role) bool {
+		return r.Follow != "" && r.Primary != 0 && (r.CatalogEpoch != 0 || r.LeftOut != "" || r.Instant.IsZero())
+	})
+}
+
+func fetchRole(ctx context.Context, address string) (role standby.Role, err error) {
+	err = adminapi.Fetch(ctx, address, standby.RolePath, &role)
+	return role, err
+}
+
+// awaitRole polls a standby until its role is as wanted, or the context ends.
+func awaitRole(ctx context.Context, address string, wanted func(*standby.Role) bool) error {
+	problem := "it is lagging"
+	for ctx.Err() == nil {
+		switch role, err := fetchRole(ctx, address); {
+		case err == nil && wanted(&role):
+			return nil
+		case err == nil:
+			problem = cmp.Or(role.Problem, problem)
+		case ctx.Err() == nil:
+			problem = err.Error()
+		}
+		clock.SleepUnless(ctx.Done(), rolePollInterval)
+	}
+	return fmt.Errorf("the standby at %s has not caught up in time: %s", address, problem)
+}
