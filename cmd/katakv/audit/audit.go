@@ -1,0 +1,108 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// pollInterval is the time between two requests for the checksums of an audit that is under way.
+const pollInterval = 50 * time.Millisecond
+
+// silenceInterval is the time between two requests that find out which nodes still answer.
+const silenceInterval = time.Second
+
+// Result is the result of the audit of one shard.
+type Result struct {
+	*adminapi.Audit
+	// Problem says why the shard was not compared.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Shard starts the audit of a shard, and waits until every voter on a node that answers has reported its checksum,
+// but no longer than patience. address is the HTTP port of any node, and timeout bounds each request to it.
+func Shard(
+	ctx context.Context, address string, shard katakv.ShardID, timeout, patience time.Duration,
+) (*Result, error) {
+	view, err := adminapi.FetchCluster(ctx, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(view.Shards, func(s adminapi.ShardRow) bool { return s.ID == shard && s.Down }) {
+		return &Result{
+			Audit:   &adminapi.Audit{Shard: shard, Replicas: []adminapi.AuditReplica{}},
+			Problem: "not compared, as it takes no writes",
+		}, nil
+	}
+	ask := func(do func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return do(ctx)
+	}
+	var audit *adminapi.Audit
+	nodes := make(map[katakv.ReplicaID]katakv.NodeID) // a replica may have left its node before the audit ends
+	err = ask(func(ctx context.Context) (err error) {
+		audit, err = adminapi.BeginAudit(ctx, address, shard)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	begun := audit.Index // after a change of leader, replies may be about an earlier audit for a while
+	for _, r := range audit.Replicas {
+		nodes[r.Replica] = r.Node
+	}
+	began, looked := time.Now(), time.Now()
+	for (!answered(audit, view) || audit.Index < begun) && time.Since(began) < patience {
+		if err := clock.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+		err = ask(func(ctx context.Context) error {
+			audit = &adminapi.Audit{}
+			return adminapi.Fetch(ctx, address, fmt.Sprintf("/v1/audit?shard=%d", uint64(shard)), audit)
+		})
+		if err == nil && time.Since(looked) > silenceInterval { // a node may have stopped since
+			view, err = adminapi.FetchCluster(ctx, address, timeout)
+			looked = time.Now()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for i := range audit.Replicas {
+		r := &audit.Replicas[i]
+		r.Node = cmp.Or(r.Node, nodes[r.Replica])
+	}
+	return &Result{Audit: audit}, nil
+}
+
+// answered reports whether every replica has reported its checksum, except those on nodes that are dead or silent.
+func answered(audit *adminapi.Audit, view *adminapi.ClusterView) bool {
+	for _, r := range audit.Replicas {
+		absent := slices.ContainsFunc(view.Nodes, func(n adminapi.NodeRow) bool {
+			return n.ID == r.Node && (n.Silent || n.State == placement.NodeDead.String())
+		})
+		if r.Checksum == "" && !absent {
+			return false
+		}
+	}
+	return true
+}
+
+// Differs reports whether the audit found replicas that are not equal.
+func (a *Result) Differs() bool {
+	return a.Undecided || slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.Differs })
+}
+
+// Partial reports whether some replica could not be compared.
+func (a *Result) Partial() bool {
+	return a.Problem != "" ||
+		slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.Checksum == "" })
+}
