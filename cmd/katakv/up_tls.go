@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/katakv/katakv/cmd/katakv/certdir"
 	"github.com/katakv/katakv/internal/base/authority"
 	"github.com/katakv/katakv/internal/base/secure"
 )
@@ -14,21 +15,19 @@ import (
 // secure creates a certificate for the nodes, and returns the file with the certificate of its authority. The authority
 // is in the cluster's directory, and is created if there is none.
 func (f *upFlags) secure() (ca string, err error) {
-	dir, err := filepath.Abs(filepath.Join(f.options.Dir, "tls"))
+	path, err := filepath.Abs(filepath.Join(f.options.Dir, "tls"))
 	if err != nil {
 		return "", err
 	}
-	files := secure.Files{
-		Cert: filepath.Join(dir, "node"+certSuffix), Key: filepath.Join(dir, "node"+keySuffix),
-		CA: filepath.Join(dir, authorityName+certSuffix),
-	}
+	dir := certdir.Dir(path)
+	files := dir.Files("node")
 	if _, err := os.Stat(files.CA); errors.Is(err, fs.ErrNotExist) {
-		if err := makeAuthority(dir); err != nil {
+		if err := dir.CreateCA(); err != nil {
 			return "", err
 		}
 	}
 	// The certificate is renewed at each start, so that it does not expire.
-	if err := issueCert(dir, authority.Subject{Name: "node", Hosts: loopbackNames, Node: true}); err != nil {
+	if err := dir.Issue(authority.Subject{Name: "node", Node: true}); err != nil {
 		return "", err
 	}
 	if f.options.TLS, err = secure.Open(files, slog.New(slog.DiscardHandler)); err != nil {

@@ -196,7 +196,7 @@ var osOwners = []string{
 	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
-	"internal/testbed/manual",
+	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
 }
 

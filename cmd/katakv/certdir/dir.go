@@ -1,0 +1,93 @@
+package certdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/authority"
+	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/textfile"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+// CA is the name of the certificate authority's files.
+const CA = "ca"
+
+// ErrName rejects a subject whose name is reserved, or is not a plain file name.
+var ErrName = errors.New("cannot be the name of a certificate's files")
+
+// Dir is the path of a certificate directory.
+type Dir string
+
+// Files returns the paths of the named certificate, its key, and the CA certificate.
+func (d Dir) Files(name string) secure.Files {
+	path := filepath.Join(string(d), name)
+	return secure.Files{Cert: path + ".crt", Key: path + ".key", CA: filepath.Join(string(d), CA+".crt")}
+}
+
+// loopbackNames are in the certificate of every node, so that commands on its own machine can connect.
+var loopbackNames = []string{"localhost", "127.0.0.1", "::1"}
+
+// CreateCA creates a certificate authority. It never replaces one, since all certificates that the old
+// authority has issued would become invalid.
+func (d Dir) CreateCA() error {
+	ca := d.Files(CA)
+	for _, path := range []string{ca.Cert, ca.Key} {
+		if _, err := os.Lstat(path); err == nil {
+			return fmt.Errorf("%s exists: move it away if you want another authority", path)
+		}
+	}
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return fmt.Errorf("make a directory for certificates: %w", err)
+	}
+	host, _ := os.Hostname() // time and host in the name distinguish authorities
+	now := time.Now()
+	name := strings.TrimSpace("KataKV authority " + now.UTC().Format("2006-01-02 15:04:05") + " " + host)
+	root, err := authority.New(name, now)
+	if err != nil {
+		return err
+	}
+	return writePair(ca, root)
+}
+
+// Issue writes a new certificate and key, signed by the CA.
+func (d Dir) Issue(subject authority.Subject) error {
+	if subject.Name == CA || subject.Name == "" ||
+		subject.Name != filepath.Base(subject.Name) || strings.HasPrefix(subject.Name, ".") {
+		return fmt.Errorf("%q %w", subject.Name, ErrName)
+	}
+	if subject.Node {
+		subject.Hosts = slices.Concat(loopbackNames, subject.Hosts)
+	}
+	ca := d.Files(CA)
+	cert, err := textfile.Read(ca.Cert)
+	key, failed := textfile.Read(ca.Key)
+	if err = errors.Join(err, failed); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("there is no authority in %s: make one with katakv cert ca --dir %s", d, d)
+	} else if err != nil {
+		return fmt.Errorf("read the authority: %w", err)
+	}
+	issued, err := authority.Pair{Cert: cert, Key: key}.Issue(subject, time.Now())
+	if err != nil {
+		return err
+	}
+	return writePair(d.Files(subject.Name), issued)
+}
+
+// writePair writes a certificate and its private key, which only the owner of the file may read.
+func writePair(files secure.Files, pair authority.Pair) error {
+	err := disk.Replace(files.Key, pair.Key, 0o600)
+	if err == nil {
+		err = disk.Replace(files.Cert, pair.Cert, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("write a certificate: %w", err)
+	}
+	return nil
+}
