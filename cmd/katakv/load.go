@@ -137,24 +137,21 @@ type loadAnswer struct {
 }
 
 func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDisplay, stdout io.Writer) error {
-	state := loadState{path: f.statePath, config: &f.config, target: func() (string, error) {
-		// The progress must be saved even after the load was interrupted.
-		return loadTarget(context.WithoutCancel(ctx), &f.config)
-	}}
-	buffered := bufio.NewReaderSize(in, stateHeadBytes)
-	if state.path != "" {
-		if err := state.begin(buffered, f.restart); err != nil {
+	state := load.NewCheckpoint(ctx, f.statePath, &f.config)
+	buffered := bufio.NewReaderSize(in, load.CheckpointHeadBytes)
+	if f.statePath != "" {
+		if err := state.Begin(buffered, f.restart); err != nil {
 			return err
 		}
 	}
 	if f.config.From.Bytes > 0 {
-		display.say("Resuming after line %d, as %s says (--restart begins anew).", f.config.From.Lines, state.path)
+		display.say("Resuming after line %d, as %s says (--restart begins anew).", f.config.From.Lines, f.statePath)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f.config.OnProgress = func(p load.Progress) {
 		display.show(p)
-		if err := state.save(p); err != nil {
+		if err := state.Save(p); err != nil {
 			cancel(err) // without saved progress an interrupted load could not be resumed
 		}
 	}
@@ -167,7 +164,7 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	took := time.Since(began)
 	incomplete := errors.Is(err, load.ErrIncomplete)
 	if err == nil || incomplete || progress.Bytes == 0 { // the whole input was loaded, or nothing: no progress to keep
-		err = errors.Join(err, state.remove())
+		err = errors.Join(err, state.Remove())
 	}
 	if f.asJSON {
 		answer := loadAnswer{Progress: progress, ResumedAtLine: f.config.From.Lines, Seconds: took.Seconds()}
@@ -181,7 +178,7 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	switch {
 	case incomplete:
 		return fmt.Errorf("load: %w; the %d records that are there were written", err, progress.Records)
-	case err != nil && state.path != "" && progress.Lines > 0:
+	case err != nil && f.statePath != "" && progress.Lines > 0:
 		return fmt.Errorf("load: %w (everything up to line %d is there; start it again to go on)", err, progress.Lines)
 	case err != nil:
 		return fmt.Errorf("load: %w", err)
