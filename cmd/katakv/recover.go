@@ -1,21 +1,16 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/ops/survivor"
-	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 func newRecoverCommand() *cobra.Command {
@@ -94,8 +89,12 @@ omitted node is running.`,
 				return err
 			}
 			plan, err := recovery.Decide(reports)
+			if err != nil {
+				return err
+			}
+			dial, err := nodeDialer(cmd.Context())
 			if err == nil {
-				err = checkSilent(cmd.Context(), plan)
+				err = survivor.CheckStopped(cmd.Context(), dial, plan)
 			}
 			if err != nil {
 				return err
@@ -191,42 +190,4 @@ func writeFile(path string, value any) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
-}
-
-// silenceTimeout is how long checkSilent waits for an answer of a node that the plan gives up.
-const silenceTimeout = 2 * time.Second
-
-// checkSilent returns an error if a node that the plan gives up still runs.
-func checkSilent(ctx context.Context, plan *recovery.Plan) error {
-	dial, err := nodeDialer(ctx)
-	if err != nil {
-		return err
-	}
-	answers := make(chan error)
-	for _, n := range plan.GivenUp {
-		go func() {
-			ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
-			defer cancel()
-			answer, err := dial.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
-			if unheard, ok := errors.AsType[*secure.Error](err); ok { // something runs there
-				answers <- fmt.Errorf("node %v would be given up, "+
-					"and something answers at %s that cannot be asked who it is: %w",
-					n.ID, n.Addresses.Peer, unheard)
-				return
-			}
-			status, ok := answer.(*wire.NodeStatus)
-			if err == nil && ok && status.Cluster == plan.Old && status.Node == n.ID {
-				answers <- fmt.Errorf("node %v, which would be given up, runs and answers at %s: "+
-					"stop it and inspect its data directory, too",
-					n.ID, n.Addresses.Peer)
-				return
-			}
-			answers <- nil
-		}()
-	}
-	var errs []error
-	for range plan.GivenUp {
-		errs = append(errs, <-answers)
-	}
-	return errors.Join(errs...)
 }

@@ -38,8 +38,7 @@ func (f *httpFlags) view(ctx context.Context) (*adminapi.ClusterView, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	f.addr.resolve(ctx) // --wait may have begun before the node was running
-	view := &adminapi.ClusterView{}
-	return view, adminapi.Fetch(ctx, f.address(), "/v1/cluster", view)
+	return adminapi.FetchCluster(ctx, f.address(), f.timeout)
 }
 
 func newStatusCommand() *cobra.Command {
@@ -63,11 +62,13 @@ shard with a bare quorum, it also waits until that replica is rebuilt.`,
   katakv status --json | jq .problems`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			look := func() (*adminapi.ClusterView, error) { return node.view(cmd.Context()) }
+			var view *adminapi.ClusterView
+			var err error
 			if wait {
-				look = func() (*adminapi.ClusterView, error) { return waitSettled(cmd, &node, nil, awaitedNodes) }
+				view, err = waitSettled(cmd, &node, nil, (*adminapi.ClusterView).RestartBlockers)
+			} else {
+				view, err = node.view(cmd.Context())
 			}
-			view, err := look()
 			if err != nil {
 				return err
 			}

@@ -92,7 +92,7 @@ func TestStatusWaitsForTheReplicasOfADeadNode(t *testing.T) {
 		for _, id := range c.voters {
 			view.Shards[0].Replicas = append(view.Shards[0].Replicas, placement.Replica{Node: id})
 		}
-		if reason := awaitedNodes(&view); (reason != "") != c.waits {
+		if reason := (*adminapi.ClusterView).RestartBlockers(&view); (reason != "") != c.waits {
 			t.Errorf("replicas on %v: got the reason %q", c.voters, reason)
 		}
 	}

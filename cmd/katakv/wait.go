@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 const (
@@ -63,61 +60,13 @@ func waitSettled(cmd *cobra.Command,
 		case !errors.Is(err, context.DeadlineExceeded):
 			reason = err.Error()
 		}
-		select {
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil, fmt.Errorf("gave up after %v: %s", node.timeout, reason)
-			}
-			return nil, ctx.Err()
-		case <-time.After(settleInterval):
+		if err := clock.Sleep(ctx, settleInterval); errors.Is(err, context.DeadlineExceeded) {
+			return nil, fmt.Errorf("gave up after %v: %s", node.timeout, reason)
+		} else if err != nil {
+			return nil, err
 		}
 	}
 }
 
 // awaitedShards returns which shards take no writes, or "" if all do.
 func awaitedShards(view *adminapi.ClusterView) string { return view.Problem }
-
-// awaitedNodes returns why no further node may be stopped yet: shards without a leader, nodes that do not answer,
-// replicas that lack the latest writes or are on dead nodes. It returns "" if there is no such reason.
-func awaitedNodes(view *adminapi.ClusterView) string {
-	var silent, lagging, reasons []string
-	dead := map[katakv.NodeID]bool{}
-	for i := range view.Nodes {
-		switch n := &view.Nodes[i]; {
-		case n.State == placement.NodeDead.String():
-			dead[n.ID] = true
-		case n.Silent:
-			silent = append(silent, n.ID.String())
-		case n.Lagging > 0:
-			lagging = append(lagging, n.ID.String())
-		}
-	}
-	if view.Problem != "" {
-		reasons = append(reasons, view.Problem)
-	}
-	if len(silent) > 0 {
-		reasons = append(reasons, "there is no answer from "+strings.Join(silent, ", "))
-	}
-	if len(lagging) > 0 {
-		reasons = append(reasons, "replicas on "+strings.Join(lagging, ", ")+" lack the latest writes")
-	}
-	if slices.ContainsFunc(view.Shards, func(s adminapi.ShardRow) bool { return lostItsMargin(s.Replicas, dead) }) {
-		reasons = append(reasons, "stopping another node can lose a quorum until the replicas of dead nodes "+
-			"are rebuilt, which needs a spare node")
-	}
-	return strings.Join(reasons, "; ")
-}
-
-// lostItsMargin reports whether a shard has voters on dead nodes, and needs all its others for a quorum.
-func lostItsMargin(replicas []placement.Replica, dead map[katakv.NodeID]bool) bool {
-	voters, live := 0, 0
-	for _, r := range replicas {
-		if r.Votes() {
-			voters++
-			if !dead[r.Node] {
-				live++
-			}
-		}
-	}
-	return live < voters && live-1 <= voters/2
-}

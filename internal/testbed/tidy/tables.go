@@ -118,6 +118,7 @@ var Packages = map[string]Rule{
 	"internal/ops/recovery":   {Pure: true},
 	"internal/ops/slowness":   {Pure: true},
 	"internal/ops/standby":    {Pure: true},
+	"internal/ops/survivor":   {Goroutines: true},
 	"internal/ops/usage":      {Pure: true},
 
 	"internal/ops/archive/archivetest": {TestHelp: true},

@@ -1,4 +1,4 @@
-package main
+package survivor
 
 import (
 	"net"
@@ -25,7 +25,7 @@ func TestNodeWithTLSIsNotSilent(t *testing.T) {
 		}
 	}()
 	plan := &recovery.Plan{GivenUp: []placement.Node{{ID: 2, Addresses: placement.Addresses{Peer: listener.Addr().String()}}}}
-	if err := checkSilent(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "--tls-cert") {
+	if err := CheckStopped(t.Context(), transport.DialTCP, plan); err == nil || !strings.Contains(err.Error(), "--tls-cert") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,0 +1,40 @@
+package survivor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/ops/recovery"
+	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// probeTimeout is how long a node that the plan removes gets to respond.
+const probeTimeout = 2 * time.Second
+
+// CheckStopped returns an error if a node that the plan removes is still running.
+func CheckStopped(ctx context.Context, dial transport.DialFunc, plan *recovery.Plan) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	errs := make([]error, len(plan.GivenUp))
+	var probes sync.WaitGroup
+	for i, n := range plan.GivenUp {
+		probes.Go(func() {
+			answer, err := dial.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
+			status, ok := answer.(*wire.NodeStatus)
+			if handshake, listening := errors.AsType[*secure.Error](err); listening {
+				errs[i] = fmt.Errorf("node %v would be given up, "+
+					"and something answers at %s that cannot be asked who it is: %w", n.ID, n.Addresses.Peer, handshake)
+			} else if err == nil && ok && status.Cluster == plan.Old && status.Node == n.ID {
+				errs[i] = fmt.Errorf("node %v, which would be given up, runs and answers at %s: "+
+					"stop it and inspect its data directory, too", n.ID, n.Addresses.Peer)
+			}
+		})
+	}
+	probes.Wait()
+	return errors.Join(errs...)
+}
