@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -157,12 +158,7 @@ func writeBench(w io.Writer, r *bench.Result) error {
 			"the cluster is too slow for this rate, or give more --connections\n",
 			r.Unsent)
 	}
-	kinds := make([]string, 0, len(r.Errors))
-	for kind := range r.Errors {
-		kinds = append(kinds, kind)
-	}
-	slices.Sort(kinds)
-	for _, kind := range kinds {
+	for _, kind := range slices.Sorted(maps.Keys(r.Errors)) {
 		_, _ = fmt.Fprintf(w, "%d errors %s, such as: %s\n", r.Errors[kind], kind, r.FirstErrors[kind])
 	}
 	if len(r.Servers) > 0 {

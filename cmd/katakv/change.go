@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -24,20 +23,12 @@ type operation struct {
 	parse func(args []string) (placement.Change, error)
 }
 
-// operations returns all operations. Each has a file of its own.
-func operations() []*operation {
-	return []*operation{
-		drainOperation(), undrainOperation(), deadOperation(), removeOperation(),
-		moveOperation(), cancelOperation(), splitOperation(),
-		setOperation(),
-	}
-}
-
 // command builds the cobra command of the operation. It calls run with the change that the arguments ask for.
 func (o *operation) command(run func(*cobra.Command, placement.Change) error) *cobra.Command {
-	count := cobra.RangeArgs(countWords(o.use)-1-strings.Count(o.use, "["), countWords(o.use)-1)
+	most := strings.Count(o.use, " ")
+	count := cobra.RangeArgs(most-strings.Count(o.use, "["), most)
 	if strings.HasSuffix(o.use, "...") {
-		count = cobra.MinimumNArgs(countWords(o.use) - 1)
+		count = cobra.MinimumNArgs(most)
 	}
 	return &cobra.Command{
 		Use: o.use, Short: o.short, Long: o.long, Example: o.example,
@@ -69,7 +60,7 @@ func (f *changeFlags) add(cmd *cobra.Command) {
 // newChangeCommands returns the commands that change the cluster at once.
 func newChangeCommands() []*cobra.Command {
 	var commands []*cobra.Command
-	for _, o := range operations() {
+	for _, o := range operations {
 		f := &changeFlags{}
 		cmd := o.command(f.apply)
 		f.add(cmd)
@@ -182,41 +173,6 @@ func nodeOrNone(id katakv.NodeID) string {
 		return "-"
 	}
 	return id.String()
-}
-
-// parseNode reads "n4" or "4".
-func parseNode(text string) (katakv.NodeID, error) {
-	id, err := parseID(text, 'n')
-	if err != nil || id == 0 {
-		return 0, fmt.Errorf("%q is no node: write it like n4", text)
-	}
-	return katakv.NodeID(id), nil
-}
-
-// parseShard reads "s4" or "4".
-func parseShard(text string) (katakv.ShardID, error) {
-	id, err := parseID(text, 's')
-	if err != nil {
-		return 0, fmt.Errorf("%q is no shard: write it like s4", text)
-	}
-	return katakv.ShardID(id), nil
-}
-
-func parseID(text string, letter byte) (uint64, error) {
-	if text != "" && text[0] == letter {
-		text = text[1:]
-	}
-	return strconv.ParseUint(text, 10, 64)
-}
-
-func countWords(text string) int {
-	words := 1
-	for _, c := range text {
-		if c == ' ' {
-			words++
-		}
-	}
-	return words
 }
 
 // submit sends a change to the cluster. It repeats a removal for as long as the node hands off its clients; the server

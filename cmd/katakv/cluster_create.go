@@ -47,7 +47,7 @@ client has full access, and nodes without --insecure-listen accept only local cl
 	flags.StringSliceVar(&f.peers, "peers", nil, "peer addresses of all nodes, HOST:PORT,...")
 	flags.StringVar(&f.password, "new-password-file", "",
 		"file with the initial password of the default user")
-	f.settings.add(flags, "default 12, or four a node, and split as nodes join")
+	f.settings.add(flags)
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	addJSONFlag(cmd, &f.asJSON)
 	addAccess(cmd)
@@ -66,7 +66,8 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
-		if err := confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), len(f.peers)); err != nil {
+		question := fmt.Sprintf("Make one cluster of %d nodes?", len(f.peers))
+		if err := askYes(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {
 			return err
 		}
 	}
@@ -115,11 +116,6 @@ func (f *createFlags) accessArgs(cmd *cobra.Command) string {
 		_, _ = fmt.Fprintf(&args, " --%s %s", passwordFileVariable, f.password)
 	}
 	return args.String()
-}
-
-// confirm asks on the terminal, and returns an error unless the answer is yes.
-func confirm(in io.Reader, out io.Writer, nodes int) error {
-	return askYes(in, out, fmt.Sprintf("Make one cluster of %d nodes?", nodes))
 }
 
 func askYes(in io.Reader, out io.Writer, question string) error {

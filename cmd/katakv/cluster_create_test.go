@@ -12,7 +12,7 @@ func TestConfirm(t *testing.T) {
 	for answer, want := range map[string]string{
 		"y\n": "", " YES \n": "", "yes": "", "n\n": "nothing was done", "": "--yes", "\n": "--yes", "maybe\n": "--yes",
 	} {
-		err := confirm(strings.NewReader(answer), &strings.Builder{}, 3)
+		err := askYes(strings.NewReader(answer), &strings.Builder{}, "Continue?")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", answer, err, want)
 		}

@@ -108,7 +108,7 @@ func TestChartKnowsAllSettings(t *testing.T) {
 	}
 	var initial, cluster []string
 	flags := &pflag.FlagSet{}
-	new(settingsFlags).add(flags, "")
+	new(settingsFlags).add(flags)
 	flags.VisitAll(func(f *pflag.Flag) { initial = append(initial, f.Name) })
 	for _, s := range clusterSettings {
 		cluster = append(cluster, s.name)

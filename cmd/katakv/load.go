@@ -16,9 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/ops/load"
 )
 
-// plainProgressInterval is the time between two lines of progress where the output is not a terminal.
-const plainProgressInterval = 5 * time.Second
-
 type loadFlags struct {
 	config    load.Config
 	statePath string

@@ -10,12 +10,7 @@ import (
 
 // loadDisplay shows the progress of a load: a bar that is redrawn on a terminal, lines elsewhere.
 type loadDisplay struct {
-	out      io.Writer
-	terminal bool
-	size     int64 // of the input, in bytes; negative if unknown
-	began    time.Time
-	from     int64 // bytes done before this run; negative until known
-	width    int   // of the line on the terminal
+	*copyDisplay // total is the size of the input; it and from are negative while unknown
 
 	records     int64     // records done at the last progress
 	progressed  time.Time // time of the last progress
@@ -27,12 +22,9 @@ type loadDisplay struct {
 const stuckAfter = 2 * time.Second
 
 func newLoadDisplay(out io.Writer, size int64) *loadDisplay {
-	return &loadDisplay{out: out, terminal: isTerminal(out), size: size, began: time.Now(), from: -1}
-}
-
-// say prints a line.
-func (d *loadDisplay) say(format string, args ...any) {
-	_, _ = fmt.Fprintf(d.out, format+"\n", args...)
+	d := &loadDisplay{copyDisplay: newCopyDisplay(out, size, false)}
+	d.from = -1
+	return d
 }
 
 // show shows the progress p. If there was none for stuckAfter, it also shows the reason, once.
@@ -45,9 +37,6 @@ func (d *loadDisplay) show(p load.Progress) {
 	}
 	if p.Problem != "" && !d.reasonShown && time.Since(d.progressed) >= stuckAfter {
 		d.reasonShown = true
-		if d.terminal {
-			_, _ = fmt.Fprintf(d.out, "\r%-*s\r", d.width, "")
-		}
 		d.say("Nothing gets through, and it is sent again until something does: %s", p.Problem)
 	}
 	seconds := time.Since(d.began).Seconds()
@@ -58,28 +47,16 @@ func (d *loadDisplay) show(p load.Progress) {
 	if p.Retries > 0 {
 		text += fmt.Sprintf(", %d again", p.Retries)
 	}
-	if d.size > 0 {
-		done := float64(p.Bytes) / float64(d.size)
+	if d.total > 0 {
+		done := float64(p.Bytes) / float64(d.total)
 		text = fmt.Sprintf("%3.0f %%  %s", 100*done, text)
-		if moved := p.Bytes - d.from; moved > 0 && p.Bytes < d.size {
-			left := time.Duration(float64(d.size-p.Bytes) / float64(moved) * float64(time.Since(d.began)))
+		if moved := p.Bytes - d.from; moved > 0 && p.Bytes < d.total {
+			left := time.Duration(float64(d.total-p.Bytes) / float64(moved) * float64(time.Since(d.began)))
 			text += fmt.Sprintf(", %v left", left.Round(time.Second))
 		}
 		if d.terminal {
 			text = bar(done) + text
 		}
 	}
-	if !d.terminal {
-		d.say("%s", text)
-		return
-	}
-	_, _ = fmt.Fprintf(d.out, "\r%-*s", d.width, text) // blanks overwrite the end of a longer line
-	d.width = len(text)
-}
-
-// end finishes the line of the bar.
-func (d *loadDisplay) end() {
-	if d.terminal {
-		_, _ = fmt.Fprintln(d.out)
-	}
+	d.redraw(text)
 }

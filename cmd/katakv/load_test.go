@@ -45,7 +45,7 @@ func TestLoadDisplay(t *testing.T) {
 		t.Errorf("lines: got %q", got)
 	}
 	lines.Reset()
-	stuck := &loadDisplay{out: &lines, size: -1, from: -1, progressed: time.Now().Add(-time.Minute)}
+	stuck := &loadDisplay{copyDisplay: &copyDisplay{out: &lines, total: -1, from: -1}, progressed: time.Now().Add(-time.Minute)}
 	for range 3 {
 		stuck.show(load.Progress{Retries: 3, Problem: "connection refused"})
 	}
@@ -53,7 +53,7 @@ func TestLoadDisplay(t *testing.T) {
 		t.Errorf("what is in the way was told %d times: %s", got, lines.String())
 	}
 	var bar strings.Builder
-	terminal := &loadDisplay{out: &bar, terminal: true, size: 200, from: -1}
+	terminal := &loadDisplay{copyDisplay: &copyDisplay{out: &bar, terminal: true, total: 200, from: -1}}
 	terminal.show(load.Progress{Position: load.Position{Bytes: 100}})
 	terminal.end()
 	if !strings.HasPrefix(bar.String(), "\r["+strings.Repeat("=", barWidth/2)+" ") || !strings.HasSuffix(bar.String(), "\n") {

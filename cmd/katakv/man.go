@@ -60,22 +60,15 @@ func manualPage(cmd *cobra.Command) []byte {
 	section(&page, "EXAMPLES", cmd.Example)
 	var related []string
 	if cmd.HasParent() {
-		related = append(related, manualName(cmd.Parent()))
+		related = append(related, roff(manualName(cmd.Parent())))
 	}
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
-			related = append(related, manualName(sub))
+			related = append(related, roff(manualName(sub)))
 		}
 	}
 	if len(related) > 0 {
-		page.WriteString(".SH SEE ALSO\n")
-		for i, other := range related {
-			comma := ","
-			if i == len(related)-1 {
-				comma = ""
-			}
-			fmt.Fprintf(&page, ".BR %s (1)%s\n", roff(other), comma)
-		}
+		fmt.Fprintf(&page, ".SH SEE ALSO\n.BR %s (1)\n", strings.Join(related, " (1),\n.BR "))
 	}
 	return page.Bytes()
 }

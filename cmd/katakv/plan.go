@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ while it runs. Nothing is changed. Sizes are estimates that exclude the last min
   katakv plan set replicas=5 --json >plan.json && katakv apply plan.json`,
 		RunE: group,
 	}
-	for _, o := range append(operations(), joinOperation(), splitsOperation()) {
+	for _, o := range append(slices.Clone(operations), joinOperation(), splitsOperation()) {
 		var node httpFlags
 		var asJSON bool
 		sub := o.command(func(cmd *cobra.Command, change placement.Change) error {

@@ -35,7 +35,7 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 func parseInitialSettings(text string) (bootstrap.Options, error) {
 	var settings settingsFlags
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	settings.add(flags, "")
+	settings.add(flags)
 	for pair := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' }) {
 		name, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
 		if !ok || flags.Lookup(name) == nil {

@@ -16,10 +16,9 @@ type settingsFlags struct {
 	maxValue string
 }
 
-// add adds the flags. shards describes the default number of shards in the help.
-func (f *settingsFlags) add(flags *pflag.FlagSet, shards string) {
+func (f *settingsFlags) add(flags *pflag.FlagSet) {
 	s := &f.settings
-	flags.IntVar(&s.Shards, "shards", 0, "number of data shards ("+shards+")")
+	flags.IntVar(&s.Shards, "shards", 0, "number of data shards (default 12, or four a node, and split as nodes join)")
 	flags.IntVar(&s.Replicas, "replicas", 0, "replication factor (default 3, or the number of nodes if fewer)")
 	flags.StringVar(&f.maxValue, "max-value-bytes", "",
 		"maximum value size, up to 64MiB (default 8MiB)")

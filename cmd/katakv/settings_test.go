@@ -23,7 +23,7 @@ func TestSettings(t *testing.T) {
 		"| Flag | Meaning |\n| --- | --- |\n")
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SortFlags = false
-	new(settingsFlags).add(flags, "default 12, or four a node, and split as nodes join")
+	new(settingsFlags).add(flags)
 	flags.VisitAll(func(f *pflag.Flag) {
 		_, usage := pflag.UnquoteUsage(f)
 		fmt.Fprintf(&b, "| `--%s` | %s |\n", f.Name, usage)

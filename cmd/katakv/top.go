@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 )
 
@@ -89,9 +90,7 @@ func (o *topOptions) watch(ctx context.Context, out io.Writer, summary *activity
 		if _, err := io.WriteString(out, start+strings.Join(lines, clearLine)+clearLine+clearBelow); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(o.interval):
+		if clock.SleepUnless(ctx.Done(), o.interval) {
 			var next *activity.Summary
 			if next, failure = o.fetch(ctx); failure == nil {
 				summary = next

@@ -68,9 +68,7 @@ func (t *tracing) follow(ctx context.Context, conn *client.Conn, asJSON bool, ar
 // the command is estimated: the way to the node and the way back are assumed to take equally long.
 func (t *tracing) export(command string, before time.Time, elapsed time.Duration) error {
 	trace := otlp.Trace{Name: command, Version: version}
-	if _, err := rand.Read(trace.ID[:]); err != nil {
-		return fmt.Errorf("draw a trace id: %w", err)
-	}
+	_, _ = rand.Read(trace.ID[:]) // never fails
 	took := time.Duration(0)
 	if n := len(t.report.Steps); n > 0 {
 		took = t.report.Steps[n-1].At

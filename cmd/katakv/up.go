@@ -77,7 +77,7 @@ sentinel-watchdog has killed is always restarted.`,
 	flags.SortFlags = false
 	flags.IntVar(&f.options.Nodes, "nodes", 0, "number of nodes (default 3)")
 	positive(flags, "nodes")
-	f.settings.add(flags, "default 12, or four a node, and split as nodes join")
+	f.settings.add(flags)
 	flags.StringVar(&f.options.Dir, "data", defaultUpDir, "data directory for all nodes")
 	flags.IntVar(&f.options.FirstPort, firstPortFlag, defaultFirstPort,
 		"peer port of node 1 in a new cluster; the others follow")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -51,10 +52,7 @@ func ParseBytes(text string) (int64, error) {
 
 // FormatBytes writes a size in the largest unit that divides it: 64MiB. ParseBytes reads it back.
 func FormatBytes(n int64) string {
-	for _, u := range []struct {
-		suffix string
-		bytes  int64
-	}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
+	for _, u := range slices.Backward(units[:4]) { // the binary units
 		if n >= u.bytes && n%u.bytes == 0 {
 			return strconv.FormatInt(n/u.bytes, 10) + u.suffix
 		}

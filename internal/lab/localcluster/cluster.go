@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
@@ -317,12 +318,7 @@ func (c *Cluster) processExited(n *Node, p *process, meant bool) {
 
 // restart starts a node again after restartDelay.
 func (c *Cluster) restart(n *Node) {
-	select {
-	case <-time.After(restartDelay):
-	case <-c.stopped:
-		return
-	}
-	if err := n.Start(); err == nil {
+	if clock.SleepUnless(c.stopped, restartDelay) && n.Start() == nil {
 		c.notify(Event{Node: n, Started: true})
 	}
 }

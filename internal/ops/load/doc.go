@@ -27,7 +27,7 @@
 //   - If a listing or a list is cut off, all records that are there are written, and the run ends with [ErrIncomplete].
 //   - Memory is bounded by the connections, the pipeline and the longest record, however long the stream is.
 //
-// The caller opens files, keeps the position between runs, and shows the progress.
+// The caller opens the input and shows the progress. A [Checkpoint] keeps the position between runs.
 //
 // # Concurrency
 //

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// operations are the commands that change the cluster.
+var operations = []*operation{
+	{
+		use:   "drain NODE",
+		short: "Move all leaders, replicas and clients off a node",
+		long: `Move a node's leaders, then its replicas, to other nodes. The node keeps serving clients meanwhile.
+
+Once it has no replicas, the node fails /readyz. After its shutdown-delay, and at least 2 s, it closes the connections
+of its plain port between commands. Finish with 'katakv remove', or cancel with 'katakv undrain'.
+
+A drain is rejected if fewer nodes than the replication factor would remain.`,
+		example: `  katakv drain n4 --wait && katakv remove n4`,
+		parse:   stateParser(placement.NodeDraining),
+	},
+	{
+		use:     "undrain NODE",
+		short:   "Cancel a drain and rebalance replicas back to the node",
+		example: `  katakv undrain n4`,
+		parse:   stateParser(placement.NodeActive),
+	},
+	{
+		use:   "dead NODE",
+		short: "Declare a node dead and rebuild its replicas",
+		long: `Declare a node dead without waiting for dead-after. Its replicas are rebuilt as soon as other nodes
+can take them. A node that is still running becomes active again immediately.
+
+To replace a node whose disk has failed or whose data is corrupt:
+
+  mv DATA DATA.damaged                          # on its machine; delete it after the last step
+  katakv serve --data DATA --join HOST:PORT     # its usual flags, and the peer address of another node
+  katakv dead NODE --addr HOST:PORT             # the old node's id, and a client port of another node
+  katakv status --addr HOST:PORT --wait         # once the new node is listed, wait for rebalancing
+  katakv remove NODE --addr HOST:PORT           # remove the old node`,
+		example: `  katakv dead n3`,
+		parse:   stateParser(placement.NodeDead),
+	},
+	{
+		use:   "remove NODE",
+		short: "Remove a node without replicas from the cluster",
+		long: `Remove a drained node, or a dead node whose replicas were rebuilt elsewhere. Its id is never reused.
+
+If the node is running, the command waits until it has handed off its clients. The node then exits, and cannot start
+again with the same data directory.`,
+		example: `  katakv drain n4 --wait && katakv remove n4`,
+		parse: func(args []string) (placement.Change, error) {
+			id, err := parseNode(args[0])
+			return placement.Change{RemoveNode: &placement.RemoveNode{ID: id}}, err
+		},
+	},
+	{
+		use:   "move SHARD FROM TO",
+		short: "Move a replica to another node",
+		long: `Move one replica of a shard to another node. If that unbalances the cluster, another replica moves
+afterwards. 'katakv plan move' previews this, and 'katakv set hold=true' prevents it.`,
+		example: `  katakv move s5 n1 n4 --wait`,
+		parse: func(args []string) (placement.Change, error) {
+			shard, err := parseShard(args[0])
+			if err != nil {
+				return placement.Change{}, err
+			}
+			source, err := parseNode(args[1])
+			if err != nil {
+				return placement.Change{}, err
+			}
+			target, err := parseNode(args[2])
+			return placement.Change{BeginMove: &placement.BeginMove{Shard: shard, Source: source, Target: target}}, err
+		},
+	},
+	{
+		use:   "cancel SHARD",
+		short: "Cancel a replica move",
+		long: `Cancel a replica move that is still copying data. Run 'katakv set hold=true' first, or the cluster
+will schedule the same move again.`,
+		example: `  katakv set hold=true && katakv cancel s5`,
+		parse: func(args []string) (placement.Change, error) {
+			shard, err := parseShard(args[0])
+			return placement.Change{CancelMove: &placement.CancelMove{Shard: shard}}, err
+		},
+	},
+	{
+		use:   "split SHARD [SLOT]",
+		short: "Split a shard in two",
+		long: `Assign the slots from SLOT upward, by default the upper half, to a new shard. No data is copied.
+Requests for the new shard wait a fraction of a second for its first election. Its replicas may then
+be rebalanced.`,
+		example: `  katakv split s5 --wait
+  katakv split s5 4000`,
+		parse: func(args []string) (placement.Change, error) {
+			shard, err := parseShard(args[0])
+			if err != nil {
+				return placement.Change{}, err
+			}
+			split := &placement.SplitShard{Shard: shard}
+			if len(args) > 1 {
+				at, err := strconv.ParseUint(args[1], 10, 16)
+				if err != nil || at == 0 || at >= katakv.SlotCount {
+					return placement.Change{}, fmt.Errorf("%q is no slot at which a shard can be split: "+
+						"choose one from 1 to %d",
+						args[1], katakv.SlotCount-1)
+				}
+				split.At = katakv.Slot(at)
+			}
+			return placement.Change{SplitShard: split}, nil
+		},
+	},
+	setOperation(),
+}
+
+// stateParser returns a parse function whose change gives the node in the first argument the state.
+func stateParser(state placement.NodeState) func([]string) (placement.Change, error) {
+	return func(args []string) (placement.Change, error) {
+		id, err := parseNode(args[0])
+		return placement.Change{SetNodeState: &placement.SetNodeState{ID: id, State: state}}, err
+	}
+}
+
+// parseNode reads "n4" or "4".
+func parseNode(text string) (katakv.NodeID, error) {
+	id, err := strconv.ParseUint(strings.TrimPrefix(text, "n"), 10, 64)
+	if err != nil || id == 0 {
+		return 0, fmt.Errorf("%q is no node: write it like n4", text)
+	}
+	return katakv.NodeID(id), nil
+}
+
+// parseShard reads "s4" or "4".
+func parseShard(text string) (katakv.ShardID, error) {
+	id, err := strconv.ParseUint(strings.TrimPrefix(text, "s"), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%q is no shard: write it like s4", text)
+	}
+	return katakv.ShardID(id), nil
+}
