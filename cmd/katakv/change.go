@@ -11,7 +11,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -182,9 +181,9 @@ func (f *changeFlags) submit(cmd *cobra.Command, change placement.Change) (*admi
 		ctx, cancel := context.WithTimeout(cmd.Context(), f.node.timeout)
 		plan, err := adminapi.Change(ctx, f.node.address(), change, true)
 		cancel()
-		if change.RemoveNode == nil || err == nil || !strings.Contains(err.Error(), node.HandOffPending) {
+		if change.RemoveNode == nil || adminapi.DetailOf(err) != adminapi.DetailHandOffPending {
 			return plan, err
 		}
-		cmd.PrintErrf("Waiting: node %v %s.\n", change.RemoveNode.ID, node.HandOffPending)
+		cmd.PrintErrf("Waiting: node %v is still handing off its clients.\n", change.RemoveNode.ID)
 	}
 }

@@ -13,9 +13,6 @@ import (
 // A removed node cannot finish commands, because its peers refuse it. So a drained node first hands its clients off:
 // it fails /readyz, gives load balancers time to notice, and closes connections between commands.
 
-// HandOffPending is part of the error for a removal that must be retried.
-const HandOffPending = "is still handing off its clients"
-
 // handOffWait is how long a removal waits for the handoff. It is below the timeouts of HTTP API and command line.
 const handOffWait = 10 * time.Second
 
@@ -68,7 +65,7 @@ func (n *Node) AwaitHandOff(ctx context.Context, id katakv.NodeID) error {
 		select {
 		case <-clock.After(learnInterval):
 		case <-ctx.Done():
-			return katakv.Errorf(katakv.CodeTryAgain, "node %v %s: retry after its shutdown-delay", id, HandOffPending)
+			return &affinity.HandOffError{Node: id}
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (c *Config) validateAddresses() []error {
 		}
 		host, port, err := splitAddress(endpoint.listen)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s-listen: %w", endpoint.name, err))
+			errs = append(errs, invalid(endpoint.name+"-listen", "%w", err))
 			continue
 		}
 		if err := c.checkExposure(endpoint.name, host, endpoint.listen); err != nil {
@@ -39,12 +39,12 @@ func (c *Config) validateAddresses() []error {
 		}
 		taken[endpoint.listen] = endpoint.name
 		if err := checkAdvertised(host, endpoint.listen, endpoint.advertise); err != nil {
-			errs = append(errs, fmt.Errorf("advertise-%s: %w", endpoint.name, err))
+			errs = append(errs, invalid("advertise-"+endpoint.name, "%w", err))
 		}
 	}
 	for _, address := range c.JoinPeers() {
 		if err := CheckDialled(address); err != nil && c.Join != "" {
-			errs = append(errs, fmt.Errorf("join: %w", err))
+			errs = append(errs, invalid("join", "%w", err))
 		}
 	}
 	return errs
@@ -64,9 +64,9 @@ func (c *Config) checkExposure(name, host, address string) error {
 	if name == "peer" {
 		danger = "anyone who connects could read and change everything"
 	}
-	return fmt.Errorf(
-		"%s-listen: %s can be reached from other machines, and %s, so %s: %s, listen on 127.0.0.1, or, in a network "+
-			"that you trust, add --insecure-listen", name, address, why, danger, remedy)
+	return invalid(name+"-listen",
+		"%s can be reached from other machines, and %s, so %s: %s, listen on 127.0.0.1, or, in a network "+
+			"that you trust, add --insecure-listen", address, why, danger, remedy)
 }
 
 // checkAdvertised checks an advertised address. If there is none, it checks that others can connect to the address in

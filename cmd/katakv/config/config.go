@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -116,49 +115,49 @@ func Default() Config {
 // Validate returns all errors of the configuration, one a line, or nil.
 func (c *Config) Validate() error { return errors.Join(c.findings()...) }
 
-// findings returns the errors of the configuration. An error about a setting begins with its name.
+// findings returns the errors of the configuration.
 func (c *Config) findings() []error {
 	var errs []error
-	finding := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	finding := func(name, format string, args ...any) { errs = append(errs, invalid(name, format, args...)) }
 	if c.Data == "" {
-		finding("say where to keep data: --data DIR")
+		errs = append(errs, errors.New("say where to keep data: --data DIR"))
 	}
 	if len(c.Zone) > placement.MaxZoneBytes {
-		finding("zone: %d bytes are more than %d", len(c.Zone), placement.MaxZoneBytes)
+		finding("zone", "%d bytes are more than %d", len(c.Zone), placement.MaxZoneBytes)
 	}
 	if c.Cores < 0 || c.Cores > MaxCores {
-		finding("cores: %d is not between 1 and %d", c.Cores, MaxCores)
+		finding("cores", "%d is not between 1 and %d", c.Cores, MaxCores)
 	}
 	if c.MemoryBytes != 0 && c.MemoryBytes < MinMemoryBytes {
-		finding("memory: %s is too little: give the node at least %s",
+		finding("memory", "%s is too little: give the node at least %s",
 			FormatBytes(c.MemoryBytes), FormatBytes(MinMemoryBytes))
 	}
 	if c.CopyBytesPerSecond < minCopyBytesPerSecond {
-		finding("copy-rate: %s a second are too few: allow at least %s",
+		finding("copy-rate", "%s a second are too few: allow at least %s",
 			FormatBytes(c.CopyBytesPerSecond), FormatBytes(minCopyBytesPerSecond))
 	}
 	if c.TickInterval < minTickInterval || c.TickInterval > maxTickInterval {
-		finding("tick-interval: %v is not between %v and %v", c.TickInterval, minTickInterval, maxTickInterval)
+		finding("tick-interval", "%v is not between %v and %v", c.TickInterval, minTickInterval, maxTickInterval)
 	}
 	if c.RequestTimeout < minRequestTimeout || c.RequestTimeout > maxRequestTimeout {
-		finding("request-timeout: %v is not between %v and %v", c.RequestTimeout, minRequestTimeout, maxRequestTimeout)
+		finding("request-timeout", "%v is not between %v and %v",
+			c.RequestTimeout, minRequestTimeout, maxRequestTimeout)
 	}
 	if c.ShutdownDelay < 0 || c.ShutdownDelay > maxShutdownDelay {
-		finding("shutdown-delay: %v is not between 0s and %v", c.ShutdownDelay, maxShutdownDelay)
+		finding("shutdown-delay", "%v is not between 0s and %v", c.ShutdownDelay, maxShutdownDelay)
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
-		finding("log-format: %q is neither text nor json", c.LogFormat)
+		finding("log-format", "%q is neither text nor json", c.LogFormat)
 	}
 	if given, missing := c.tlsFiles(); len(given) > 0 && len(missing) > 0 {
-		finding("%s: a node that speaks TLS needs %s, too: it shows its certificate, and judges others by the "+
-			"authority",
-			given[0], strings.Join(missing, " and "))
+		finding(given[0], "a node that speaks TLS needs %s, too: it shows its certificate, and judges others by the "+
+			"authority", strings.Join(missing, " and "))
 	}
 	if c.TLSAuthClients && !c.Secured() {
-		finding("tls-auth-clients: a node without TLS sees no certificates: add --tls-cert, --tls-key and --tls-ca")
+		finding("tls-auth-clients", "a node without TLS sees no certificates: add --tls-cert, --tls-key and --tls-ca")
 	}
 	if c.Join != "" && c.Formation.Peers != "" {
-		finding("join: it cannot be combined with --peers, which also joins an existing cluster")
+		finding("join", "it cannot be combined with --peers, which also joins an existing cluster")
 	}
 	errs = append(errs, c.Formation.findings(cmp.Or(c.Advertise.Peer, c.Listen.Peer))...)
 	errs = append(errs, c.Sentinel.findings()...)

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,27 +21,27 @@ type Formation struct {
 func (f *Formation) findings(self string) (errs []error) {
 	if f.Peers == "" {
 		if f.PasswordFile != "" {
-			errs = append(errs, errors.New("initial-password-file: it requires --peers"))
+			errs = append(errs, invalid("initial-password-file", "it requires --peers"))
 		}
 		if f.Settings != "" {
-			errs = append(errs, errors.New("initial-settings: it requires --peers"))
+			errs = append(errs, invalid("initial-settings", "it requires --peers"))
 		}
 		return errs
 	}
 	peers := strings.Split(f.Peers, ",")
 	if len(peers) > katakv.MaxNodes {
-		return []error{fmt.Errorf("peers: %d nodes exceed the limit of %d", len(peers), katakv.MaxNodes)}
+		return []error{invalid("peers", "%d nodes exceed the limit of %d", len(peers), katakv.MaxNodes)}
 	}
 	for i, peer := range peers {
 		if err := CheckDialled(peer); err != nil {
-			errs = append(errs, fmt.Errorf("peers: %w", err))
+			errs = append(errs, invalid("peers", "%w", err))
 		} else if slices.Contains(peers[:i], peer) {
-			errs = append(errs, fmt.Errorf("peers: %s is listed twice", peer))
+			errs = append(errs, invalid("peers", "%s is listed twice", peer))
 		}
 	}
 	// If the listed nodes lost their disks, they would form a second cluster without asking an unlisted member.
 	if !slices.Contains(peers, self) {
-		errs = append(errs, fmt.Errorf("peers: this node, %s, is not listed: add it on all nodes "+
+		errs = append(errs, invalid("peers", "this node, %s, is not listed: add it on all nodes "+
 			"(with Helm, raise the value replicas instead of using kubectl scale)", self))
 	}
 	return errs

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -45,27 +44,31 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 			return Config{}, err
 		}
 	}
+	sources := map[string]string{}
 	for _, v := range vs.all {
 		if v.flagged {
 			continue
 		}
 		name := v.setting.name
 		text, ok := lookup(EnvName(name))
-		v.source = "$" + EnvName(name)
+		source := "$" + EnvName(name)
 		if !ok || text == "" {
-			v.source = "file " + file
+			source = "file " + file
 			if text, ok = fromFile[name]; !ok {
-				v.source = ""
 				continue
 			}
 		}
 		if err := v.setting.set(&vs.config, text); err != nil {
-			return Config{}, fmt.Errorf("%s (%s): %w", name, v.source, err)
+			return Config{}, &settingError{name, source, err}
 		}
+		sources[name] = source
 	}
 	findings := vs.config.findings()
-	for i := range findings {
-		findings[i] = vs.withSource(findings[i])
+	for _, finding := range findings {
+		// Name the source, because a variable may have been set long ago, or for another program.
+		if e, ok := errors.AsType[*settingError](finding); ok {
+			e.source = sources[e.name]
+		}
 	}
 	if err := errors.Join(findings...); err != nil {
 		return Config{}, err
@@ -73,16 +76,22 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 	return vs.config, nil
 }
 
-// withSource adds to an error about a setting where its value comes from: a variable may have been set long ago, and
-// for another program.
-func (vs *Values) withSource(finding error) error {
-	name, problem, _ := strings.Cut(finding.Error(), ": ")
-	for _, v := range vs.all {
-		if v.setting.name == name && v.source != "" {
-			return fmt.Errorf("%s (%s): %s", name, v.source, problem)
-		}
+// settingError rejects the value of one setting.
+type settingError struct {
+	name   string
+	source string // the variable or file with the value; empty for a flag or a default
+	err    error
+}
+
+func invalid(name, format string, args ...any) error {
+	return &settingError{name: name, err: fmt.Errorf(format, args...)}
+}
+
+func (e *settingError) Error() string {
+	if e.source == "" {
+		return fmt.Sprintf("%s: %v", e.name, e.err)
 	}
-	return finding
+	return fmt.Sprintf("%s (%s): %v", e.name, e.source, e.err)
 }
 
 // readFile returns the settings in the file as text, by name.

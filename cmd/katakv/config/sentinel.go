@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"regexp"
 	"time"
 )
@@ -35,14 +33,14 @@ var masterName = regexp.MustCompile(`^[\w.:-]{1,128}$`)
 
 func (s *Sentinel) findings() (errs []error) {
 	if !masterName.MatchString(s.MasterName) {
-		errs = append(errs, fmt.Errorf("sentinel-master-name: %.140q is not 1 to 128 letters, digits or any of . : - _",
+		errs = append(errs, invalid("sentinel-master-name", "%.140q is not 1 to 128 letters, digits or any of . : - _",
 			s.MasterName))
 	}
 	if s.Listen == "" && s.Advertise != "" {
-		errs = append(errs, errors.New("advertise-sentinel: the Sentinel port is not open: add --sentinel-listen"))
+		errs = append(errs, invalid("advertise-sentinel", "the Sentinel port is not open: add --sentinel-listen"))
 	}
 	if s.Watchdog != 0 && s.Watchdog < minWatchdog {
-		errs = append(errs, fmt.Errorf("sentinel-watchdog: %v is too short: use at least %v, or 0s to disable it",
+		errs = append(errs, invalid("sentinel-watchdog", "%v is too short: use at least %v, or 0s to disable it",
 			s.Watchdog, minWatchdog))
 	}
 	return errs

@@ -184,8 +184,7 @@ func duration(name, usage string, field func(*Config) *time.Duration) setting {
 type Value struct {
 	setting *setting
 	values  *Values
-	flagged bool   // its value is from a flag
-	source  string // the variable or file with its value; empty: neither has one
+	flagged bool // its value is from a flag
 }
 
 // Name returns the setting's name, such as "peer-listen".

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -165,8 +167,9 @@ func (h *handler) countPlanned(m *placement.Map, full []katakv.NodeID) int {
 
 // status is the body of /healthz and /readyz.
 type status struct {
-	Status string `json:"status"`
-	Reason string `json:"reason,omitempty"`
+	Status string          `json:"status"`
+	Reason string          `json:"reason,omitempty"`
+	Detail adminapi.Detail `json:"detail,omitempty"`
 }
 
 func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
@@ -176,7 +179,11 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
 	health := h.backend.Health()
 	if err := health.NodeProblem(h.backend.Topology().Self); err != nil {
-		writeJSON(w, http.StatusServiceUnavailable, status{Status: "waiting", Reason: err.Error()})
+		body := status{Status: "waiting", Reason: err.Error()}
+		if errors.Is(err, machine.ErrDrained) {
+			body.Detail = adminapi.DetailDrained
+		}
+		writeJSON(w, http.StatusServiceUnavailable, body)
 		return
 	}
 	writeJSON(w, http.StatusOK, status{Status: "ready"})

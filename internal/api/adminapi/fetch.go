@@ -101,6 +101,7 @@ func exchange(ctx context.Context, client *http.Client, method, url string, body
 type refusedError struct {
 	status  int
 	message string
+	detail  Detail
 }
 
 // Error returns the node's message.
@@ -144,18 +145,25 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 		return response, nil
 	}
 	defer response.Body.Close()
+	return nil, ResponseError(response)
+}
+
+// ResponseError reads the error from a response whose status is not 200.
+func ResponseError(response *http.Response) error {
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the answer: %w", err)
 	}
 	var problem struct { // an httpapi.Problem
 		Message string `json:"message"`
 		Reason  string `json:"reason"` // of /readyz
+		Detail  Detail `json:"detail"`
 	}
 	if json.Unmarshal(data, &problem) == nil && problem.Message+problem.Reason != "" {
-		return nil, &refusedError{response.StatusCode, problem.Message + problem.Reason}
+		return &refusedError{response.StatusCode, problem.Message + problem.Reason, problem.Detail}
 	}
-	return nil, &refusedError{
-		response.StatusCode, fmt.Sprintf("it answered %s: is this the HTTP port of a KataKV node?", response.Status),
+	return &refusedError{
+		status:  response.StatusCode,
+		message: fmt.Sprintf("it answered %s: is this the HTTP port of a KataKV node?", response.Status),
 	}
 }

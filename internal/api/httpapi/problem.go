@@ -21,6 +21,8 @@ type Problem struct {
 	Revision string `json:"revision,omitempty"`
 	// Reason says why a position of the change feed is gone: [GoneTrimmed], [GoneAbandoned] or [GoneCluster].
 	Reason string `json:"reason,omitempty"`
+	// Detail refines Code in responses of the admin API: see adminapi.Detail.
+	Detail string `json:"detail,omitempty"`
 }
 
 // Codes of errors that only the HTTP API has.

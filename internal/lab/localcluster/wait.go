@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -19,9 +18,6 @@ const (
 
 	// askTimeout limits one request to a node, which may be paused.
 	askTimeout = 2 * time.Second
-
-	// maxReasonBytes is how much is read of a node's reason for not being ready.
-	maxReasonBytes = 4 << 10
 )
 
 // WaitAnswering waits until the node answers on its peer port. It fails if the process ends.
@@ -59,11 +55,14 @@ func (n *Node) Ready(ctx context.Context) error {
 		return err
 	}
 	defer response.Body.Close()
-	reason, err := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
-	if response.StatusCode != http.StatusOK && !strings.Contains(string(reason), machine.ErrDrained.Error()) {
-		return fmt.Errorf("node %d is not ready: %s", n.ID, reason)
+	if response.StatusCode == http.StatusOK {
+		_, err = io.Copy(io.Discard, response.Body) // so that the connection can be reused
+		return err
 	}
-	return err
+	if err := adminapi.ResponseError(response); adminapi.DetailOf(err) != adminapi.DetailDrained {
+		return fmt.Errorf("node %d is not ready: %w", n.ID, err)
+	}
+	return nil
 }
 
 // WaitReady waits until every running node is ready.
