@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
 // connectionCommands are refused by Do because they change or report the state of one connection, and calls share

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // operation is a command and the decoder of its reply.
@@ -87,7 +87,7 @@ func setIf(key string, value []byte, condition Condition) operation[Change] {
 }
 
 func expire(key string, in time.Duration) operation[bool] {
-	return writeOperation(asBool, key, text("PEXPIRE", key, strconv.FormatInt(command.Milliseconds(in), 10))...)
+	return writeOperation(asBool, key, text("PEXPIRE", key, strconv.FormatInt(syntax.Milliseconds(in), 10))...)
 }
 
 func expireAt(key string, at time.Time) operation[bool] {

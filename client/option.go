@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Option sets one option of calls; see [Commands.With].
@@ -76,13 +77,13 @@ func Tell(dst *[]katakv.Served) Option {
 // applies to [Commands.Set], [Commands.SetIf], [Commands.GetSet] and [Commands.MSet]; without any of them a key that is
 // set never expires. Other commands change a value and keep its expiry.
 func ExpireIn(d time.Duration) Option {
-	return func(s *settings) { s.expiry = "PX " + strconv.FormatInt(command.Milliseconds(d), 10) }
+	return func(s *settings) { s.expiry = "PX " + strconv.FormatInt(syntax.Milliseconds(d), 10) }
 }
 
 // ExpireAt makes keys that are set expire at a time, by the cluster's clock. The zero time means never, as in a
 // [Record].
 func ExpireAt(at time.Time) Option {
-	return func(s *settings) { s.expiry = string(bytes.Join(command.Expiry{At: at}.Words(), []byte(" "))) }
+	return func(s *settings) { s.expiry = string(bytes.Join(kata.Expiry{At: at}.Words(), []byte(" "))) }
 }
 
 // KeepExpiry makes keys that are set keep the expiry that they had.

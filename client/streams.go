@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // StreamEntry is an entry of a stream. Its fields keep their order, and a name may be there twice.
@@ -165,7 +166,7 @@ func inMilliseconds(d time.Duration) string {
 	if d == 0 {
 		return "0"
 	}
-	return decimal(command.Milliseconds(d))
+	return decimal(syntax.Milliseconds(d))
 }
 
 // waitForEntries completes an operation that has the option BLOCK.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // maxBlockingRound is how long a blocking command waits before the client sends it again. So a node that stops
@@ -63,7 +65,7 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 	if err != nil {
 		return true // the server refuses it as well
 	}
-	question := op.AskLastIDs()
+	question := stream.AskLastIDs(&op)
 	ids := command.Reply{Kind: command.ReplyArray}
 	for i := range question.NumKeys() {
 		key := question.Key(i)
@@ -79,7 +81,7 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 		ids.Array = append(ids.Array, command.BulkReply([]byte(id)))
 	}
 	prefix := k.args[:len(k.args)-len(op.Args)]
-	k.args = slices.Concat(prefix, op.WithLastIDs(&ids).Args)
+	k.args = slices.Concat(prefix, stream.WithLastIDs(&op, &ids).Args)
 	return true
 }
 
@@ -87,7 +89,7 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 func blockingOperation[T any](
 	decode func(Value) (T, error), key string, timeout time.Duration, args ...[]byte,
 ) operation[T] {
-	wait := &command.Wait{Timeout: timeout, TimeoutAt: len(args)}
+	wait := &command.Wait{Blocking: syntax.Blocking{Timeout: timeout, TimeoutAt: len(args)}}
 	text := []byte("0")
 	if timeout != 0 {
 		text = wait.AppendTimeout(nil, timeout)

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 const (
@@ -84,7 +85,7 @@ func (r *itemReader) turn(page client.Value, count int) (parts []client.Value, e
 				return nil, fmt.Errorf("unexpected entry of a stream: %v", entry)
 			}
 			parts = append(parts, entry.Elems...)
-			r.next = command.StartBehind(entry.Elems[0].Bytes)
+			r.next = stream.StartBehind(entry.Elems[0].Bytes)
 		}
 		r.ended = r.ended || r.next == ""
 		return parts, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // clusterSetting is a setting that can be changed while the cluster runs.
@@ -268,7 +268,7 @@ func parseFeedStreams(value string) (placement.Change, error) {
 	if value == "none" {
 		value = ""
 	}
-	if _, err := command.ParseFeedStreams(value, 0); err != nil {
+	if _, err := cdc.ParseFeedStreams(value, 0); err != nil {
 		return placement.Change{}, adviceError(err.Error())
 	}
 	return placement.Change{SetFeedStreams: &placement.SetFeedStreams{FeedStreams: value}}, nil

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Activity returns the hub in which all client ports record their commands.
@@ -46,9 +48,9 @@ func (n *Node) recordRefusedScripts(calls []router.Call) {
 
 // recordScripts takes a copy of the operation, because EachScript may rebuild it.
 func (n *Node) recordScripts(op command.Operation, undeclared bool) {
-	op.EachScript(func(script *command.Operation) {
+	txn.EachScript(&op, func(script *command.Operation) {
 		inOneShard := script.NumKeys() == 0 || n.Topology().InOneShard(script)
-		if source, by := script.Script(); by == command.ScriptBySource && inOneShard == undeclared {
+		if source, by := scripting.ScriptOf(script); by == scripting.BySource && inOneShard == undeclared {
 			n.activity.RecordCrossShard(clock.Wall(), n.scripts.name(source), script, undeclared)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archiver"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 const (
@@ -120,7 +121,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 		case i < len(s.last.Shards) && s.last.Shards[i] == p:
 			located[i] = s.located[i]
 		case s.node.Topology().Map.FeatureLevel >= feature.Level11:
-			q := command.ChangesQuery{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
+			q := cdc.Query{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
 			queries, asked = append(queries, q.Operation()), append(asked, &located[i])
 		}
 	}
@@ -130,7 +131,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	for i, answer := range (asking{s.node, ctx}).Ask(queries, katakv.Consistency{}) {
-		page, err := answer.Reply.ChangesPage()
+		page, err := cdc.DecodePage(&answer.Reply)
 		if err != nil || !page.Kept {
 			return nil, false
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -148,7 +148,7 @@ func (r *pacedReader) pause(d time.Duration) bool {
 
 // Audit starts to compare the replicas of a shard. It returns the index at which they are compared.
 func (n *Node) Audit(shard katakv.ShardID) (katakv.Index, error) {
-	answer := n.askLeader(command.AskAudit(shard))
+	answer := n.askLeader(internode.AskAudit(shard))
 	if answer.Reply.Err != nil {
 		return 0, answer.Reply.Err
 	}
@@ -156,10 +156,10 @@ func (n *Node) Audit(shard katakv.ShardID) (katakv.Index, error) {
 }
 
 // AuditReport returns the result of a shard's last audit, as its leader knows it.
-func (n *Node) AuditReport(shard katakv.ShardID) (command.AuditReport, error) {
-	answer := n.askLeader(command.AskAuditReport(shard))
+func (n *Node) AuditReport(shard katakv.ShardID) (internode.AuditReport, error) {
+	answer := n.askLeader(internode.AskAuditReport(shard))
 	if answer.Reply.Err != nil {
-		return command.AuditReport{}, answer.Reply.Err
+		return internode.AuditReport{}, answer.Reply.Err
 	}
-	return answer.Reply.AuditReport()
+	return internode.DecodeAuditReport(&answer.Reply)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -117,7 +117,7 @@ func (n *Node) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snap
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
 				"this node has no replica of %v that counts: look at the cluster again", id)
 		}
-		calls[i].Operation = command.HoldsKeys(0, s.Slots.First) // any strong read returns the index of the shard
+		calls[i].Operation = internode.HoldsKeys(0, s.Slots.First) // any strong read returns the index of the shard
 	}
 	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 	for i := range calls {

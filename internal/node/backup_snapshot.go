@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -33,15 +34,15 @@ const (
 
 // TakeSnapshot makes the leaders of all shards pin one consistent snapshot, which has every write that was acknowledged
 // before the call. Read it from their nodes with [Node.SendSnapshot]. The error is a *katakv.Error.
-func (n *Node) TakeSnapshot(ctx context.Context) (command.SnapshotID, []cuts.Pinned, error) {
+func (n *Node) TakeSnapshot(ctx context.Context) (internode.SnapshotID, []cuts.Pinned, error) {
 	return n.takeCut(ctx, cuts.SnapshotAttempts, cuts.TakeSnapshot)
 }
 
 // takeCut repeats an attempt at a cut without open transactions until it succeeds.
 func (n *Node) takeCut(
 	ctx context.Context, attempts int,
-	try func(command.SnapshotID, int, *placement.Map, cuts.Ask) ([]cuts.Pinned, error),
-) (command.SnapshotID, []cuts.Pinned, error) {
+	try func(internode.SnapshotID, int, *placement.Map, cuts.Ask) ([]cuts.Pinned, error),
+) (internode.SnapshotID, []cuts.Pinned, error) {
 	m := n.Topology().Map
 	if m == nil {
 		return 0, nil, router.ErrNoCluster
@@ -50,7 +51,7 @@ func (n *Node) takeCut(
 		return 0, nil, command.FeatureLevelError("a consistent snapshot", feature.Level11, m.FeatureLevel)
 	}
 	random := rand.New(rand.NewPCG(uint64(clock.Wall().UnixNano()), uint64(n.Topology().Self)))
-	id := command.SnapshotID(1 + random.Int64N(math.MaxInt64))
+	id := internode.SnapshotID(1 + random.Int64N(math.MaxInt64))
 	for attempt := 0; ; attempt++ {
 		fence, refusal := standby.AwaitFence(n.fenceReader(ctx))
 		if refusal != nil {
@@ -114,7 +115,7 @@ func (n *Node) SendSnapshot(ctx context.Context, request backup.SnapshotRequest,
 // pins has the engine snapshots that this node's leaders have pinned, until they are read or expire.
 type pins struct {
 	mu        sync.Mutex
-	snapshots map[command.SnapshotID]*pinnedSnapshot
+	snapshots map[internode.SnapshotID]*pinnedSnapshot
 }
 
 type pinnedSnapshot struct {
@@ -145,7 +146,7 @@ func (n *Node) keepPins(all []replica.Pin) {
 }
 
 // expirePins releases a snapshot that is not read in time, or before the node stops.
-func (n *Node) expirePins(id command.SnapshotID, taken <-chan struct{}) {
+func (n *Node) expirePins(id internode.SnapshotID, taken <-chan struct{}) {
 	for left := pinLife; left > 0; left = n.pins.timeLeft(id) {
 		select {
 		case <-clock.After(left):
@@ -170,7 +171,7 @@ func (p *pins) add(pin replica.Pin) (unused engine.Snapshot, added *pinnedSnapsh
 			return pin.View, nil
 		}
 		if p.snapshots == nil {
-			p.snapshots = make(map[command.SnapshotID]*pinnedSnapshot)
+			p.snapshots = make(map[internode.SnapshotID]*pinnedSnapshot)
 		}
 		s = &pinnedSnapshot{views: make(pinnedViews), taken: make(chan struct{})}
 		p.snapshots[pin.ID], added = s, s
@@ -181,7 +182,7 @@ func (p *pins) add(pin replica.Pin) (unused engine.Snapshot, added *pinnedSnapsh
 }
 
 // take removes a snapshot and returns its views, which the caller must close. There are none if it is unknown.
-func (p *pins) take(id command.SnapshotID) pinnedViews {
+func (p *pins) take(id internode.SnapshotID) pinnedViews {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.snapshots[id]
@@ -193,7 +194,7 @@ func (p *pins) take(id command.SnapshotID) pinnedViews {
 	return s.views
 }
 
-func (p *pins) timeLeft(id command.SnapshotID) time.Duration {
+func (p *pins) timeLeft(id internode.SnapshotID) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if s := p.snapshots[id]; s != nil {

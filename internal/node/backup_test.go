@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // backedUp is a cluster as package backup sees it.
@@ -50,7 +51,7 @@ func (c backedUp) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
 	return snapshot, err
 }
 
-func (c backedUp) OpenSnapshot(ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
+func (c backedUp) OpenSnapshot(ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
 	request := backup.SnapshotRequest{ID: id, Shards: shards, BytesPerSecond: math.MaxInt}
 	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.SendSnapshot(ctx, request, w) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // awaitClosed returns once no write of a client can take effect any more, after the map of an epoch has closed the
@@ -91,7 +92,7 @@ func (n *Node) awaitLogged(ctx context.Context) error {
 		writes[i].Operation.Internal = true
 		// A read that may need any key waits for the parts of transactions.
 		s := slot.Of(key)
-		reads[i].Operation = command.ListRange(slot.Range{First: s, Last: s}, []byte("*"), 2*katakv.MaxKeyBytes, 1)
+		reads[i].Operation = keyspace.ListRange(slot.Range{First: s, Last: s}, []byte("*"), 2*katakv.MaxKeyBytes, 1)
 	}
 	for _, calls := range [][]router.Call{writes, reads} {
 		n.Execute(ctx, router.Forward, calls)

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // control runs the cluster's controller until the node stops. It acts only while this node leads the meta shard.
@@ -49,7 +50,7 @@ func (n *Node) logTask(e *machine.Task) {
 		call := &e.Batch.Calls[i]
 		switch err := call.Reply.Err; {
 		case len(e.Changes) == 0 && err == nil:
-		case len(e.Changes) == 0 && call.Operation.IsAudit():
+		case len(e.Changes) == 0 && internode.IsAudit(&call.Operation):
 			n.cfg.Logger.Warn("an audit did not begin", "shard", call.Operation.Shard(), "error", err)
 		case len(e.Changes) == 0:
 			n.cfg.Logger.Debug("ask a shard's leader how far it is", "shard", call.Operation.Shard(), "error", err)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 func TestEveryNodeCountsTheKeysOfASlot(t *testing.T) {
@@ -14,7 +14,7 @@ func TestEveryNodeCountsTheKeysOfASlot(t *testing.T) {
 	c.bootstrap()
 	const keys = 20
 	c.write(0, "{tag}", keys)
-	count := command.CountKeys(slot.Of([]byte("{tag}")))
+	count := keyspace.CountKeys(slot.Of([]byte("{tag}")))
 	for i := range c.nodes {
 		if r := c.do(i, count)[0]; r.Err != nil || r.Int != keys {
 			t.Errorf("node %d counts %d keys, %v; want %d", i+1, r.Int, r.Err, keys)
@@ -31,7 +31,7 @@ func TestClientsThatSendNoMoreGetTheirCount(t *testing.T) {
 	c := newCluster(t)
 	c.bootstrap()
 	c.write(0, "{tag}", 3)
-	calls := []router.Call{{Operation: command.CountKeys(slot.Of([]byte("{tag}")))}}
+	calls := []router.Call{{Operation: keyspace.CountKeys(slot.Of([]byte("{tag}")))}}
 	c.nodes[0].Run(context.Background(), router.Batch{Mode: router.Forward, Calls: calls, Client: halfClosed{}})
 	if r := calls[0].Reply; r.Err != nil || r.Int != 3 {
 		t.Errorf("got %d keys, %v; want 3", r.Int, r.Err)

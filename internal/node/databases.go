@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // checkPlainDatabase0 refuses to change what the plain port shows as database 0 while the current one has keys: clients
@@ -19,12 +20,12 @@ func (n *Node) checkPlainDatabase0(ctx context.Context, wanted placement.PlainDa
 	if m.Settings.PlainDatabase0.OrDefault() == wanted.OrDefault() {
 		return nil
 	}
-	calls := []router.Call{{Operation: command.HoldsKeys(slot.Single, slot.In(slot.Single, nil))}}
+	calls := []router.Call{{Operation: internode.HoldsKeys(slot.Single, slot.In(slot.Single, nil))}}
 	if wanted == placement.DatabaseSingle {
 		calls = calls[:0]
 		for i := range m.Shards {
 			if slots := m.Shards[i].Slots; slots != nil {
-				calls = append(calls, router.Call{Operation: command.HoldsKeys(0, slots.First)})
+				calls = append(calls, router.Call{Operation: internode.HoldsKeys(0, slots.First)})
 			}
 		}
 	}

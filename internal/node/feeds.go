@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -62,7 +63,7 @@ func (n *Node) fillStreams() {
 }
 
 // fillStream fills a stream whenever this node leads its shard. While the leader changes, two nodes may do so.
-func (n *Node) fillStream(ctx context.Context, definition *command.FeedStream, all []command.FeedStream) {
+func (n *Node) fillStream(ctx context.Context, definition *cdc.FeedStream, all []cdc.FeedStream) {
 	log := n.cfg.Logger.With("stream", string(definition.Key))
 	s := feed.NewStream(definition, all)
 	var failing time.Duration // since when
@@ -120,7 +121,7 @@ func (a asking) Ask(operations []command.Operation, level katakv.Consistency) []
 // checkFeedStreams refuses streams that are described wrongly, or whose keys are in use.
 func (n *Node) checkFeedStreams(ctx context.Context, text string) error {
 	m := n.Topology().Map
-	streams, err := command.ParseFeedStreams(text, kv.FeedDatabase(m))
+	streams, err := cdc.ParseFeedStreams(text, kv.FeedDatabase(m))
 	if err != nil {
 		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
@@ -131,7 +132,7 @@ func (n *Node) checkFeedStreams(ctx context.Context, text string) error {
 		if streams[i].Query.Applied && m.FeatureLevel < feature.Level11 {
 			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
 		}
-		where := command.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
+		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		answers := asking{n, ctx}.Ask([]command.Operation{where.Operation()}, katakv.Consistency{})
 		if err := answers[0].Reply.Err; err != nil {
 			return err

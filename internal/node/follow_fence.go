@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A standby applies a cut shard by shard. Strong reads of several keys run between two cuts: see [standby.Fence].
@@ -33,7 +34,7 @@ func (n *Node) needsFence(batch *router.Batch) bool {
 	keys := 0
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
-		if keys += op.NumKeys(); keys > 1 || pipeline.MayUseOtherKeys(op) || op.Transaction() != nil {
+		if keys += op.NumKeys(); keys > 1 || pipeline.MayUseOtherKeys(op) || txn.Of(op) != nil {
 			return true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -59,7 +60,7 @@ func (s standbySource) Cut() (cuts.Cut, error) { return s.node.DrainedCut(s.ctx)
 // DrainedCut returns a cut with all acknowledged writes and no open transaction. The error is a *katakv.Error.
 func (n *Node) DrainedCut(ctx context.Context) (cut cuts.Cut, err error) {
 	_, shards, err := n.takeCut(ctx, cuts.DrainedCutAttempts,
-		func(id command.SnapshotID, attempt int, m *placement.Map, ask cuts.Ask) ([]cuts.Pinned, error) {
+		func(id internode.SnapshotID, attempt int, m *placement.Map, ask cuts.Ask) ([]cuts.Pinned, error) {
 			return cuts.TakeDrainedCut(id, attempt, m, func(round []command.Operation) []cuts.Answer {
 				cut.Time = clock.Wall() // the cut is the state at the start of the last round
 				return ask(round)

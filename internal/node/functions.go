@@ -10,11 +10,13 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
 // functions has the libraries of functions, because shards only execute them by source. Nodes may use them for
-// [command.FunctionsLease], then they ask whether there are newer ones.
+// [scripting.FunctionsLease], then they ask whether there are newer ones.
 type functions struct {
 	mu        sync.Mutex // held while one caller asks, so that others wait for the answer
 	libraries script.Libraries
@@ -51,7 +53,7 @@ func (f *functions) get(
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	begun := clock.Boot()
-	if f.begun == 0 || f.begun < asked && (f.err != nil || begun-f.begun >= command.FunctionsLease) {
+	if f.begun == 0 || f.begun < asked && (f.err != nil || begun-f.begun >= scripting.FunctionsLease) {
 		f.begun, f.err = begun, f.read(run)
 	}
 	return f.libraries, f.err
@@ -59,24 +61,24 @@ func (f *functions) get(
 
 // read reads the libraries if they have changed since the last reading.
 func (f *functions) read(run func(command.Operation) command.Reply) *katakv.Error {
-	reply := run(command.StoredFunctions("kata|type", command.LibrariesKey))
+	reply := run(scripting.StoredFunctions("kata|type", scripting.LibrariesKey))
 	if reply.Kind == command.ReplyError {
 		return reply.Err
 	}
-	described, found, err := reply.Description()
+	described, found, err := kata.DecodeDescription(&reply)
 	if err != nil {
 		return katakv.Errorf(katakv.CodeInternal, "%v", err)
 	}
 	if described.Revision == f.revision {
 		return nil
 	}
-	reply = run(command.StoredFunctions("get", command.LibrariesKey))
+	reply = run(scripting.StoredFunctions("get", scripting.LibrariesKey))
 	if reply.Kind == command.ReplyError {
 		return reply.Err
 	}
 	f.libraries, f.revision = nil, 0
 	if found && reply.Kind == command.ReplyBulk {
-		libraries, err := command.Libraries(reply.Bulk)
+		libraries, err := scripting.Libraries(reply.Bulk)
 		if err != nil {
 			return err
 		}

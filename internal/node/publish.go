@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // A publication is sent to every other node at most once, without acknowledgement. It is lost where a connection is
@@ -175,7 +176,7 @@ func (n *Node) Subscriptions(ctx context.Context, kind channels.Kind, pattern []
 // they have read from the replies to the calls.
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
-		calls[i].ScriptReads = calls[i].Reply.ScriptReads()
+		calls[i].ScriptReads = scripting.ReadsOf(&calls[i].Reply)
 		if !calls[i].KeepsMessages {
 			calls[i].Reply.TakePublished(func(channel, data []byte, sharded bool) {
 				n.Publish(channels.ChannelKind(sharded), channel, data)

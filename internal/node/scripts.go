@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
@@ -95,21 +97,21 @@ func (n *Node) prepareScripts(ctx context.Context, calls []router.Call) (found, 
 // if there are scripts, and read if one of them only reads.
 func (n *Node) prepareEach(ctx context.Context, calls []router.Call) (found, read bool, err *katakv.Error) {
 	for i := range calls {
-		calls[i].Operation.EachScript(func(op *command.Operation) {
+		txn.EachScript(&calls[i].Operation, func(op *command.Operation) {
 			found, read = true, read || !op.Writes()
 			var source []byte
-			switch name, by := op.Script(); by {
-			case command.ScriptBySource:
+			switch name, by := scripting.ScriptOf(op); by {
+			case scripting.BySource:
 				n.scripts.remember(name)
-			case command.ScriptByHash:
+			case scripting.ByHash:
 				source = n.findScript(ctx, name)
-			case command.ScriptByFunction:
+			case scripting.ByFunction:
 				if err == nil {
 					source, err = n.findFunction(ctx, string(name))
 				}
 			}
 			if source != nil {
-				*op = op.WithSource(source)
+				*op = scripting.WithSource(op, source)
 			}
 		})
 	}
@@ -132,7 +134,7 @@ func (n *Node) findScript(ctx context.Context, hash []byte) []byte {
 	if source := n.scripts.source(name); source != nil {
 		return source
 	}
-	calls := []router.Call{{Operation: command.StoredScripts("get", name)}}
+	calls := []router.Call{{Operation: scripting.StoredScripts("get", name)}}
 	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 	if calls[0].Reply.Kind != command.ReplyBulk {
 		return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -106,7 +107,7 @@ func (s *survey) completed(completions []replica.Completion) {
 		reads, writes := uint64(0), uint64(0)
 		for j := range c.Request.Operations {
 			switch op := &c.Request.Operations[j]; {
-			case op.NamesShard(), op.TakesCensus(): // the node's own requests, not a client's
+			case op.NamesShard(), keyspace.TakesCensus(op): // the node's own requests, not a client's
 			case op.Writes():
 				writes++
 			default:

@@ -145,7 +145,7 @@ type Settings struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 
 	// FeedStreams describes the Redis streams to which the cluster writes changes of keys. The function
-	// command.ParseFeedStreams reads it.
+	// cdc.ParseFeedStreams reads it.
 	FeedStreams string `json:"feedStreams,omitempty"`
 
 	// Limits are the limits on the size of databases.

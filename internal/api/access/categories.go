@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
 // Categories are Redis's command categories, in its order. Some have no commands here.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // channelsOf returns the channels that a command uses, and whether they are patterns.
@@ -25,7 +26,7 @@ func channelsOf(spec *command.Spec, args [][]byte) (names [][]byte, patterns boo
 // allowsChannel reports whether a channel may be used. A pattern is allowed only if a rule has exactly the same text.
 func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 	return s.allChannels || slices.ContainsFunc(s.channels, func(text string) bool {
-		return text == string(name) || !isPattern && command.Matches([]byte(text), name)
+		return text == string(name) || !isPattern && syntax.Matches([]byte(text), name)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Reason says what kind of permission is missing.
@@ -90,14 +91,14 @@ func (u *User) CheckOperation(op *command.Operation) Decision {
 	if u.fullAccess {
 		return Decision{}
 	}
-	if t := op.Transaction(); t != nil {
+	if t := txn.Of(op); t != nil {
 		return u.CheckTransaction(t)
 	}
 	return u.check(op.Spec, op.Args)
 }
 
 // CheckTransaction is Check for all commands of a transaction. Its watched keys need the permission for WATCH.
-func (u *User) CheckTransaction(t *command.Transaction) Decision {
+func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 	if u.fullAccess {
 		return Decision{}
 	}

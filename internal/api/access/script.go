@@ -6,12 +6,13 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // The commands that a script calls are known only while it runs, on the node that leads the shard. So the user's rules
 // are sent there with the operation.
 
-func init() { command.SetAuthorizers(scriptChecker) }
+func init() { scripting.SetAuthorizers(scriptChecker) }
 
 // ScriptRules returns the user's name and rules as [command.Operation] carries them; nil: everything is allowed.
 func (u *User) ScriptRules() []byte {
@@ -21,7 +22,7 @@ func (u *User) ScriptRules() []byte {
 	return bytes.Join(append([][]byte{[]byte(u.Name())}, u.Record().Rules...), []byte("\n"))
 }
 
-func scriptChecker(rules []byte) command.Authorizer {
+func scriptChecker(rules []byte) scripting.Authorizer {
 	lines := bytes.Split(rules, []byte("\n"))
 	user := Compile(&placement.User{Name: string(lines[0]), Rules: lines[1:]})
 	return func(spec *command.Spec, args [][]byte) *katakv.Error {

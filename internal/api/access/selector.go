@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // selector is a set of rules: it allows commands on keys and channels.
@@ -34,7 +35,7 @@ func (p *pattern) matches(key []byte) bool {
 	if p.isPrefix {
 		return bytes.HasPrefix(key, p.text[:len(p.text)-1])
 	}
-	return command.Matches(p.text, key)
+	return syntax.Matches(p.text, key)
 }
 
 const readAndWrite = command.NeedsRead | command.NeedsWrite

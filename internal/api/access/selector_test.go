@@ -3,7 +3,7 @@ package access
 import (
 	"testing"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // TestPatterns compares how keys are matched with what the rules of KEYS say.
@@ -13,7 +13,7 @@ func TestPatterns(t *testing.T) {
 	for _, text := range texts {
 		p := newPattern(text, readAndWrite)
 		for _, key := range keys {
-			if got, want := p.matches([]byte(key)), command.Matches([]byte(text), []byte(key)); got != want {
+			if got, want := p.matches([]byte(key)), syntax.Matches([]byte(text), []byte(key)); got != want {
 				t.Errorf("%q, %q: got %t, want %t", text, key, got, want)
 			}
 		}

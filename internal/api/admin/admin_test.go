@@ -30,6 +30,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // fakeBackend is a node of a cluster, or one that waits for one when its map is nil.
@@ -42,7 +43,7 @@ type fakeBackend struct {
 	sumErr     error
 	traffic    admin.Traffic
 	survey     usage.Survey
-	report     command.AuditReport
+	report     internode.AuditReport
 	summing    chan struct{}      // Checksums sends on it, then waits for a receive; nil for neither
 	meanwhile  []placement.Change // what else changes the cluster before the next Change does
 }
@@ -105,11 +106,11 @@ func (b *fakeBackend) Checksums() ([]adminapi.Checksum, error) {
 
 func (b *fakeBackend) Audit(katakv.ShardID) (katakv.Index, error) { return b.report.Index, b.sumErr }
 
-func (b *fakeBackend) AuditReport(katakv.ShardID) (command.AuditReport, error) {
+func (b *fakeBackend) AuditReport(katakv.ShardID) (internode.AuditReport, error) {
 	return b.report, b.sumErr
 }
 
-func (b *fakeBackend) TakeSnapshot(context.Context) (command.SnapshotID, []cuts.Pinned, error) {
+func (b *fakeBackend) TakeSnapshot(context.Context) (internode.SnapshotID, []cuts.Pinned, error) {
 	return 7, []cuts.Pinned{{Position: cuts.Position{Shard: 1, Index: 20}, Node: 1}}, nil
 }
 

@@ -10,11 +10,11 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // newAudit converts the report of an audit, and adds where the replicas are.
-func newAudit(shard katakv.ShardID, report *command.AuditReport, m *placement.Map) *adminapi.Audit {
+func newAudit(shard katakv.ShardID, report *internode.AuditReport, m *placement.Map) *adminapi.Audit {
 	verdict := report.Verdict()
 	a := &adminapi.Audit{
 		Shard: shard, Index: report.Index, Complete: verdict.Complete, Undecided: verdict.Undecided,
@@ -59,7 +59,7 @@ func (h *handler) audit(begin bool) http.HandlerFunc {
 		if begin {
 			begun, err = h.backend.Audit(shard)
 		}
-		var report command.AuditReport
+		var report internode.AuditReport
 		if err == nil {
 			report, err = h.backend.AuditReport(shard)
 		}

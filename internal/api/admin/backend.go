@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Backend is the node as the HTTP port uses it. All methods may be called from any goroutine.
@@ -59,7 +59,7 @@ type Backend interface {
 	// Audit starts comparing the replicas of a shard, and returns at which log index. AuditReport returns the result so
 	// far. Their errors may be a *katakv.Error.
 	Audit(shard katakv.ShardID) (katakv.Index, error)
-	AuditReport(shard katakv.ShardID) (command.AuditReport, error)
+	AuditReport(shard katakv.ShardID) (internode.AuditReport, error)
 
 	// Backup writes the state of shards at one moment to w, at the given rate at most. If it fails before it has
 	// written anything, the error may be a *katakv.Error.
@@ -67,7 +67,7 @@ type Backend interface {
 
 	// TakeSnapshot makes the leaders of all shards pin one consistent snapshot. SendSnapshot is Backup for the shards
 	// that this node has pinned. Their errors may be a *katakv.Error.
-	TakeSnapshot(ctx context.Context) (command.SnapshotID, []cuts.Pinned, error)
+	TakeSnapshot(ctx context.Context) (internode.SnapshotID, []cuts.Pinned, error)
 	SendSnapshot(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error
 
 	// SendChanges and SendCopy answer a standby cluster with encoded messages. SendCopy needs a replica of the shard on

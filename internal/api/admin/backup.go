@@ -20,6 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 const (
@@ -257,7 +258,7 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 	for len(parts) > 0 {
 		calls := make([]router.Call, len(parts))
 		for i := range parts {
-			calls[i].Operation = command.CountRange(parts[i])
+			calls[i].Operation = keyspace.CountRange(parts[i])
 			calls[i].Operation.DB = database
 		}
 		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
@@ -266,7 +267,7 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 			if err := calls[i].Reply.Err; err != nil {
 				return 0, err
 			}
-			page, err := calls[i].Reply.KeyPage()
+			page, err := keyspace.DecodeKeyPage(&calls[i].Reply)
 			if err != nil {
 				return 0, err
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 const (
@@ -49,7 +49,7 @@ func (b *backups) sendSnapshot(w http.ResponseWriter, r *http.Request) {
 		writeCode(w, katakv.CodeInvalid, "id is missing or invalid: use the one that POST "+takeSnapshotPath+" returns")
 		return
 	}
-	request := backup.SnapshotRequest{ID: command.SnapshotID(id)}
+	request := backup.SnapshotRequest{ID: internode.SnapshotID(id)}
 	if user := auth.UserOf(r.Context()); !user.MayRunOnAll("save") && !user.MayRun("function|dump") {
 		request.WithoutFunctions = lacks(user, "function|dump")
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
@@ -79,14 +80,14 @@ func (b *backups) scripts(ctx context.Context) (sources [][]byte, err error) {
 	size := 0
 	for cursor := []byte("0"); ; {
 		count := strconv.AppendInt(nil, scriptPage, 10)
-		found, err := b.run(ctx, command.StoredScripts("scan", cursor, []byte("COUNT"), count))
+		found, err := b.run(ctx, scripting.StoredScripts("scan", cursor, []byte("COUNT"), count))
 		if err != nil {
 			return nil, err
 		}
 		page := found[0].Reply.Array
 		var reads []command.Operation
 		for i := range page[1].Array {
-			reads = append(reads, command.StoredScripts("get", page[1].Array[i].Bulk))
+			reads = append(reads, scripting.StoredScripts("get", page[1].Array[i].Bulk))
 		}
 		calls, err := b.run(ctx, reads...)
 		if err != nil {
@@ -109,7 +110,7 @@ func (b *backups) scripts(ctx context.Context) (sources [][]byte, err error) {
 
 // functions returns all libraries of functions, or nil.
 func (b *backups) functions(ctx context.Context) ([]byte, error) {
-	calls, err := b.run(ctx, command.StoredFunctions("get", command.LibrariesKey))
+	calls, err := b.run(ctx, scripting.StoredFunctions("get", scripting.LibrariesKey))
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +173,9 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 		written.LeftOut = append(written.LeftOut, "functions: "+lacks(user, "function|restore"))
 	default:
 		// Restored libraries replace those of the same names, unless another one has a function of the same name.
-		restore := command.StoredFunctions("function|restore", extras.Functions, []byte("REPLACE"))
+		restore := scripting.StoredFunctions("function|restore", extras.Functions, []byte("REPLACE"))
 		_, err := b.run(r.Context(), restore)
-		if libraries, _ := command.Libraries(extras.Functions); err == nil {
+		if libraries, _ := scripting.Libraries(extras.Functions); err == nil {
 			written.Libraries = len(libraries)
 		} else {
 			written.LeftOut = append(written.LeftOut, "functions: "+err.Error())
@@ -207,10 +208,10 @@ func (b *backups) loadScripts(ctx context.Context, sources [][]byte) error {
 	for some := range slices.Chunk(sources, scriptPage) {
 		var writes []command.Operation
 		for _, source := range some {
-			if err := command.CheckSource(source); err != nil {
+			if err := scripting.CheckSource(source); err != nil {
 				return err
 			}
-			writes = append(writes, command.StoredScripts("set", []byte(script.Hash(source)), source))
+			writes = append(writes, scripting.StoredScripts("set", []byte(script.Hash(source)), source))
 		}
 		if _, err := b.run(ctx, writes...); err != nil {
 			return err

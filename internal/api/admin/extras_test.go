@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
@@ -98,7 +99,7 @@ func TestExtrasWithManyScripts(t *testing.T) {
 	m.FeatureLevel = katakv.MaxFeatureLevel
 	libraries := []byte("libraries")
 	cluster := scripted{&fakeBackend{clusterMap: m}, map[string][]byte{
-		string(command.LibrariesKey): libraries, "large": make([]byte, backup.MaxScriptsBytes+1),
+		string(scripting.LibrariesKey): libraries, "large": make([]byte, backup.MaxScriptsBytes+1),
 	}}
 	from := adminapi.BackupClient{Address: serve(t, cluster), Timeout: time.Minute}
 	extras, err := from.Extras(t.Context())

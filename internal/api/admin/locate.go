@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // locateTimeout is how long a replica may take to answer for a key.
@@ -85,7 +85,7 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	if database != 0 {
 		query += fmt.Sprint("&database=", database)
 	}
-	if describe := command.Describe([]byte(key)); describe.FeatureLevel() <= m.FeatureLevel {
+	if describe := kata.Describe([]byte(key)); describe.FeatureLevel() <= m.FeatureLevel {
 		query += "&items=1" // the only read that works for keys of all types
 	}
 	var group sync.WaitGroup

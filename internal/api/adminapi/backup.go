@@ -14,7 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 const (
@@ -110,7 +110,7 @@ func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error
 
 // OpenSnapshot implements backup.SnapshotSource.
 func (c BackupClient) OpenSnapshot(
-	ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, nodes int,
+	ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, nodes int,
 ) (io.ReadCloser, error) {
 	rate := c.Rate
 	if c.SharedRate && rate > 0 {

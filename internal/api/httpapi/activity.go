@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // ActivityPath is the path of the cluster's hot keys, big keys, busiest clients and slow commands.
@@ -49,7 +50,7 @@ func (x *exchange) recordActivity(op command.Operation, reply *command.Reply, st
 		hub.RecordSlow(now, client, &op, []string{x.r.Method, activity.ShortName(x.r.URL.Path)}, took)
 	}
 	ops := []command.Operation{op}
-	if t := op.Transaction(); t != nil {
+	if t := txn.Of(&op); t != nil {
 		ops = t.Commands
 	}
 	for i, each := range ops {

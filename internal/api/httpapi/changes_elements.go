@@ -3,11 +3,11 @@ package httpapi
 import (
 	"bufio"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // writeCommands writes the commands that repeat a change of a list or stream, each word in Base64.
-func writeCommands(out *bufio.Writer, c *command.KeyChange) {
+func writeCommands(out *bufio.Writer, c *cdc.KeyChange) {
 	commands, ok := c.Edits.Commands(c.Key)
 	if !ok {
 		return // the reader then reads the whole value
@@ -31,9 +31,9 @@ func writeCommands(out *bufio.Writer, c *command.KeyChange) {
 // writeChanged writes which elements of a large collection have changed:
 //
 //	,"changed":[{"field":"colour","value":"red"},{"field":"size","deleted":true}]
-func writeChanged(out *bufio.Writer, c *command.KeyChange) {
+func writeChanged(out *bufio.Writer, c *cdc.KeyChange) {
 	_, _ = out.WriteString(`,"changed":[`)
-	parts := command.ItemsOf(c.Type.String()).Parts
+	parts := c.Type.DataType().Items.Parts
 	for i := range c.Elements {
 		e := &c.Elements[i]
 		if i > 0 {
@@ -44,9 +44,10 @@ func writeChanged(out *bufio.Writer, c *command.KeyChange) {
 		switch {
 		case e.Deleted:
 			_, _ = out.WriteString(`,"deleted":true`)
-		case c.Type == command.TypeSortedSet:
+		case len(parts) == 1:
+		case parts[1] == "score":
 			_, _ = out.WriteString(`,"score":` + score(e.Value))
-		case c.Type == command.TypeHash:
+		default:
 			_ = out.WriteByte(',')
 			writeField(out, parts[1], e.Value)
 		}

@@ -8,12 +8,13 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // newFeed returns the feed that the parameters ask for.
 func (x *exchange) newFeed() (*feed, *Problem) {
 	f := &feed{exchange: x, held: share{memory: &x.api.memory}, told: clock.Monotonic()}
-	f.Checked, f.Query.Database = f.told, command.AllDatabases
+	f.Checked, f.Query.Database = f.told, cdc.AllDatabases
 	values, err := url.ParseQuery(x.r.URL.RawQuery)
 	if err != nil {
 		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid, "the parameters are not percent-encoded: %v", err))

@@ -12,6 +12,8 @@ import (
 	changes "github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // write writes the changes that were read, one a line, and then the position behind them:
@@ -27,12 +29,12 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 	user := f.exchange.user
 	for i := range f.Pages {
 		page := &f.Pages[i]
-		err := page.Changes.Each(func(c *command.KeyChange) bool {
+		err := page.Changes.Each(func(c *cdc.KeyChange) bool {
 			switch {
-			case c.Effect == command.ShardSplit:
+			case c.Effect == cdc.ShardSplit:
 				changes.Split(f.Position, c)
-			case c.Effect != command.PartApplied && f.Query.Dumps && f.hidden(c.Database):
-			case c.Effect == command.KeysFlushed, c.Effect == command.PartApplied,
+			case c.Effect != cdc.PartApplied && f.Query.Dumps && f.hidden(c.Database):
+			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.PartApplied,
 				user.HasFullKeyAccess(), user.MayRead(c.Key):
 				f.unconfirmed = true
 				problem = f.writeChange(out, page.Shard, c)
@@ -74,14 +76,14 @@ func (f *feed) writePosition(out *bufio.Writer) {
 	f.told, f.unconfirmed = clock.Monotonic(), false
 }
 
-func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *command.KeyChange) (problem *Problem) {
+func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyChange) (problem *Problem) {
 	start := append(append(out.AvailableBuffer(), `{"event":"`...), c.Effect.Event()...)
 	start = strconv.AppendUint(append(start, `","transaction":"`...), uint64(shard), 10)
 	start = strconv.AppendUint(append(start, '-'), uint64(c.Index), 10)
 	if start = append(start, '"'); c.CrossShard.Shards > 0 {
 		start = fmt.Appendf(start, `,"xid":"%v","shards":%d`, c.CrossShard.ID, c.CrossShard.Shards)
 	}
-	if c.Effect == command.PartApplied {
+	if c.Effect == cdc.PartApplied {
 		_, _ = out.Write(append(start, "}\n"...))
 		return nil
 	}
@@ -90,10 +92,10 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *command.K
 		_, _ = out.WriteString(`,"single":true`)
 	}
 	switch c.Effect {
-	case command.KeySet:
+	case cdc.KeySet:
 		_ = out.WriteByte(',')
 		problem = f.writeKey(out, c)
-	case command.KeysFlushed:
+	case cdc.KeysFlushed:
 		if c.Database == 0 {
 			_, _ = fmt.Fprintf(out, `,"slots":[%d,%d]`, c.Slots.First, c.Slots.Last)
 		}
@@ -106,8 +108,8 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *command.K
 }
 
 // writeKey writes a key that was set, and its value if that is asked for.
-func (f *feed) writeKey(out *bufio.Writer, c *command.KeyChange) *Problem {
-	record := command.Record{
+func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
+	record := kata.Record{
 		Key: c.Key, Revision: c.Revision, ExpireAt: c.ExpireAt, Type: c.Type, Elements: c.Size,
 	}
 	writeAttributes(out, &record)
@@ -147,7 +149,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *command.KeyChange) *Problem {
 		return nil // what will never work, such as what the user may not do, must not end the feed for good
 	}
 	// The key may have become something else meanwhile. Then its value comes with a later change.
-	now, failed := descriptionOf(&f.exchange.execute(command.Describe(c.Key)).Reply)
+	now, failed := descriptionOf(&f.exchange.execute(kata.Describe(c.Key)).Reply)
 	if failed == nil && now.Revision != c.Revision || failed != nil && failed.Code == codeNotFound {
 		return nil
 	}
@@ -156,16 +158,16 @@ func (f *feed) writeKey(out *bufio.Writer, c *command.KeyChange) *Problem {
 
 // writeLong reads and writes a string that the change does not hold. If the key has another revision now, it writes
 // nothing: its value comes with a later change.
-func (f *feed) writeLong(out *bufio.Writer, c *command.KeyChange, held *share) *Problem {
+func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, held *share) *Problem {
 	x := f.exchange
 	if !held.grow(x.r.Context(), c.Size) {
 		return problemOf(errNoMemory)
 	}
-	reply := &x.execute(command.GetRecord(c.Key, x.topology.Map.FeatureLevel)).Reply
+	reply := &x.execute(kata.GetRecord(c.Key, x.topology.Map.FeatureLevel)).Reply
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)
 	}
-	record, found, err := reply.Record()
+	record, found, err := kata.DecodeRecord(reply)
 	if err != nil {
 		return problemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
 	}
@@ -177,8 +179,11 @@ func (f *feed) writeLong(out *bufio.Writer, c *command.KeyChange, held *share) *
 }
 
 // writeElements is writeLong for the first elements of a collection.
-func (f *feed) writeElements(out *bufio.Writer, c *command.KeyChange, held *share) *Problem {
+func (f *feed) writeElements(out *bufio.Writer, c *cdc.KeyChange, held *share) *Problem {
 	page := &itemsPage{kind: command.ItemsOf(c.Type.String()), wanted: itemsRange{count: maxItems}}
+	if page.kind == nil {
+		return nil
+	}
 	if problem := f.exchange.readItems(page, c.Key, held); problem != nil {
 		return problem
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // quote returns the entity tag of a revision.
@@ -13,7 +13,7 @@ func quote(revision string) string { return `"` + revision + `"` }
 
 // conditionOf returns the condition in the headers of a DELETE, or else of a PUT. It refuses conditions that it does
 // not understand: ignoring one could overwrite what the client wants to keep.
-func conditionOf(h http.Header, deletes bool) (c command.Condition, err *katakv.Error) {
+func conditionOf(h http.Header, deletes bool) (c kata.Condition, err *katakv.Error) {
 	match, noneMatch := h.Values("If-Match"), h.Values("If-None-Match")
 	switch {
 	case len(h.Values("If-Unmodified-Since")) > 0:

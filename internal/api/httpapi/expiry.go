@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 const (
@@ -27,13 +27,13 @@ func formatExpires(expireAt int64) string {
 
 // expiryOf returns when a written key shall expire. It refuses what it does not understand: ignoring it could keep data
 // that the client wants to expire.
-func expiryOf(values url.Values) (command.Expiry, *katakv.Error) {
+func expiryOf(values url.Values) (kata.Expiry, *katakv.Error) {
 	ttl, expires := values[paramTTL], values[paramExpires]
 	switch {
 	case len(ttl)+len(expires) == 0:
-		return command.Expiry{}, nil
+		return kata.Expiry{}, nil
 	case len(ttl)+len(expires) > 1:
-		return command.Expiry{}, katakv.Errorf(katakv.CodeInvalid,
+		return kata.Expiry{}, katakv.Errorf(katakv.CodeInvalid,
 			"the time to live is given %d times: send one %s or one %s",
 			len(ttl)+len(expires), paramTTL, paramExpires)
 	case len(ttl) == 1:
@@ -43,7 +43,7 @@ func expiryOf(values url.Values) (command.Expiry, *katakv.Error) {
 }
 
 // parseExpiry parses ttl, or expires if that is not empty.
-func parseExpiry(ttl, expires string) (e command.Expiry, failure *katakv.Error) {
+func parseExpiry(ttl, expires string) (e kata.Expiry, failure *katakv.Error) {
 	var err error
 	switch {
 	case ttl == keepTTL:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // FuzzTarget takes any path and query, as far as net/http lets them through.
@@ -78,9 +79,9 @@ func FuzzConditions(f *testing.F) {
 		}
 		var op command.Operation
 		if put {
-			op = command.SetRecord([]byte("k"), nil, c, command.Expiry{})
+			op = kata.SetRecord([]byte("k"), nil, c, kata.Expiry{})
 		} else {
-			op = command.DeleteRecord([]byte("k"), c)
+			op = kata.DeleteRecord([]byte("k"), c)
 		}
 		if err := op.Check(); err != nil {
 			t.Fatalf("%v: %v", h, err)
@@ -136,7 +137,7 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var buffer bytes.Buffer
 		out := bufio.NewWriterSize(&buffer, 16)
-		writeRecord(out, &command.Record{Key: key, Value: value, Revision: 7 << 20}, false)
+		writeRecord(out, &kata.Record{Key: key, Value: value, Revision: 7 << 20}, false)
 		if err := out.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -175,7 +176,7 @@ func FuzzHeaders(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, id, level string) {
 		if once, refusal := requestIDOf(http.Header{headerRequestID: {id}}); refusal == nil {
-			op := command.DeleteRecord([]byte("k"), command.Condition{})
+			op := kata.DeleteRecord([]byte("k"), kata.Condition{})
 			op.Once = once
 			if err := op.Check(); err != nil || once == nil {
 				t.Fatalf("%q: %v", id, err)

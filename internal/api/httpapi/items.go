@@ -7,6 +7,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -58,7 +60,7 @@ func (x *exchange) items(key []byte) *Problem {
 		return problemOf(errItemsOfRead)
 	}
 	ask, err := itemsOf(x.r.URL.Query())
-	describe := command.Describe(key)
+	describe := kata.Describe(key)
 	if err == nil {
 		err = x.checkLevel(describe)
 	}
@@ -90,11 +92,11 @@ func (x *exchange) items(key []byte) *Problem {
 	return nil
 }
 
-func descriptionOf(reply *command.Reply) (command.Record, *Problem) {
+func descriptionOf(reply *command.Reply) (kata.Record, *Problem) {
 	if reply.Kind == command.ReplyError {
-		return command.Record{}, problemOf(reply.Err)
+		return kata.Record{}, problemOf(reply.Err)
 	}
-	record, found, err := reply.Description()
+	record, found, err := kata.DecodeDescription(reply)
 	switch {
 	case err != nil:
 		return record, problemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
@@ -112,7 +114,7 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 		if err := x.checkAccess(read); err != nil {
 			return problemOf(err)
 		}
-		about, items, err := x.readTogether(command.Describe(key), read)
+		about, items, err := x.readTogether(kata.Describe(key), read)
 		switch {
 		case err == nil:
 			record, problem := descriptionOf(about)
@@ -137,7 +139,7 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 
 // readTogether executes two reads in one transaction, so that they see the same state.
 func (x *exchange) readTogether(a, b command.Operation) (first, second *command.Reply, err *katakv.Error) {
-	t := &command.Transaction{DB: x.database, Commands: []command.Operation{a, b}}
+	t := &txn.Transaction{DB: x.database, Commands: []command.Operation{a, b}}
 	op, _ := t.Operation()
 	reply := x.executeAndDescribe(op)
 	switch {

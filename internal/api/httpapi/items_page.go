@@ -8,11 +8,13 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // itemsPage is the description of a key with a page of its items.
 type itemsPage struct {
-	record command.Record
+	record kata.Record
 	kind   *command.Items // nil: a string, which has no items
 	wanted itemsRange
 	parts  []command.Reply // the parts of all items in a row, such as field, value, field, value
@@ -59,7 +61,7 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 		p.parts = append(p.parts, reply.Array[i].Array...)
 	}
 	if p.wanted.count == 1 && len(p.parts) > 0 && p.record.Elements > 1 {
-		p.next = command.StartBehind(p.parts[0].Bulk)
+		p.next = stream.StartBehind(p.parts[0].Bulk)
 	}
 	if end := min(p.fitting(), width*p.wanted.count); end < len(p.parts) {
 		p.next = string(p.parts[end].Bulk)
@@ -141,7 +143,7 @@ func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 			_ = out.WriteByte(',')
 		}
 		_, _ = out.WriteString(separator + "{")
-		if p.record.Type == command.TypeList {
+		if p.kind.Numbered {
 			_, _ = out.WriteString(`"index":` + strconv.FormatUint(p.firstIndex()+uint64(at), 10) + `,`)
 		}
 		for i, name := range p.kind.Parts {

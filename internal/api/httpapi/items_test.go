@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // items is a page.
@@ -100,7 +101,7 @@ func TestItemsAreRefused(t *testing.T) {
 	d.ask("GET", "/v1/kv/k?items=1&consistency=weak", "").want(t, "no level", 400, "bounded <age>")
 	d.ask("PUT", "/v1/kv/k?items=1", "").want(t, "a PUT", 400, "no parameter")
 	d.node.before = func(op *command.Operation) *command.Reply {
-		if op.Transaction() != nil {
+		if txn.Of(op) != nil {
 			d.node.before = nil
 			d.run(`["DEL","k"]`, `["SADD","k","a"]`)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // get answers GET and HEAD for a key.
@@ -14,7 +15,7 @@ func (x *exchange) get(key []byte) *Problem {
 	if values := x.r.URL.Query(); values.Has(paramItems) || values.Has(paramStart) {
 		return x.items(key)
 	}
-	w, r, op := x.w, x.r, command.GetRecord(key, x.topology.Map.FeatureLevel)
+	w, r, op := x.w, x.r, kata.GetRecord(key, x.topology.Map.FeatureLevel)
 	if err := x.checkAccess(op); err != nil {
 		return problemOf(err)
 	}
@@ -26,7 +27,7 @@ func (x *exchange) get(key []byte) *Problem {
 		}
 		return problem
 	}
-	record, found, err := reply.Record()
+	record, found, err := kata.DecodeRecord(reply)
 	if err != nil {
 		return problemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
 	}
@@ -81,7 +82,7 @@ func (x *exchange) put(key []byte) *Problem {
 	}
 	expiry, err := expiryOf(x.r.URL.Query())
 	if err == nil {
-		op := command.SetRecord(key, nil, condition, expiry)
+		op := kata.SetRecord(key, nil, condition, expiry)
 		if err = x.checkAccess(op); err == nil {
 			err = x.checkLevel(op)
 		}
@@ -101,7 +102,7 @@ func (x *exchange) put(key []byte) *Problem {
 	if problem != nil {
 		return problem
 	}
-	op := command.SetRecord(key, value, condition, expiry)
+	op := kata.SetRecord(key, value, condition, expiry)
 	if err = x.refreshUser(); err == nil {
 		err = x.checkAccess(op)
 	}
@@ -123,7 +124,7 @@ func (x *exchange) put(key []byte) *Problem {
 }
 
 // revisionJSON returns the answer to a write: the revision of the record, if that exists.
-func revisionJSON(change command.Change) []byte {
+func revisionJSON(change kata.Change) []byte {
 	if change.Revision == 0 {
 		return []byte("{}")
 	}
@@ -136,7 +137,7 @@ func (x *exchange) delete(key []byte) *Problem {
 	if problem != nil {
 		return problem
 	}
-	op := command.DeleteRecord(key, condition)
+	op := kata.DeleteRecord(key, condition)
 	if err := x.checkAccess(op); err != nil {
 		return problemOf(err)
 	}
@@ -155,7 +156,7 @@ func (x *exchange) delete(key []byte) *Problem {
 }
 
 // writeOptions returns the condition and the request id in the headers of a DELETE, or else of a PUT.
-func (x *exchange) writeOptions(deletes bool) (c command.Condition, once *command.Once, problem *Problem) {
+func (x *exchange) writeOptions(deletes bool) (c kata.Condition, once *command.Once, problem *Problem) {
 	c, err := conditionOf(x.r.Header, deletes)
 	if err == nil {
 		once, err = requestIDOf(x.r.Header)
@@ -181,15 +182,15 @@ func (x *exchange) checkLevel(op command.Operation) *katakv.Error {
 	return nil
 }
 
-func (x *exchange) write(op command.Operation, once *command.Once) (command.Change, *Problem) {
+func (x *exchange) write(op command.Operation, once *command.Once) (kata.Change, *Problem) {
 	op.Once = once
 	reply := x.executeAndDescribe(op)
 	if reply.Kind == command.ReplyError {
-		return command.Change{}, writeProblemOf(reply.Err)
+		return kata.Change{}, writeProblemOf(reply.Err)
 	}
-	change, err := reply.Change()
+	change, err := kata.DecodeChange(reply)
 	if err != nil {
-		return command.Change{}, writeProblemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
+		return kata.Change{}, writeProblemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
 	}
 	return change, nil
 }

@@ -8,16 +8,19 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // scan is the state of a listing.
 type scan struct {
 	exchange *exchange
 	listing  *listing
-	prefix   []byte       // wanted keys begin with it
-	page     command.Page // the latest page; its Next and Start are where the following one begins
-	last     katakv.Slot  // the last slot that may have wanted keys
-	left     uint64       // how many more records are wanted
+	prefix   []byte         // wanted keys begin with it
+	page     internode.Page // the latest page; its Next and Start are where the following one begins
+	last     katakv.Slot    // the last slot that may have wanted keys
+	left     uint64         // how many more records are wanted
 	// lastKey is the last key that was listed or did not match; keys that the user may not read do not count. Before
 	// there is one, it is the start parameter; nil: the listing starts with the first key.
 	lastKey []byte
@@ -55,7 +58,7 @@ func (x *exchange) list() *Problem {
 	ask, err := listingOf(x.r.URL.RawQuery)
 	if err == nil && x.database != 0 {
 		// Other databases can be listed since the feature level of this operation.
-		err = x.checkLevel(command.GetRecord(nil, katakv.MaxFeatureLevel))
+		err = x.checkLevel(kata.GetRecord(nil, katakv.MaxFeatureLevel))
 	}
 	if err != nil {
 		return problemOf(err)
@@ -94,12 +97,12 @@ func newScan(x *exchange, ask *listing) *scan {
 	if s.left == 0 {
 		s.left-- // no limit: the largest number
 	}
-	if literal, _ := command.LiteralPrefix(ask.match); bytes.HasPrefix(literal, s.prefix) {
+	if literal, _ := syntax.LiteralPrefix(ask.match); bytes.HasPrefix(literal, s.prefix) {
 		s.prefix = literal
 	}
 	if ask.started {
 		s.lastKey = ask.start
-		s.page.Next, s.page.Start = int(slot.In(x.database, ask.start)), command.Behind(x.database, ask.start)
+		s.page.Next, s.page.Start = int(slot.In(x.database, ask.start)), internode.Behind(x.database, ask.start)
 	}
 	if x.database != 0 {
 		s.last = slot.In(x.database, nil)
@@ -125,13 +128,13 @@ func (s *scan) read() *Problem {
 	if err := s.exchange.checkScan(); err != nil {
 		return problemOf(err)
 	}
-	ask := command.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
+	ask := internode.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
 	call := s.exchange.execute(ask.Operation(s.exchange.topology.Map.FeatureLevel))
 	reply := &call.Reply
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)
 	}
-	page, err := reply.Page()
+	page, err := internode.DecodePage(reply)
 	if err == nil && !s.advances(&page) {
 		err = command.ErrMalformed // otherwise the listing might never end
 	}
@@ -151,7 +154,7 @@ func (s *scan) read() *Problem {
 }
 
 // advances reports whether a page begins after the present one.
-func (s *scan) advances(page *command.Page) bool {
+func (s *scan) advances(page *internode.Page) bool {
 	if page.Next == s.page.Next && s.exchange.database != 0 { // other databases sort their keys differently
 		return !bytes.Equal(page.Start, s.page.Start)
 	}
@@ -170,7 +173,7 @@ func (s *scan) write(out *bufio.Writer) {
 		if !s.exchange.user.MayRead(key) {
 			continue // its name must not appear in the next link either
 		}
-		if s.lastKey = key; s.listing.match != nil && !command.Matches(s.listing.match, key) {
+		if s.lastKey = key; s.listing.match != nil && !syntax.Matches(s.listing.match, key) {
 			continue
 		}
 		writeRecord(out, &s.page.Records[i], s.listing.keysOnly)

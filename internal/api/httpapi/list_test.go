@@ -17,6 +17,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // line is any line of a listing.
@@ -272,7 +274,7 @@ func TestListingIsStreamed(t *testing.T) {
 	const pages = 150 // 135 MiB
 	d.node.before = func(op *command.Operation) *command.Reply {
 		n := int(served.Add(1))
-		page := command.Page{Next: n, Records: []command.Record{{Key: fmt.Appendf(nil, "key%d", n), Revision: 1 << 20, Value: value}}}
+		page := internode.Page{Next: n, Records: []kata.Record{{Key: fmt.Appendf(nil, "key%d", n), Revision: 1 << 20, Value: value}}}
 		if n == pages {
 			page.Next = katakv.SlotCount
 		}

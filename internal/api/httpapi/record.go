@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // writeRecord writes a record as JSON, on one line. Keys and values that are valid UTF-8 are written as text, others as
@@ -18,7 +19,7 @@ import (
 // With keysOnly it writes the length instead of the value, as in "valueBytes":5. Values may be large and are not
 // copied. Collections have a type and a number of elements instead, as in "type":"hash","elements":3. Errors stay in
 // out.
-func writeRecord(out *bufio.Writer, r *command.Record, keysOnly bool) {
+func writeRecord(out *bufio.Writer, r *kata.Record, keysOnly bool) {
 	_ = out.WriteByte('{')
 	writeAttributes(out, r)
 	switch {
@@ -33,7 +34,7 @@ func writeRecord(out *bufio.Writer, r *command.Record, keysOnly bool) {
 }
 
 // writeAttributes writes the fields of a record, without its value.
-func writeAttributes(out *bufio.Writer, r *command.Record) {
+func writeAttributes(out *bufio.Writer, r *kata.Record) {
 	writeField(out, "key", r.Key)
 	_, _ = out.WriteString(`,"revision":"` + r.Revision.String() + `"`)
 	if r.ExpireAt != 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // maxTransactionBytes bounds the body of a transaction. The body is in memory twice, as JSON and decoded: together no
@@ -53,7 +54,7 @@ func (x *exchange) transact() *Problem {
 	if op.Writes() {
 		op.Once = once
 	}
-	op.EachScript(func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
+	txn.EachScript(&op, func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
 	reply := x.executeAndDescribe(op)
 	switch {
 	case reply.Kind == command.ReplyNil:
@@ -94,7 +95,7 @@ func (x *exchange) transactionOptions() (*command.Once, *katakv.Error) {
 	return requestIDOf(x.r.Header)
 }
 
-func (x *exchange) checkTransaction(t *command.Transaction) *katakv.Error {
+func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 	if err := x.refreshUser(); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/strictjson"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // transactionBody is the body of a transaction:
@@ -38,7 +39,7 @@ type step struct {
 }
 
 // parseTransaction parses a body. level is the feature level of the cluster.
-func parseTransaction(data []byte, level katakv.FeatureLevel) (*command.Transaction, []step, *katakv.Error) {
+func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction, []step, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid,
 			"the body is no UTF-8: write other bytes as keyBase64 and valueBase64")
@@ -50,7 +51,7 @@ func parseTransaction(data []byte, level katakv.FeatureLevel) (*command.Transact
 	if len(body.If)+len(body.Do) == 0 {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid, `the transaction is empty: write its operations under "do"`)
 	}
-	t, steps := &command.Transaction{}, make([]step, len(body.Do))
+	t, steps := &txn.Transaction{}, make([]step, len(body.Do))
 	for i := range body.If {
 		watched, err := body.If[i].watched()
 		if err != nil {
@@ -69,7 +70,7 @@ func parseTransaction(data []byte, level katakv.FeatureLevel) (*command.Transact
 	return t, steps, nil
 }
 
-func (c *conditionBody) watched() (w command.Watched, err *katakv.Error) {
+func (c *conditionBody) watched() (w txn.Watched, err *katakv.Error) {
 	if w.Key, err = c.keyBytes(); err != nil {
 		return w, err
 	}
@@ -77,7 +78,7 @@ func (c *conditionBody) watched() (w command.Watched, err *katakv.Error) {
 		return w, katakv.Errorf(katakv.CodeInvalid, `give either the revision that was seen, or "absent": true`)
 	}
 	if c.Revision != "" {
-		w.Revision, err = command.ParseWatchRevision([]byte(c.Revision))
+		w.Revision, err = txn.ParseWatchRevision([]byte(c.Revision))
 	}
 	return w, err
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/strictjson"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // verb is the name of an operation in a transaction. All commands on keys can be called by run; the other verbs name
@@ -99,19 +101,19 @@ func (v *valueBody) valueBytes() ([]byte, *katakv.Error) {
 	return oneOf("value", v.Value, v.ValueBase64)
 }
 
-func (e *expiryBody) expiry() (command.Expiry, *katakv.Error) {
+func (e *expiryBody) expiry() (kata.Expiry, *katakv.Error) {
 	switch {
 	case e.TTL != "" && e.Expires != "":
-		return command.Expiry{}, katakv.Errorf(katakv.CodeInvalid, "give either %s or %s", paramTTL, paramExpires)
+		return kata.Expiry{}, katakv.Errorf(katakv.CodeInvalid, "give either %s or %s", paramTTL, paramExpires)
 	case e.TTL == "" && e.Expires == "":
-		return command.Expiry{}, nil
+		return kata.Expiry{}, nil
 	}
 	return parseExpiry(e.TTL, e.Expires)
 }
 
 func getRecord(f *keyBody, level katakv.FeatureLevel) (command.Operation, *katakv.Error) {
 	key, err := f.keyBytes()
-	return command.GetRecord(key, level), err
+	return kata.GetRecord(key, level), err
 }
 
 // onKey returns a function for a command that has no argument but a key.
@@ -132,7 +134,7 @@ func putRecord(f *putBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Er
 	key, keyErr := f.keyBytes()
 	value, valueErr := f.valueBytes()
 	expiry, expiryErr := f.expiry()
-	return command.SetRecord(key, value, command.Condition{}, expiry), cmp.Or(keyErr, valueErr, expiryErr)
+	return kata.SetRecord(key, value, kata.Condition{}, expiry), cmp.Or(keyErr, valueErr, expiryErr)
 }
 
 type appendBody struct {
@@ -173,7 +175,7 @@ func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv
 	}
 	switch {
 	case expiry.In != 0:
-		return command.New("pexpire", key, strconv.AppendInt(nil, command.Milliseconds(expiry.In), 10)), nil
+		return command.New("pexpire", key, strconv.AppendInt(nil, syntax.Milliseconds(expiry.In), 10)), nil
 	case !expiry.At.IsZero():
 		return command.New("pexpireat", key, strconv.AppendInt(nil, expiry.At.UnixMilli(), 10)), nil
 	}
@@ -182,7 +184,7 @@ func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv
 }
 
 func recordResult(out *bufio.Writer, op *command.Operation, reply *command.Reply) error {
-	record, found, err := reply.Record()
+	record, found, err := kata.DecodeRecord(reply)
 	switch {
 	case err != nil:
 		return err
@@ -197,7 +199,7 @@ func recordResult(out *bufio.Writer, op *command.Operation, reply *command.Reply
 
 // revisionResult writes the answer to a put.
 func revisionResult(out *bufio.Writer, _ *command.Operation, reply *command.Reply) error {
-	change, err := reply.Change()
+	change, err := kata.DecodeChange(reply)
 	if err == nil {
 		_, _ = out.Write(revisionJSON(change))
 	}

@@ -3,7 +3,7 @@ package sentinel
 import (
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // These bound the memory of a subscriber. Redis Sentinel has some fifty channels, with names of up to 40 bytes.
@@ -80,7 +80,7 @@ func (c *conn) deliver(events []event) {
 			c.writeStrings("message", e.channel, e.message)
 		}
 		for _, pattern := range c.patterns {
-			if command.Matches([]byte(pattern), []byte(e.channel)) {
+			if syntax.Matches([]byte(pattern), []byte(e.channel)) {
 				c.w.PushHeader(4)
 				c.writeStrings("pmessage", pattern, e.channel, e.message)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // currentView returns a view on which the client can rely. Otherwise it returns nil and has dealt with the client.
@@ -135,7 +135,7 @@ func (c *conn) failover(args []string) {
 
 // reset returns the number of masters that match a pattern. There is no state to forget: all comes from the cluster.
 func (c *conn) reset(args []string) {
-	if command.Matches([]byte(args[0]), []byte(c.server.config.MasterName)) {
+	if syntax.Matches([]byte(args[0]), []byte(c.server.config.MasterName)) {
 		c.w.Int(1)
 	} else {
 		c.w.Int(0)

@@ -9,10 +9,10 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// absentKeys holds the watched keys of a connection that were absent, each with its [command.Watched.AbsentSince].
+// absentKeys holds the watched keys of a connection that were absent, each with its [txn.Watched.AbsentSince].
 // Shards only remember their latest writes, so a goroutine regularly confirms that the keys were not written, and
 // advances the indexes. A WATCH may then last for any time, however busy the shard is.
 type absentKeys struct {
@@ -29,7 +29,7 @@ func newAbsentKeys(s *Server) *absentKeys {
 	a := &absentKeys{stop: stop}
 	a.mu.since = make(map[watchedKey]katakv.Index)
 	s.group.Go(func() {
-		ticks := clock.NewTicker(command.WatchRenewal)
+		ticks := clock.NewTicker(txn.WatchRenewal)
 		defer ticks.Stop()
 		for unchanged := true; unchanged; {
 			select {
@@ -67,7 +67,7 @@ func (a *absentKeys) renew(ctx context.Context, backend Backend) (unchanged bool
 	for i := range calls {
 		op := &calls[i].Operation
 		for k, state := range calls[i].Reply.Array {
-			since := command.WatchedAs(nil, state.Int).AbsentSince
+			since := txn.WatchedAs(nil, state.Int).AbsentSince
 			if since == 0 {
 				return false
 			}
@@ -83,16 +83,16 @@ func (a *absentKeys) renewals() (calls []router.Call) {
 		database uint8
 		slot     katakv.Slot
 	}
-	groups := make(map[place][]command.Watched)
+	groups := make(map[place][]txn.Watched)
 	a.mu.Lock()
 	for key, since := range a.mu.since {
-		w := command.Watched{Key: []byte(key.key), AbsentSince: since}
+		w := txn.Watched{Key: []byte(key.key), AbsentSince: since}
 		at := place{key.database, slot.In(key.database, w.Key)}
 		groups[at] = append(groups[at], w)
 	}
 	a.mu.Unlock()
 	for at, keys := range groups {
-		op := command.Watch(keys)
+		op := txn.Watch(keys)
 		op.DB = at.database
 		calls = append(calls, router.Call{Operation: op})
 	}

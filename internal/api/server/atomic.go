@@ -11,6 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // On the plain port, transactions and single commands may use any keys. So may connections to the cluster port after
@@ -62,7 +64,7 @@ func (c *conn) isAtomic(op *command.Operation, topology *router.Topology) bool {
 
 // isSpreadTransaction reports whether an operation is a KATA TRANSACTION with keys in several slots.
 func isSpreadTransaction(op *command.Operation) bool {
-	t := op.Transaction()
+	t := txn.Of(op)
 	return t != nil && !t.OneSlot()
 }
 
@@ -78,7 +80,7 @@ func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
 // spreadTransaction is a transaction with keys in several slots or databases.
 type spreadTransaction struct {
 	commands []command.Operation
-	watched  []command.WatchedIn
+	watched  []txn.WatchedIn
 	// tracked is set if CLIENT TRACKING covers the keys that the commands read.
 	tracked bool
 	// publishes is set if PUBLISH is among the commands that do not run on shards.
@@ -86,8 +88,8 @@ type spreadTransaction struct {
 }
 
 // inOneDatabase returns the transaction for the shard of its database; false: it has several databases.
-func (t *spreadTransaction) inOneDatabase() (*command.Transaction, bool) {
-	one := &command.Transaction{Commands: t.commands}
+func (t *spreadTransaction) inOneDatabase() (*txn.Transaction, bool) {
+	one := &txn.Transaction{Commands: t.commands}
 	if len(t.commands) > 0 {
 		one.DB = t.commands[0].DB
 	} else {
@@ -115,7 +117,7 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 	if home := slot.In(flush.DB, nil); flush.DB != 0 && !all {
 		slots = slot.Range{First: home, Last: home}
 	}
-	op := command.FlushRange(slots, all)
+	op := keyspace.FlushRange(slots, all)
 	op.DB = flush.DB
 	return op
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // runBlocking executes a command that waits for elements, such as BLPOP. It first sends the replies to earlier
@@ -142,7 +143,7 @@ func (r *request) clientUnblock() {
 	if len(r.args) == 4 {
 		how = strings.ToLower(string(r.args[3]))
 	}
-	id, ok := command.ParseInt(r.args[2])
+	id, ok := syntax.ParseInt(r.args[2])
 	switch {
 	case len(r.args) > 4:
 		r.fail("syntax error")

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // workspace holds the batch and the replies that a connection works on. Idle connections have none.
@@ -197,7 +198,7 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 // checkOperation returns an error if the operation exceeds a limit or needs a higher feature level than the cluster
 // has.
 func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) *katakv.Error {
-	if t := op.Transaction(); t != nil {
+	if t := txn.Of(op); t != nil {
 		return c.checkTransaction(t, topology)
 	}
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
@@ -210,7 +211,7 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 }
 
 // checkTransaction is checkOperation for all commands and watched keys of KATA TRANSACTION.
-func (c *conn) checkTransaction(t *command.Transaction, topology *router.Topology) *katakv.Error {
+func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
 	for i := range t.Commands {
 		if err := c.checkOperation(&t.Commands[i], topology); err != nil {
 			return err

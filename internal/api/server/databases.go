@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // database returns the number of the database for the connection's next operation. On the plain port database 0 may lie
@@ -28,7 +29,7 @@ var inSpec = kataSpec("in")
 
 // parseIn removes KATA IN from the front of a command, and records its database.
 func (c *conn) parseIn(args [][]byte) (*command.Spec, [][]byte, *katakv.Error) {
-	database, spec, args, err := command.ParseIn(args)
+	database, spec, args, err := kata.ParseIn(args)
 	c.override = databaseOverride{set: err == nil, database: database}
 	return spec, args, err
 }

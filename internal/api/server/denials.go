@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -101,7 +101,7 @@ func (r *request) aclLog() {
 			r.ok()
 			return
 		}
-		n, ok := command.ParseInt(r.args[2])
+		n, ok := syntax.ParseInt(r.args[2])
 		if !ok {
 			r.fail(notInteger)
 			return

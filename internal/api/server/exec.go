@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // execSpec is the command EXEC.
@@ -151,7 +152,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })
 	for _, k := range keys {
-		t.watched = append(t.watched, command.WatchedIn{DB: k.database, Watched: command.Watched{
+		t.watched = append(t.watched, txn.WatchedIn{DB: k.database, Watched: txn.Watched{
 			Key: []byte(k.key), Revision: r.transaction.watched[k], AbsentSince: r.transaction.absent.since(k),
 		}})
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
 
@@ -111,7 +112,7 @@ func (b *fakeBackend) Peers() []server.Peer {
 func (b *fakeBackend) AwaitEpoch(context.Context, katakv.Epoch) error { return nil }
 
 func (b *fakeBackend) Change(_ context.Context, c placement.Change) error {
-	call := router.Call{Operation: command.ChangeMap(placement.EncodeChange(c))}
+	call := router.Call{Operation: internode.ChangeMap(placement.EncodeChange(c))}
 	if b.changeMap(&call); call.Reply.Err != nil {
 		return call.Reply.Err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // aclHandlers are the [handlerNames] of ACL.
@@ -192,7 +193,7 @@ func (r *request) aclGenPass() {
 	const most = 4096
 	bits := int64(256)
 	if len(r.args) > 2 {
-		n, ok := command.ParseInt(r.args[2])
+		n, ok := syntax.ParseInt(r.args[2])
 		if !ok || len(r.args) > 3 {
 			r.fail(notInteger)
 			return

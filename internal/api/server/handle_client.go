@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -84,18 +84,18 @@ func (r *request) clientList() {
 
 // clientFilter reads the options of CLIENT LIST. If they are wrong, refusal is the error.
 func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
-	const syntax = "syntax error"
+	const usage = "syntax error"
 	if len(args) == 0 {
 		return func(*conn) bool { return true }, ""
 	}
 	if len(args) < 2 {
-		return nil, syntax
+		return nil, usage
 	}
 	switch strings.ToLower(string(args[0])) {
 	case "type":
 		kind := strings.ToLower(string(args[1]))
 		if len(args) > 2 {
-			return nil, syntax
+			return nil, usage
 		}
 		if !slices.Contains(clientTypes, kind) {
 			return nil, "Unknown client type '" + printable(args[1]) + "'"
@@ -104,7 +104,7 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 	case "id":
 		ids := make(map[int64]bool)
 		for _, arg := range args[1:] {
-			id, ok := command.ParseInt(arg)
+			id, ok := syntax.ParseInt(arg)
 			if !ok {
 				return nil, "Invalid client ID"
 			}
@@ -112,5 +112,5 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 		}
 		return func(c *conn) bool { return ids[int64(c.id)] }, ""
 	}
-	return nil, syntax
+	return nil, usage
 }

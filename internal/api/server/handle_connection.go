@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const notInteger = "value is not an integer or out of range"
@@ -89,7 +89,7 @@ func (r *request) setReadOnly(on bool) {
 func (r *request) hello() {
 	protocol := r.protocol
 	if len(r.args) > 1 {
-		n, ok := command.ParseInt(r.args[1])
+		n, ok := syntax.ParseInt(r.args[1])
 		if !ok {
 			r.fail("Protocol version is not an integer or out of range")
 			return

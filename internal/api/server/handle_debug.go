@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // maxSleep bounds DEBUG SLEEP.
@@ -103,9 +103,9 @@ func (r *request) lastSave() { r.w.Int(r.server.config.Now().Unix()) }
 // waitAOF is WAITAOF. It returns at once: acknowledged writes are on the disks of a majority, one of which counts as
 // the local one.
 func (r *request) waitAOF() {
-	local, ok1 := command.ParseInt(r.args[1])
-	replicas, ok2 := command.ParseInt(r.args[2])
-	timeout, ok3 := command.ParseInt(r.args[3])
+	local, ok1 := syntax.ParseInt(r.args[1])
+	replicas, ok2 := syntax.ParseInt(r.args[2])
+	timeout, ok3 := syntax.ParseInt(r.args[3])
 	switch {
 	case !ok1:
 		r.fail(notInteger)

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
@@ -41,7 +41,7 @@ func (r *request) function() {
 		return
 	}
 	if op.Writes() {
-		r.server.pause(command.FunctionsLease + command.FunctionsLease/4) // clocks may run at different speeds
+		r.server.pause(scripting.FunctionsLease + scripting.FunctionsLease/4) // clocks may run at different speeds
 	}
 	writeReply(r.w, r.topology, &calls[0].Reply)
 }

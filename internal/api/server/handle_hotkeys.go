@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // The limits of HOTKEYS START, as in Redis. So are its errors.
@@ -137,7 +138,7 @@ func (p *hotKeysParser) word() (word string) {
 
 // number takes a number from least to most. After an error it returns zero.
 func (p *hotKeysParser) number(least, most int64, problem string) int64 {
-	n, ok := command.ParseInt([]byte(p.word()))
+	n, ok := syntax.ParseInt([]byte(p.word()))
 	if !p.require(ok && least <= n && n <= most, "%s", problem) {
 		return 0
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Commands about whole databases. They ask the shards and combine the answers. On the cluster port KEYS, SCAN, DBSIZE
@@ -20,7 +22,7 @@ const (
 	partsAtOnce = 64
 	// maxScanParts is how many shards one SCAN asks at most if it finds too few keys.
 	maxScanParts = 16
-	// maxListings bounds how many KEYS commands a process answers at a time: each may take command.MaxListedBytes.
+	// maxListings bounds how many KEYS commands a process answers at a time: each may take keyspace.MaxListedBytes.
 	maxListings = 4
 )
 
@@ -33,7 +35,7 @@ func (r *request) slotsOf(pattern []byte) slot.Range {
 		home := slot.In(db, nil)
 		return slot.Range{First: home, Last: home}
 	}
-	if only, known := command.SlotOfPattern(pattern); known && pattern != nil {
+	if only, known := syntax.SlotOfPattern(pattern); known && pattern != nil {
 		return slot.Range{First: only, Last: only}
 	}
 	return slot.All
@@ -71,15 +73,15 @@ func (r *request) forwardIn(database uint8, operations ...command.Operation) []r
 }
 
 // forwardPage is forward for one operation that returns a page of keys.
-func (r *request) forwardPage(op command.Operation) (command.KeyPage, *katakv.Error) {
+func (r *request) forwardPage(op command.Operation) (keyspace.KeyPage, *katakv.Error) {
 	return pageOf(&r.forward(op)[0].Reply)
 }
 
-func pageOf(reply *command.Reply) (command.KeyPage, *katakv.Error) {
+func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 	if reply.Kind == command.ReplyError {
-		return command.KeyPage{}, reply.Err
+		return keyspace.KeyPage{}, reply.Err
 	}
-	page, err := reply.KeyPage()
+	page, err := keyspace.DecodeKeyPage(reply)
 	if err != nil {
 		return page, katakv.Errorf(katakv.CodeInternal, "%v", err)
 	}
@@ -90,7 +92,7 @@ func pageOf(reply *command.Reply) (command.KeyPage, *katakv.Error) {
 // split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error, and
 // returns the number of answers.
 func (r *request) forwardAll(
-	parts []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(command.KeyPage),
+	parts []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
 ) (answers int, failed *katakv.Error) {
 	for len(parts) > 0 && failed == nil {
 		now := parts[:min(len(parts), atOnce)]
@@ -125,8 +127,8 @@ func (r *request) failed(err *katakv.Error) bool {
 
 func (r *request) dbSize() {
 	total := int64(0)
-	_, err := r.forwardAll(r.shardRanges(r.slotsOf(nil), true), partsAtOnce, command.CountRange,
-		func(p command.KeyPage) { total += p.Count })
+	_, err := r.forwardAll(r.shardRanges(r.slotsOf(nil), true), partsAtOnce, keyspace.CountRange,
+		func(p keyspace.KeyPage) { total += p.Count })
 	if !r.failed(err) {
 		r.w.Int(total)
 	}
@@ -140,12 +142,12 @@ func (r *request) keys() {
 		r.fail("this node is stopping: ask another")
 		return
 	}
-	var lists []command.KeyList
-	total, left := int64(0), command.MaxListedBytes
+	var lists []keyspace.KeyList
+	total, left := int64(0), keyspace.MaxListedBytes
 	operationFor := func(part slot.Range) command.Operation {
-		return command.ListRange(part, r.args[1], left, math.MaxInt)
+		return keyspace.ListRange(part, r.args[1], left, math.MaxInt)
 	}
-	_, err := r.forwardAll(r.shardRanges(r.slotsOf(r.args[1]), true), 1, operationFor, func(p command.KeyPage) {
+	_, err := r.forwardAll(r.shardRanges(r.slotsOf(r.args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
 	if !r.failed(err) {
@@ -154,7 +156,7 @@ func (r *request) keys() {
 }
 
 // writeKeys writes an array of keys. It sends full buffers on the way, so that a long list is not in memory twice.
-func (r *request) writeKeys(total int64, lists ...command.KeyList) {
+func (r *request) writeKeys(total int64, lists ...keyspace.KeyList) {
 	r.w.ArrayHeader(int(total))
 	for _, list := range lists {
 		for key := range list.All() {
@@ -171,38 +173,38 @@ func (r *request) writeKeys(total int64, lists ...command.KeyList) {
 }
 
 func (r *request) scan() {
-	o, err := command.ParseScan(r.args)
+	o, err := keyspace.ParseScan(r.args)
 	if r.failed(err) {
 		return
 	}
 	if home := r.slotsOf(nil).First; home != 0 { // the database has one slot, and its cursors leave out the slot number
-		if o.Cursor >= command.ScanCursor(1, 0) {
-			o.Cursor = command.ScanEnd
+		if o.Cursor >= keyspace.ScanCursor(1, 0) {
+			o.Cursor = keyspace.ScanEnd
 		} else {
-			o.Cursor |= command.ScanCursor(int(home), 0)
+			o.Cursor |= keyspace.ScanCursor(int(home), 0)
 		}
 	}
 	page, err := r.scanPage(o)
 	if !r.failed(err) {
 		r.w.ArrayHeader(2)
-		r.w.Bulk(command.ClientCursor(r.database(), page.Next))
+		r.w.Bulk(keyspace.ClientCursor(r.database(), page.Next))
 		r.writeKeys(page.Count, page.Keys)
 	}
 }
 
 // scanPage collects a page of keys from one shard after the other.
-func (r *request) scanPage(o command.ScanOptions) (page command.KeyPage, err *katakv.Error) {
+func (r *request) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
 	slots, wanted := r.slotsOf(o.Pattern), o.Count
-	o.Cursor = max(o.Cursor, command.ScanCursor(int(slots.First), 0))
-	end := command.ScanCursor(int(slots.Last)+1, 0)
+	o.Cursor = max(o.Cursor, keyspace.ScanCursor(int(slots.First), 0))
+	end := keyspace.ScanCursor(int(slots.Last)+1, 0)
 	for asked := 0; o.Cursor < end && asked < maxScanParts &&
 		int(page.Count) < wanted && len(page.Keys) < flushBytes; asked++ {
-		parts := r.shardRanges(slot.Range{First: command.ScanSlot(o.Cursor), Last: slots.Last}, true)
+		parts := r.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
 		if len(parts) == 0 {
 			o.Cursor = end
 			break
 		}
-		o.Cursor, o.Count = max(o.Cursor, command.ScanCursor(int(parts[0].First), 0)), wanted-int(page.Count)
+		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(parts[0].First), 0)), wanted-int(page.Count)
 		part, err := r.forwardPage(o.ScanRange(parts[0].Last, true))
 		if err == nil && part.Next == o.Cursor {
 			part, err = r.forwardPage(o.ScanRange(parts[0].Last, false))
@@ -213,7 +215,7 @@ func (r *request) scanPage(o command.ScanOptions) (page command.KeyPage, err *ka
 		page.Keys, page.Count, o.Cursor = append(page.Keys, part.Keys...), page.Count+part.Count, part.Next
 	}
 	if page.Next = o.Cursor; page.Next >= end {
-		page.Next = command.ScanEnd
+		page.Next = keyspace.ScanEnd
 	}
 	return page, nil
 }
@@ -222,10 +224,10 @@ func (r *request) scanPage(o command.ScanOptions) (page command.KeyPage, err *ka
 func (r *request) randomKey() {
 	random := rand.New(rand.NewPCG(r.server.randomKeys.Add(1), uint64(r.server.config.Now().UnixNano())))
 	slots := r.slotsOf(nil)
-	from := command.ScanCursor(int(slots.First)+random.IntN(slots.Len()), random.Uint32())
-	for _, cursor := range []uint64{from, command.ScanCursor(int(slots.First), 0)} {
-		for cursor < command.ScanEnd {
-			page, err := r.scanPage(command.ScanOptions{Cursor: cursor, Count: 1})
+	from := keyspace.ScanCursor(int(slots.First)+random.IntN(slots.Len()), random.Uint32())
+	for _, cursor := range []uint64{from, keyspace.ScanCursor(int(slots.First), 0)} {
+		for cursor < keyspace.ScanEnd {
+			page, err := r.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
 			if r.failed(err) {
 				return
 			}
@@ -248,11 +250,11 @@ func (r *request) flushDatabase() { r.flushSlots(r.slotsOf(nil), false) }
 func (r *request) flushAll() { r.flushSlots(slot.All, true) }
 
 func (r *request) flushSlots(slots slot.Range, all bool) {
-	if r.failed(command.CheckFlush(r.args)) {
+	if r.failed(keyspace.CheckFlush(r.args)) {
 		return
 	}
-	operationFor := func(part slot.Range) command.Operation { return command.FlushRange(part, all) }
-	answers, err := r.forwardAll(r.shardRanges(slots, false), partsAtOnce, operationFor, func(command.KeyPage) {})
+	operationFor := func(part slot.Range) command.Operation { return keyspace.FlushRange(part, all) }
+	answers, err := r.forwardAll(r.shardRanges(slots, false), partsAtOnce, operationFor, func(keyspace.KeyPage) {})
 	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"some shards have deleted their keys and others have not (%s): send it again", err.Message)
@@ -263,8 +265,8 @@ func (r *request) flushSlots(slots slot.Range, all bool) {
 }
 
 func (r *request) clusterGetKeysInSlot() {
-	at, ok1 := command.ParseInt(r.args[2])
-	most, ok2 := command.ParseInt(r.args[3])
+	at, ok1 := syntax.ParseInt(r.args[2])
+	most, ok2 := syntax.ParseInt(r.args[3])
 	switch {
 	case !ok1 || !ok2:
 		r.fail(notInteger)
@@ -274,7 +276,7 @@ func (r *request) clusterGetKeysInSlot() {
 		return
 	}
 	only := slot.Range{First: katakv.Slot(at), Last: katakv.Slot(at)}
-	page, err := r.forwardPage(command.ListRange(only, []byte("*"), command.MaxListedBytes, int(most)))
+	page, err := r.forwardPage(keyspace.ListRange(only, []byte("*"), keyspace.MaxListedBytes, int(most)))
 	if !r.failed(err) {
 		r.writeKeys(page.Count, page.Keys)
 	}

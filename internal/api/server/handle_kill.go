@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // clientTypes are Redis's types of connections. Only normal and pubsub occur here.
@@ -73,7 +73,7 @@ func (r *request) clientKill() {
 func (f *killFilter) parse(name, value []byte, users *auth.Users) (refusal string) {
 	switch strings.ToLower(string(name)) {
 	case "id":
-		id, ok := command.ParseInt(value)
+		id, ok := syntax.ParseInt(value)
 		if !ok || id <= 0 {
 			return "client-id should be greater than 0"
 		}
@@ -93,7 +93,7 @@ func (f *killFilter) parse(name, value []byte, users *auth.Users) (refusal strin
 	case "laddr":
 		f.local = string(value)
 	case "maxage":
-		seconds, ok := command.ParseInt(value)
+		seconds, ok := syntax.ParseInt(value)
 		if !ok || seconds > math.MaxInt32 {
 			return "maxage is not an integer or out of range"
 		}

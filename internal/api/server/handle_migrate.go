@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -23,7 +26,7 @@ const (
 // migration is a MIGRATE that is being answered.
 type migration struct {
 	*request
-	command.Migration
+	keyspace.Migration
 	// other is the other server; nil: no key for it was found yet.
 	other *importer.Handover
 	// refusal is what the other server answered first instead of taking a key.
@@ -39,7 +42,7 @@ type leaving struct {
 // migrate is MIGRATE. Other clients may use the keys meanwhile. So a key is deleted here only if it has not changed
 // since it was read; else it is copied again.
 func (r *request) migrate() {
-	parsed, refusal := command.ParseMigration(r.args)
+	parsed, refusal := keyspace.ParseMigration(r.args)
 	if refusal == nil {
 		refusal = r.checkPlace()
 	}
@@ -143,7 +146,7 @@ func (m *migration) insist(key leaving) error {
 func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) {
 	reads := make([]command.Operation, len(keys))
 	for i, key := range keys {
-		reads[i] = command.DumpRecord(m.database(), key)
+		reads[i] = kata.DumpRecord(m.database(), key)
 	}
 	calls := m.forward(reads...)
 	if m.reserve(calls) {
@@ -164,9 +167,9 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 	return found, len(keys), nil
 }
 
-// leavingKey decodes the reply to [command.DumpRecord].
+// leavingKey decodes the reply to [kata.DumpRecord].
 func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, err error) {
-	record, exists, refusal := reply.DumpedRecord()
+	record, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
 		return key, false, refusal
 	}
@@ -231,8 +234,8 @@ func (m *migration) note(err error) error {
 func (m *migration) remove(keys []leaving) (changed []leaving, err error) {
 	deletions := make([]command.Operation, len(keys))
 	for i, key := range keys {
-		unlessChanged := command.Transaction{
-			DB: m.database(), Watched: []command.Watched{{Key: key.Key, Revision: key.revision}},
+		unlessChanged := txn.Transaction{
+			DB: m.database(), Watched: []txn.Watched{{Key: key.Key, Revision: key.revision}},
 			Commands: []command.Operation{command.New("del", key.Key)},
 		}
 		deletions[i], _ = unlessChanged.Operation()

@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
@@ -23,7 +24,7 @@ func (r *request) move() {
 		err = r.limits.CheckKey(r.args[1])
 	}
 	if !r.failed(err) {
-		r.runAcrossDatabases(command.Transfer(r.database(), r.args[1], target, r.args[1], true, false))
+		r.runAcrossDatabases(keyspace.Transfer(r.database(), r.args[1], target, r.args[1], true, false))
 	}
 }
 
@@ -32,14 +33,14 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 	if op.Spec.Name != "copy" || !c.writesAnywhere(topology) {
 		return false
 	}
-	to, _ := command.CopyOptions(op.Args)
+	to, _ := keyspace.CopyOptions(op.Args)
 	return to >= 0 && c.internalDatabase(uint8(to)) != op.DB
 }
 
 // copyElsewhere is COPY with the option DB and another database.
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
-	to, replace := command.CopyOptions(op.Args)
-	transfer := command.Transfer(op.DB, op.Key(0), r.internalDatabase(uint8(to)), op.Key(1), false, replace)
+	to, replace := keyspace.CopyOptions(op.Args)
+	transfer := keyspace.Transfer(op.DB, op.Key(0), r.internalDatabase(uint8(to)), op.Key(1), false, replace)
 	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
 	if err != nil {
 		call.Reply = command.ErrorReply(err)

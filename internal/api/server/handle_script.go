@@ -6,6 +6,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
@@ -16,7 +18,7 @@ import (
 func (c *conn) scriptRules(op *command.Operation) (rules []byte) {
 	if c.identity.restricted && c.identity.user != nil && op.Spec != nil {
 		asked := *op // copied, so that only operations with scripts are allocated on the heap
-		asked.EachScript(func(*command.Operation) { rules = c.identity.user.ScriptRules() })
+		txn.EachScript(&asked, func(*command.Operation) { rules = c.identity.user.ScriptRules() })
 	}
 	return rules
 }
@@ -46,12 +48,12 @@ func (r *request) forwardScripts(operations ...command.Operation) ([]router.Call
 // scriptLoad is SCRIPT LOAD source.
 func (r *request) scriptLoad() {
 	source := r.args[2]
-	if err := command.CheckSource(source); err != nil {
+	if err := scripting.CheckSource(source); err != nil {
 		writeError(r.w, r.topology, err)
 		return
 	}
 	hash := script.Hash(source)
-	if _, ok := r.forwardScripts(command.StoredScripts("set", []byte(hash), source)); ok {
+	if _, ok := r.forwardScripts(scripting.StoredScripts("set", []byte(hash), source)); ok {
 		r.w.BulkString(hash)
 	}
 }
@@ -63,7 +65,7 @@ func (r *request) scriptExists() {
 		if len(hash) > katakv.MaxKeyBytes {
 			hash = nil // no script has an empty hash
 		}
-		operations = append(operations, command.StoredScripts("exists", hash))
+		operations = append(operations, scripting.StoredScripts("exists", hash))
 	}
 	calls, ok := r.forwardScripts(operations...)
 	if !ok {
@@ -81,7 +83,7 @@ func (r *request) scriptShow() {
 	if len(hash) > katakv.MaxKeyBytes {
 		hash = nil
 	}
-	calls, ok := r.forwardScripts(command.StoredScripts("get", bytes.ToLower(hash)))
+	calls, ok := r.forwardScripts(scripting.StoredScripts("get", bytes.ToLower(hash)))
 	switch {
 	case !ok:
 	case calls[0].Reply.Kind == command.ReplyBulk:
@@ -97,7 +99,7 @@ func (r *request) scriptFlush() {
 		r.fail("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	if _, ok := r.forwardScripts(command.StoredScripts("flushdb")); ok {
+	if _, ok := r.forwardScripts(scripting.StoredScripts("flushdb")); ok {
 		r.ok()
 	}
 }

@@ -3,7 +3,7 @@ package server
 import (
 	"strconv"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 func (r *request) time() {
@@ -16,8 +16,8 @@ func (r *request) time() {
 // wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
 // Replicas / 2 replicas besides the leader.
 func (r *request) wait() {
-	_, ok1 := command.ParseInt(r.args[1])
-	timeout, ok2 := command.ParseInt(r.args[2])
+	_, ok1 := syntax.ParseInt(r.args[1])
+	timeout, ok2 := syntax.ParseInt(r.args[2])
 	switch {
 	case !ok1:
 		r.fail(notInteger)
@@ -31,7 +31,7 @@ func (r *request) wait() {
 }
 
 // matches reports whether a name matches a pattern, as in KEYS. Both must be in lower case.
-func matches(pattern, name string) bool { return command.Matches([]byte(pattern), []byte(name)) }
+func matches(pattern, name string) bool { return syntax.Matches([]byte(pattern), []byte(name)) }
 
 // port returns the port that the server listens on.
 func (s *Server) port() int {

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // slotQuery holds the arguments of CLUSTER SLOT-STATS.
@@ -36,7 +38,7 @@ func (r *request) clusterSlotStats() {
 			slots = append(slots, s)
 		}
 	}
-	_, err := r.forwardAll(parts, partsAtOnce, command.CountSlots, func(p command.KeyPage) {
+	_, err := r.forwardAll(parts, partsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
 		maps.Insert(keys, p.SlotCounts())
 	})
 	if r.failed(err) {
@@ -61,8 +63,8 @@ func (q *slotQuery) parse(args [][]byte) (refusal string) {
 	if len(args) != 3 || !equalFold(args[0], "slotsrange") {
 		return "unknown subcommand or wrong number of arguments for 'SLOT-STATS'. Try CLUSTER HELP."
 	}
-	first, ok1 := command.ParseInt(args[1])
-	last, ok2 := command.ParseInt(args[2])
+	first, ok1 := syntax.ParseInt(args[1])
+	last, ok2 := syntax.ParseInt(args[2])
 	switch {
 	case !ok1 || !ok2 || min(first, last) < 0 || max(first, last) >= katakv.SlotCount:
 		return "Invalid or out of range slot"
@@ -83,7 +85,7 @@ func (q *slotQuery) parseOrder(metric []byte, options [][]byte) (refusal string)
 		case len(options) > 1 && equalFold(options[0], "limit"):
 			options, limits = options[1:], limits+1
 			var ok bool
-			if q.limit, ok = command.ParseInt(options[0]); !ok || q.limit < 1 || q.limit > katakv.SlotCount {
+			if q.limit, ok = syntax.ParseInt(options[0]); !ok || q.limit < 1 || q.limit > katakv.SlotCount {
 				return "Limit has to lie in between 1 and 16384 (maximum number of slots)."
 			}
 		case equalFold(options[0], "asc"):

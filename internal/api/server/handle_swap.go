@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB takes the databases 1 to 15: "+
@@ -15,7 +16,7 @@ func (r *request) swapDatabases() {
 	case first == second:
 		r.ok()
 	default:
-		r.runAcrossDatabases(command.SwapDatabases(first, second))
+		r.runAcrossDatabases(keyspace.SwapDatabases(first, second))
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.
@@ -67,7 +67,7 @@ func (r *request) parseTracking() (t *tracker, problem string) {
 		switch option := strings.ToLower(string(rest[0])); {
 		case option == "redirect" && len(rest) > 1:
 			rest = rest[1:]
-			id, ok := command.ParseInt(rest[0])
+			id, ok := syntax.ParseInt(rest[0])
 			target, connected := r.server.subscriberOf(uint64(id))
 			switch {
 			case t.redirect != 0:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // replyMode is what CLIENT REPLY chose: off sends no replies at all.
@@ -103,6 +104,6 @@ func replyBytes(written []byte) int {
 
 // lineNumber returns the number in a line such as "$5\r\n".
 func lineNumber(line []byte) int {
-	n, _ := command.ParseInt(line[1 : len(line)-len("\r\n")])
+	n, _ := syntax.ParseInt(line[1 : len(line)-len("\r\n")])
 	return int(n)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // tuning holds the parameters that CONFIG SET changes on this port, until the node stops.
@@ -121,7 +122,7 @@ var portParameters = []parameter{
 		name: "tracking-table-max-keys",
 		get:  func(s *Server, _ *router.Topology) string { return strconv.FormatInt(s.tuning.trackedKeys.Load(), 10) },
 		parse: func(s *Server, value string) (func(), string) {
-			n, ok := command.ParseInt([]byte(value))
+			n, ok := syntax.ParseInt([]byte(value))
 			if !ok || n < 1 || n > maxTrackedKeys {
 				return nil, fmt.Sprintf("argument must be between 1 and %d inclusive", maxTrackedKeys)
 			}
@@ -167,7 +168,7 @@ func number(name string, least, most int64, at func(*tuning) *atomic.Int64) para
 		name: name,
 		get:  func(s *Server, _ *router.Topology) string { return strconv.FormatInt(at(&s.tuning).Load(), 10) },
 		parse: func(s *Server, value string) (func(), string) {
-			n, ok := command.ParseInt([]byte(value))
+			n, ok := syntax.ParseInt([]byte(value))
 			if !ok {
 				return nil, "argument couldn't be parsed into an integer"
 			}

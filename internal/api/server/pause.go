@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // pause is the effect of a CLIENT PAUSE.
@@ -89,7 +89,7 @@ func anyWrites(calls []router.Call) bool {
 
 // clientPause is CLIENT PAUSE timeout [WRITE | ALL].
 func (r *request) clientPause() {
-	millis, ok := command.ParseInt(r.args[2])
+	millis, ok := syntax.ParseInt(r.args[2])
 	all := true
 	if len(r.args) > 3 {
 		all = strings.EqualFold(string(r.args[3]), "all")

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 var (
@@ -157,6 +158,6 @@ func hostPort(address string) (host string, port int) {
 	if err != nil {
 		return address, 0
 	}
-	n, _ := command.ParseInt([]byte(digits))
+	n, _ := syntax.ParseInt([]byte(digits))
 	return host, int(n)
 }

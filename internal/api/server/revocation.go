@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Permissions are checked when a command is parsed. A command may then wait: for elements, for the end of CLIENT PAUSE,
@@ -69,14 +70,14 @@ func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 	user := c.server.currentUser(was)
 	for i := 0; i < len(calls) && user != was; i++ {
 		op := &calls[i].Operation
-		if spec, _ := command.Resolve(op.Args); spec != op.Spec && op.Transaction() == nil {
+		if spec, _ := command.Resolve(op.Args); spec != op.Spec && txn.Of(op) == nil {
 			continue // the internal read of a WATCH, which was checked as a control command
 		}
 		if user == nil || user.CheckOperation(op).Reason != access.Allowed {
 			return calls[:i]
 		}
 		if !user.HasFullAccess() {
-			op.EachScript(func(*command.Operation) { op.ScriptRules = user.ScriptRules() })
+			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = user.ScriptRules() })
 		}
 	}
 	return calls

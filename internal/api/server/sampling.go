@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Commands are picked for the activity hub when they are parsed, because execution replaces the arguments of scripts.
@@ -46,7 +48,7 @@ func (c *conn) pick(p *picked, op *command.Operation, args [][]byte, at replyAt)
 // pickCall is pick for the next call of the batch. KATA TRANSACTION counts as its commands.
 func (c *conn) pickCall(w *workspace, spec *command.Spec, op *command.Operation, args [][]byte) {
 	if spec != op.Spec { // args have a prefix such as KATA ONCE, or are a transaction
-		if t := op.Transaction(); t != nil {
+		if t := txn.Of(op); t != nil {
 			for i, each := range t.Commands {
 				each.DB = op.DB
 				c.pick(&w.picked, &each, each.Args, replyAt{len(w.calls), i})
@@ -164,7 +166,7 @@ var frequencySpec, _ = command.Resolve([][]byte{[]byte("object"), []byte("freq")
 // estimateFrequencies answers OBJECT FREQ from the hub's samples where the shard keeps no LFU counters.
 func (c *conn) estimateFrequencies(calls []router.Call) {
 	for i := range calls {
-		if op := &calls[i].Operation; op.Spec == frequencySpec && calls[i].Reply.LacksTraces() {
+		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksTraces(&calls[i].Reply) {
 			calls[i].Reply = command.IntReply(c.server.config.Activity.Frequency(c.server.ctx, op.DB, op.Key(0)))
 		}
 	}

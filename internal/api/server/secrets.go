@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // redacted replaces passwords.
@@ -32,7 +33,7 @@ func secretsIn(args [][]byte) (from, to int) {
 	case spec.Name == "kata" && len(args) > 1:
 		return secretsAfterPrefix(spec, args)
 	case spec.Name == "migrate" && spec.CheckArity(args) == nil:
-		m, err := command.ParseMigration(args)
+		m, err := keyspace.ParseMigration(args)
 		if err != nil { // any option may be a password
 			return -spec.Arity, len(args)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Limits for the arguments in an entry of the slow log, as in Redis.
@@ -161,7 +162,7 @@ func (r *request) logGet(log *commandLog) {
 		return
 	}
 	if len(r.args) == 3 {
-		n, ok := command.ParseInt(r.args[2])
+		n, ok := syntax.ParseInt(r.args[2])
 		if !ok || n < -1 {
 			r.fail("count should be greater than or equal to -1")
 			return

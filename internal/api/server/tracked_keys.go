@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // trackedKeys collects the keys that CLIENT TRACKING must track after one batch.
@@ -70,7 +71,7 @@ func (c *conn) runTracked(ctx context.Context, batch router.Batch, topology *rou
 // eachCommand calls visit for the operation of a call, or for each command if it is a transaction. The reply is nil for
 // commands of a transaction that was not executed.
 func eachCommand(call *router.Call, visit func(op *command.Operation, reply *command.Reply)) {
-	t := call.Operation.Transaction()
+	t := txn.Of(&call.Operation)
 	if t == nil {
 		visit(&call.Operation, &call.Reply)
 		return

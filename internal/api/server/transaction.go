@@ -5,6 +5,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // transaction holds what a connection has collected with WATCH and MULTI for EXEC.
@@ -68,7 +70,7 @@ func isFlush(spec *command.Spec) bool { return spec.Name == "flushdb" || spec.Na
 // the syntax errors of a flush.
 func (q *queuedCommand) runsOnShards() bool {
 	if isFlush(q.spec) {
-		return command.CheckFlush(q.args) == nil
+		return keyspace.CheckFlush(q.args) == nil
 	}
 	return q.spec.AllowedInTransaction()
 }
@@ -221,7 +223,7 @@ func (r *request) watch() {
 	}
 	for i := range calls {
 		for k, state := range calls[i].Reply.Array {
-			r.watchKey(command.WatchedAs(calls[i].Operation.Key(k), state.Int))
+			r.watchKey(txn.WatchedAs(calls[i].Operation.Key(k), state.Int))
 		}
 	}
 	r.answerWatch()
@@ -230,13 +232,13 @@ func (r *request) watch() {
 // watchOperation returns the read of the keys of WATCH.
 func (r *request) watchOperation() (op command.Operation) {
 	if r.topology.Map.FeatureLevel < feature.Level11 {
-		op = command.Revisions(r.args[1:])
+		op = txn.Revisions(r.args[1:])
 	} else {
-		keys := make([]command.Watched, len(r.args)-1)
+		keys := make([]txn.Watched, len(r.args)-1)
 		for i := range keys {
 			keys[i].Key = r.args[1+i]
 		}
-		op = command.Watch(keys)
+		op = txn.Watch(keys)
 	}
 	op.DB = r.database()
 	return op
@@ -259,7 +261,7 @@ func (r *request) kataWatch() {
 		r.fail("WATCH inside MULTI is not allowed")
 		return
 	}
-	seen, err := command.ParseWatchRevision(r.args[3])
+	seen, err := txn.ParseWatchRevision(r.args[3])
 	if err == nil {
 		err = r.limits.CheckKey(r.args[2])
 	}
@@ -267,12 +269,12 @@ func (r *request) kataWatch() {
 		writeError(r.w, r.topology, err)
 		return
 	}
-	r.watchKey(command.Watched{Key: r.args[2], Revision: seen})
+	r.watchKey(txn.Watched{Key: r.args[2], Revision: seen})
 	r.answerWatch()
 }
 
 // watchKey watches a key. If it is watched already, the first state counts.
-func (c *conn) watchKey(w command.Watched) {
+func (c *conn) watchKey(w txn.Watched) {
 	t := &c.transaction
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision)

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // withSpec is the command KATA WITH.
@@ -22,13 +23,13 @@ func kataSpec(name string) *command.Spec {
 // withOptions are the options of KATA WITH. Neighbouring calls with equal options share one, and with it a session. The
 // connection's own consistency and session stay as they are.
 type withOptions struct {
-	command.With
+	kata.With
 	session session.Session
 }
 
 // parseWith returns the options of KATA WITH for the next call: those of the call before it if they are equal.
 func (w *workspace) parseWith(args [][]byte, topology *router.Topology) (*withOptions, *katakv.Error) {
-	parsed, err := command.ParseWith(args)
+	parsed, err := kata.ParseWith(args)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (w *workspace) parseWith(args [][]byte, topology *router.Topology) (*withOp
 	return options, nil
 }
 
-func (options *withOptions) sameAs(other *command.With) bool {
+func (options *withOptions) sameAs(other *kata.With) bool {
 	return options != nil && options.Read == other.Read && options.Default == other.Default &&
 		bytes.Equal(options.Token, other.Token)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Client identifies a connection.
@@ -136,7 +137,7 @@ func subjectOf(op *command.Operation) (s Subject) {
 		channel := string(op.Args[1][:min(len(op.Args[1]), katakv.MaxKeyBytes)])
 		return Subject{Channel: &channel}
 	}
-	if op.Spec.HoldsCommands() || op.Transaction() != nil || op.NumKeys() > maxSubjectKeys {
+	if op.Spec.HoldsCommands() || txn.Of(op) != nil || op.NumKeys() > maxSubjectKeys {
 		return s
 	}
 	for i := range op.NumKeys() {

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/census"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 const (
@@ -164,9 +164,9 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 
 // askShards renews k.results, and returns how long to rest afterwards.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
-	operation := command.CensusRange
+	operation := keyspace.CensusRange
 	if t.Map.FeatureLevel < feature.Level11 {
-		operation = command.CountRange
+		operation = keyspace.CountRange
 	}
 	results := make(map[Part]census.Result)
 	for parts := k.parts(t); len(parts) > 0; {
@@ -177,7 +177,7 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 		for i, part := range parts[:len(calls)] {
-			result, next, err := calls[i].Reply.Census()
+			result, next, err := keyspace.DecodeCensus(&calls[i].Reply)
 			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
 			if err != nil || next <= int(part.Slots.First) {
 				result = k.results[part]

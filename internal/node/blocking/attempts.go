@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // maxUnprobedKeys is the number of keys up to which a pop tries each in turn. With more keys, one batch of reads that
@@ -106,7 +108,7 @@ func (p *pop) take(ctx context.Context, i int) router.Call {
 		p.execute(ctx, batch)
 		return *call
 	}
-	alone := command.Transaction{DB: op.DB, Commands: []command.Operation{op}}
+	alone := txn.Transaction{DB: op.DB, Commands: []command.Operation{op}}
 	call.Operation, _ = alone.Operation()
 	p.execute(ctx, batch)
 	if call.Reply.Kind == command.ReplyArray && len(call.Reply.Array) == 1 {
@@ -119,7 +121,7 @@ func (p *pop) take(ctx context.Context, i int) router.Call {
 type streamRead struct {
 	execute executeFunc
 	batch   router.Batch
-	read    *command.SpreadRead
+	read    *stream.SpreadRead
 	lastIDs *sharedReads
 }
 

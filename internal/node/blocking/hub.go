@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // sweepInterval bounds how long a skipped attempt, or the refusal of a read-only cluster, is delayed.
@@ -65,7 +67,7 @@ func (h *Hub) Run(ctx context.Context, batch router.Batch) {
 	op := &batch.Calls[0].Operation
 	w := waiter{attempter: &pop{h.config.Execute, batch}, hub: h, batch: &batch, woken: make(chan struct{}, 1)}
 	if op.Spec.StreamsAt > 0 {
-		s := &streamRead{h.config.Execute, batch, command.SpreadStreams(op), &h.lastIDs}
+		s := &streamRead{h.config.Execute, batch, stream.SpreadStreams(op), &h.lastIDs}
 		if !op.Writes() && !s.learnLastIDs(ctx) { // the id for $ selects the queue
 			return
 		}
@@ -99,9 +101,9 @@ func (h *Hub) startWatch(w *watch) (stop func()) {
 func (w *watch) operation() (op command.Operation) {
 	s := &w.queue.source
 	if s.of == command.TypeStream {
-		op = command.AwaitEntries([]byte(s.key), []byte(w.after))
+		op = stream.AwaitEntries([]byte(s.key), []byte(w.after))
 	} else {
-		op = command.AwaitElements([]byte(s.key), s.of, 0)
+		op = internode.AwaitElements([]byte(s.key), s.of, 0)
 	}
 	op.DB = s.db
 	return op

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // topicOf returns how nodes identify a subscription. A hash stands for a channel, to save memory.
@@ -102,7 +103,7 @@ func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget
 				least = 1 // one of the remaining patterns may match
 				break
 			}
-			if command.Matches([]byte(pattern), channel) {
+			if syntax.Matches([]byte(pattern), channel) {
 				n += subscribers
 			}
 		}

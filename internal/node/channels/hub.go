@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Kind is the kind of a subscription.
@@ -129,7 +129,7 @@ func (h *Hub) Publish(kind Kind, channel string, data []byte) (receivers int) {
 		return receivers
 	}
 	for pattern, subscribers := range h.subscribers[Pattern] {
-		if command.Matches([]byte(pattern), []byte(channel)) {
+		if syntax.Matches([]byte(pattern), []byte(channel)) {
 			give(&Message{Kind: Pattern, Pattern: pattern, Channel: channel, Data: data}, subscribers)
 		}
 	}
@@ -143,7 +143,7 @@ func (h *Hub) Names(kind Kind, pattern []byte) map[string]int {
 	defer h.mu.RUnlock()
 	names := make(map[string]int)
 	for name, subscribers := range h.subscribers[kind] {
-		if pattern == nil || command.Matches(pattern, []byte(name)) {
+		if pattern == nil || syntax.Matches(pattern, []byte(name)) {
 			names[name] = len(subscribers)
 		}
 	}

@@ -6,11 +6,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // attempt is one try to execute a transaction, with an id of its own. Other nodes may finish it if it takes long.
 type attempt struct {
-	id command.TransactionID
+	id txn.ID
 	// transaction is nil once its client has an answer, or another attempt has begun.
 	transaction *Transaction
 	// locking is the same transaction for as long as the attempt may have locked keys.
@@ -74,7 +75,7 @@ func (c *Coordinator) begin(t *Transaction) {
 	c.number++
 	c.figures.Unfinished++
 	a := &attempt{
-		id:          command.TransactionID{Node: c.self, Number: c.number},
+		id:          txn.ID{Node: c.self, Number: c.number},
 		transaction: t, locking: t, began: c.boot, parts: make([]part, len(t.shares)),
 	}
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}
@@ -85,7 +86,7 @@ func (c *Coordinator) begin(t *Transaction) {
 	priority, rules, writers := c.priority(t), t.scriptRules(), c.writers(t)
 	for i := range t.shares {
 		s := &t.shares[i]
-		p := command.Part{
+		p := txn.Part{
 			Transaction: a.id, Slot: s.slot, Repeats: priority, Anchor: slots[0], Once: t.Once,
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
@@ -143,7 +144,7 @@ type votes struct {
 	recalled, executed int
 	err                *katakv.Error
 	// locked are the answers that name a key which another transaction has locked.
-	locked []command.PartAnswer
+	locked []txn.PartAnswer
 	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
 	outranked int
 	highest   uint64
@@ -153,7 +154,7 @@ type votes struct {
 func (a *attempt) count(replies []command.Reply) (v votes) {
 	for i := range a.parts {
 		p, reply := &a.parts[i], &replies[i]
-		answer, malformed := reply.PartAnswer()
+		answer, malformed := txn.DecodePartAnswer(reply)
 		p.replies = answer.Replies
 		switch {
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
@@ -161,7 +162,7 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		case malformed != nil:
 			p.state = partDoubtful
 			v.doubtful++
-		case answer.Outcome == command.PartLogged:
+		case answer.Outcome == txn.PartLogged:
 			p.state = partLogged
 			v.executed += min(len(answer.Replies), 1)
 		default:
@@ -171,16 +172,16 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 			v.absent++
 		}
 		switch answer.Outcome {
-		case command.PartConflict:
+		case txn.PartConflict:
 			if len(answer.Key) > 0 {
 				v.locked = append(v.locked, answer)
 			}
 			if answer.HasPriority {
 				v.outranked, v.highest = v.outranked+1, max(v.highest, answer.Priority)
 			}
-		case command.PartChanged:
+		case txn.PartChanged:
 			v.changed++
-		case command.PartRecalled:
+		case txn.PartRecalled:
 			v.recalled += min(len(answer.Replies), 1)
 		}
 	}
@@ -201,7 +202,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 			c.judgeAbsent(t, a, v)
 		}
 	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
-		c.decide(a, command.StepAbort)
+		c.decide(a, txn.StepAbort)
 	case t.onlyReads() && c.boot-a.began <= finishTime:
 		c.committed(a)
 		c.release(a)
@@ -212,7 +213,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 			a.answered = true
 			c.committed(a)
 		}
-		c.decide(a, command.StepCommit)
+		c.decide(a, txn.StepCommit)
 	}
 }
 

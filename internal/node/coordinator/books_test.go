@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // books has accounts, between which clients transfer money, and lists to which they append. Each is in a slot of its
@@ -130,8 +131,8 @@ func (b *books) attempt(op *check.Operation, once *command.Once, done func()) {
 	}
 	if op.Kind == check.Transaction {
 		for _, w := range op.Multi.Watched {
-			t.Watched = append(t.Watched, command.WatchedIn{
-				Watched: command.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)},
+			t.Watched = append(t.Watched, txn.WatchedIn{
+				Watched: txn.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)},
 			})
 		}
 	}

@@ -6,14 +6,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Transaction is what a client wants to take effect as a whole. The coordinator fills in the result.
 type Transaction struct {
-	// Commands are executed in order, each in its database. Each has a key or is a [command.FlushRange].
+	// Commands are executed in order, each in its database. Each has a key or is a [keyspace.FlushRange].
 	Commands []command.Operation
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
-	Watched []command.WatchedIn
+	Watched []txn.WatchedIn
 	// Once is the request id of the whole transaction; nil: it has none.
 	Once *command.Once
 	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest. The coordinator moves
@@ -91,7 +92,7 @@ type Figures struct {
 
 // Coordinator is the state machine. See the package comment.
 type Coordinator struct {
-	// CountsWriters makes parts carry [command.Part.Writers].
+	// CountsWriters makes parts carry [txn.Part.Writers].
 	CountsWriters bool
 	// Healthy is set while no node is suspected or overloaded. Slow attempts are then repeated after RepeatUntil too.
 	Healthy bool
@@ -111,7 +112,7 @@ type Coordinator struct {
 	// paused are the attempts with steps to send again.
 	paused []*attempt
 	// takenOver are the transactions that this node finishes for lost coordinators.
-	takenOver map[command.TransactionID]bool
+	takenOver map[txn.ID]bool
 
 	// lastUsers has, by the hash of a key, the newest transaction that uses it; see queue.go.
 	lastUsers map[uint32]*Transaction
@@ -131,7 +132,7 @@ func New(boot katakv.BootID, homeOf func(katakv.Slot) katakv.Slot) *Coordinator 
 	return &Coordinator{
 		homeOf:    homeOf,
 		number:    boot.Numbers(),
-		takenOver: make(map[command.TransactionID]bool),
+		takenOver: make(map[txn.ID]bool),
 		lastUsers: make(map[uint32]*Transaction),
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
@@ -13,7 +15,7 @@ var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
 // share is what one shard executes of a transaction.
 type share struct {
 	slot     katakv.Slot // the home of the shard
-	watched  []command.WatchedIn
+	watched  []txn.WatchedIn
 	commands []command.Operation
 	pieces   []piece // parallel to commands
 }
@@ -54,7 +56,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
 		op := &t.Commands[i]
-		switch slots, all, flushes := op.Flushes(); {
+		switch slots, all, flushes := keyspace.Flushes(op); {
 		case flushes:
 			s.addFlush(i, op.DB, slots, all)
 		case op.NumKeys() == 0:
@@ -77,7 +79,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		sh.watched = append(sh.watched, w)
 	}
 	for i := range s.list {
-		if p := (command.Part{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
+		if p := (txn.Part{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
 			return nil, errManyArguments
 		}
 	}
@@ -95,7 +97,7 @@ func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGro
 func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 	for last := int(slots.Last); last >= int(slots.First); {
 		first := max(s.homeOf(katakv.Slot(last)), slots.First)
-		op := command.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
+		op := keyspace.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
 		op.DB = database
 		s.of(first).add(piece{command: i}, op)
 		last = int(first) - 1
@@ -128,7 +130,7 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 		joined[i] = m.Reply()
 	}
 	for i := range t.Commands {
-		if _, _, flushes := t.Commands[i].Flushes(); flushes {
+		if _, _, flushes := keyspace.Flushes(&t.Commands[i]); flushes {
 			joined[i] = command.OKReply()
 		}
 	}

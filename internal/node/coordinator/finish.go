@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // phase says which steps of an attempt are under way. All of them may be repeated.
@@ -26,7 +27,7 @@ const (
 // slotStep is a step that a shard has to take, and its home slot.
 type slotStep struct {
 	slot katakv.Slot
-	step command.Step
+	step txn.Step
 }
 
 const (
@@ -35,11 +36,11 @@ const (
 	// finishTime is for how long the coordinator asks for steps, and believes the anchor that an attempt is aborted.
 	// After twice that time the anchor may have forgotten that it was committed: its clock may run twice as fast. Other
 	// nodes finish the attempt.
-	finishTime = command.AnswerTime
+	finishTime = txn.AnswerTime
 )
 
 // decide asks the anchor to log a decision. If it has one already, that counts.
-func (c *Coordinator) decide(a *attempt, step command.Step) {
+func (c *Coordinator) decide(a *attempt, step txn.Step) {
 	a.phase, a.steps = deciding, []slotStep{{a.parts[0].slot, step}}
 	c.sendSteps(a)
 }
@@ -52,9 +53,9 @@ func (c *Coordinator) discard(a *attempt) {
 		switch {
 		case p.state == partAbsent:
 		case i == 0:
-			a.steps = append(a.steps, slotStep{p.slot, command.StepAbort})
+			a.steps = append(a.steps, slotStep{p.slot, txn.StepAbort})
 		default:
-			a.steps = append(a.steps, slotStep{p.slot, command.StepDrop})
+			a.steps = append(a.steps, slotStep{p.slot, txn.StepDrop})
 		}
 	}
 	c.sendSteps(a)
@@ -65,8 +66,8 @@ func (c *Coordinator) discard(a *attempt) {
 // shards need not wait for it.
 func (c *Coordinator) release(a *attempt) {
 	c.figures.Committed++
-	a.phase, a.steps = applying, []slotStep{{a.parts[0].slot, command.StepCommit}}
-	c.spread(a, command.StepApply)
+	a.phase, a.steps = applying, []slotStep{{a.parts[0].slot, txn.StepCommit}}
+	c.spread(a, txn.StepApply)
 }
 
 // sendSteps asks the shards to take the steps of the current phase. If there are none, the phase is over.
@@ -75,15 +76,15 @@ func (c *Coordinator) sendSteps(a *attempt) {
 	case len(a.steps) > 0:
 		r := &Request{attempt: a, Operations: make([]command.Operation, len(a.steps))}
 		for i, s := range a.steps {
-			r.Operations[i] = command.StepOf(a.id, s.slot, s.step)
+			r.Operations[i] = txn.StepOf(a.id, s.slot, s.step)
 		}
 		c.out.Requests = append(c.out.Requests, r)
 	case a.phase == counting: // all parts are there
-		c.decide(a, command.StepCommit)
+		c.decide(a, txn.StepCommit)
 	case a.phase == applying:
-		step := command.StepForget
+		step := txn.StepForget
 		if a.takenOver { // its coordinator may still ask
-			step = command.StepForgetOld
+			step = txn.StepForgetOld
 		}
 		a.phase, a.steps = forgetting, []slotStep{{a.parts[0].slot, step}}
 		c.sendSteps(a)
@@ -104,20 +105,20 @@ func (c *Coordinator) end(a *attempt) {
 // finish handles the answers to steps. It repeats those that have failed, or goes on.
 func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	var failed []slotStep
-	var state command.TransactionState
+	var state txn.State
 	missing := false
 	for i, s := range a.steps {
 		var err error
-		state, err = replies[i].TransactionState()
-		if err != nil || a.phase == deciding && state.Outcome == command.TransactionLogged {
+		state, err = txn.DecodeState(&replies[i])
+		if err != nil || a.phase == deciding && state.Outcome == txn.Logged {
 			failed = append(failed, s)
 		}
-		missing = missing || err == nil && state.Outcome != command.TransactionLogged
+		missing = missing || err == nil && state.Outcome != txn.Logged
 	}
 	a.steps = failed
 	switch {
 	case a.phase == counting && missing: // whatever the other shards have
-		c.decide(a, command.StepAbort)
+		c.decide(a, txn.StepAbort)
 	case len(failed) > 0 && a.takenOver && a.retries == maxTakeOverRetries:
 		c.end(a)
 	case len(failed) > 0:
@@ -134,22 +135,22 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 }
 
 // decided handles the anchor's decision.
-func (c *Coordinator) decided(a *attempt, outcome command.TransactionOutcome) {
-	if outcome != command.TransactionCommitted && c.boot-a.began > finishTime {
-		outcome = command.TransactionUnknown
+func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
+	if outcome != txn.Committed && c.boot-a.began > finishTime {
+		outcome = txn.Unknown
 	}
 	switch outcome {
-	case command.TransactionCommitted:
+	case txn.Committed:
 		if !a.takenOver {
 			c.figures.Committed++
 		}
 		c.committed(a)
 		a.phase = applying
-		c.spread(a, command.StepApply)
-	case command.TransactionAborted:
+		c.spread(a, txn.StepApply)
+	case txn.Aborted:
 		invariant.Check(!a.answered, "the client knows that transaction %v is committed, but it was aborted", a.id)
 		a.phase = dropping
-		c.spread(a, command.StepDrop)
+		c.spread(a, txn.StepDrop)
 		if t := a.transaction; t != nil {
 			a.transaction = nil
 			c.repeat(t)
@@ -165,7 +166,7 @@ func (c *Coordinator) decided(a *attempt, outcome command.TransactionOutcome) {
 }
 
 // spread asks all shards but the anchor to take a step.
-func (c *Coordinator) spread(a *attempt, step command.Step) {
+func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	for _, p := range a.parts[1:] {
 		a.steps = append(a.steps, slotStep{p.slot, step})
 	}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // MSETNX depends on keys of several slots: none of them sets anything if another one has its key. So the coordinator
@@ -17,7 +18,7 @@ func (t *Transaction) replaceMSetNX() {
 		return
 	}
 	for i := range op.NumKeys() {
-		t.Watched = append(t.Watched, command.WatchedIn{DB: op.DB, Watched: command.Watched{Key: op.Key(i)}})
+		t.Watched = append(t.Watched, txn.WatchedIn{DB: op.DB, Watched: txn.Watched{Key: op.Key(i)}})
 	}
 	mset := command.New("mset", op.Args[1:]...)
 	mset.DB = op.DB

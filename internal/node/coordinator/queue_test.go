@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 func setBoth(a, b string, until time.Duration) *coordinator.Transaction {
@@ -150,7 +151,7 @@ func TestBarrier(t *testing.T) {
 	n, order := w.nodes[0], ""
 	w.start(n, setBoth("a", "b", time.Hour), func() { order += "write " })
 	barrier := &coordinator.Transaction{
-		Watched: []command.WatchedIn{{Watched: command.Watched{Key: []byte("b")}}}, Barrier: true,
+		Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("b")}}}, Barrier: true,
 		RepeatUntil: time.Hour, Deadline: time.Hour,
 	}
 	w.start(n, barrier, func() { order += "barrier" })

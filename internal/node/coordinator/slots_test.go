@@ -9,6 +9,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // modelSlot is what the leader of a slot does with parts and steps, by docs/decisions/0046-transactions-over-shards.md.
@@ -17,25 +19,25 @@ type modelSlot struct {
 	values     map[string]string
 	revisions  map[string]katakv.Revision
 	last       katakv.Revision
-	parts      map[command.TransactionID]*command.Part
-	decisions  map[command.TransactionID]command.TransactionOutcome
-	lists      map[command.TransactionID][]katakv.Slot // all slots of transactions that have their anchor here
-	remembered map[string][]command.Reply              // by request id; nil: a watched key had changed
-	found      map[command.TransactionID]time.Duration // when old saw a part first
+	parts      map[txn.ID]*txn.Part
+	decisions  map[txn.ID]txn.Outcome
+	lists      map[txn.ID][]katakv.Slot   // all slots of transactions that have their anchor here
+	remembered map[string][]command.Reply // by request id; nil: a watched key had changed
+	found      map[txn.ID]time.Duration   // when old saw a part first
 }
 
 func newModelSlot(number katakv.Slot) *modelSlot {
 	return &modelSlot{
 		number: number, values: make(map[string]string), revisions: make(map[string]katakv.Revision),
-		parts:      make(map[command.TransactionID]*command.Part),
-		decisions:  make(map[command.TransactionID]command.TransactionOutcome),
-		lists:      make(map[command.TransactionID][]katakv.Slot),
-		remembered: make(map[string][]command.Reply), found: make(map[command.TransactionID]time.Duration),
+		parts:      make(map[txn.ID]*txn.Part),
+		decisions:  make(map[txn.ID]txn.Outcome),
+		lists:      make(map[txn.ID][]katakv.Slot),
+		remembered: make(map[string][]command.Reply), found: make(map[txn.ID]time.Duration),
 	}
 }
 
 // keysOf returns the keys that a part locks.
-func keysOf(p *command.Part) map[string]bool {
+func keysOf(p *txn.Part) map[string]bool {
 	keys := make(map[string]bool)
 	for _, w := range p.Watched {
 		keys[string(w.Key)] = true
@@ -49,15 +51,15 @@ func keysOf(p *command.Part) map[string]bool {
 }
 
 // part handles a part. It returns false if the part has to wait for a lock.
-func (s *modelSlot) part(p *command.Part) (answer command.PartAnswer, answered bool) {
-	if s.decisions[p.Transaction] == command.TransactionAborted {
-		return command.PartAnswer{Outcome: command.PartRefused}, true
+func (s *modelSlot) part(p *txn.Part) (answer txn.PartAnswer, answered bool) {
+	if s.decisions[p.Transaction] == txn.Aborted {
+		return txn.PartAnswer{Outcome: txn.PartRefused}, true
 	}
 	if p.Once != nil {
 		if replies, found := s.remembered[string(p.Once.ID)]; found && replies == nil {
-			return command.PartAnswer{Outcome: command.PartChanged}, true
+			return txn.PartAnswer{Outcome: txn.PartChanged}, true
 		} else if found {
-			return command.PartAnswer{Outcome: command.PartRecalled, Replies: replies}, true
+			return txn.PartAnswer{Outcome: txn.PartRecalled, Replies: replies}, true
 		}
 	}
 	keys, waits := keysOf(p), false
@@ -71,29 +73,29 @@ func (s *modelSlot) part(p *command.Part) (answer command.PartAnswer, answered b
 		}
 		lower := p.Transaction.Node < id.Node || p.Transaction.Node == id.Node && p.Transaction.Number < id.Number
 		if p.Repeats < held.Repeats || p.Repeats == held.Repeats && !lower {
-			return command.PartAnswer{
-				Outcome: command.PartConflict, Key: []byte("hot"), Priority: held.Repeats, HasPriority: true,
+			return txn.PartAnswer{
+				Outcome: txn.PartConflict, Key: []byte("hot"), Priority: held.Repeats, HasPriority: true,
 			}, true
 		}
 		waits = true
 	}
 	if waits {
-		return command.PartAnswer{}, false
+		return txn.PartAnswer{}, false
 	}
 	for _, w := range p.Watched {
 		if s.revisions[string(w.Key)] != w.Revision {
 			if p.Once != nil {
 				s.remembered[string(p.Once.ID)] = nil
 			}
-			return command.PartAnswer{Outcome: command.PartChanged}, true
+			return txn.PartAnswer{Outcome: txn.PartChanged}, true
 		}
 	}
 	s.parts[p.Transaction], s.lists[p.Transaction] = p, p.Slots
-	return command.PartAnswer{Outcome: command.PartLogged, Replies: s.execute(p, false)}, true
+	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: s.execute(p, false)}, true
 }
 
 // execute executes the commands of a part. Unless apply is set, their changes are dropped.
-func (s *modelSlot) execute(p *command.Part, apply bool) []command.Reply {
+func (s *modelSlot) execute(p *txn.Part, apply bool) []command.Reply {
 	values, replies := make(map[string]string), make([]command.Reply, len(p.Commands))
 	get := func(key []byte) string {
 		if v, changed := values[string(key)]; changed {
@@ -122,7 +124,7 @@ func (s *modelSlot) execute(p *command.Part, apply bool) []command.Reply {
 			replies[i] = command.IntReply(int64(len(values[string(key)])))
 		case "incrby":
 			n, _ := strconv.ParseInt(get(key), 10, 64)
-			by, _ := command.ParseInt(op.Args[2])
+			by, _ := syntax.ParseInt(op.Args[2])
 			values[string(key)] = strconv.FormatInt(n+by, 10)
 			replies[i] = command.IntReply(n + by)
 		default:
@@ -142,7 +144,7 @@ func (s *modelSlot) execute(p *command.Part, apply bool) []command.Reply {
 }
 
 // step takes a step.
-func (s *modelSlot) step(id command.TransactionID, step command.Step) command.TransactionState {
+func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 	end := func(apply bool) {
 		if p := s.parts[id]; p != nil && apply {
 			s.execute(p, true)
@@ -151,37 +153,37 @@ func (s *modelSlot) step(id command.TransactionID, step command.Step) command.Tr
 	}
 	decided := s.decisions[id]
 	switch step {
-	case command.StepAsk:
-		if decided == command.TransactionUnknown && s.parts[id] == nil {
-			s.decisions[id] = command.TransactionAborted
+	case txn.StepAsk:
+		if decided == txn.Unknown && s.parts[id] == nil {
+			s.decisions[id] = txn.Aborted
 		}
-	case command.StepCommit:
-		if decided == command.TransactionUnknown && s.parts[id] != nil {
-			s.decisions[id] = command.TransactionCommitted
+	case txn.StepCommit:
+		if decided == txn.Unknown && s.parts[id] != nil {
+			s.decisions[id] = txn.Committed
 			end(true)
 		}
-	case command.StepAbort:
-		if decided == command.TransactionUnknown {
-			s.decisions[id] = command.TransactionAborted
+	case txn.StepAbort:
+		if decided == txn.Unknown {
+			s.decisions[id] = txn.Aborted
 			end(false)
 		}
-	case command.StepApply:
+	case txn.StepApply:
 		end(true)
-	case command.StepDrop:
+	case txn.StepDrop:
 		end(false)
-	case command.StepForget:
+	case txn.StepForget:
 		delete(s.decisions, id)
 	}
-	state := command.TransactionState{Outcome: s.decisions[id], Slots: s.lists[id]}
-	if state.Outcome == command.TransactionUnknown && s.parts[id] != nil {
-		state.Outcome = command.TransactionLogged
+	state := txn.State{Outcome: s.decisions[id], Slots: s.lists[id]}
+	if state.Outcome == txn.Unknown && s.parts[id] != nil {
+		state.Outcome = txn.Logged
 	}
 	return state
 }
 
 // old returns the parts that have been there for a second, in the order of their ids.
-func (s *modelSlot) old(now time.Duration) []*command.Part {
-	var old []*command.Part
+func (s *modelSlot) old(now time.Duration) []*txn.Part {
+	var old []*txn.Part
 	for id, p := range s.parts {
 		if _, known := s.found[id]; !known {
 			s.found[id] = now
@@ -190,7 +192,7 @@ func (s *modelSlot) old(now time.Duration) []*command.Part {
 			old = append(old, p)
 		}
 	}
-	slices.SortFunc(old, func(a, b *command.Part) int {
+	slices.SortFunc(old, func(a, b *txn.Part) int {
 		return cmp.Or(cmp.Compare(a.Transaction.Node, b.Transaction.Node),
 			cmp.Compare(a.Transaction.Number, b.Transaction.Number))
 	})

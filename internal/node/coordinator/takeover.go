@@ -2,7 +2,7 @@ package coordinator
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -24,7 +24,7 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	c.takenOver[t.ID] = true
 	c.figures.Unfinished++
 	a := &attempt{
-		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.Anchor, command.StepAsk}},
+		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.Anchor, txn.StepAsk}},
 	}
 	a.setSlots(t.Anchor, t.Slots)
 	c.sendSteps(a)
@@ -42,14 +42,14 @@ func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 
 // anchorAsked goes on with what the anchor has: a decision, or only its part. Then the other shards are asked for
 // theirs.
-func (c *Coordinator) anchorAsked(a *attempt, state command.TransactionState) {
+func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.parts[0].slot, state.Slots)
 	}
-	if state.Outcome != command.TransactionLogged {
+	if state.Outcome != txn.Logged {
 		c.decided(a, state.Outcome)
 		return
 	}
 	a.phase = counting
-	c.spread(a, command.StepAsk)
+	c.spread(a, txn.StepAsk)
 }

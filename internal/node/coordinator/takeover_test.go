@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
@@ -19,7 +20,7 @@ type abandoned struct {
 	t     *testing.T
 	store *kvtest.Store
 	keys  []string
-	id    command.TransactionID
+	id    txn.ID
 	// losses is how many requests to the last slot get lost.
 	losses int
 }
@@ -30,7 +31,7 @@ func newAbandoned(t *testing.T) *abandoned {
 		shards = append(shards, placement.Shard{ID: katakv.ShardID(i + 1), Slots: &slots})
 	}
 	return &abandoned{
-		t: t, store: kvtest.New(t, shards), keys: []string{"a", "b", "c"}, id: command.TransactionID{Node: 3, Number: 1},
+		t: t, store: kvtest.New(t, shards), keys: []string{"a", "b", "c"}, id: txn.ID{Node: 3, Number: 1},
 	}
 }
 
@@ -42,27 +43,27 @@ func (a *abandoned) execute(op command.Operation) command.Reply {
 }
 
 // log has a slot log its part, unless it refuses that.
-func (a *abandoned) log(i int) command.PartOutcome {
+func (a *abandoned) log(i int) txn.PartOutcome {
 	a.t.Helper()
 	key := []byte(a.keys[i])
-	p := command.Part{
+	p := txn.Part{
 		Transaction: a.id, Slot: a.slot(i), Anchor: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
 	}
 	if i == 0 {
 		p.Slots = []katakv.Slot{a.slot(0), a.slot(1), a.slot(2)}
 	}
 	reply := a.execute(p.Operation())
-	answer, err := reply.PartAnswer()
+	answer, err := txn.DecodePartAnswer(&reply)
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	return answer.Outcome
 }
 
-func (a *abandoned) step(i int, step command.Step) command.TransactionState {
+func (a *abandoned) step(i int, step txn.Step) txn.State {
 	a.t.Helper()
-	reply := a.execute(command.StepOf(a.id, a.slot(i), step))
-	state, err := reply.TransactionState()
+	reply := a.execute(txn.StepOf(a.id, a.slot(i), step))
+	state, err := txn.DecodeState(&reply)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -110,8 +111,8 @@ func (a *abandoned) written() (n int64) {
 func TestTakeOver(t *testing.T) {
 	const all = 100
 	for logged := range 8 { // a bit for each slot
-		for _, decision := range []command.Step{0, command.StepCommit, command.StepAbort} {
-			if decision == command.StepCommit && logged != 7 || logged == 0 {
+		for _, decision := range []txn.Step{0, txn.StepCommit, txn.StepAbort} {
+			if decision == txn.StepCommit && logged != 7 || logged == 0 {
 				continue
 			}
 			for stops := range 5 {
@@ -125,7 +126,7 @@ func TestTakeOver(t *testing.T) {
 						}
 					}
 					want := int64(0)
-					if logged == 7 && decision != command.StepAbort {
+					if logged == 7 && decision != txn.StepAbort {
 						want = 3
 					}
 					if decision != 0 {
@@ -139,7 +140,7 @@ func TestTakeOver(t *testing.T) {
 						t.Errorf("%d keys are written, want %d", got, want)
 					}
 					for i := range a.keys { // what was on its way all the time
-						if logged>>i&1 == 0 && a.log(i) == command.PartLogged {
+						if logged>>i&1 == 0 && a.log(i) == txn.PartLogged {
 							a.finish(i, all)
 						}
 					}

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -176,14 +177,14 @@ func (w *world) ask(op *command.Operation, answer func(command.Reply)) {
 			w.after(w.delay(), func() { answer(r) })
 		}
 	}
-	if id, _, step, err := command.ParseStep(op.Args); op.Spec.Name == "transactionstep" && err == nil {
+	if id, _, step, err := txn.ParseStep(op.Args); op.Spec.Name == "transactionstep" && err == nil {
 		w.after(w.delay(), func() {
 			state := s.step(id, step)
 			reply(state.Reply())
 		})
 		return
 	}
-	p, err := command.ParsePart(op.Args)
+	p, err := txn.ParsePart(op.Args)
 	if err != nil {
 		panic(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -58,7 +60,7 @@ func (l *Lane) admissionProbes(o *kv.Outcome) []command.Operation {
 	if !settings.Closed() && (!o.Demands.DenyOOM || settings.Limits[key.DB].MaxBytes == 0) {
 		return nil
 	}
-	return []command.Operation{inDatabase(key.DB, command.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
+	return []command.Operation{inDatabase(key.DB, scripting.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
 }
 
 // limitTime makes a shard check the time from which the group has computed expiry times and stream ids. After a
@@ -78,7 +80,7 @@ func (l *Lane) limitTime(o *kv.Outcome) {
 }
 
 // commit writes the changes of the group, if the watched keys are unchanged.
-func (l *Lane) commit(watched []command.WatchedIn, writes []command.Operation) {
+func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 	if slices.ContainsFunc(l.members, l.abandoned) {
 		l.retry()
 		return
@@ -99,9 +101,9 @@ func (l *Lane) commit(watched []command.WatchedIn, writes []command.Operation) {
 	})
 }
 
-// stateOf returns the read of a key's state; see [command.Watch].
-func stateOf(w command.WatchedIn) command.Operation {
-	return inDatabase(w.DB, command.Watch([]command.Watched{w.Watched}))
+// stateOf returns the read of a key's state; see [txn.Watch].
+func stateOf(w txn.WatchedIn) command.Operation {
+	return inDatabase(w.DB, txn.Watch([]txn.Watched{w.Watched}))
 }
 
 // validate confirms the reads of a group without changes, and writes no log entry.
@@ -109,7 +111,7 @@ func stateOf(w command.WatchedIn) command.Operation {
 // A key that still has the revision that was read has had it all the time, so all such keys were as read when the
 // validation began. That does not follow for a key or field that is absent. A second round then confirms that nothing
 // has changed since the first.
-func (l *Lane) validate(watched []command.WatchedIn, second bool) {
+func (l *Lane) validate(watched []txn.WatchedIn, second bool) {
 	reads := make([]command.Operation, len(watched))
 	for i := range watched {
 		reads[i] = stateOf(watched[i])
@@ -119,7 +121,7 @@ func (l *Lane) validate(watched []command.WatchedIn, second bool) {
 		absent := false
 		for i := range watched {
 			w, state := &watched[i], &calls[i].Reply.Array[0]
-			now := command.WatchedAs(w.Key, state.Int)
+			now := txn.WatchedAs(w.Key, state.Int)
 			if state.Kind == command.ReplyNil || now.Revision != w.Revision {
 				l.conflicted(watched)
 				return

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -32,7 +32,7 @@ type hotKey struct {
 	heat     int
 }
 
-func (c *contention) conflicted(watched []command.WatchedIn, reserved bool) {
+func (c *contention) conflicted(watched []txn.WatchedIn, reserved bool) {
 	c.suspects, c.rivals = make(map[kv.UsedKey]katakv.Revision, len(watched)), c.rivals || reserved
 	for i := range watched {
 		c.suspects[keyOf(&watched[i])] = watched[i].Revision

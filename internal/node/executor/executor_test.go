@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
 
@@ -190,14 +191,14 @@ func TestRequestIDsSurviveAnUnknownOutcome(t *testing.T) {
 func TestWatchedKeyThatWasRecreated(t *testing.T) {
 	for _, nested := range []bool{false, true} {
 		f := newFixture(t)
-		watched := command.WatchedAs([]byte("c"), f.direct("watchkeys", "c", "0").Array[0].Int)
+		watched := txn.WatchedAs([]byte("c"), f.direct("watchkeys", "c", "0").Array[0].Int)
 		f.direct("set", "c", "1")
 		f.direct("del", "c")
 		b := script(incrementBoth, "a", "b")
 		if op := &b.Calls[0].Operation; nested {
-			*op, _ = (&command.Transaction{Watched: []command.Watched{watched}, Commands: []command.Operation{*op}}).Operation()
+			*op, _ = (&txn.Transaction{Watched: []txn.Watched{watched}, Commands: []command.Operation{*op}}).Operation()
 		} else {
-			b.Atomic.Watched = []command.WatchedIn{{Watched: watched}}
+			b.Atomic.Watched = []txn.WatchedIn{{Watched: watched}}
 		}
 		f.submit(b, script(incrementBoth, "a", "b"))
 		f.expect("nil 1", 2)

@@ -6,13 +6,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // requestID makes a member take effect once, however often it is sent. The transaction that writes its changes also
 // stores its replies, in the slot of its first key, and is refused if that slot knows the id.
 type requestID struct {
-	command.Remembered
+	txn.Remembered
 	home kv.UsedKey
 	// single is set for one command outside a transaction, whose reply is stored in the form that a shard uses.
 	single bool
@@ -24,9 +25,9 @@ const keylessTag = "{06S}"
 
 func newRequestID(once *command.Once, m *member) *requestID {
 	id := &requestID{
-		Remembered: command.Remembered{Once: *once, Fingerprint: kv.Fingerprint(m.Commands)},
+		Remembered: txn.Remembered{Once: *once, Fingerprint: kv.Fingerprint(m.Commands)},
 		home:       kv.UsedKey{DB: m.Commands[0].DB, Key: string(once.ID)},
-		single:     len(m.Commands) == 1 && len(m.Watched) == 0 && m.Commands[0].Transaction() == nil,
+		single:     len(m.Commands) == 1 && len(m.Watched) == 0 && txn.Of(&m.Commands[0]) == nil,
 	}
 	if len(m.keys) > 0 { // undeclared keys may differ between attempts
 		id.home = m.keys[0]
@@ -46,7 +47,7 @@ func (id *requestID) remember(result *kv.Result) command.Operation {
 	if r.Reply = transactionReply(result); id.single {
 		r.Reply = result.Replies[0]
 	}
-	return inDatabase(id.home.DB, command.Remember([]byte(id.home.Key), &r))
+	return inDatabase(id.home.DB, txn.Remember([]byte(id.home.Key), &r))
 }
 
 // recalled returns the result that a stored reply stands for.
@@ -67,7 +68,7 @@ func (l *Lane) recall() {
 	var recalls []command.Operation
 	for _, m := range l.members {
 		if id := m.id; id != nil {
-			recalls = append(recalls, inDatabase(id.home.DB, command.Recall([]byte(id.home.Key), &id.Remembered)))
+			recalls = append(recalls, inDatabase(id.home.DB, txn.Recall([]byte(id.home.Key), &id.Remembered)))
 		}
 	}
 	l.ask(recalls, func(calls []router.Call) {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -35,7 +36,7 @@ type Lane struct {
 	workspace *kv.Workspace
 	limits    kv.WorkspaceLimits
 	// locked are keys that the previous group's transaction may not have released yet.
-	locked     []command.WatchedIn
+	locked     []txn.WatchedIn
 	contention contention
 	attempt
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -22,10 +24,10 @@ func Needed(batch *router.Batch) bool {
 	mayUseOtherKeys := false
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
-		_, _, flushes := op.Flushes()
+		_, _, flushes := keyspace.Flushes(op)
 		switch {
 		case flushes:
-		case op.NumKeys() == 0, op.IsTransfer(), op.Transaction() != nil:
+		case op.NumKeys() == 0, keyspace.IsTransfer(op), txn.Of(op) != nil:
 			return true
 		case op.Spec.Join == command.JoinNone && !op.OneSlot() && (len(batch.Calls) > 1 || op.Spec.Name != "msetnx"):
 			return true // the coordinator divides an MSETNX that is alone
@@ -42,7 +44,7 @@ func Needed(batch *router.Batch) bool {
 func unsupported(commands ...command.Operation) *katakv.Error {
 	for i := range commands {
 		op := &commands[i]
-		if _, _, flushes := op.Flushes(); flushes {
+		if _, _, flushes := keyspace.Flushes(op); flushes {
 			return errFlush
 		}
 		if op.Spec.Group == command.GroupKata {
@@ -62,7 +64,7 @@ type member struct {
 	id      *requestID // nil if the request has none
 	swap    *swap      // nil unless the request is SWAPDB
 
-	// packed is set if the client has sent the commands as one [command.Transaction].
+	// packed is set if the client has sent the commands as one [txn.Transaction].
 	packed bool
 
 	// keys are those that the commands name, and after a run those that they have used.
@@ -100,22 +102,22 @@ func newMember(batch router.Batch, done func(), topology *router.Topology, now t
 	for i := range m.Watched {
 		m.keys = append(m.keys, keyOf(&m.Watched[i]))
 	}
-	if first, second, swaps := m.Commands[0].SwappedDatabases(); swaps {
+	if first, second, swaps := keyspace.SwappedDatabases(&m.Commands[0]); swaps {
 		m.swap, m.alone = &swap{{database: first}, {database: second}}, true
-		m.keys = []kv.UsedKey{{DB: first, Key: command.WholeDatabase}, {DB: second, Key: command.WholeDatabase}}
+		m.keys = []kv.UsedKey{{DB: first, Key: txn.WholeDatabase}, {DB: second, Key: txn.WholeDatabase}}
 	}
 	if once := batch.Atomic.Once; once != nil {
 		topology.CompleteRetention(once)
 		m.id = newRequestID(once, m)
 	}
-	if t := m.Commands[0].Transaction(); t != nil {
+	if t := txn.Of(&m.Commands[0]); t != nil {
 		m.unpack(t)
 	}
 	return m
 }
 
 // unpack replaces the member's only command, a transaction that its shard could not execute alone, with its contents.
-func (m *member) unpack(t *command.Transaction) {
+func (m *member) unpack(t *txn.Transaction) {
 	whole := m.Commands[0]
 	m.packed, m.Commands = true, t.Commands
 	for i := range m.Commands {
@@ -123,11 +125,11 @@ func (m *member) unpack(t *command.Transaction) {
 		op.DB, op.ScriptRules, op.ReportsReads = whole.DB, whole.ScriptRules, whole.ReportsReads
 	}
 	for _, w := range t.Watched {
-		m.Watched = append(m.Watched, command.WatchedIn{DB: whole.DB, Watched: w})
+		m.Watched = append(m.Watched, txn.WatchedIn{DB: whole.DB, Watched: w})
 	}
 }
 
-func keyOf(w *command.WatchedIn) kv.UsedKey { return kv.UsedKey{DB: w.DB, Key: string(w.Key)} }
+func keyOf(w *txn.WatchedIn) kv.UsedKey { return kv.UsedKey{DB: w.DB, Key: string(w.Key)} }
 
 // declaredKeys returns all keys that the commands name.
 func (m *member) declaredKeys() (keys []kv.UsedKey) {

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -27,16 +28,16 @@ const (
 	manyKeys, renewManyAfter = 4096, 3 * time.Second
 )
 
-// reservation is the [command.Reservation] of one attempt.
+// reservation is the [txn.Reservation] of one attempt.
 type reservation struct {
-	command.Reservation
+	txn.Reservation
 	keys []kv.UsedKey
 	// answers are the leaders' replies for the keys, until the workspace has taken them.
 	answers []router.Call
 	renewed time.Duration
 	// renewedLate is set if a renewal came after the reservations had run out.
 	renewedLate bool
-	// long is set if the attempt copies much data; see [command.LongReservation].
+	// long is set if the attempt copies much data; see [txn.LongReservation].
 	long bool
 	// time is the earliest time that the shards have reported at timeAt; zero if the attempt uses the node's clock.
 	// latest is the latest one.
@@ -72,7 +73,7 @@ func (l *Lane) reserve(then func()) {
 	l.sendReservations(gate, func([]router.Call) {
 		r.Priority = uint64(min(minPriority+l.conflicts, maxPriority))
 		if len(r.keys) > manyKeys || slices.ContainsFunc(l.members, func(m *member) bool { return m.slow }) {
-			r.Priority = command.LongReservation
+			r.Priority = txn.LongReservation
 		}
 		l.sendReservations(r.keys, func(calls []router.Call) {
 			if r.answers = calls; l.conflicts > 0 || !agreed {
@@ -99,7 +100,7 @@ func (l *Lane) reserveForLong(then func()) {
 			r.keys = append(r.keys, m.declaredKeys()...)
 		}
 	}
-	r.keys, r.Priority = l.contention.order(r.keys), command.LongReservation
+	r.keys, r.Priority = l.contention.order(r.keys), txn.LongReservation
 	l.sendReservations(r.keys, func(calls []router.Call) {
 		if l.progress.finished == 0 { // the next run refreshes the keys that have changed since they were fetched
 			r.answers = calls
@@ -123,8 +124,8 @@ func (l *Lane) renew(then func()) {
 	l.step = then
 }
 
-func (l *Lane) newHolder() command.TransactionID {
-	id := command.TransactionID{Node: l.host.Topology().Self}
+func (l *Lane) newHolder() txn.ID {
+	id := txn.ID{Node: l.host.Topology().Self}
 	l.executor.locked(func() {
 		l.executor.number++
 		id.Number = l.executor.number
@@ -137,7 +138,7 @@ func (l *Lane) newHolder() command.TransactionID {
 func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
 	operations := make([]command.Operation, len(keys))
 	for i, key := range keys {
-		operations[i] = command.Reserve(key.DB, []byte(key.Key), l.reservation.Reservation)
+		operations[i] = txn.Reserve(key.DB, []byte(key.Key), l.reservation.Reservation)
 	}
 	l.reservation.renewed = l.host.Monotonic()
 	l.ask(operations, func(calls []router.Call) {
@@ -155,7 +156,7 @@ func (l *Lane) adoptShardTime(reservations []router.Call) {
 	r := &l.reservation
 	r.time, r.latest, r.timeAt = 0, 0, l.host.Monotonic()
 	for i := range reservations {
-		if _, now, ok := reservations[i].Reply.Reserved(); ok {
+		if _, now, ok := txn.DecodeReserved(&reservations[i].Reply); ok {
 			r.time, r.latest = min(cmp.Or(r.time, now), now), max(r.latest, now)
 		}
 	}
@@ -176,7 +177,7 @@ func (l *Lane) expectReserved(local kv.Source) (ready bool) {
 	r := &l.reservation
 	ready = true
 	for i := range r.answers {
-		if revision, _, ok := r.answers[i].Reply.Reserved(); ok {
+		if revision, _, ok := txn.DecodeReserved(&r.answers[i].Reply); ok {
 			kept, known := l.workspace.Revision(r.keys[i])
 			l.contention.observe(r.keys[i], revision, known && kept == revision)
 			ready = l.workspace.Expect(r.keys[i], revision, local) && ready
@@ -189,7 +190,7 @@ func (l *Lane) expectReserved(local kv.Source) (ready bool) {
 // releasesIn returns the operations that release the reserved keys in the shards of a transaction, and the other
 // reserved keys. The operations also let the transaction pass its own reservations.
 func (l *Lane) releasesIn(
-	watched []command.WatchedIn, writes []command.Operation,
+	watched []txn.WatchedIn, writes []command.Operation,
 ) (releases []command.Operation, others []kv.UsedKey) {
 	if len(l.reservation.keys) == 0 {
 		return nil, nil
@@ -206,7 +207,7 @@ func (l *Lane) releasesIn(
 		takesPart[shardAt(writes[i].Slot())] = true
 	}
 	for _, key := range l.reservation.keys {
-		if op := command.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder); takesPart[shardAt(op.Slot())] {
+		if op := txn.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder); takesPart[shardAt(op.Slot())] {
 			releases = append(releases, op)
 		} else {
 			others = append(others, key)
@@ -219,7 +220,7 @@ func (l *Lane) releasesIn(
 func (l *Lane) release() {
 	var releases []command.Operation
 	for _, key := range l.reservation.keys {
-		releases = append(releases, command.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder))
+		releases = append(releases, txn.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder))
 	}
 	l.attempt = attempt{}
 	l.send(append(releases, l.workspace.DiscardStaged()...), nil, func([]router.Call) {})

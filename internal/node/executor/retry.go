@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // maxConflicts is after how many conflicts a member fails, once the request timeout is over too. With reservations it
@@ -25,7 +25,7 @@ func (l *Lane) retry() {
 }
 
 // conflicted retries a group that has read outdated data. watched is what it has read, if that is known.
-func (l *Lane) conflicted(watched []command.WatchedIn) {
+func (l *Lane) conflicted(watched []txn.WatchedIn) {
 	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
 	l.reschedule()
 	l.remove(func(m *member) bool {

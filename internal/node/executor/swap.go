@@ -7,6 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -42,7 +45,7 @@ func (l *Lane) swapDatabases(m *member) {
 		s[i] = databaseCopy{database: s[i].database}
 		home := slot.In(s[i].database, nil)
 		listings[i] = inDatabase(s[i].database,
-			command.ListRange(slot.Range{First: home, Last: home}, []byte("*"), maxSwappedBytes, maxSwappedKeys+1))
+			keyspace.ListRange(slot.Range{First: home, Last: home}, []byte("*"), maxSwappedBytes, maxSwappedKeys+1))
 	}
 	l.reserveForLong(func() {
 		l.ask(listings, func(calls []router.Call) { l.copyDatabases(s, s.takeListings(calls)) })
@@ -55,7 +58,7 @@ func (s *swap) takeListings(calls []router.Call) *katakv.Error {
 	}
 	keys := int64(0)
 	for i := range s {
-		page, err := calls[i].Reply.KeyPage()
+		page, err := keyspace.DecodeKeyPage(&calls[i].Reply)
 		if keys += page.Count; err != nil || keys > maxSwappedKeys {
 			return errSwapLarge
 		}
@@ -82,11 +85,11 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 		if len(writes) == 0 { // a read-only cluster must still refuse the command
 			writes = append(writes, rewrite(from.database, []byte("absent"), nil, 0))
 		}
-		l.commit([]command.WatchedIn{from.watched(), to.watched()}, writes)
+		l.commit([]txn.WatchedIn{from.watched(), to.watched()}, writes)
 	default:
 		reads := make([]command.Operation, min(len(from.unread), swapReads))
 		for i := range reads {
-			reads[i] = command.DumpRecord(from.database, from.unread[i])
+			reads[i] = kata.DumpRecord(from.database, from.unread[i])
 		}
 		l.renew(func() {
 			l.send(reads, nil, func(calls []router.Call) { l.copyDatabases(s, from.take(calls, to.database)) })
@@ -98,26 +101,26 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 func (c *databaseCopy) take(calls []router.Call, target uint8) *katakv.Error {
 	for i := 0; i < len(calls) && (i == 0 || !calls[i].Postponed()); i++ {
 		key := c.unread[0]
-		record, exists, err := calls[i].Reply.DumpedRecord()
+		record, exists, err := kata.DecodeDumpedRecord(&calls[i].Reply)
 		if err != nil {
 			return err
 		}
 		if c.unread = c.unread[1:]; exists {
 			c.deletions = append(c.deletions, rewrite(c.database, key, nil, 0))
 			c.copies = append(c.copies, rewrite(target, key, record.Value, record.ExpireAt))
-			c.digest, c.bytes = command.AddToDigest(c.digest, key, record.Revision), c.bytes+len(key)+len(record.Value)
+			c.digest, c.bytes = txn.AddToDigest(c.digest, key, record.Revision), c.bytes+len(key)+len(record.Value)
 		}
 	}
 	return nil
 }
 
 // watched returns the condition that the database has the keys that were read, and no others.
-func (c *databaseCopy) watched() command.WatchedIn {
-	return command.WatchedIn{DB: c.database, AllKeys: true, Watched: command.Watched{Revision: c.digest}}
+func (c *databaseCopy) watched() txn.WatchedIn {
+	return txn.WatchedIn{DB: c.database, AllKeys: true, Watched: txn.Watched{Revision: c.digest}}
 }
 
 func rewrite(database uint8, key, payload []byte, expireAt int64) command.Operation {
-	op := command.Rewrite(key, payload, expireAt, nil)
+	op := keyspace.Rewrite(key, payload, expireAt, nil)
 	op.DB, op.AllowOOM = database, true
 	return op
 }

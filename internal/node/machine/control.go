@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // ControlInterval is how often [Controller.Look] is to be called when nothing happens.
@@ -32,7 +33,7 @@ func Ask(op command.Operation) Task {
 func Propose(changes ...placement.Change) Task {
 	calls := make([]router.Call, len(changes))
 	for i := range changes {
-		calls[i].Operation = command.ChangeMap(placement.EncodeChange(changes[i]))
+		calls[i].Operation = internode.ChangeMap(placement.EncodeChange(changes[i]))
 	}
 	return Task{Batch: router.Batch{Mode: router.Forward, Calls: calls, Meta: true}, Changes: changes}
 }
@@ -91,7 +92,7 @@ func (c *Controller) carry(state *controller.Controller) {
 	for _, q := range fx.Ask {
 		e := Ask(q.Operation())
 		e.Done = func() {
-			if status, err := e.Batch.Calls[0].Reply.ShardStatus(); err == nil {
+			if status, err := internode.DecodeShardStatus(&e.Batch.Calls[0].Reply); err == nil {
 				state.Answered(q.Shard, &status)
 			} else {
 				state.Answered(q.Shard, nil)
@@ -100,7 +101,7 @@ func (c *Controller) carry(state *controller.Controller) {
 		c.Machine.host.Run(&e)
 	}
 	for _, shard := range fx.Audit {
-		e := Ask(command.AskAudit(shard))
+		e := Ask(internode.AskAudit(shard))
 		c.Machine.host.Run(&e)
 	}
 	if len(fx.Propose) > 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // MultiCall returns the commands between MULTI and EXEC as one call, which can share a stage with other calls. It
@@ -21,7 +22,7 @@ func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
 	if !ok {
 		return call, false
 	}
-	op, oneSlot := (&command.Transaction{DB: commands[0].DB, Commands: commands}).Operation()
+	op, oneSlot := (&txn.Transaction{DB: commands[0].DB, Commands: commands}).Operation()
 	if oneSlot {
 		return router.Call{Operation: op, Multi: router.MultiInOneSlot}, true
 	}
@@ -48,7 +49,7 @@ func flatten(calls []router.Call) *flattened {
 			f.calls = append(f.calls, calls[i])
 			continue
 		}
-		t := calls[i].Operation.Transaction()
+		t := txn.Of(&calls[i].Operation)
 		f.counts[i] = len(t.Commands)
 		for _, op := range t.Commands {
 			op.DB = t.DB

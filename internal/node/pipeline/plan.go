@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -145,13 +147,13 @@ func (p *planner) joinable(calls []router.Call) int {
 		op := &call.Operation
 		size += op.Bytes()
 		if op.Spec.Flags.Has(command.SpecScript) { // the source is not logged
-			source, _ := op.Script()
+			source, _ := scripting.ScriptOf(op)
 			size -= len(source)
 		} else if op.NumKeys() == 0 || op.Spec.Group == command.GroupKata {
 			return false
 		}
 		return size <= maxJoinedBytes && op.Once == nil &&
-			(isMulti(call) || op.Spec.AllowedInTransaction() && op.Transaction() == nil)
+			(isMulti(call) || op.Spec.AllowedInTransaction() && txn.Of(op) == nil)
 	})
 }
 
@@ -193,8 +195,8 @@ func (p *planner) bulkRun(calls []router.Call) int {
 }
 
 func sameCommand(a, b *command.Operation) bool {
-	scriptA, _ := a.Script()
-	scriptB, _ := b.Script()
+	scriptA, _ := scripting.ScriptOf(a)
+	scriptB, _ := scripting.ScriptOf(b)
 	return a.Spec == b.Spec && a.PerShard == b.PerShard && bytes.Equal(scriptA, scriptB)
 }
 

@@ -3,9 +3,10 @@ package router
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// RunApart executes a batch whose only call is a [command.Transaction] with keys in several slots. No shard can execute
+// RunApart executes a batch whose only call is a [txn.Transaction] with keys in several slots. No shard can execute
 // that as it is, so run gets an atomic batch with the commands as calls. Then the transaction gets the reply that a
 // shard gives to one. RunApart returns false for any other batch, and does nothing.
 func (b *Batch) RunApart(run func(Batch)) bool {
@@ -13,14 +14,14 @@ func (b *Batch) RunApart(run func(Batch)) bool {
 		return false
 	}
 	whole := &b.Calls[0]
-	t := whole.Operation.Transaction()
+	t := txn.Of(&whole.Operation)
 	if t == nil || t.OneSlot() {
 		return false
 	}
 	apart := *b
 	apart.Mode, apart.Atomic = Forward, &Atomic{Once: whole.Operation.Once}
 	for _, w := range t.Watched {
-		apart.Atomic.Watched = append(apart.Atomic.Watched, command.WatchedIn{DB: t.DB, Watched: w})
+		apart.Atomic.Watched = append(apart.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
 	}
 	apart.Calls = make([]Call, len(t.Commands))
 	for i, op := range t.Commands {

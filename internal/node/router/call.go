@@ -3,6 +3,7 @@ package router
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // Mode says what the router does with an operation whose shard is led by another node.
@@ -48,5 +49,5 @@ type Call struct {
 	// Multi is set and used by package pipeline.
 	Multi Multi
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
-	ScriptReads *command.ScriptReads
+	ScriptReads *scripting.Reads
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // A client whose write times out sends it again. So a write without a request id must not take effect after that: it is
@@ -159,7 +160,7 @@ const (
 // restore point.
 func (g *group) takesRestorePoint() bool {
 	first := &g.request.Operations[0]
-	return first.HoldsWrites() || first.ResumesWrites()
+	return internode.HoldsWrites(first) || internode.ResumesWrites(first)
 }
 
 // mayReadMuch reports whether a leader may need long for the reads of a group, or has said so.

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 func TestProposeTimeout(t *testing.T) {
@@ -96,7 +97,7 @@ func TestForwardsTellUntilWhenTheirWritesMayBeProposed(t *testing.T) {
 // Counting takes as long as there are keys: its client waits as long as a leader is at it.
 func TestCountsAreWaitedFor(t *testing.T) {
 	h := newHarness(t)
-	count := command.CountKeys(h.m.Shard(2).Slots.First)
+	count := keyspace.CountKeys(h.m.Shard(2).Slots.First)
 	b := h.start(router.Forward, count)
 	forward := h.forwarded()
 	for range 3 {

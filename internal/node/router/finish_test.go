@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // TestFinishAsksOneAfterTheOther has a router finish a transaction whose anchor is led here, and another slot elsewhere.
@@ -14,19 +15,19 @@ func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	h := newHarness(t)
 	anchor, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First
 	lost := []replica.Unfinished{{
-		ID: command.TransactionID{Node: 3, Number: 8}, Anchor: anchor, Slots: []katakv.Slot{other},
+		ID: txn.ID{Node: 3, Number: 8}, Anchor: anchor, Slots: []katakv.Slot{other},
 	}}
-	state := func(outcome command.TransactionOutcome) []command.Reply {
-		s := command.TransactionState{Outcome: outcome, Slots: []katakv.Slot{anchor, other}}
+	state := func(outcome txn.Outcome) []command.Reply {
+		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{anchor, other}}
 		return []command.Reply{s.Reply()}
 	}
 	h.router.Finish(h.now, h.now, lost)
 	h.router.Finish(h.now, h.now, lost) // another core reports it, too
 	steps := 0
-	for _, outcomes := range [][2]command.TransactionOutcome{
-		{command.TransactionLogged, command.TransactionLogged},
-		{command.TransactionCommitted, command.TransactionCommitted},
-		{command.TransactionUnknown},
+	for _, outcomes := range [][2]txn.Outcome{
+		{txn.Logged, txn.Logged},
+		{txn.Committed, txn.Committed},
+		{txn.Unknown},
 	} {
 		fx := h.router.Effects()
 		if len(fx.Submit) != 1 || len(fx.Frames) != 0 || len(fx.Done) != 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // TestQueuesOutliveTheLeader loses the node to which a command went whose client cannot repeat it: the next leader gets it with the same id, and remembers
@@ -25,7 +26,7 @@ func TestQueuesOutliveTheLeader(t *testing.T) {
 		},
 		"script": func(key []byte) command.Operation { return command.New("eval", []byte("return 1"), []byte("1"), key) },
 		"transaction": func(key []byte) command.Operation {
-			op, _ := (&command.Transaction{Commands: []command.Operation{set(key)}}).Operation()
+			op, _ := (&txn.Transaction{Commands: []command.Operation{set(key)}}).Operation()
 			return op
 		},
 	} {

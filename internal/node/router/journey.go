@@ -3,7 +3,7 @@ package router
 import (
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // The router records the journey of a batch or of a peer's forward: the steps of its way through the cluster. A core
@@ -93,7 +93,7 @@ func (r *Router) traceParts(parts *Batch) {
 	}
 	for i := range parts.Calls {
 		c := &parts.Calls[i]
-		if answer, err := c.Reply.PartAnswer(); err == nil {
+		if answer, err := txn.DecodePartAnswer(&c.Reply); err == nil {
 			parts.Journey.Note(r.now, journey.Step{
 				Kind: partKinds[answer.Outcome], Node: r.self, Shard: c.Served.Shard, Index: c.Served.Index,
 			})
@@ -102,12 +102,12 @@ func (r *Router) traceParts(parts *Batch) {
 }
 
 // partKinds are the steps for the answers to parts.
-var partKinds = map[command.PartOutcome]journey.Kind{
-	command.PartLogged:   journey.PartLogged,
-	command.PartRecalled: journey.PartRecalled,
-	command.PartConflict: journey.PartConflict,
-	command.PartChanged:  journey.PartChanged,
-	command.PartRefused:  journey.PartRefused,
+var partKinds = map[txn.PartOutcome]journey.Kind{
+	txn.PartLogged:   journey.PartLogged,
+	txn.PartRecalled: journey.PartRecalled,
+	txn.PartConflict: journey.PartConflict,
+	txn.PartChanged:  journey.PartChanged,
+	txn.PartRefused:  journey.PartRefused,
 }
 
 // report ends the journey of a peer's forward, and returns it for the answer.

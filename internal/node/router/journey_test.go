@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // trace starts a batch with a journey.
@@ -156,19 +157,19 @@ func TestJourneyOfATransaction(t *testing.T) {
 		if op.Slot() == h.router.Topology().Map.Shard(1).Slots.First {
 			return logged(op)
 		}
-		a := command.PartAnswer{Outcome: command.PartConflict}
+		a := txn.PartAnswer{Outcome: txn.PartConflict}
 		return a.Reply()
 	})
 	answered := h.reply(&fx, func(op *command.Operation) command.Reply {
 		if op.Spec.Name == "transactionpart" {
 			return logged(op)
 		}
-		return state(command.TransactionAborted)(op)
+		return state(txn.Aborted)(op)
 	})
 	if len(answered.Done) != 1 || b.Atomic.Err != nil {
 		t.Fatalf("%d done: %v", len(answered.Done), b.Atomic.Err)
 	}
-	h.reply(&answered, state(command.TransactionCommitted))
+	h.reply(&answered, state(txn.Committed))
 	attempt := "0 n1 routed n1; 0 n1 queued; 0 n1 routed n2; 0 n1 forwarded n2; 0 n1 heard n2; 0 n1 part-logged; "
 	wantJourney(t, b.Journey.Report(), "0 n1 received", attempt+"0 n1 part-conflict", attempt+"0 n1 part-logged", "0 n1 committed", "0 n1 answered")
 }

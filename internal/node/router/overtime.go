@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A command on a very large collection holds the cores of its shard's replicas for seconds, and through locks it delays
@@ -72,7 +73,7 @@ func (r *Router) coverWithDeadline(g *group, sendBy time.Duration) bool {
 // aborted transactions for a limited time. The router's own ids have no earlier attempt that could be forgotten.
 func (g *group) maySendLate(age time.Duration) bool {
 	if request := g.batch.request; request != nil && request.Transaction != nil {
-		return request.Transaction.Once == nil && age <= command.AnswerTime
+		return request.Transaction.Once == nil && age <= txn.AnswerTime
 	}
 	hasID := func(op command.Operation) bool { return op.Once != nil }
 	return g.identified || !slices.ContainsFunc(g.request.Operations, hasID)

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -430,7 +431,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
-		if command.IsReserved(err) {
+		if txn.IsReserved(err) {
 			r.renewDeadlines(g)
 		}
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain

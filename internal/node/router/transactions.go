@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // The router owns the coordinator of transactions over several slots. It carries out the coordinator's requests as
@@ -18,7 +19,7 @@ import (
 // have reached feature level 10.
 type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
-	Watched []command.WatchedIn
+	Watched []txn.WatchedIn
 	// Once is the request id of the transaction; nil: it has none. The operations have none of their own.
 	Once *command.Once
 	// Barrier makes the batch execute nothing. It is done once the earlier transactions of this node have released the

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // reply answers everything that the router has sent, with the reply that f returns for each operation.
@@ -34,27 +35,27 @@ func (h *harness) reply(fx *router.Effects, f func(op *command.Operation) comman
 }
 
 func logged(op *command.Operation) command.Reply {
-	p, _ := command.ParsePart(op.Args)
-	a := command.PartAnswer{Outcome: command.PartLogged}
+	p, _ := txn.ParsePart(op.Args)
+	a := txn.PartAnswer{Outcome: txn.PartLogged}
 	for range p.Commands {
 		a.Replies = append(a.Replies, command.OKReply())
 	}
 	return a.Reply()
 }
 
-func state(outcome command.TransactionOutcome) func(*command.Operation) command.Reply {
+func state(outcome txn.Outcome) func(*command.Operation) command.Reply {
 	return func(*command.Operation) command.Reply {
-		s := command.TransactionState{Outcome: outcome}
+		s := txn.State{Outcome: outcome}
 		return s.Reply()
 	}
 }
 
 // steps returns the steps that the router has sent, in the order of the nodes.
-func (h *harness) steps(fx *router.Effects) (steps []command.Step) {
+func (h *harness) steps(fx *router.Effects) (steps []txn.Step) {
 	h.t.Helper()
 	add := func(ops []command.Operation) {
 		for i := range ops {
-			_, _, step, err := command.ParseStep(ops[i].Args)
+			_, _, step, err := txn.ParseStep(ops[i].Args)
 			if err != nil {
 				h.t.Fatalf("no step: %v", err)
 			}
@@ -70,7 +71,7 @@ func (h *harness) steps(fx *router.Effects) (steps []command.Step) {
 	return steps
 }
 
-func (h *harness) wantSteps(fx *router.Effects, want ...command.Step) {
+func (h *harness) wantSteps(fx *router.Effects, want ...txn.Step) {
 	h.t.Helper()
 	got := h.steps(fx)
 	if len(got) != len(want) {
@@ -107,12 +108,12 @@ func TestTransactionOverShards(t *testing.T) {
 	if index, _ := b.Session.Seen(2); index != 8 {
 		t.Errorf("the session has seen index %d of shard 2, want 8", index)
 	}
-	h.wantSteps(&fx, command.StepCommit)
-	fx = h.reply(&fx, state(command.TransactionCommitted))
-	h.wantSteps(&fx, command.StepApply)
-	fx = h.reply(&fx, state(command.TransactionUnknown))
-	h.wantSteps(&fx, command.StepForget)
-	fx = h.reply(&fx, state(command.TransactionUnknown))
+	h.wantSteps(&fx, txn.StepCommit)
+	fx = h.reply(&fx, state(txn.Committed))
+	h.wantSteps(&fx, txn.StepApply)
+	fx = h.reply(&fx, state(txn.Unknown))
+	h.wantSteps(&fx, txn.StepForget)
+	fx = h.reply(&fx, state(txn.Unknown))
 	h.wantSteps(&fx)
 	if h.router.Transactions().Unfinished > 0 {
 		t.Errorf("%+v after all steps", h.router.Transactions())
@@ -127,7 +128,7 @@ func TestAllowOOMNeedsItsLevel(t *testing.T) {
 		op := set(h.key(2, 0))
 		op.AllowOOM = true
 		h.startAtomic(&client{}, op)
-		p, err := command.ParsePart(h.forwarded().Operations[0].Args)
+		p, err := txn.ParsePart(h.forwarded().Operations[0].Args)
 		if err != nil || p.Commands[0].AllowOOM != want {
 			t.Errorf("level %d: got %+v, %v, want AllowOOM %v", level, p, err, want)
 		}
@@ -143,16 +144,16 @@ func TestLostPartOfTransaction(t *testing.T) {
 	h.router.Suspect(2)
 	fx.Frames = nil
 	fx = h.reply(&fx, logged)
-	h.wantSteps(&fx, command.StepAbort)
-	fx = h.reply(&fx, state(command.TransactionAborted))
+	h.wantSteps(&fx, txn.StepAbort)
+	fx = h.reply(&fx, state(txn.Aborted))
 	h.router.ClearSuspicion(2)
 	more := h.router.Effects()
 	fx.Frames = append(fx.Frames, more.Frames...)
 	answered := h.reply(&fx, func(op *command.Operation) command.Reply {
-		if _, err := command.ParsePart(op.Args); op.Spec.Name == "transactionpart" && err == nil {
+		if _, err := txn.ParsePart(op.Args); op.Spec.Name == "transactionpart" && err == nil {
 			return logged(op)
 		}
-		return state(command.TransactionAborted)(op)
+		return state(txn.Aborted)(op)
 	})
 	if len(answered.Done) != 1 || b.Calls[0].Reply.Kind != command.ReplyOK || b.Calls[1].Reply.Kind != command.ReplyOK {
 		t.Fatalf("the second attempt gives %d done: %+v", len(answered.Done), b.Calls)
@@ -176,7 +177,7 @@ func TestTransactionOutlivesItsClient(t *testing.T) {
 	if len(late.Done) != 0 {
 		t.Errorf("answered twice")
 	}
-	h.wantSteps(&expired, command.StepAbort)
+	h.wantSteps(&expired, txn.StepAbort)
 }
 
 // TestQueuedTransactionsAfterPause lets the deadlines of transactions on one key pass at once, as when the process was
@@ -196,12 +197,12 @@ func TestQueuedTransactionsAfterPause(t *testing.T) {
 	wantError(t, all[0], 0, katakv.CodeUnknown)
 	wantError(t, all[1], 0, katakv.CodeTryAgain)
 	wantError(t, all[2], 0, katakv.CodeTryAgain)
-	h.wantSteps(&fx, command.StepAbort)
+	h.wantSteps(&fx, txn.StepAbort)
 }
 
 // TestRefusedTransaction refuses one that came as a single operation. It has one error, so that the client tries all of it again.
 func TestRefusedTransaction(t *testing.T) {
-	whole := command.Transaction{Commands: []command.Operation{command.New("get", []byte("a")), command.New("get", []byte("b"))}}
+	whole := txn.Transaction{Commands: []command.Operation{command.New("get", []byte("a")), command.New("get", []byte("b"))}}
 	op, _ := whole.Operation()
 	b := router.Batch{Calls: []router.Call{{Operation: op}}}
 	apart := b.RunApart(func(b router.Batch) { router.New(timeout, 1).Start(0, &b) })

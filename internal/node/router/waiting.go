@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // Operations such as BLPOP, which wait for elements, wait at the shard's leader (replica/waiting.go). The router
@@ -47,7 +48,7 @@ func (r *Router) beginWait(g *group) {
 	g.batch.waiting, g.named = g, g.request.Operations[0].Once != nil
 	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
-		g.asksFor, g.request.Operations[0] = &op, op.AskLastIDs()
+		g.asksFor, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
 	}
 	g.setWaitEnd()
 }
@@ -68,7 +69,7 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 		return false
 	}
 	r.loads.end(g, false)
-	g.request.Operations = []command.Operation{g.asksFor.WithLastIDs(&replies[0])}
+	g.request.Operations = []command.Operation{stream.WithLastIDs(g.asksFor, &replies[0])}
 	g.batch.Calls[0].Operation = g.request.Operations[0] // so that the caller can repeat the read
 	g.began = true
 	if g.asksFor = nil; g.unblocked {

@@ -19,6 +19,8 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -95,7 +97,7 @@ func (c *archived) write(s *archivedShard) {
 		{command.New("set", key(), value), command.New("del", key())},
 		{command.New("set", key(), value, []byte("px"), []byte("3000"))},
 		{command.New("hset", key(), value, value)},
-		{command.FlushRange(*meta.Slots, true)},
+		{keyspace.FlushRange(*meta.Slots, true)},
 	}[min(c.rng.IntN(31)/10, 3)]
 	c.execute(s, ops...)
 }
@@ -251,8 +253,8 @@ func TestRestoreMakesABackup(t *testing.T) {
 	second.DB = 2
 	for _, op := range []command.Operation{
 		command.New("set", []byte("cart:1"), []byte("1")), command.New("rpush", []byte("cart:2"), []byte("a"), []byte("b")),
-		command.New("set", []byte("user:1"), []byte("ann")), second, command.StoredScripts("set", []byte("hash"), []byte("return 1")),
-		command.StoredFunctions("function|load", []byte("#!lua name=l\nredis.register_function('f', function() end)")),
+		command.New("set", []byte("user:1"), []byte("ann")), second, scripting.StoredScripts("set", []byte("hash"), []byte("return 1")),
+		scripting.StoredFunctions("function|load", []byte("#!lua name=l\nredis.register_function('f', function() end)")),
 	} {
 		c.execute(c.shards[0], op)
 	}
@@ -277,7 +279,7 @@ func TestRestoreMakesABackup(t *testing.T) {
 
 	large := make([]byte, 1<<20)
 	for i := range backup.MaxScriptsBytes / len(large) {
-		c.execute(c.shards[0], command.StoredScripts("set", fmt.Append(nil, i), large))
+		c.execute(c.shards[0], scripting.StoredScripts("set", fmt.Append(nil, i), large))
 	}
 	c.cut()
 	p, _, err = c.archive.PlanAt(t.Context(), c.now)

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -34,7 +34,7 @@ import (
 //	| 1 B  | 1 B      | uvarint; 0: never        | uvarint length, bytes| the same          |
 //	+------+----------+--------------------------+----------------------+-------------------+
 //
-// Form 0 is a string. Form 1 is a piece of a collection ([command.Piece]); its pieces follow one another. A new form
+// Form 0 is a string. Form 1 is a piece of a collection ([patch.Piece]); its pieces follow one another. A new form
 // needs a higher Format.
 const (
 	kindHead      = 1
@@ -188,7 +188,7 @@ func (f Frame) Records(visit func(Record)) error {
 			return errRecord
 		}
 		if r.Collects {
-			p, err := command.DecodePiece(r.Value)
+			p, err := patch.DecodePiece(r.Value)
 			if err != nil {
 				return fmt.Errorf("%w: %w", errRecord, err)
 			}
@@ -210,7 +210,7 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 }
 
 // continues reports whether a record is a later piece of a collection.
-func continues(r *Record) bool { return r.Collects && command.PieceContinues(r.Value) }
+func continues(r *Record) bool { return r.Collects && patch.PieceContinues(r.Value) }
 
 // continuesCollection reports whether the first record is a later piece of a collection. Then the frame before must be
 // written first.

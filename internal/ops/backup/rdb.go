@@ -14,6 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -121,7 +123,7 @@ func (e *export) receive(one *stream) error {
 }
 
 func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
-	var collection command.Assembly
+	var collection patch.Assembly
 	for check := (checker{head: head}); !check.ended; {
 		frame, err := ReadFrame(in, buffer)
 		if err != nil {
@@ -146,12 +148,12 @@ func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 
 // add writes a string, or adds a piece to the collection and writes that once it is complete. Hash fields that have
 // expired at now are left out.
-func (e *export) add(r *Record, collection *command.Assembly, now int64) error {
+func (e *export) add(r *Record, collection *patch.Assembly, now int64) error {
 	if command.IsStaging(r.Key) { // a value that an import has not finished
 		return nil
 	}
 	if !r.Collects {
-		return e.addKey(r, command.DumpString(r.Value))
+		return e.addKey(r, keyspace.DumpString(r.Value))
 	}
 	var payload []byte
 	err := collection.Add(r.Value)

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -78,8 +79,8 @@ func (w *watchedShard) fields() int {
 func (w *watchedShard) Count(context.Context) (map[uint8]int64, error) {
 	meta := w.shard.machines[0].Meta()
 	answers := kv.NewAnswers(w.shard.engine)
-	reply := answers.Read(w.shard.machines[0], new(command.CountRange(*meta.Slots)))
-	page, err := reply.KeyPage()
+	reply := answers.Read(w.shard.machines[0], new(keyspace.CountRange(*meta.Slots)))
+	page, err := keyspace.DecodeKeyPage(&reply)
 	return map[uint8]int64{0: page.Count}, err
 }
 

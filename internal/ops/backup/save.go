@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -261,7 +261,7 @@ type checker struct {
 	begun  bool
 	ended  bool
 	counts Counts
-	// level is the highest [command.PieceLevel] of the records.
+	// level is the highest [patch.PieceLevel] of the records.
 	level katakv.FeatureLevel
 }
 
@@ -285,7 +285,7 @@ func (c *checker) add(frame Frame) error {
 		return frame.Records(func(r Record) {
 			c.counts.count(&r)
 			if r.Collects && r.Ends { // all pieces of a collection have the same head
-				c.level = max(c.level, command.PieceLevel(r.Value))
+				c.level = max(c.level, patch.PieceLevel(r.Value))
 			}
 		})
 	}

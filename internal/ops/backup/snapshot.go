@@ -6,15 +6,16 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Snapshot says where the shards of a consistent snapshot are pinned.
 type Snapshot struct {
-	ID     command.SnapshotID `json:"id,string"`
-	Shards []PinnedShard      `json:"shards"`
+	ID     internode.SnapshotID `json:"id,string"`
+	Shards []PinnedShard        `json:"shards"`
 }
 
 // PinnedShard is one shard of a [Snapshot].
@@ -27,7 +28,7 @@ type PinnedShard struct {
 
 // SnapshotRequest asks a node for the shards that it has pinned.
 type SnapshotRequest struct {
-	ID             command.SnapshotID
+	ID             internode.SnapshotID
 	Shards         []katakv.ShardID
 	BytesPerSecond int
 	// WithoutFunctions, if not empty, is the reason why the reader must not get the function libraries.
@@ -72,7 +73,7 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 // readFunctions returns the function libraries as FUNCTION DUMP does, or nil if the shard stores none.
 func readFunctions(view engine.Reader, meta *kv.Meta) (functions []byte, err error) {
 	_, err = kv.NewScriptsExport(view, meta).Next(func(r *kv.Exported) bool {
-		if r.Database == slot.Functions && bytes.Equal(r.Key, command.LibrariesKey) {
+		if r.Database == slot.Functions && bytes.Equal(r.Key, scripting.LibrariesKey) {
 			functions = bytes.Clone(r.Value)
 		}
 		return true

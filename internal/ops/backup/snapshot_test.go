@@ -19,6 +19,8 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -37,7 +39,7 @@ type snapshots struct {
 func newSnapshots(t *testing.T) *snapshots {
 	t.Helper()
 	s := &snapshots{source: newSource(t, 4), level: feature.Level11}
-	s.set(t, slot.Functions, string(command.LibrariesKey), string(testFunctions), 0)
+	s.set(t, slot.Functions, string(scripting.LibrariesKey), string(testFunctions), 0)
 	return s
 }
 
@@ -51,7 +53,7 @@ func (s *snapshots) Look(ctx context.Context) (*backup.Cluster, error) {
 
 func (s *snapshots) TakeSnapshot(context.Context) (*backup.Snapshot, error) {
 	s.taken++
-	snapshot := &backup.Snapshot{ID: command.SnapshotID(s.taken)}
+	snapshot := &backup.Snapshot{ID: internode.SnapshotID(s.taken)}
 	for i, m := range s.machines {
 		snapshot.Shards = append(snapshot.Shards, backup.PinnedShard{
 			Shard: katakv.ShardID(i + 1), Index: m.Meta().Applied, Address: fmt.Sprintf("n%d", i%3),
@@ -63,7 +65,7 @@ func (s *snapshots) TakeSnapshot(context.Context) (*backup.Snapshot, error) {
 	return snapshot, nil
 }
 
-func (s *snapshots) OpenSnapshot(_ context.Context, _ string, id command.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
+func (s *snapshots) OpenSnapshot(_ context.Context, _ string, id internode.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
 	var views []backup.ShardView
 	for _, shard := range shards {
 		views = append(views, backup.ShardView{Shard: shard, View: s.engine})

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has feature level 11.
@@ -22,7 +22,7 @@ type SnapshotSource interface {
 	// OpenSnapshot lets a node send the shards that it has pinned, as [SendSnapshot] writes them. The stream ends with
 	// ctx. nodes is how many nodes send at the same time.
 	OpenSnapshot(
-		ctx context.Context, address string, id command.SnapshotID, shards []katakv.ShardID, nodes int,
+		ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, nodes int,
 	) (io.ReadCloser, error)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 )
 
 // Writes returns the commands that write the chosen records of a frame, and the counts for when they have been
@@ -60,7 +61,7 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 func Batches(operations []command.Operation) [][]command.Operation {
 	var first, completing []command.Operation
 	for i := range operations {
-		if operations[i].CompletesCollection() {
+		if patch.CompletesCollection(&operations[i]) {
 			completing = append(completing, operations[i])
 		} else {
 			first = append(first, operations[i])
@@ -77,7 +78,7 @@ func set(r *Record) (command.Operation, error) {
 		return command.Operation{}, fmt.Errorf("a key of %d bytes", len(r.Key))
 	}
 	if r.Collects {
-		op := command.AddPiece(r.Key, r.Value, r.ExpireAt)
+		op := patch.AddPiece(r.Key, r.Value, r.ExpireAt)
 		op.DB = r.Database
 		return op, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Liveness says which nodes are alive, as seen by this node and by a majority.
@@ -102,7 +102,7 @@ func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 }
 
 // Answered takes the answer of a shard's leader to a [Question]; nil if there was none.
-func (c *Controller) Answered(shard katakv.ShardID, status *command.ShardStatus) {
+func (c *Controller) Answered(shard katakv.ShardID, status *internode.ShardStatus) {
 	w := c.watched[shard]
 	if w == nil {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 func drain(id katakv.NodeID) placement.Change {
@@ -279,7 +279,7 @@ func TestNextStepFollowsAtOnce(t *testing.T) {
 	w.c.Tick(2*time.Millisecond, w.sight())
 	for _, q := range w.c.Effects().Ask {
 		s := w.m.Shard(q.Shard)
-		w.c.Answered(q.Shard, &command.ShardStatus{Configured: q.Configured, Ready: []katakv.ReplicaID{s.Move.Target}})
+		w.c.Answered(q.Shard, &internode.ShardStatus{Configured: q.Configured, Ready: []katakv.ReplicaID{s.Move.Target}})
 	}
 	w.c.Tick(3*time.Millisecond, w.sight())
 	if next := w.c.Effects().Propose; len(begun) == 0 || len(next) != len(begun) || next[0].PromoteMove == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // model is a cluster as the controller sees it: a map that takes changes, and shards that follow it a little later.
@@ -174,12 +174,12 @@ func (w *model) hasMajority(s *placement.Shard) bool {
 }
 
 // status is what a shard's leader says; nil if it has none.
-func (w *model) status(shard katakv.ShardID) *command.ShardStatus {
+func (w *model) status(shard katakv.ShardID) *internode.ShardStatus {
 	s := w.follow[shard]
 	if !w.hasMajority(&s) {
 		return nil
 	}
-	status := &command.ShardStatus{Configured: s.Configured}
+	status := &internode.ShardStatus{Configured: s.Configured}
 	for _, r := range s.Learners() {
 		if !w.down[r.Node] && w.rng.IntN(2) == 0 {
 			w.ready[r.ID] = true

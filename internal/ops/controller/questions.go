@@ -7,14 +7,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // watched is a shard with a move under way, or one that is being split from its parent.
 type watched struct {
-	configured katakv.Epoch        // [placement.Shard.Configured] in the newest map
-	status     command.ShardStatus // the leader's last answer
-	asked      bool                // a question has no answer yet
-	nextAsk    time.Duration       // not before this time
+	configured katakv.Epoch          // [placement.Shard.Configured] in the newest map
+	status     internode.ShardStatus // the leader's last answer
+	asked      bool                  // a question has no answer yet
+	nextAsk    time.Duration         // not before this time
 }
 
 // Question asks a shard's leader for its status. The leader answers once its Raft group follows the map's change of
@@ -26,7 +27,7 @@ type Question struct {
 
 // Operation returns the operation that asks the question.
 func (q Question) Operation() command.Operation {
-	return command.AwaitShardStatus(q.Shard, q.Configured)
+	return internode.AwaitShardStatus(q.Shard, q.Configured)
 }
 
 // watch starts or stops watching shards after a new map.

@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Interval is the time between the beginnings of two attempts. It is the precision with which a moment can be restored.
@@ -25,7 +27,7 @@ type Cut struct {
 func (c *Cut) Locate() []command.Operation {
 	queries := make([]command.Operation, len(c.Shards))
 	for i, p := range c.Shards {
-		queries[i] = (&command.ChangesQuery{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}).Operation()
+		queries[i] = (&cdc.Query{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}).Operation()
 	}
 	return queries
 }
@@ -87,7 +89,7 @@ func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
 }
 
 // Hold returns the operations of the first round.
-func (a *Attempt) Hold() []command.Operation { return a.operations(command.HoldWrites) }
+func (a *Attempt) Hold() []command.Operation { return a.operations(internode.HoldWrites) }
 
 // Resume takes the answers to the first round, in the order of its operations, and returns the operations of the second
 // one. They must be sent in any case, so that leaders go on at once. wall is the time of day.
@@ -103,7 +105,7 @@ func (a *Attempt) Resume(answers []Answer, wall time.Time) []command.Operation {
 	c.held, a.cut.Time = wall, wall
 	c.round++
 	a.round = c.round
-	return a.operations(command.ResumeWrites)
+	return a.operations(internode.ResumeWrites)
 }
 
 // Cut takes the answers to the second round and ends the attempt. It returns false if there is no cut: a shard could

@@ -7,20 +7,21 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // freezes has the freeze of each attempt at a snapshot. A freeze lasts only as long as the three rounds take, so these
 // limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write is still proposed within its
 // deadline. The last attempts put the snapshot first: a cluster that is that slow must still have backups.
-var freezes = [...]command.SnapshotStep{
+var freezes = [...]internode.SnapshotStep{
 	{Freeze: 400 * time.Millisecond},
 	{Freeze: 800 * time.Millisecond},
 	{Freeze: 800 * time.Millisecond},
 	{Freeze: 1100 * time.Millisecond},
 	{Freeze: 1100 * time.Millisecond},
 	{Freeze: 1100 * time.Millisecond},
-	{Freeze: command.MaxFreeze, Force: true},
-	{Freeze: command.MaxFreeze, Force: true},
+	{Freeze: internode.MaxFreeze, Force: true},
+	{Freeze: internode.MaxFreeze, Force: true},
 }
 
 // SnapshotAttempts is how many attempts [TakeSnapshot] distinguishes.
@@ -50,20 +51,20 @@ func (e *MissedError) Error() string { return fmt.Sprintf("%v %s", e.Shard, e.Re
 
 // TakeSnapshot makes one attempt to pin the states of all shards at a cut in which no transaction is open. attempt
 // counts from 0 and is below [SnapshotAttempts]. The error is a *[MissedError], or wraps a shard's *katakv.Error.
-func TakeSnapshot(id command.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
-	return drainAndCut(id, attempt, m, command.RoundPin, ask)
+func TakeSnapshot(id internode.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
+	return drainAndCut(id, attempt, m, internode.RoundPin, ask)
 }
 
 // DrainedCutAttempts is how many attempts [TakeDrainedCut] distinguishes. None of them makes a write miss its deadline.
 const DrainedCutAttempts = SnapshotAttempts - 2
 
 // TakeDrainedCut is [TakeSnapshot] for a caller that reads the shards' histories: it pins nothing.
-func TakeDrainedCut(id command.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
-	return drainAndCut(id, attempt, m, command.RoundHold, ask)
+func TakeDrainedCut(id internode.SnapshotID, attempt int, m *placement.Map, ask Ask) ([]Pinned, error) {
+	return drainAndCut(id, attempt, m, internode.RoundHold, ask)
 }
 
 func drainAndCut(
-	id command.SnapshotID, attempt int, m *placement.Map, second command.SnapshotRound, ask Ask,
+	id internode.SnapshotID, attempt int, m *placement.Map, second internode.SnapshotRound, ask Ask,
 ) ([]Pinned, error) {
 	var shards []Pinned
 	for i := range m.Shards {
@@ -72,7 +73,7 @@ func drainAndCut(
 		}
 	}
 	var failure error
-	run := func(round command.SnapshotRound) []Answer {
+	run := func(round internode.SnapshotRound) []Answer {
 		step, ops := freezes[attempt], make([]command.Operation, len(shards))
 		step.ID, step.Round = id, round
 		for i := range shards {
@@ -87,10 +88,10 @@ func drainAndCut(
 		return answers
 	}
 	var pinned []Answer
-	if run(command.RoundDrain); failure == nil {
+	if run(internode.RoundDrain); failure == nil {
 		pinned = run(second)
 	}
-	confirmed := run(command.RoundConfirm) // also after a failure: it ends the freeze
+	confirmed := run(internode.RoundConfirm) // also after a failure: it ends the freeze
 	if failure != nil {
 		return nil, failure
 	}

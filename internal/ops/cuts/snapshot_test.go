@@ -11,17 +11,18 @@ import (
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // leaders answers each round as idle shards do, lets spoil change the last shard's answer, and records the steps.
-func leaders(m *placement.Map, steps *[]command.SnapshotStep, spoil func(command.SnapshotRound, *cuts.Answer)) cuts.Ask {
+func leaders(m *placement.Map, steps *[]internode.SnapshotStep, spoil func(internode.SnapshotRound, *cuts.Answer)) cuts.Ask {
 	return func(ops []command.Operation) []cuts.Answer {
-		step, _ := ops[0].SnapshotStep()
+		step, _ := internode.SnapshotStepOf(&ops[0])
 		*steps = append(*steps, step)
 		answers := make([]cuts.Answer, len(ops))
 		for i := range answers {
 			answers[i] = cuts.Answer{Index: 10, Node: katakv.NodeID(step.Round), Reply: command.IntReply(1)}
-			if step.Round == command.RoundConfirm {
+			if step.Round == internode.RoundConfirm {
 				answers[i].Reply = command.SlotRangeReply(m.Shards[i+1].Slots)
 			}
 		}
@@ -33,31 +34,31 @@ func leaders(m *placement.Map, steps *[]command.SnapshotStep, spoil func(command
 func TestTakeSnapshot(t *testing.T) {
 	m, down := aMap(t), command.ErrorReply(katakv.Errorf(katakv.CodeClusterDown, "no leader"))
 	for _, tt := range []struct {
-		round  command.SnapshotRound
+		round  internode.SnapshotRound
 		spoil  func(*cuts.Answer)
 		want   string
 		missed bool
 	}{
-		{command.RoundDrain, func(a *cuts.Answer) { a.Index = 5 }, "", false},
-		{command.RoundDrain, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
-		{command.RoundPin, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
-		{command.RoundPin, func(a *cuts.Answer) { a.Reply = command.IntReply(0) }, "open cross-shard", true},
-		{command.RoundConfirm, func(a *cuts.Answer) { a.Index++ }, "changed", true},
-		{command.RoundConfirm, func(a *cuts.Answer) { a.Reply = command.SlotRangeReply(&slot.Range{}) }, "split", true},
-		{command.RoundConfirm, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
+		{internode.RoundDrain, func(a *cuts.Answer) { a.Index = 5 }, "", false},
+		{internode.RoundDrain, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
+		{internode.RoundPin, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
+		{internode.RoundPin, func(a *cuts.Answer) { a.Reply = command.IntReply(0) }, "open cross-shard", true},
+		{internode.RoundConfirm, func(a *cuts.Answer) { a.Index++ }, "changed", true},
+		{internode.RoundConfirm, func(a *cuts.Answer) { a.Reply = command.SlotRangeReply(&slot.Range{}) }, "split", true},
+		{internode.RoundConfirm, func(a *cuts.Answer) { a.Reply = down }, "no leader", false},
 	} {
-		var steps []command.SnapshotStep
-		pinned, err := cuts.TakeSnapshot(7, 0, m, leaders(m, &steps, func(round command.SnapshotRound, a *cuts.Answer) {
+		var steps []internode.SnapshotStep
+		pinned, err := cuts.TakeSnapshot(7, 0, m, leaders(m, &steps, func(round internode.SnapshotRound, a *cuts.Answer) {
 			if round == tt.round {
 				tt.spoil(a)
 			}
 		}))
 		_, missed := errors.AsType[*cuts.MissedError](err)
 		switch {
-		case steps[len(steps)-1].Round != command.RoundConfirm:
+		case steps[len(steps)-1].Round != internode.RoundConfirm:
 			t.Errorf("%q: the freeze was not ended: %+v", tt.want, steps)
 		case tt.want == "":
-			if err != nil || len(pinned) != 2 || pinned[1].Index != 10 || pinned[1].Node != katakv.NodeID(command.RoundPin) {
+			if err != nil || len(pinned) != 2 || pinned[1].Index != 10 || pinned[1].Node != katakv.NodeID(internode.RoundPin) {
 				t.Errorf("got %+v and %v, want the index and node of the second round", pinned, err)
 			}
 		case err == nil || !strings.Contains(err.Error(), tt.want) || missed != tt.missed:
@@ -67,16 +68,16 @@ func TestTakeSnapshot(t *testing.T) {
 }
 
 func TestLaterAttemptsFreezeLonger(t *testing.T) {
-	var steps []command.SnapshotStep
+	var steps []internode.SnapshotStep
 	m := aMap(t)
 	for attempt := range cuts.SnapshotAttempts {
-		if _, err := cuts.TakeSnapshot(7, attempt, m, leaders(m, &steps, func(command.SnapshotRound, *cuts.Answer) {})); err != nil {
+		if _, err := cuts.TakeSnapshot(7, attempt, m, leaders(m, &steps, func(internode.SnapshotRound, *cuts.Answer) {})); err != nil {
 			t.Fatal(err)
 		}
 	}
 	first, last := steps[0], steps[len(steps)-1]
-	ascending := slices.IsSortedFunc(steps, func(a, b command.SnapshotStep) int { return int(a.Freeze - b.Freeze) })
-	if !ascending || first.Force || !last.Force || last.Freeze != command.MaxFreeze {
+	ascending := slices.IsSortedFunc(steps, func(a, b internode.SnapshotStep) int { return int(a.Freeze - b.Freeze) })
+	if !ascending || first.Force || !last.Force || last.Freeze != internode.MaxFreeze {
 		t.Errorf("got %+v", steps)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // batchBytes is the size from which a batch takes no further transaction, and maxBatchBytes that from which it takes no
@@ -20,7 +22,7 @@ const maxValueBytes = katakv.DefaultMaxValueBytes
 
 // batch has the entries that are added to a stream at once, and the position behind them.
 type batch struct {
-	entries  command.FeedEntries
+	entries  cdc.FeedEntries
 	position session.Position
 	begun    begun
 }
@@ -72,8 +74,8 @@ func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLev
 }
 
 // takeTransaction returns the first changes of a list that took effect together, and the rest.
-func takeTransaction(list command.KeyChanges) (changes []command.KeyChange, rest command.KeyChanges, err error) {
-	err = list.Each(func(c *command.KeyChange) bool {
+func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.KeyChanges, err error) {
+	err = list.Each(func(c *cdc.KeyChange) bool {
 		if len(changes) > 0 && changes[0].Index != c.Index {
 			return false
 		}
@@ -87,17 +89,17 @@ func takeTransaction(list command.KeyChanges) (changes []command.KeyChange, rest
 // addTransaction adds changes that took effect together, but for those that were told before. whole is false if the
 // batch has no room for all. Then it says how many the stream has.
 func (s *Stream) addTransaction(
-	b *batch, shard katakv.ShardID, changes []command.KeyChange, told int, c Cluster, level katakv.FeatureLevel,
+	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, told int, c Cluster, level katakv.FeatureLevel,
 ) (whole bool, err error) {
 	transaction := fmt.Sprintf("%d-%d", shard, changes[0].Index)
 	for i := range changes {
-		if changes[i].Effect == command.ShardSplit {
+		if changes[i].Effect == cdc.ShardSplit {
 			Split(b.position, &changes[i])
 		}
 	}
-	changes = slices.DeleteFunc(changes, func(change command.KeyChange) bool {
-		return change.Effect == command.ShardSplit ||
-			change.Effect != command.KeysFlushed && command.FeedStreamOf(s.own, change.Database, change.Key) != nil
+	changes = slices.DeleteFunc(changes, func(change cdc.KeyChange) bool {
+		return change.Effect == cdc.ShardSplit ||
+			change.Effect != cdc.KeysFlushed && cdc.FeedStreamOf(s.own, change.Database, change.Key) != nil
 	})
 	for ; told < len(changes); told++ {
 		if len(b.entries) >= maxBatchBytes {
@@ -114,7 +116,7 @@ func (s *Stream) addTransaction(
 
 // addChange adds the entry of one change.
 func (s *Stream) addChange(
-	b *batch, change *command.KeyChange, transaction, part string, c Cluster, level katakv.FeatureLevel,
+	b *batch, change *cdc.KeyChange, transaction, part string, c Cluster, level katakv.FeatureLevel,
 ) error {
 	fields := []string{
 		"event", change.Effect.Event(), "key", string(change.Key),
@@ -127,14 +129,14 @@ func (s *Stream) addChange(
 		fields = append(fields, "xid", x.ID.String(), "shards", strconv.Itoa(x.Shards))
 	}
 	switch change.Effect {
-	case command.PartApplied:
+	case cdc.PartApplied:
 		fields = slices.Delete(fields, 2, 6) // no key and no database
-	case command.KeysFlushed:
+	case cdc.KeysFlushed:
 		fields = slices.Delete(fields, 2, 4) // no key
 		if change.Database == 0 {
 			fields = append(fields, "slots", fmt.Sprintf("%d-%d", change.Slots.First, change.Slots.Last))
 		}
-	case command.KeySet:
+	case cdc.KeySet:
 		fields = append(fields, "revision", change.Revision.String(), "type", change.Type.String(),
 			"size", strconv.Itoa(change.Size))
 		if change.ExpireAt != 0 {
@@ -153,7 +155,7 @@ func (s *Stream) addChange(
 }
 
 // valueOf returns the value that a change has given to a key, if the stream gets values and it can still be read.
-func (s *Stream) valueOf(change *command.KeyChange, c Cluster, level katakv.FeatureLevel) (string, bool, error) {
+func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster, level katakv.FeatureLevel) (string, bool, error) {
 	switch {
 	case change.HasValue:
 		return string(change.Value), true, nil
@@ -161,7 +163,7 @@ func (s *Stream) valueOf(change *command.KeyChange, c Cluster, level katakv.Feat
 		!s.reader.HasLatest(change):
 		return "", false, nil
 	}
-	op := command.GetRecord(change.Key, level)
+	op := kata.GetRecord(change.Key, level)
 	op.DB = change.Database
 	reply := &c.Ask([]command.Operation{op}, katakv.Consistency{})[0].Reply
 	if reply.Kind == command.ReplyError {
@@ -170,7 +172,7 @@ func (s *Stream) valueOf(change *command.KeyChange, c Cluster, level katakv.Feat
 		}
 		return "", false, nil // the key has something else by now, or is damaged
 	}
-	record, found, err := reply.Record()
+	record, found, err := kata.DecodeRecord(reply)
 	if err != nil || !found || record.Revision != change.Revision {
 		return "", false, err
 	}

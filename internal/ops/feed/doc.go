@@ -11,7 +11,7 @@
 //   - A [Reader] misses nothing and reads nothing twice, whichever replicas answer, also while shards are split.
 //   - A Reader refuses a position from a timeline that the cluster has abandoned. It confirms that by a strong read.
 //   - A stream gets each change once, those of a shard in order, however many nodes write it at a time and wherever
-//     they fail: it holds the position up to which it has the changes. See [command.FeedAppend].
+//     they fail: it holds the position up to which it has the changes. See [cdc.FeedAppend].
 //   - If changes are not kept any more or were undone, the stream says so in an entry.
 //   - A stream never gets changes of the streams that the cluster fills.
 //

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 const (
@@ -49,7 +50,7 @@ type Answer struct {
 // Page has some changes of a shard.
 type Page struct {
 	Shard katakv.ShardID
-	command.ChangesPage
+	cdc.Page
 }
 
 // place returns the place before an index of the page, or at its end.
@@ -60,7 +61,7 @@ func (p *Page) place(next katakv.Index) session.Place {
 // Reader reads the changes of all shards from a position on, from any replica: mostly from those of its node.
 type Reader struct {
 	// Query says which changes are wanted, without shard and position.
-	Query    command.ChangesQuery
+	Query    cdc.Query
 	Position session.Position
 	// Once makes each Read see everything that was written before. Else changes may come a little later.
 	Once bool
@@ -148,7 +149,7 @@ func (r *Reader) Passed(p *Page) { r.Position[p.Shard] = p.place(p.Next) }
 
 // Split adds the new shard of a change with the effect ShardSplit to a position. The new shard needs no timeline
 // yet: that of its parent covers the split.
-func Split(position session.Position, c *command.KeyChange) {
+func Split(position session.Position, c *cdc.KeyChange) {
 	if _, known := position[c.Child]; !known {
 		position[c.Child] = session.Place{Next: c.Index + 1}
 	}
@@ -193,11 +194,11 @@ func isForeign(place session.Place, answer *Answer) bool {
 	return err == nil && (page.Foreign || place.Next > answer.Index+1)
 }
 
-func changesIn(reply *command.Reply) (command.ChangesPage, *katakv.Error) {
+func changesIn(reply *command.Reply) (cdc.Page, *katakv.Error) {
 	if reply.Kind == command.ReplyError {
-		return command.ChangesPage{}, reply.Err
+		return cdc.Page{}, reply.Err
 	}
-	page, err := reply.ChangesPage()
+	page, err := cdc.DecodePage(reply)
 	if err != nil {
 		return page, katakv.Errorf(katakv.CodeInternal, "%v", err)
 	}
@@ -208,8 +209,8 @@ func changesIn(reply *command.Reply) (command.ChangesPage, *katakv.Error) {
 func (r *Reader) noteLatest() error {
 	r.latest = make(map[databaseKey]katakv.Revision)
 	for i := range r.Pages {
-		err := r.Pages[i].Changes.Each(func(c *command.KeyChange) bool {
-			if c.Effect == command.KeySet && !c.HasValue {
+		err := r.Pages[i].Changes.Each(func(c *cdc.KeyChange) bool {
+			if c.Effect == cdc.KeySet && !c.HasValue {
 				r.latest[databaseKey{c.Database, string(c.Key)}] = c.Revision
 			}
 			return true
@@ -223,7 +224,7 @@ func (r *Reader) noteLatest() error {
 
 // HasLatest reports whether a change that was read without its value is the last one of the key in the pages. Only then
 // the key may still have the value.
-func (r *Reader) HasLatest(c *command.KeyChange) bool {
+func (r *Reader) HasLatest(c *cdc.KeyChange) bool {
 	return r.latest[databaseKey{c.Database, string(c.Key)}] == c.Revision
 }
 
@@ -233,7 +234,7 @@ func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 	shards := m.DataShards()
 	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= feature.Level11
 	position := session.Position{}
-	var pages []command.ChangesPage
+	var pages []cdc.Page
 	for i, answer := range r.ask(c, shards, katakv.Consistency{}) {
 		page, err := changesIn(&answer.Reply)
 		if err != nil {
@@ -246,7 +247,7 @@ func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 		pages = append(pages, page)
 	}
 	// During a split, answers may be from before and behind it. Then a slot belongs to two shards, or to none.
-	slices.SortFunc(pages, func(a, b command.ChangesPage) int { return int(a.Slots.First) - int(b.Slots.First) })
+	slices.SortFunc(pages, func(a, b cdc.Page) int { return int(a.Slots.First) - int(b.Slots.First) })
 	next, fits := 0, true
 	for i := range pages {
 		fits = fits && int(pages[i].Slots.First) == next

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // lagging answers strong reads from the leader's state, and others from an older one.
@@ -81,7 +82,7 @@ func TestReaderJudgesPositions(t *testing.T) {
 	} {
 		m := *first.layout
 		m.FeatureLevel = test.level
-		r := feed.Reader{Position: maps.Clone(test.position), Query: command.ChangesQuery{Database: command.AllDatabases}}
+		r := feed.Reader{Position: maps.Clone(test.position), Query: cdc.Query{Database: cdc.AllDatabases}}
 		if _, err := r.Read(test.cluster, &m, 0); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
@@ -100,7 +101,7 @@ func TestReaderJudgesPositions(t *testing.T) {
 // The stream's shard can come from a later snapshot than the other shards.
 func TestStreamReportsAnAbandonedTimeline(t *testing.T) {
 	c := branch(t, 3, 100)
-	stored := command.FeedAppend{
+	stored := cdc.FeedAppend{
 		Key: []byte("changes"), Position: []byte(branch(t, 2, 20).position().Text(c.layout.Cluster)), KeepBytes: 1 << 20,
 	}
 	op := stored.Operation()

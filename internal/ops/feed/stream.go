@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // storeInterval is how often a stream that gets no entries stores how far its source was read. A node that takes over
@@ -28,9 +29,9 @@ const (
 
 // Stream adds the changes of all shards to a Redis stream.
 type Stream struct {
-	definition command.FeedStream
+	definition cdc.FeedStream
 	// own are the streams that the cluster fills. Their changes are not told: a stream would feed itself.
-	own    []command.FeedStream
+	own    []cdc.FeedStream
 	reader Reader
 	// rest are the pages that are not in the stream yet. more is set if the shards have further changes.
 	rest []Page
@@ -51,7 +52,7 @@ type begun struct {
 }
 
 // NewStream returns the writer of one of the streams that the cluster fills.
-func NewStream(definition *command.FeedStream, all []command.FeedStream) *Stream {
+func NewStream(definition *cdc.FeedStream, all []cdc.FeedStream) *Stream {
 	return &Stream{definition: *definition, own: all, reader: Reader{Query: definition.Query}}
 }
 
@@ -59,7 +60,7 @@ func NewStream(definition *command.FeedStream, all []command.FeedStream) *Stream
 // begins with what the stream has.
 func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
 	if !s.known {
-		position, _, err := s.append(c, &command.FeedAppend{})
+		position, _, err := s.append(c, &cdc.FeedAppend{})
 		if err != nil {
 			return false, err
 		}
@@ -146,7 +147,7 @@ func (s *Stream) store(c Cluster, b *batch, cluster katakv.ClusterID, now time.D
 	if b.begun != (begun{}) {
 		text += fmt.Sprintf(" %d %d", b.begun.shard, b.begun.told)
 	}
-	_, done, err := s.append(c, &command.FeedAppend{
+	_, done, err := s.append(c, &cdc.FeedAppend{
 		After: []byte(s.stored), Position: []byte(text), KeepBytes: s.definition.KeepBytes, Entries: b.entries,
 	})
 	if s.known = done; done {
@@ -157,13 +158,13 @@ func (s *Stream) store(c Cluster, b *batch, cluster katakv.ClusterID, now time.D
 }
 
 // append sends an append for the stream.
-func (s *Stream) append(c Cluster, a *command.FeedAppend) (position string, done bool, err error) {
+func (s *Stream) append(c Cluster, a *cdc.FeedAppend) (position string, done bool, err error) {
 	a.Database, a.Key = s.definition.Database, s.definition.Key
 	reply := &c.Ask([]command.Operation{a.Operation()}, katakv.Consistency{})[0].Reply
 	if reply.Kind == command.ReplyError {
 		s.known = false
 		return "", false, reply.Err
 	}
-	at, done, err := reply.FeedPosition()
+	at, done, err := cdc.DecodeFeedPosition(reply)
 	return string(at), done, err
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
 
@@ -100,7 +102,7 @@ func (c *cluster) parse(words ...string) command.Operation {
 // write sets or deletes some keys of one slot together.
 func (c *cluster) write(n int) {
 	tag, keys := fmt.Sprintf("{%d}", c.random.IntN(40)), 1+c.random.IntN(5)
-	transaction := command.Transaction{}
+	transaction := txn.Transaction{}
 	var changes []string
 	for i := range keys {
 		key := fmt.Sprintf("%s\xff%d", tag, i)
@@ -154,9 +156,9 @@ func (c *cluster) told(key string) map[katakv.ShardID][]string {
 	return told
 }
 
-func streamsOf(t *testing.T, text string) []command.FeedStream {
+func streamsOf(t *testing.T, text string) []cdc.FeedStream {
 	t.Helper()
-	streams, err := command.ParseFeedStreams(text, 0)
+	streams, err := cdc.ParseFeedStreams(text, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

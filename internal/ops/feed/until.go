@@ -4,7 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/ops/cuts"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // StopAt makes the reader leave out changes after a cut, which must not be before its position.
@@ -16,7 +16,7 @@ func (r *Reader) StopAt(cut cuts.Cut) {
 }
 
 // clip removes the changes after an index from a page that starts at a place.
-func clip(page *command.ChangesPage, from session.Place, last katakv.Index) {
+func clip(page *cdc.Page, from session.Place, last katakv.Index) {
 	if page.Next <= last+1 {
 		return
 	}

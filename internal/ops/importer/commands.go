@@ -10,6 +10,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -104,7 +107,7 @@ func number(line []byte, kind byte, limit int64) (int, bool) {
 	if len(line) < 2 || line[0] != kind {
 		return 0, false
 	}
-	n, ok := command.ParseInt(line[1:])
+	n, ok := syntax.ParseInt(line[1:])
 	return int(n), ok && n >= 0 && n <= limit
 }
 
@@ -141,9 +144,9 @@ func effectOf(selected int, args [][]byte) effect {
 	e := effect{selected: selected}
 	name := string(bytes.ToLower(args[0]))
 	switch {
-	case silent[name], name == "xadd" && len(command.Replayed(args)) == 0:
+	case silent[name], name == "xadd" && len(stream.Replayed(args)) == 0:
 	case name == "select" && len(args) == 2:
-		if n, ok := command.ParseInt(args[1]); ok {
+		if n, ok := syntax.ParseInt(args[1]); ok {
 			e.selected = int(n)
 		}
 	case name == "eval", name == "evalsha":
@@ -153,11 +156,11 @@ func effectOf(selected int, args [][]byte) effect {
 	case name == "flushall":
 		e.databases = []int{AllDatabases}
 	case name == "swapdb" && len(args) == 3:
-		first, _ := command.ParseInt(args[1])
-		second, _ := command.ParseInt(args[2])
+		first, _ := syntax.ParseInt(args[1])
+		second, _ := syntax.ParseInt(args[2])
 		e.databases = []int{int(first), int(second)}
 	case name == "move" && len(args) == 3:
-		target, _ := command.ParseInt(args[2])
+		target, _ := syntax.ParseInt(args[2])
 		e.keys = []Key{{selected, string(args[1])}, {int(target), string(args[1])}}
 	case name == "copy" && len(args) >= 3:
 		e.keys = []Key{{copyTarget(selected, args[3:]), string(args[2])}}
@@ -224,7 +227,7 @@ func isExecutable(args [][]byte) bool {
 func copyTarget(selected int, options [][]byte) int {
 	for i := range options[:max(len(options)-1, 0)] {
 		if bytes.EqualFold(options[i], []byte("db")) {
-			n, _ := command.ParseInt(options[i+1])
+			n, _ := syntax.ParseInt(options[i+1])
 			return int(n)
 		}
 	}

@@ -11,8 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
-
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 func TestEffects(t *testing.T) {
@@ -122,7 +121,7 @@ func TestIdempotentAddsAreReplayed(t *testing.T) {
 		"HSET a idmp v":                "[[HSET a idmp v]]",
 		"XADD a IDMP p":                "[[XADD a IDMP p]]",
 	} {
-		if got := fmt.Sprintf("%s", command.Replayed(bytes.Fields([]byte(text)))); got != want {
+		if got := fmt.Sprintf("%s", stream.Replayed(bytes.Fields([]byte(text)))); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -161,7 +161,7 @@ func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 	case name == "persist":
 		return 0, true
 	case name == "pexpireat" && len(args) == 3:
-		return command.ParseInt(args[2])
+		return syntax.ParseInt(args[2])
 	case name == "pexpireat", name == "expireat", replacing[name]:
 		return 0, false
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // maxListMargin bounds how many elements are read on both sides of a page of a list whose indexes shift quickly.
@@ -109,7 +109,7 @@ func intArg(args [][]byte, i, missing int) int {
 	if i >= len(args) {
 		return missing
 	}
-	n, _ := command.ParseInt(args[i])
+	n, _ := syntax.ParseInt(args[i])
 	return int(n)
 }
 

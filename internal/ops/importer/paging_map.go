@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // mapCollector is the [collector] of a hash or set, which it reads by HSCAN or SSCAN.
@@ -147,8 +147,8 @@ func (m *mapCollector) apply(name string, args [][]byte) bool {
 		}
 	case "hincrby":
 		e := m.elements[string(args[0])]
-		before, _ := command.ParseInt(e.value)
-		by, _ := command.ParseInt(args[1])
+		before, _ := syntax.ParseInt(e.value)
+		by, _ := syntax.ParseInt(args[1])
 		e.value = strconv.AppendInt(nil, before+by, 10)
 		m.elements[string(args[0])] = e
 	case "hpersist":

@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 const (
@@ -274,7 +274,7 @@ func (f *replica) read(ctx context.Context, commands *commandReader) error {
 			}
 			var kept *change
 			if e.executable {
-				kept = &change{commands: command.Replayed(args), history: at.History, offset: commands.offset}
+				kept = &change{commands: stream.Replayed(args), history: at.History, offset: commands.offset}
 			}
 			for _, key := range e.keys {
 				if !f.run.config.Source.takes(key.Database) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // TestLaneKeepsWrittenValuesInOrder adds a key that waits to be read, is written by a transaction and changes again. The
@@ -63,7 +63,7 @@ func (c *counting) transactAll(ctx context.Context, database int, transactions [
 
 func TestWriteTogether(t *testing.T) {
 	text := func(key, s string) written {
-		return written{key: key, value: value{payload: command.DumpString([]byte(s))}, known: true, offset: 7}
+		return written{key: key, value: value{payload: keyspace.DumpString([]byte(s))}, known: true, offset: 7}
 	}
 	for _, refuses := range []bool{false, true} {
 		to, err := ToRedis(t.Context(), Source{Addr: require.Redis(t)})

@@ -11,6 +11,8 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Node is a node of a cluster, to which [ToNode] writes from within.
@@ -118,7 +120,7 @@ func (w within) transactAll(ctx context.Context, database int, transactions [][]
 
 // transactionOf returns commands as one operation.
 func transactionOf(database int, commands [][]any) (op command.Operation, err error) {
-	t := command.Transaction{DB: uint8(database)}
+	t := txn.Transaction{DB: uint8(database)}
 	for _, args := range commands {
 		op, refused := operationOf(args)
 		if refused != nil {
@@ -152,15 +154,15 @@ func (w within) keys(ctx context.Context, database int) iter.Seq2[string, error]
 			from = slot.In(uint8(database), nil)
 			last = from
 		}
-		scan := command.ScanOptions{Cursor: command.ScanCursor(int(from), 0), Count: scanCount}
-		for end := command.ScanCursor(int(last)+1, 0); scan.Cursor < end; {
-			op := scan.ScanRange(min(w.node.LastSlot(command.ScanSlot(scan.Cursor)), last), false)
+		scan := keyspace.ScanOptions{Cursor: keyspace.ScanCursor(int(from), 0), Count: scanCount}
+		for end := keyspace.ScanCursor(int(last)+1, 0); scan.Cursor < end; {
+			op := scan.ScanRange(min(w.node.LastSlot(keyspace.ScanSlot(scan.Cursor)), last), false)
 			op.DB = uint8(database)
 			reply := w.node.Run(ctx, []command.Operation{op})[0]
 			err := errorOfReply(&reply)
-			var page command.KeyPage
+			var page keyspace.KeyPage
 			if err == nil {
-				page, err = reply.KeyPage()
+				page, err = keyspace.DecodeKeyPage(&reply)
 			}
 			if err != nil {
 				yield("", err)

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // Fence is a sequence lock for reads of several keys. It is closed while a cut is being applied, and has another value
@@ -71,9 +72,9 @@ func ReadBetweenCuts(r FenceReader, mayWrite bool, read func()) (Fence, *katakv.
 // ReadFence returns the operation whose reply is the fence, as a string or nil.
 func ReadFence() command.Operation { return get(fenceKey) }
 
-// ReadFenceRecord is [ReadFence] with a reply that is a [command.Record], for [WasOpenAt].
+// ReadFenceRecord is [ReadFence] with a reply that is a [kata.Record], for [WasOpenAt].
 func ReadFenceRecord() command.Operation {
-	op := command.GetRecord(fenceKey, 0)
+	op := kata.GetRecord(fenceKey, 0)
 	op.DB = slot.Followed
 	return op
 }
@@ -81,7 +82,7 @@ func ReadFenceRecord() command.Operation {
 // WasOpenAt reports whether the fence was open at a cut of the standby itself, given a later reply to
 // [ReadFenceRecord]. It is false if that is not known, because the fence was written since.
 func WasOpenAt(cut cuts.Cut, reply *command.Reply) bool {
-	record, found, err := reply.Record()
+	record, found, err := kata.DecodeRecord(reply)
 	return err == nil && (!found || !Fence(record.Value).Closed() &&
 		slices.ContainsFunc(cut.Shards, func(p cuts.Position) bool {
 			return p.Slots.Contains(slot.In(slot.Followed, nil)) && record.Revision.Index() <= p.Index

@@ -50,7 +50,7 @@ type Denied struct {
 type Message struct {
 	Cluster katakv.ClusterID `json:"cluster,string,omitempty"`
 	Denied  Denied           `json:"denied,omitzero"`
-	// Steps is a batch of encoded [command.StandbyStep]s.
+	// Steps is a batch of encoded [internode.StandbyStep]s.
 	Steps []byte `json:"-"`
 	// Cursors are those after the batch. A base copy has them in its last message only.
 	Cursors Cursors `json:"cursors,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // TestPromotionAtAnyInstant replicates random commands on all types while requests are lost, repeated and late, answers
@@ -159,7 +160,7 @@ func (r *randomRun) writeOne() {
 	s := r.primary.shardAt(ops[0].Slot())
 	switch r.random.IntN(150) {
 	case 0:
-		ops = append(ops, command.FlushRange(*s.Meta().Slots, true))
+		ops = append(ops, keyspace.FlushRange(*s.Meta().Slots, true))
 	case 1, 2:
 		ops = []command.Operation{operation(slot.Functions, "set", "libraries", r.random.Int())}
 		s = r.primary.shardAt(ops[0].Slot())

@@ -12,6 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -97,7 +100,7 @@ var (
 
 // page is a part of a shard's history, and the index that the shard had applied.
 type page struct {
-	command.ChangesPage
+	cdc.Page
 	applied katakv.Index
 }
 
@@ -108,7 +111,7 @@ func askPages(source Source, cursors Cursors, maxBytes int) ([]page, error) {
 	}
 	queries := make([]command.Operation, len(cursors))
 	for i, c := range cursors {
-		q := command.ChangesQuery{
+		q := cdc.Query{
 			Shard: c.Shard, From: c.Next, Timelines: true, Timeline: c.Timeline, MaxBytes: maxBytes, Entries: true,
 		}
 		queries[i] = q.Operation()
@@ -116,7 +119,7 @@ func askPages(source Source, cursors Cursors, maxBytes int) ([]page, error) {
 	pages := make([]page, len(cursors))
 	var failure error
 	for i, answer := range source.Ask(queries) {
-		p, err := answer.Reply.ChangesPage()
+		p, err := cdc.DecodePage(&answer.Reply)
 		if answer.Reply.Err != nil {
 			err = answer.Reply.Err
 		}
@@ -190,7 +193,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 	if !known {
 		until, s.until[shard] = p.applied, p.applied
 	}
-	err = kv.EachEntry(&p.ChangesPage, func(index katakv.Index, payload []byte) error {
+	err = kv.EachEntry(&p.Page, func(index katakv.Index, payload []byte) error {
 		if index > until {
 			return nil
 		}
@@ -255,20 +258,20 @@ func (b *batch) addEntry(index katakv.Index, payload []byte) error {
 	return err
 }
 
-func (b *batch) addPatch(p *command.Patch, joined bool) {
+func (b *batch) addPatch(p *patch.Patch, joined bool) {
 	if p.DB > b.lastDatabase() {
 		return
 	}
 	slots := p.Slots
-	if p.Kind != command.PatchFlush {
+	if p.Kind != patch.KindFlush {
 		slots.First = p.Slot()
 		slots.Last = slots.First
 	}
 	b.patch, b.needed = p.Append(b.patch[:0]), max(b.needed, p.FeatureLevel())
-	b.add(command.StandbyStep{Kind: command.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
+	b.add(internode.StandbyStep{Kind: internode.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
 }
 
-func (b *batch) add(step command.StandbyStep) { b.message.Steps = step.Append(b.message.Steps) }
+func (b *batch) add(step internode.StandbyStep) { b.message.Steps = step.Append(b.message.Steps) }
 
 func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 
@@ -292,7 +295,7 @@ func cursorsAt(source Source) (Cursors, cuts.Cut, error) {
 	cursors := make(Cursors, len(cut.Shards))
 	for i, answer := range source.Ask(cut.Locate()) {
 		at := cut.Shards[i]
-		p, err := answer.Reply.ChangesPage()
+		p, err := cdc.DecodePage(&answer.Reply)
 		if err != nil || !p.Kept || p.Timeline == 0 {
 			return nil, cut, fmt.Errorf("%v has no leader, or does not keep its history yet", at.Shard)
 		}

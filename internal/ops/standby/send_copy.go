@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -31,14 +33,14 @@ func SendCopy(
 	}
 	c := copier{batch: newBatch(source, request, emit)}
 	// This step is a batch of its own, so that it is applied by an earlier log entry than the keys.
-	c.add(command.StandbyStep{Kind: command.StandbyBeginCopy, Slots: cursor.Slots})
+	c.add(internode.StandbyStep{Kind: internode.StandbyBeginCopy, Slots: cursor.Slots})
 	if err := c.send(nil); err != nil {
 		return err
 	}
 	if err := c.copy(view, cursor.Slots); err != nil {
 		return err
 	}
-	c.add(command.StandbyStep{Kind: command.StandbyEndCopy, Slots: cursor.Slots, Data: []byte{c.lastDatabase()}})
+	c.add(internode.StandbyStep{Kind: internode.StandbyEndCopy, Slots: cursor.Slots, Data: []byte{c.lastDatabase()}})
 	c.message.Last = true
 	return c.send(request.Cursors.with(cursor))
 }
@@ -68,7 +70,7 @@ func cursorOf(view engine.Reader, shard katakv.ShardID, first katakv.Slot) (Curs
 type copier struct {
 	batch
 	// held is the latest patch. The next one shows whether it completes its value.
-	held *command.Patch
+	held *patch.Patch
 	// staging is the key under which the value of held is being assembled, or nil.
 	staging []byte
 }
@@ -80,7 +82,7 @@ func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 			return err
 		}
 		for i := range patches {
-			c.release(patches[i].Kind == command.PatchUpdate)
+			c.release(patches[i].Kind == patch.KindUpdate)
 			c.held = &patches[i]
 		}
 		if from = next; c.full() {
@@ -109,8 +111,8 @@ func (c *copier) release(continued bool) {
 		p.ExpireAt = 1 // if the copy is abandoned by a promotion, the staging key expires
 	}
 	if c.addPatch(&p, false); c.staging != nil && !continued {
-		rename := []command.Rename{{From: c.staging, To: key}}
-		c.addPatch(&command.Patch{Kind: command.PatchRename, DB: p.DB, Key: key, Renames: rename}, true)
+		rename := []patch.Rename{{From: c.staging, To: key}}
+		c.addPatch(&patch.Patch{Kind: patch.KindRename, DB: p.DB, Key: key, Renames: rename}, true)
 		c.staging = nil
 	}
 }

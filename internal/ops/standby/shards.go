@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 const (
@@ -32,8 +33,8 @@ type shards struct {
 func (s *shards) discover() (seen uint64, err error) {
 	var found []slot.Range
 	for next := katakv.Slot(0); next < katakv.SlotCount; {
-		query := command.StandbyApply{Slots: slot.Range{First: next, Last: next}}
-		answer, err := s.cluster.Ask([]command.Operation{query.Operation()})[0].StandbyApplied()
+		query := internode.StandbyApply{Slots: slot.Range{First: next, Last: next}}
+		answer, err := internode.DecodeStandbyApplied(&s.cluster.Ask([]command.Operation{query.Operation()})[0])
 		if err != nil {
 			return 0, fmt.Errorf("ask the standby's shard of slot %d: %w", next, err)
 		}
@@ -46,7 +47,7 @@ func (s *shards) discover() (seen uint64, err error) {
 // numberedStep is a step with its number in the batch.
 type numberedStep struct {
 	number uint64
-	step   command.StandbyStep
+	step   internode.StandbyStep
 }
 
 // share is what one shard has yet to apply of a batch.
@@ -57,15 +58,15 @@ type share struct {
 
 // apply returns once every shard has applied its steps of a batch. All earlier batches must be applied.
 func (s *shards) apply(batch uint64, steps []byte) error {
-	return s.send(command.StandbyApply{Batch: batch}, steps, false)
+	return s.send(internode.StandbyApply{Batch: batch}, steps, false)
 }
 
 // mark sends a batch without steps to every shard. That starts or ends replication there.
 func (s *shards) mark(batch uint64, promote bool) error {
-	return s.send(command.StandbyApply{Batch: batch, Promote: promote}, nil, true)
+	return s.send(internode.StandbyApply{Batch: batch, Promote: promote}, nil, true)
 }
 
-func (s *shards) send(request command.StandbyApply, steps []byte, toAll bool) error {
+func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) error {
 	for {
 		if s.slots == nil {
 			if _, err := s.discover(); err != nil {
@@ -87,7 +88,7 @@ func (s *shards) send(request command.StandbyApply, steps []byte, toAll bool) er
 func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 	byShard := make([][]numberedStep, len(s.slots))
 	for number := uint64(1); len(steps) > 0; number++ {
-		step, rest, err := command.TakeStandbyStep(steps)
+		step, rest, err := internode.TakeStandbyStep(steps)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errDiverged, err)
 		}
@@ -108,13 +109,13 @@ func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 
 // round sends each shard the next portion of its share, and returns what is left. If a shard has other slots than
 // expected, it forgets the slots of all and returns nothing.
-func (s *shards) round(request command.StandbyApply, shares []share) (left []share, err error) {
+func (s *shards) round(request internode.StandbyApply, shares []share) (left []share, err error) {
 	operations := make([]command.Operation, len(shares))
 	for i := range shares {
 		operations[i] = shares[i].portion(request)
 	}
 	for i, reply := range s.cluster.Ask(operations) {
-		answer, err := reply.StandbyApplied()
+		answer, err := internode.DecodeStandbyApplied(&reply)
 		switch h := shares[i]; {
 		case reply.Err != nil && reply.Err.Code == katakv.CodeInvalid:
 			return nil, fmt.Errorf("%w: %w", errDiverged, err)
@@ -134,7 +135,7 @@ func (s *shards) round(request command.StandbyApply, shares []share) (left []sha
 
 // portion returns the request for the share's next steps. Those of one entry of the primary stay together, unless they
 // are huge: then even a stale read of one slot sees whole transactions.
-func (h *share) portion(request command.StandbyApply) command.Operation {
+func (h *share) portion(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {
 		next, size := &h.steps[i], len(request.Steps)
@@ -147,8 +148,8 @@ func (h *share) portion(request command.StandbyApply) command.Operation {
 }
 
 // skip removes the steps up to a shard's position.
-func (h *share) skip(batch uint64, applied command.StandbyPosition) {
-	for len(h.steps) > 0 && !applied.Before(command.StandbyPosition{Batch: batch, Step: h.steps[0].number}) {
+func (h *share) skip(batch uint64, applied internode.StandbyPosition) {
+	for len(h.steps) > 0 && !applied.Before(internode.StandbyPosition{Batch: batch, Step: h.steps[0].number}) {
 		h.steps = h.steps[1:]
 	}
 }

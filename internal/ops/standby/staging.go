@@ -3,7 +3,7 @@ package standby
 import (
 	"strconv"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 const (
@@ -41,7 +41,7 @@ func (s *State) stage(c Cluster, steps []byte, advance func()) error {
 	g := &s.Staging
 	for number, rest := g.Next, steps; ; number++ {
 		size := min(len(rest), chunkBytes)
-		chunk := command.StandbyRecord{Key: chunkKey(number), Value: append([]byte{0}, rest[:size]...)}
+		chunk := internode.StandbyRecord{Key: chunkKey(number), Value: append([]byte{0}, rest[:size]...)}
 		if g.End, rest = max(g.End, number+1), rest[size:]; len(rest) == 0 {
 			g.Next, g.Bytes = number+1, g.Bytes+int64(len(steps))
 			advance()
@@ -73,9 +73,9 @@ func readBatch(c Cluster, number uint64) (steps []byte, next uint64, err error) 
 // storeAndPrune stores the state, and deletes the chunks that are no longer needed.
 func (s *State) storeAndPrune(c Cluster) error {
 	for g := &s.Staging; ; {
-		var deleted []command.StandbyRecord
+		var deleted []internode.StandbyRecord
 		for ; g.Kept < g.First && len(deleted) < maxDeletedChunks; g.Kept++ {
-			deleted = append(deleted, command.StandbyRecord{Key: chunkKey(g.Kept)})
+			deleted = append(deleted, internode.StandbyRecord{Key: chunkKey(g.Kept)})
 		}
 		if err := s.store(c, deleted...); err != nil || g.Kept == g.First {
 			return err

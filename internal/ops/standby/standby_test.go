@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // fill gives a key of each type some thousand elements.
@@ -109,7 +110,7 @@ func TestBaseCopyOverOldKeys(t *testing.T) {
 		p.primary.do("set", fmt.Sprint("{stale}", i), i)
 	}
 	p.wantSynced()
-	p.primary.execute(command.FlushRange(slot.Range{First: slot.Of([]byte("stale")), Last: slot.Of([]byte("stale"))}, false))
+	p.primary.execute(keyspace.FlushRange(slot.Range{First: slot.Of([]byte("stale")), Last: slot.Of([]byte("stale"))}, false))
 	p.primary.do("rpush", "list", "last")
 	p.primary.trim(0)
 	deliver, refusals := p.deliver, 0

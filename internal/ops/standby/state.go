@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Cluster is the standby cluster, as one of its nodes reaches it.
@@ -135,8 +136,8 @@ var ErrSuperseded = errors.New("another node of the standby has taken over repli
 
 // store writes the state with some other records, unless somebody else has written it since it was read. After an error
 // the state must be read again.
-func (s *State) store(c Cluster, records ...command.StandbyRecord) error {
-	guard := command.StandbyRecord{Key: versionKey}
+func (s *State) store(c Cluster, records ...internode.StandbyRecord) error {
+	guard := internode.StandbyRecord{Key: versionKey}
 	if s.Version > 0 {
 		guard.Value = strconv.AppendUint(nil, s.Version, 10)
 	}
@@ -145,10 +146,10 @@ func (s *State) store(c Cluster, records ...command.StandbyRecord) error {
 	if err != nil {
 		return fmt.Errorf("encode the replication state: %w", err)
 	}
-	reply := c.Ask([]command.Operation{command.StandbyStore(guard, append(records,
-		command.StandbyRecord{Key: versionKey, Value: strconv.AppendUint(nil, s.Version, 10)},
-		command.StandbyRecord{Key: stateKey, Value: data},
-		command.StandbyRecord{Key: fenceKey, Value: []byte(s.fence())},
+	reply := c.Ask([]command.Operation{internode.StandbyStore(guard, append(records,
+		internode.StandbyRecord{Key: versionKey, Value: strconv.AppendUint(nil, s.Version, 10)},
+		internode.StandbyRecord{Key: stateKey, Value: data},
+		internode.StandbyRecord{Key: fenceKey, Value: []byte(s.fence())},
 	))})[0]
 	switch {
 	case reply.Err != nil:

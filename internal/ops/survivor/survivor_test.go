@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/survivor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
@@ -217,7 +218,7 @@ func TestDamagedSurvivor(t *testing.T) {
 func TestNewestMap(t *testing.T) {
 	m := newMap(t)
 	change := placement.EncodeChange(placement.Change{SetHold: &placement.SetHold{Hold: true}})
-	e := evaluate(t, m, katakv.MetaShard, first, 2, command.ChangeMap(change))
+	e := evaluate(t, m, katakv.MetaShard, first, 2, internode.ChangeMap(change))
 	path := newSurvivor(t, 1, m, raftlog.Update{Shard: 0, Replica: 1, Entries: []*raftpb.Entry{e}})
 	report, err := survivor.Inspect(path, fatal(t))
 	must(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -60,20 +61,20 @@ func (h *harness) damage(i int, value byte) {
 }
 
 // audit writes in one entry with the mark and behind it, so that the state goes on at once, and returns the report.
-func (h *harness) audit(shard katakv.ShardID) command.AuditReport {
+func (h *harness) audit(shard katakv.ShardID) internode.AuditReport {
 	h.t.Helper()
 	leader := h.cores[h.led(shard)]
 	h.verdicts, h.findings = nil, nil
-	leader.Submit(&replica.Request{Shard: shard, Operations: []command.Operation{command.AskAudit(shard)}})
+	leader.Submit(&replica.Request{Shard: shard, Operations: []command.Operation{internode.AskAudit(shard)}})
 	leader.Submit(h.request(shard, "incr"))
 	h.settle()
 	leader.Submit(h.request(shard, "incr"))
 	h.settle()
 	h.ticks(20) // followers apply lazily
 	h.take(3)
-	leader.Submit(&replica.Request{Shard: shard, Operations: []command.Operation{command.AskAuditReport(shard)}})
+	leader.Submit(&replica.Request{Shard: shard, Operations: []command.Operation{internode.AskAuditReport(shard)}})
 	h.settle()
-	report, err := h.take(1)[0].Replies[0].AuditReport()
+	report, err := internode.DecodeAuditReport(&h.take(1)[0].Replies[0])
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -132,7 +133,7 @@ func TestAuditThatIsOverBeforeTheLeaderBegins(t *testing.T) {
 	h.slowDisk = h.m.Nodes[led].ID
 	for at := range 30 {
 		if at < 2 {
-			h.cores[led].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{command.AskAudit(1)}})
+			h.cores[led].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{internode.AskAudit(1)}})
 		}
 		for i, c := range h.cores {
 			c.Tick()

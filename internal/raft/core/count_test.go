@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // A slot may hold any number of keys. Who counts them holds nobody up, and hears how many there were when he was
@@ -29,7 +30,7 @@ func TestCountsAreExactAndHoldNobodyUp(t *testing.T) {
 		h.settle()
 	}
 	h.take(keys / each)
-	count := command.CountKeys(slot.Of([]byte("{tag}")))
+	count := keyspace.CountKeys(slot.Of([]byte("{tag}")))
 	c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{count}})
 	fx := h.pass(0)
 	if len(fx.Counts) != 1 || len(fx.Completions) != 0 {

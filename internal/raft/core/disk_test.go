@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // nearlyFull tells every core how a node's disk is.
@@ -119,7 +120,7 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 		d.Replies[1].Err != nil {
 		t.Errorf("a write and a read: got %v, %+v, want only the write refused", d.Err, d.Replies)
 	}
-	change := command.ChangeMap(placement.EncodeChange(placement.Change{SetHold: &placement.SetHold{Hold: true}}))
+	change := internode.ChangeMap(placement.EncodeChange(placement.Change{SetHold: &placement.SetHold{Hold: true}}))
 	h.cores[h.leaderNow(katakv.MetaShard)].Submit(&replica.Request{Shard: katakv.MetaShard, Operations: []command.Operation{change}})
 	h.settle()
 	if d := h.take(1)[0]; d.Err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // The core cannot wait. So it says that it holds back writes, rests, and goes on when it is told to.
@@ -17,7 +18,7 @@ func TestHeldWritesGoOnWhenTimeIsOver(t *testing.T) {
 	leader := h.leader(1)
 	c := h.cores[leader]
 	c.SetTime(replica.Time{Monotonic: time.Hour})
-	c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{command.HoldWrites(1)}})
+	c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{internode.HoldWrites(1)}})
 	c.Submit(h.request(1, "incr"))
 	fx := h.pass(leader)
 	if !slices.Equal(fx.Held, []katakv.ShardID{1}) {

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -133,15 +134,15 @@ func (h *harness) led(shard katakv.ShardID) int {
 }
 
 // status asks the shard's leader how far it is.
-func (h *harness) status(shard katakv.ShardID) command.ShardStatus {
+func (h *harness) status(shard katakv.ShardID) internode.ShardStatus {
 	h.t.Helper()
-	h.cores[h.led(shard)].Submit(&replica.Request{Shard: shard, Operations: []command.Operation{command.AskShardStatus(shard)}})
+	h.cores[h.led(shard)].Submit(&replica.Request{Shard: shard, Operations: []command.Operation{internode.AskShardStatus(shard)}})
 	h.settle()
 	done := h.take(1)[0]
 	if done.Err != nil {
 		h.t.Fatal(done.Err)
 	}
-	s, err := done.Replies[0].ShardStatus()
+	s, err := internode.DecodeShardStatus(&done.Replies[0])
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -326,7 +327,7 @@ func TestLeaderTellsWhenTheNextStepIsDue(t *testing.T) {
 	h.await(func() bool { return len(h.status(1).Ready) == 1 })
 	ask := func(configured katakv.Epoch) {
 		t.Helper()
-		h.cores[lead].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{command.AwaitShardStatus(1, configured)}})
+		h.cores[lead].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{internode.AwaitShardStatus(1, configured)}})
 		h.settle()
 		if len(h.done) > 0 {
 			t.Fatalf("answered too early: %+v", h.done[0])
@@ -335,7 +336,7 @@ func TestLeaderTellsWhenTheNextStepIsDue(t *testing.T) {
 	answered := func() katakv.Epoch {
 		t.Helper()
 		h.await(func() bool { return len(h.done) == 1 })
-		status, err := h.take(1)[0].Replies[0].ShardStatus()
+		status, err := internode.DecodeShardStatus(&h.take(1)[0].Replies[0])
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -34,8 +34,8 @@ type Audit struct {
 // Verdict is what a leader concludes from an audit. There is another one each time that the conclusion changes.
 type Verdict struct {
 	Shard katakv.ShardID
-	command.AuditReport
-	command.Verdict
+	internode.AuditReport
+	internode.Verdict
 }
 
 // audit is the newest audit that a replica knows of.
@@ -49,7 +49,7 @@ type audit struct {
 	view engine.Snapshot
 	// newVerdict is a new verdict, until the next Finish hands it out; lastVerdict is the one before.
 	newVerdict  *Verdict
-	lastVerdict command.Verdict
+	lastVerdict internode.Verdict
 }
 
 // beginAudit takes a snapshot of the state at index, whose entry marks an audit. It first commits w, since the engine
@@ -71,7 +71,7 @@ func (r *Replica) beginAudit(index katakv.Index, w *kv.Writer) error {
 func (r *Replica) newAudit(index katakv.Index) {
 	if index > r.audit.index {
 		r.audit.index, r.audit.voters = index, r.Voters()
-		r.audit.sums, r.audit.lastVerdict = make(map[katakv.ReplicaID]uint64), command.Verdict{}
+		r.audit.sums, r.audit.lastVerdict = make(map[katakv.ReplicaID]uint64), internode.Verdict{}
 	}
 }
 
@@ -126,11 +126,11 @@ func (r *Replica) updateVerdict() {
 }
 
 // auditReport returns what this replica knows of the newest audit.
-func (r *Replica) auditReport() command.AuditReport {
-	report := command.AuditReport{Index: r.audit.index, Voters: r.audit.voters}
+func (r *Replica) auditReport() internode.AuditReport {
+	report := internode.AuditReport{Index: r.audit.index, Voters: r.audit.voters}
 	for _, id := range report.Voters {
 		if sum, ok := r.audit.sums[id]; ok {
-			report.Sums = append(report.Sums, command.AuditSum{Replica: id, Sum: sum})
+			report.Sums = append(report.Sums, internode.AuditSum{Replica: id, Sum: sum})
 		}
 	}
 	return report

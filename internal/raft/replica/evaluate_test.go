@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -156,13 +158,13 @@ func TestWritesThatChangeNothing(t *testing.T) {
 		{"DEL of an absent key", []command.Operation{do("del", "other")}, []command.Reply{command.IntReply(0)}},
 		{
 			"KATA SET IF ABSENT",
-			[]command.Operation{command.SetRecord([]byte("n"), nil, command.Condition{Absent: true}, command.Expiry{})},
-			[]command.Reply{command.Change{Revision: seen}.Reply()},
+			[]command.Operation{kata.SetRecord([]byte("n"), nil, kata.Condition{Absent: true}, kata.Expiry{})},
+			[]command.Reply{kata.Change{Revision: seen}.Reply()},
 		},
 		{
 			"KATA DEL IF an older revision",
-			[]command.Operation{command.DeleteRecord([]byte("n"), command.Condition{Revision: katakv.NewRevision(5, 0)})},
-			[]command.Reply{command.Change{Revision: seen}.Reply()},
+			[]command.Operation{kata.DeleteRecord([]byte("n"), kata.Condition{Revision: katakv.NewRevision(5, 0)})},
+			[]command.Reply{kata.Change{Revision: seen}.Reply()},
 		},
 		{
 			"GET beside it",
@@ -235,7 +237,7 @@ func TestDroppedProposalsTakeEffectOnce(t *testing.T) {
 	a.sync()
 	for i, r := range requests {
 		replies := a.replies(r)
-		change, err := replies[1].Change()
+		change, err := kata.DecodeChange(&replies[1])
 		if replies[0].Int != int64(i+1) || err != nil || change.Revision.Index() != a.done[r].Index {
 			t.Errorf("request %d: got %d and %+v, %v, at index %d", i, replies[0].Int, change, err, a.done[r].Index)
 		}
@@ -268,7 +270,7 @@ func TestRevisionsBesideOtherEntries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := newAlone(t)
 			propose(a)
-			set := command.SetRecord([]byte("k"), nil, command.Condition{}, command.Expiry{})
+			set := kata.SetRecord([]byte("k"), nil, kata.Condition{}, kata.Expiry{})
 			requests := []*Request{a.submit(set)}
 			if len(a.logged) != 2 {
 				t.Fatalf("%d entries are logged at a time; want 2", len(a.logged))
@@ -276,7 +278,7 @@ func TestRevisionsBesideOtherEntries(t *testing.T) {
 			requests = append(requests, a.submit(set), a.submit(set))
 			a.sync()
 			for i, r := range requests {
-				change, err := a.replies(r)[0].Change()
+				change, err := kata.DecodeChange(&a.replies(r)[0])
 				if at := a.done[r].Index; err != nil || change.Revision.Index() != at {
 					t.Errorf("write %d: got revision %v, %v, of the entry at %d", i, change.Revision, err, at)
 				}
@@ -312,7 +314,7 @@ func TestRequestsWaitForTheNextEntry(t *testing.T) {
 	a.submit(do("set", "{t}a", value))
 	a.sync()
 	a.logged = nil
-	large, _ := (&command.Transaction{Commands: []command.Operation{do("copy", "{t}a", "{t}b"), do("set", "{t}c", value[:700<<10])}}).Operation()
+	large, _ := (&txn.Transaction{Commands: []command.Operation{do("copy", "{t}a", "{t}b"), do("set", "{t}c", value[:700<<10])}}).Operation()
 	small, next := &Request{Shard: 1, Operations: []command.Operation{do("set", "{t}d", value[:200<<10])}}, &Request{Shard: 1, Operations: []command.Operation{large}}
 	a.Submit(small, &Output{})
 	a.Submit(next, &Output{})

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // A shard that nobody writes to keeps no time. Reads see keys expire all the same, and records go.
@@ -75,9 +76,9 @@ func TestLongReadsLeaveTheCore(t *testing.T) {
 
 // Who asks for the keys of a shard is told of none that has expired, although no entry has shown that yet.
 func TestListingsLeaveOutWhatHasExpired(t *testing.T) {
-	scan := command.ScanOptions{Count: 10}
+	scan := keyspace.ScanOptions{Count: 10}
 	for name, op := range map[string]command.Operation{
-		"DBSIZE": command.CountRange(slot.All), "KEYS": command.ListRange(slot.All, []byte("*"), 1000, 1000),
+		"DBSIZE": keyspace.CountRange(slot.All), "KEYS": keyspace.ListRange(slot.All, []byte("*"), 1000, 1000),
 		"SCAN": scan.ScanRange(slot.All.Last, true), "SCAN of a large slot": scan.ScanRange(slot.All.Last, false),
 	} {
 		a, now := newAlone(t), at(0, 0)
@@ -93,7 +94,7 @@ func TestListingsLeaveOutWhatHasExpired(t *testing.T) {
 			now = at(tt.now, tt.now)
 			r := a.submit(op)
 			a.sync()
-			if page, err := a.replies(r)[0].KeyPage(); err != nil || page.Count != tt.keys {
+			if page, err := keyspace.DecodeKeyPage(&a.replies(r)[0]); err != nil || page.Count != tt.keys {
 				t.Errorf("%s after %v s: %d keys (%v); want %d", name, tt.now, page.Count, err, tt.keys)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -19,14 +21,14 @@ const thawMargin = 400 * time.Millisecond
 
 // Pin is an engine snapshot that has a shard's state for a consistent snapshot. The receiver must close View.
 type Pin struct {
-	ID    command.SnapshotID
+	ID    internode.SnapshotID
 	Shard katakv.ShardID
 	View  engine.Snapshot
 }
 
 // freeze is the latest freeze of this leader.
 type freeze struct {
-	id           command.SnapshotID
+	id           internode.SnapshotID
 	began, until time.Duration
 	force        bool // see [command.SnapshotStep]
 	allWrites    bool // the second round has begun
@@ -38,7 +40,7 @@ func (f *freeze) next() time.Duration { return f.until + (f.until - f.began) }
 
 func (r *Replica) frozen() bool { return r.now().Monotonic < r.freeze.until }
 
-func (r *Replica) frozenFor(id command.SnapshotID) bool { return r.frozen() && r.freeze.id == id }
+func (r *Replica) frozenFor(id internode.SnapshotID) bool { return r.frozen() && r.freeze.id == id }
 
 // thawBy makes the freeze end no later than at a time.
 func (r *Replica) thawBy(at time.Duration) {
@@ -55,13 +57,13 @@ func (r *Replica) thawFor(write *Request) {
 	}
 }
 
-func isPart(op command.Operation) bool { return op.IsPart() }
+func isPart(op command.Operation) bool { return txn.IsPart(&op) }
 
-func snapshotStepOf(req *Request) (command.SnapshotStep, bool) {
+func snapshotStepOf(req *Request) (internode.SnapshotStep, bool) {
 	if len(req.Operations) != 1 {
-		return command.SnapshotStep{}, false
+		return internode.SnapshotStep{}, false
 	}
-	return req.Operations[0].SnapshotStep()
+	return internode.SnapshotStepOf(&req.Operations[0])
 }
 
 // freezeFor begins or tightens the freeze if the request is a snapshot step that asks for that.
@@ -70,9 +72,9 @@ func (r *Replica) freezeFor(req *Request) {
 	switch now := r.now().Monotonic; {
 	case !ok:
 		return
-	case step.Round == command.RoundDrain && now >= r.freeze.next():
+	case step.Round == internode.RoundDrain && now >= r.freeze.next():
 		r.freeze = freeze{id: step.ID, began: now, until: now + step.Freeze, force: step.Force}
-	case (step.Round == command.RoundPin || step.Round == command.RoundHold) && r.frozenFor(step.ID):
+	case (step.Round == internode.RoundPin || step.Round == internode.RoundHold) && r.frozenFor(step.ID):
 		r.freeze.allWrites = true
 	default:
 		return
@@ -83,7 +85,7 @@ func (r *Replica) freezeFor(req *Request) {
 }
 
 // answerSnapshotStep answers a step after leadership was confirmed, or lets it wait for the log while the freeze lasts.
-func (r *Replica) answerSnapshotStep(q read, step command.SnapshotStep, done Completion, out *Output) {
+func (r *Replica) answerSnapshotStep(q read, step internode.SnapshotStep, done Completion, out *Output) {
 	if !r.leads {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return
@@ -95,15 +97,15 @@ func (r *Replica) answerSnapshotStep(q read, step command.SnapshotStep, done Com
 	}
 	reply := command.OKReply()
 	switch step.Round {
-	case command.RoundDrain:
-	case command.RoundPin, command.RoundHold:
+	case internode.RoundDrain:
+	case internode.RoundPin, internode.RoundHold:
 		if reply = command.IntReply(0); r.state.LocksFrom(0) {
 			break
 		}
-		if reply = command.IntReply(1); step.Round == command.RoundPin {
+		if reply = command.IntReply(1); step.Round == internode.RoundPin {
 			out.Pins = append(out.Pins, Pin{ID: step.ID, Shard: r.shard, View: r.cfg.Engine.NewSnapshot()})
 		}
-	case command.RoundConfirm:
+	case internode.RoundConfirm:
 		if r.frozenFor(step.ID) {
 			r.thawBy(r.now().Monotonic)
 		}
@@ -114,11 +116,11 @@ func (r *Replica) answerSnapshotStep(q read, step command.SnapshotStep, done Com
 }
 
 // readyFor reports whether the log has reached what a round waits for.
-func (r *Replica) readyFor(round command.SnapshotRound) bool {
+func (r *Replica) readyFor(round internode.SnapshotRound) bool {
 	switch round {
-	case command.RoundDrain:
+	case internode.RoundDrain:
 		return !r.state.LocksFrom(0) && (r.evaluator == nil || !r.evaluator.LocksFrom(0))
-	case command.RoundPin, command.RoundHold:
+	case internode.RoundPin, internode.RoundHold:
 		return r.Applied() == r.nextIndex()-1
 	default:
 		return true

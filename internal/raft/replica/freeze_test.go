@@ -6,12 +6,14 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const testFreeze = 800 * time.Millisecond
 
-func snapshotStep(id command.SnapshotID, round command.SnapshotRound) command.Operation {
-	return command.SnapshotStep{ID: id, Round: round, Freeze: testFreeze}.Operation(1)
+func snapshotStep(id internode.SnapshotID, round internode.SnapshotRound) command.Operation {
+	return internode.SnapshotStep{ID: id, Round: round, Freeze: testFreeze}.Operation(1)
 }
 
 func newFreezable(t *testing.T) (*alone, *Time) {
@@ -22,15 +24,15 @@ func newFreezable(t *testing.T) (*alone, *Time) {
 }
 
 func partOf(number uint64, key string) command.Operation {
-	p := command.Part{
-		Transaction: command.TransactionID{Node: 1, Number: number}, Slots: []katakv.Slot{0},
+	p := txn.Part{
+		Transaction: txn.ID{Node: 1, Number: number}, Slots: []katakv.Slot{0},
 		Commands: []command.Operation{do("incr", key)},
 	}
 	return p.Operation()
 }
 
-func (a *alone) partOutcome(req *Request) command.PartOutcome {
-	answer, _ := a.replies(req)[0].PartAnswer() // a malformed answer has no outcome
+func (a *alone) partOutcome(req *Request) txn.PartOutcome {
+	answer, _ := txn.DecodePartAnswer(&a.replies(req)[0]) // a malformed answer has no outcome
 	return answer.Outcome
 }
 
@@ -42,34 +44,34 @@ func (a *alone) answered(req *Request) bool {
 func TestSnapshotRounds(t *testing.T) {
 	a, _ := newFreezable(t)
 	open := a.submit(partOf(1, "a"))
-	drain := a.submit(snapshotStep(7, command.RoundDrain))
+	drain := a.submit(snapshotStep(7, internode.RoundDrain))
 	rejected, plain := a.submit(partOf(2, "b")), a.submit(do("incr", "n"))
 	a.sync()
-	if a.partOutcome(open) != command.PartLogged || a.partOutcome(rejected) != command.PartConflict ||
+	if a.partOutcome(open) != txn.PartLogged || a.partOutcome(rejected) != txn.PartConflict ||
 		!a.answered(plain) || a.answered(drain) {
 		t.Fatalf("while a part is open: got %+v; want only new parts rejected, and no reply to the drain", a.done)
 	}
-	a.submit(command.StepOf(command.TransactionID{Node: 1, Number: 1}, 0, command.StepCommit))
+	a.submit(txn.StepOf(txn.ID{Node: 1, Number: 1}, 0, txn.StepCommit))
 	a.sync()
 	a.replies(drain)
 
 	early := a.submit(do("incr", "n"))
-	pin := a.submit(snapshotStep(7, command.RoundPin))
+	pin := a.submit(snapshotStep(7, internode.RoundPin))
 	late := a.submit(do("incr", "n"))
 	a.sync()
 	if a.replies(pin)[0].Int != 1 || a.done[pin].Index != a.done[early].Index || a.answered(late) {
 		t.Fatalf("got %+v; want a pin at the end of the log, and the later write held back", a.done[pin])
 	}
-	a.submit(command.ResumeWrites(1)) // neither an archive's cut nor another snapshot ends the freeze
-	a.submit(snapshotStep(8, command.RoundConfirm))
+	a.submit(internode.ResumeWrites(1)) // neither an archive's cut nor another snapshot ends the freeze
+	a.submit(snapshotStep(8, internode.RoundConfirm))
 	a.sync()
-	confirm := a.submit(snapshotStep(7, command.RoundConfirm))
+	confirm := a.submit(snapshotStep(7, internode.RoundConfirm))
 	if a.done[confirm].Index != a.done[pin].Index {
 		t.Errorf("confirmed at index %d, pinned at %d", a.done[confirm].Index, a.done[pin].Index)
 	}
 	retried := a.submit(partOf(3, "b"))
 	a.sync()
-	if a.replies(late)[0].Int != 3 || a.partOutcome(retried) != command.PartLogged {
+	if a.replies(late)[0].Int != 3 || a.partOutcome(retried) != txn.PartLogged {
 		t.Errorf("after the snapshot: got %+v and %+v", a.done[late], a.done[retried])
 	}
 }
@@ -77,10 +79,10 @@ func TestSnapshotRounds(t *testing.T) {
 func TestNothingIsPinnedWhileAPartIsOpen(t *testing.T) {
 	a, now := newFreezable(t)
 	a.submit(partOf(1, "a"))
-	drain := a.submit(snapshotStep(7, command.RoundDrain))
+	drain := a.submit(snapshotStep(7, internode.RoundDrain))
 	a.sync()
 	now.Monotonic += testFreeze
-	pin := a.submit(snapshotStep(7, command.RoundPin))
+	pin := a.submit(snapshotStep(7, internode.RoundPin))
 	a.replies(drain)
 	if got := a.replies(pin)[0].Int; got != 0 {
 		t.Errorf("got %d, want 0", got)
@@ -94,7 +96,7 @@ func TestFreezeEndsWithoutItsRequester(t *testing.T) {
 		frozen bool
 	}{{0, true}, {testFreeze - 1, true}, {1, false}, {testFreeze - 1, false}, {1, true}} {
 		now.Monotonic += tt.after
-		a.submit(snapshotStep(7, command.RoundDrain))
+		a.submit(snapshotStep(7, internode.RoundDrain))
 		if a.frozen() != tt.frozen {
 			t.Errorf("at %v: frozen is %v, want %v", now.Monotonic-time.Hour, a.frozen(), tt.frozen)
 		}
@@ -105,9 +107,9 @@ func TestFreezeYieldsToDeadlinesUnlessForced(t *testing.T) {
 	for _, op := range []command.Operation{do("incr", "n"), partOf(1, "a")} {
 		for _, force := range []bool{false, true} {
 			a, now := newFreezable(t)
-			a.submit(command.SnapshotStep{ID: 7, Round: command.RoundDrain, Freeze: testFreeze, Force: force}.Operation(1))
-			if !op.IsPart() {
-				a.submit(snapshotStep(7, command.RoundPin))
+			a.submit(internode.SnapshotStep{ID: 7, Round: internode.RoundDrain, Freeze: testFreeze, Force: force}.Operation(1))
+			if !txn.IsPart(&op) {
+				a.submit(snapshotStep(7, internode.RoundPin))
 			}
 			a.Submit(&Request{Shard: 1, Operations: []command.Operation{op}, Until: now.Monotonic + thawMargin + 1}, &Output{})
 			before := a.frozen()

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Leadership returns what the replica knows of its shard's leader.
@@ -39,7 +39,7 @@ func (r *Replica) noteLeadership(out *Output) {
 	r.sendChecksum()
 	if leads {
 		r.stopFollowing()
-		r.audit.lastVerdict = command.Verdict{}
+		r.audit.lastVerdict = internode.Verdict{}
 		r.updateVerdict()
 		r.lease = newLease()
 		r.members.proposed, r.members.decided = false, 0

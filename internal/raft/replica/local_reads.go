@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -182,10 +183,10 @@ func (r *Replica) evaluateRead(q read, out *Output) {
 // shard, or its slots at the end of a hold. final is false if the caller wants to wait for another status.
 func (r *Replica) answerStatus(op *command.Operation) (reply command.Reply, final bool) {
 	switch {
-	case op.AsksAudit():
+	case internode.AsksAudit(op):
 		report := r.auditReport()
 		return report.Reply(), true
-	case op.ResumesWrites():
+	case internode.ResumesWrites(op):
 		r.ResumeWrites()
 		return command.SlotRangeReply(r.Slots()), true
 	}

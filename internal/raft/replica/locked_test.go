@@ -7,23 +7,25 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 var (
 	anchor  = slot.Of([]byte("a"))
-	payment = command.TransactionID{Node: 2, Number: 7}
+	payment = txn.ID{Node: 2, Number: 7}
 )
 
 // lock logs a part of a transaction that writes to a key in the slot of a.
-func (a *alone) lock(id command.TransactionID, commands ...command.Operation) *Request {
+func (a *alone) lock(id txn.ID, commands ...command.Operation) *Request {
 	a.t.Helper()
-	part := command.Part{
+	part := txn.Part{
 		Transaction: id, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor}, Commands: commands,
 	}
 	return a.submit(part.Operation())
 }
 
-func (a *alone) step(step command.Step) { a.submit(command.StepOf(payment, anchor, step)) }
+func (a *alone) step(step txn.Step) { a.submit(txn.StepOf(payment, anchor, step)) }
 
 func TestRequestsWaitForLockedKeys(t *testing.T) {
 	a := newAlone(t)
@@ -33,17 +35,17 @@ func TestRequestsWaitForLockedKeys(t *testing.T) {
 	write := a.submit(do("append", "a", "2"), do("get", "a"))
 	both := a.submit(do("get", "b"), do("get", "a"))
 	popped := a.submit(do("blpop", "b", "{a}list", "a", "0"))
-	younger := a.lock(command.TransactionID{Node: 3}, do("get", "a"))
-	older := a.lock(command.TransactionID{Node: 1}, do("get", "a"))
+	younger := a.lock(txn.ID{Node: 3}, do("get", "a"))
+	older := a.lock(txn.ID{Node: 1}, do("get", "a"))
 	a.sync()
 	for _, r := range []*Request{read, write, both, popped, older} {
 		a.expect(r, "")
 	}
 	a.expect(other, "nil")
-	if answer, err := a.replies(younger)[0].PartAnswer(); err != nil || answer.Outcome != command.PartConflict {
+	if answer, err := txn.DecodePartAnswer(&a.replies(younger)[0]); err != nil || answer.Outcome != txn.PartConflict {
 		t.Errorf("the younger transaction: %+v, %v", answer, err)
 	}
-	a.step(command.StepCommit)
+	a.step(txn.StepCommit)
 	a.expect(read, "") // the decision is not in the log yet
 	a.sync()
 	a.expect(read, "1")
@@ -53,7 +55,7 @@ func TestRequestsWaitForLockedKeys(t *testing.T) {
 	if got := a.replies(write); brief(&got[1]) != "12" {
 		t.Errorf("after the write: %s", brief(&got[1]))
 	}
-	if answer, err := a.replies(older)[0].PartAnswer(); err != nil || brief(&answer.Replies[0]) != "12" {
+	if answer, err := txn.DecodePartAnswer(&a.replies(older)[0]); err != nil || brief(&answer.Replies[0]) != "12" {
 		t.Errorf("the older transaction: %+v, %v", answer, err)
 	}
 }
@@ -63,12 +65,12 @@ func TestReadsOfAllKeysWaitForEarlierParts(t *testing.T) {
 	a := newAlone(t)
 	a.lock(payment, do("set", "a", "1"))
 	a.sync()
-	count := a.submit(command.CountRange(slot.All))
+	count := a.submit(keyspace.CountRange(slot.All))
 	a.sync()
-	a.lock(command.TransactionID{Node: 5}, do("set", "{a}b", "1"))
+	a.lock(txn.ID{Node: 5}, do("set", "{a}b", "1"))
 	a.sync()
 	a.expect(count, "")
-	a.step(command.StepCommit)
+	a.step(txn.StepCommit)
 	a.sync()
 	if got := a.replies(count)[0]; got.Array[1].Int != 1 {
 		t.Errorf("got %+v, want one key", got)
@@ -79,23 +81,23 @@ func TestFlushIsNotOvertakenByTransactions(t *testing.T) {
 	a := newAlone(t)
 	a.lock(payment, do("set", "a", "1"))
 	a.sync()
-	flush := a.submit(command.FlushRange(slot.All, true))
-	behind := a.lock(command.TransactionID{Node: 1}, do("set", "{a}b", "1"))
+	flush := a.submit(keyspace.FlushRange(slot.All, true))
+	behind := a.lock(txn.ID{Node: 1}, do("set", "{a}b", "1"))
 	a.sync()
 	a.expect(flush, "")
-	if answer, err := a.replies(behind)[0].PartAnswer(); err != nil || answer.Outcome != command.PartConflict {
+	if answer, err := txn.DecodePartAnswer(&a.replies(behind)[0]); err != nil || answer.Outcome != txn.PartConflict {
 		t.Errorf("behind the flush: %+v, %v", answer, err)
 	}
-	a.step(command.StepCommit)
+	a.step(txn.StepCommit)
 	a.sync()
 	left := a.submit(do("exists", "a"))
 	a.sync()
 	if a.replies(flush); a.replies(left)[0].Int != 0 {
 		t.Error("the flush has left what the transaction wrote")
 	}
-	after := a.lock(command.TransactionID{Node: 1}, do("set", "{a}b", "1"))
+	after := a.lock(txn.ID{Node: 1}, do("set", "{a}b", "1"))
 	a.sync()
-	if answer, err := a.replies(after)[0].PartAnswer(); err != nil || answer.Outcome != command.PartLogged {
+	if answer, err := txn.DecodePartAnswer(&a.replies(after)[0]); err != nil || answer.Outcome != txn.PartLogged {
 		t.Errorf("after the flush: %+v, %v", answer, err)
 	}
 }
@@ -135,7 +137,7 @@ func TestUnfinishedTransactionsAreReported(t *testing.T) {
 	if first, last := reports[0], reports[len(reports)-1]; first < leaderPatience || first > 2*leaderPatience || last < 55*time.Second {
 		t.Errorf("reported from %v to %v", first, last)
 	}
-	a.step(command.StepAbort)
+	a.step(txn.StepAbort)
 	a.sync()
 	if a.state.Meta().Transactions != 0 || a.HasWork() || a.LockedSince() != 0 {
 		t.Errorf("%d are left, locked since %d", a.state.Meta().Transactions, a.LockedSince())

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Moments at which all shards can be restored together are found by two rounds of reads, in between which no shard may
@@ -25,7 +26,7 @@ type hold struct{ until, next time.Duration }
 // holdWrites begins to hold back writes if the request asks for that. It returns the reply, which is valid once all
 // entries in the log are applied. For any other request it returns nil.
 func (r *Replica) holdWrites(req *Request, out *Output) *prepared {
-	if len(req.Operations) != 1 || !req.Operations[0].HoldsWrites() {
+	if len(req.Operations) != 1 || !internode.HoldsWrites(&req.Operations[0]) {
 		return nil
 	}
 	if now := r.now().Monotonic; now >= r.hold.next {

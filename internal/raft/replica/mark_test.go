@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // newHolding returns a leader with a write in its log that waits for the disk, and one that has come after a request to
@@ -17,7 +18,7 @@ func newHolding(t *testing.T) (a *alone, now *Time, hold, late *Request) {
 	a, now = newAlone(t), &Time{Monotonic: time.Hour}
 	a.cfg.Now = now
 	a.submit(do("incr", "n"))
-	hold = a.submit(command.HoldWrites(1))
+	hold = a.submit(internode.HoldWrites(1))
 	late = a.submit(do("incr", "n"))
 	if len(a.logged) != 1 || len(a.done) != 0 {
 		t.Fatalf("%d entries are logged and %d requests answered; want the first write alone", len(a.logged), len(a.done))
@@ -30,7 +31,7 @@ func TestHeldWritesComeBehindTheMark(t *testing.T) {
 	a, _, hold, late := newHolding(t)
 	a.sync()
 	a.replies(hold)
-	resume := a.submit(command.ResumeWrites(1))
+	resume := a.submit(internode.ResumeWrites(1))
 	slots, err := a.replies(resume)[0].SlotRange()
 	if mark := a.done[hold].Index; mark != ownTerm+1 || a.done[resume].Index != mark || slots != slot.All || err != nil {
 		t.Errorf("got index %d, then %d with slots %v, %v; want %d twice", mark, a.done[resume].Index, slots, err, ownTerm+1)
@@ -39,7 +40,7 @@ func TestHeldWritesComeBehindTheMark(t *testing.T) {
 	if got := a.replies(late)[0].Int; got != 2 || a.done[late].Index != ownTerm+2 {
 		t.Errorf("the write that was held back: got %d at index %d", got, a.done[late].Index)
 	}
-	again := a.submit(command.ResumeWrites(1))
+	again := a.submit(internode.ResumeWrites(1))
 	if got := a.done[again].Index; got != ownTerm+2 {
 		t.Errorf("a later question finds index %d; want %d, since a write came behind the mark", got, ownTerm+2)
 	}
@@ -62,7 +63,7 @@ func TestWritesAreHeldBackOnlyForAMoment(t *testing.T) {
 	}{{holdPause - MaxHold - 1, false}, {1, true}, {MaxHold, false}, {holdPause - MaxHold, true}} {
 		now.Monotonic += tt.after
 		var out Output
-		a.Submit(&Request{Shard: 1, Operations: []command.Operation{command.HoldWrites(1)}}, &out)
+		a.Submit(&Request{Shard: 1, Operations: []command.Operation{internode.HoldWrites(1)}}, &out)
 		if a.holdsWrites() != tt.held || len(out.Held) == 1 != tt.held {
 			t.Errorf("at %v it holds back writes: %v, and tells the core of %v; want %v", now.Monotonic-time.Hour, a.holdsWrites(), out.Held, tt.held)
 		}
@@ -75,7 +76,7 @@ func TestNoWriteMissesItsDeadlineForAMoment(t *testing.T) {
 		a, now := newAlone(t), &Time{Monotonic: time.Hour}
 		a.cfg.Now = now
 		write := &Request{Shard: 1, Operations: []command.Operation{do("incr", "n")}, Until: now.Monotonic + MaxHold}
-		requests := []*Request{write, {Shard: 1, Operations: []command.Operation{command.HoldWrites(1)}}}
+		requests := []*Request{write, {Shard: 1, Operations: []command.Operation{internode.HoldWrites(1)}}}
 		if !first {
 			requests[0], requests[1] = requests[1], requests[0]
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -43,7 +44,7 @@ type Members struct {
 	// Events are the classes of key events that clients may subscribe to.
 	Events keyevent.Classes
 	// Feeds are the streams that the cluster fills with changes.
-	Feeds []command.FeedStream
+	Feeds []cdc.FeedStream
 	// Journals is set if the change feed needs the edits of lists and streams.
 	Journals bool
 	// Limits are the limits on databases; nil: there are none.
@@ -361,10 +362,10 @@ const readyLag = 256
 
 // shardStatus returns how far the shard has followed the map, as far as this leader knows. Configured is zero while the
 // change is not complete.
-func (r *Replica) shardStatus() command.ShardStatus {
+func (r *Replica) shardStatus() internode.ShardStatus {
 	invariant.Check(r.leads, "%v: status of a replica that does not lead", r.shard)
 	meta := r.state.Meta()
-	s := command.ShardStatus{
+	s := internode.ShardStatus{
 		Configured: meta.Configured, Voters: r.Voters(), Learners: replicaIDs(meta.ConfState.GetLearners()),
 	}
 	if len(meta.ConfState.GetVotersOutgoing()) > 0 || !r.membersKnown() {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // The sender of a write may give it up and send it again, while a proposed write may take effect long after that. So a
@@ -31,7 +31,7 @@ func (r *Replica) refuseOverdue() {
 	refuse := func(req *Request) bool {
 		over := req.Until != 0 && now >= req.Until && !req.waits() // a request that waits for elements gets a nil reply
 		if over && req.reserved {
-			r.answered = append(r.answered, Completion{Request: req, Err: command.ErrReserved})
+			r.answered = append(r.answered, Completion{Request: req, Err: txn.ErrReserved})
 		} else if over {
 			r.answered = append(r.answered, Completion{Request: req, Err: Overdue(r.shard)})
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Request is a sequence of operations from one caller for one shard. They are executed in order, and accepted or
@@ -77,7 +78,7 @@ func (r *Request) Internal() bool {
 
 // EndsTransactions reports whether the request only has steps of transactions over several slots.
 func (r *Request) EndsTransactions() bool {
-	return !slices.ContainsFunc(r.Operations, func(op command.Operation) bool { return !op.IsStep() })
+	return !slices.ContainsFunc(r.Operations, func(op command.Operation) bool { return !txn.IsStep(&op) })
 }
 
 // bytes returns the size of all operations.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A part that is scheduled between the expiry of two keys sees exactly one of them, however late the leader gets to
@@ -16,9 +17,9 @@ func TestScheduledPart(t *testing.T) {
 		a.cfg.Now = &now
 		a.submit(do("set", "early", "1", "px", "100"), do("set", "late", "1", "px", "101"))
 		a.sync()
-		part := command.Part{
+		part := txn.Part{
 			Transaction: payment, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor},
-			Watched:  []command.WatchedIn{{Watched: command.Watched{Key: []byte("early"), From: now.Wall + 100}}},
+			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("early"), From: now.Wall + 100}}},
 			Commands: []command.Operation{do("persist", "late")},
 		}
 		scheduled, before := a.submit(part.Operation()), a.submit(do("get", "early"))
@@ -36,11 +37,11 @@ func TestScheduledPart(t *testing.T) {
 		}
 		after := a.submit(do("get", "late"))
 		a.sync()
-		if got := a.partOutcome(scheduled); got != command.PartLogged {
+		if got := a.partOutcome(scheduled); got != txn.PartLogged {
 			t.Fatalf("woken by a read %v: got outcome %v", wokenByRead, got)
 		}
 		a.expect(after, "")
-		a.step(command.StepCommit)
+		a.step(txn.StepCommit)
 		a.sync()
 		a.expect(after, "1")
 	}

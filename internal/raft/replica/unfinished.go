@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -30,7 +30,7 @@ type Unfinished = kv.Transaction
 
 // unfinished records which transactions this replica has seen, and when it looks for them again.
 type unfinished struct {
-	seen map[command.TransactionID]sighting
+	seen map[txn.ID]sighting
 	look time.Duration
 	// lockedSince is that of [Replica.LockedSince].
 	lockedSince int64
@@ -78,7 +78,7 @@ func (r *Replica) reportUnfinished(out *Output) error {
 		return fmt.Errorf("%v: look for unfinished transactions: %w", r.shard, err)
 	}
 	before := r.unfinished.seen
-	r.unfinished = unfinished{look: now + patience/4, seen: make(map[command.TransactionID]sighting, len(all))}
+	r.unfinished = unfinished{look: now + patience/4, seen: make(map[txn.ID]sighting, len(all))}
 	for _, t := range all {
 		s, known := before[t.ID]
 		pause := max(s.pause, patience)

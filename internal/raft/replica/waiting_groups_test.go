@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // consume returns an XREADGROUP of a consumer that waits for one new entry of the stream s.
@@ -54,7 +55,7 @@ func TestConsumersHearThatTheirGroupIsGone(t *testing.T) {
 		"XGROUP DESTROY": {[]command.Operation{do("xgroup|destroy", "s", "g")}, katakv.CodeNoGroup},
 		"a new type":     {[]command.Operation{do("del", "s"), do("sadd", "s", "x")}, katakv.CodeWrongType},
 		"RENAME":         {[]command.Operation{do("xadd", "{s}2", "1-0", "f", "v"), do("rename", "{s}2", "s")}, katakv.CodeNoGroup},
-		"FLUSHALL":       {[]command.Operation{command.FlushRange(slot.Range{Last: katakv.SlotCount - 1}, true)}, katakv.CodeNoGroup},
+		"FLUSHALL":       {[]command.Operation{keyspace.FlushRange(slot.Range{Last: katakv.SlotCount - 1}, true)}, katakv.CodeNoGroup},
 	} {
 		a := newGroups(t)
 		consumer := a.submit(consume("g", "a"))

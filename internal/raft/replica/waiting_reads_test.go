@@ -6,12 +6,13 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // await returns a read that waits until a key holds a string.
 func await(key string, timeout time.Duration) command.Operation {
 	op := do("get", key)
-	op.Wait = &command.Wait{Type: command.TypeString, Keys: 1, Timeout: timeout}
+	op.Wait = &command.Wait{Type: command.TypeString, Keys: 1, Blocking: syntax.Blocking{Timeout: timeout}}
 	return op
 }
 

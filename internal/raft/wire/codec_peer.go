@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
 // A Forward is

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 const (
@@ -33,8 +34,8 @@ func (t *ScriptTable) Compress(m *Forward) *Forward {
 	sent := m
 	for i := range m.Operations {
 		op := &m.Operations[i]
-		source, by := op.Script()
-		if by != command.ScriptBySource || len(source) < minTableScriptBytes || len(source) > maxTableScriptBytes {
+		source, by := scripting.ScriptOf(op)
+		if by != scripting.BySource || len(source) < minTableScriptBytes || len(source) > maxTableScriptBytes {
 			continue
 		}
 		if sent == m {
@@ -43,7 +44,7 @@ func (t *ScriptTable) Compress(m *Forward) *Forward {
 		}
 		entry := slices.IndexFunc(t.sources, func(known []byte) bool { return bytes.Equal(known, source) })
 		if entry >= 0 {
-			sent.Operations[i] = op.WithSource(nil)
+			sent.Operations[i] = scripting.WithSource(op, nil)
 		} else {
 			entry, t.next = t.next, (t.next+1)%scriptTableEntries
 			t.set(entry, source)
@@ -63,16 +64,16 @@ func (t *ScriptTable) Expand(m *Forward) error {
 			}
 			continue
 		}
-		source, by := op.Script()
+		source, by := scripting.ScriptOf(op)
 		switch {
-		case !op.Spec.Flags.Has(command.SpecScript), by != command.ScriptBySource, len(source) > maxTableScriptBytes:
+		case !op.Spec.Flags.Has(command.SpecScript), by != scripting.BySource, len(source) > maxTableScriptBytes:
 			return malformed("operation %d has no script for the table", s.Operation)
 		case len(source) > 0:
 			t.set(s.Entry, source)
 		case s.Entry >= len(t.sources) || t.sources[s.Entry] == nil:
 			return malformed("entry %d of the script table is empty", s.Entry)
 		default:
-			*op = op.WithSource(t.sources[s.Entry])
+			*op = scripting.WithSource(op, t.sources[s.Entry])
 		}
 	}
 	m.Scripts = nil

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // A large sorted set has two parts for each element, besides the nodes of the sequence:
@@ -178,4 +180,26 @@ func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash 
 		}
 		return visit(name, binary.BigEndian.Uint32(name), Scored{member, score})
 	})
+}
+
+// SortedParts reads the parts of a sorted set.
+type SortedParts struct{}
+
+// HasParts implements [ElementParts].
+func (SortedParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagSortedPart != 0 }
+
+// ChangedBy implements [ElementParts].
+func (SortedParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
+	e, counts, ok = MapParts{}.ChangedBy(part, nil) // parts are named as in a map, but have other values
+	if !counts || value == nil {
+		return e, counts, ok
+	}
+	if len(part) < hashBytes || len(value) < scoreBytes {
+		return e, true, false
+	}
+	if len(e.Name) > maxShortName {
+		e.Name = value[scoreBytes:]
+	}
+	e.Value, e.Deleted = syntax.FormatScore(math.Float64frombits(binary.BigEndian.Uint64(value))), false
+	return e, true, true
 }

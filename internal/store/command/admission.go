@@ -5,10 +5,10 @@ package command
 // when it calls a write command. It is also false for the bookkeeping of cross-slot transactions, which changes no key.
 func (op *Operation) DeclaresWrites() bool {
 	switch {
-	case !op.Writes(), op.Spec.hasCommands, op.IsStep(), op.Spec == rememberSpec, op.Spec.Name == unreserveName:
+	case !op.Writes(), op.Spec.HasCommands, op.Spec.Bookkeeping:
 		return false
 	case op.Spec.Flags.Has(SpecScript):
-		return op.declaredFlags().mayWrite
+		return op.declaredFlags().MayWrite
 	}
 	return true
 }
@@ -22,31 +22,28 @@ func (op *Operation) DenyOOM() bool {
 		return false
 	case op.Spec.Flags.Has(SpecScript):
 		flags := op.declaredFlags()
-		return flags.mayWrite && !flags.allowOOM
+		return flags.MayWrite && !flags.AllowOOM
 	}
 	return op.Spec.Flags.Has(SpecDenyOOM)
 }
 
 // declaredFlags returns the flags of the operation's script. A script that is unknown or does not compile has none:
 // executing it reports the error.
-func (op *Operation) declaredFlags() scriptFlags {
-	source, by := op.Script()
-	if by != ScriptBySource {
-		return scriptFlags{}
+func (op *Operation) declaredFlags() ScriptFlags {
+	if op.Spec.Declares == nil {
+		return ScriptFlags{}
 	}
-	p, err := newProgram(source)
-	if err != nil {
-		return scriptFlags{}
-	}
-	return p.scriptFlags
+	return op.Spec.Declares(op.Args)
 }
 
-// EmptyWrite returns an operation that changes nothing, but that the shard of key refuses whenever it would refuse a
-// write. denyOOM makes a full database refuse it too.
-func EmptyWrite(key []byte, denyOOM bool) Operation {
-	source := "#!lua flags=allow-oom\n"
-	if denyOOM {
-		source = "#!lua\n"
-	}
-	return New("eval", []byte(source), []byte("1"), key)
+// ScriptFlags are what a script or function has declared. A script without a shebang declares nothing.
+type ScriptFlags struct {
+	// ReadOnly is the flag no-writes, and mayWrite its absence from a function or shebang.
+	ReadOnly, MayWrite bool
+	AllowOOM           bool
+}
+
+// WritesKeys reports whether a command of a part may change a key, and not only what the shard keeps for a coordinator.
+func (op *Operation) WritesKeys() bool {
+	return op.Writes() && !op.Spec.Bookkeeping
 }

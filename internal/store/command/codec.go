@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Nodes forward an operation in a binary form, which holds the database and the arguments as the client sent them:
@@ -64,11 +65,11 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	if len(op.ScriptRules) > 0 {
 		dst[at] |= rulesMark
-		dst = appendBytes(dst, op.ScriptRules)
+		dst = AppendBytes(dst, op.ScriptRules)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(op.Args)))
 	for _, arg := range op.Args {
-		dst = appendBytes(dst, arg)
+		dst = AppendBytes(dst, arg)
 	}
 	return dst
 }
@@ -82,7 +83,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
 	if len(data) < 2 || data[0]&^allMarks > slot.Followed {
-		return op, nil, malformed("operation of %d bytes", len(data))
+		return op, nil, Malformed("operation of %d bytes", len(data))
 	}
 	var once *Once
 	var rules []byte
@@ -95,25 +96,25 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	}
 	if marks&rulesMark != 0 {
 		var ok bool
-		if rules, data, ok = takeBytes(data, katakv.MaxCommandBytes); !ok {
-			return op, nil, malformed("rules with %d bytes left", len(data))
+		if rules, data, ok = TakeBytes(data, katakv.MaxCommandBytes); !ok {
+			return op, nil, Malformed("rules with %d bytes left", len(data))
 		}
 	}
 	count, data, ok := takeCount(data)
 	if !ok || count == 0 || count > len(data) { // each takes a byte at least
-		return op, nil, malformed("number of arguments in %d bytes", len(data))
+		return op, nil, Malformed("number of arguments in %d bytes", len(data))
 	}
 	args := make([][]byte, count)
 	for i := range args {
-		if args[i], data, ok = takeBytes(data, len(data)); !ok {
-			return op, nil, malformed("argument with %d bytes left", len(data))
+		if args[i], data, ok = TakeBytes(data, len(data)); !ok {
+			return op, nil, Malformed("argument with %d bytes left", len(data))
 		}
 	}
 	op, refusal := newOperation(args)
 	op.DB, op.Once, op.ScriptRules, op.Internal = database, once, rules, marks&internalMark != 0
 	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
 	if refusal != nil {
-		op.Args, err = args, malformed("command %s: %v", printable(args[0]), refusal)
+		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
 	} else {
 		err = op.Check()
 	}
@@ -136,24 +137,25 @@ func takeMark(data []byte, mark byte) (found bool, rest []byte) {
 func (op *Operation) Check() error {
 	for i := range op.NumKeys() {
 		if key := op.Key(i); len(key) > katakv.MaxKeyBytes {
-			return malformed("key of %d bytes", len(key))
+			return Malformed("key of %d bytes", len(key))
 		}
 	}
 	if op.Dated && op.Writes() {
-		return malformed("dated write")
+		return Malformed("dated write")
 	}
 	return checkOnce(op)
 }
 
-func appendBytes(dst, b []byte) []byte {
+// AppendBytes appends the length of b, then b.
+func AppendBytes(dst, b []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b)))
 	return append(dst, b...)
 }
 
-// takeBytes reads a length and that many bytes, at most limit. The result has no spare capacity, so that an append
+// TakeBytes reads a length and that many bytes, at most limit. The result has no spare capacity, so that an append
 // cannot overwrite the rest of data.
-func takeBytes(data []byte, limit int) (b, rest []byte, ok bool) {
-	n, data, ok := takeUvarint(data)
+func TakeBytes(data []byte, limit int) (b, rest []byte, ok bool) {
+	n, data, ok := TakeUvarint(data)
 	if !ok || n > uint64(limit) || n > uint64(len(data)) {
 		return nil, nil, false
 	}
@@ -162,14 +164,14 @@ func takeBytes(data []byte, limit int) (b, rest []byte, ok bool) {
 
 // takeCount reads a number of elements, at most MaxCommandArgs.
 func takeCount(data []byte) (n int, rest []byte, ok bool) {
-	u, rest, ok := takeUvarint(data)
+	u, rest, ok := TakeUvarint(data)
 	if !ok || u > katakv.MaxCommandArgs {
 		return 0, nil, false
 	}
 	return int(u), rest, true
 }
 
-func takeUvarint(data []byte) (n uint64, rest []byte, ok bool) {
+func TakeUvarint(data []byte) (n uint64, rest []byte, ok bool) {
 	if len(data) > 0 && data[0] < 0x80 { // nearly always
 		return uint64(data[0]), data[1:], true
 	}
@@ -188,8 +190,39 @@ func takeVarint(data []byte) (n int64, rest []byte, ok bool) {
 	return n, data[size:], true
 }
 
-func malformed(format string, args ...any) error {
+func Malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)
 }
 
 func checkEncodable(ok bool, what string) { invariant.Check(ok, "encode reply: %s", what) }
+
+// Decoder takes values from the front of data. After the first invalid one, failed is set and data is empty.
+type Decoder struct {
+	Data   []byte
+	Failed bool
+}
+
+func (d *Decoder) Number(limit uint64) uint64 {
+	n, rest, ok := TakeUvarint(d.Data)
+	if !ok || n > limit {
+		d.Data, d.Failed = nil, true
+		return 0
+	}
+	d.Data = rest
+	return n
+}
+
+func (d *Decoder) Bytes(limit int) []byte {
+	b, rest, ok := TakeBytes(d.Data, limit)
+	d.Data, d.Failed = rest, d.Failed || !ok
+	return b
+}
+
+// Type takes the number of a known type, or of TypeNone.
+func (d *Decoder) Type() Type {
+	t := Type(d.Number(maxType))
+	if t != TypeNone && t.DataType() == nil {
+		d.Data, d.Failed = nil, true
+	}
+	return t
+}

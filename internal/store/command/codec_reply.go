@@ -27,11 +27,11 @@ import (
 //	map of pairs 15 uvarint reply*
 
 const (
-	// maxReplyDepth limits how deeply arrays are nested, because decoding is recursive. Replies of Redis's commands
+	// MaxReplyDepth limits how deeply arrays are nested, because decoding is recursive. Replies of Redis's commands
 	// have up to seven levels, a transaction adds one, and scripts put them into tables of their own.
-	maxReplyDepth = 16
-	// oldReplyDepth is the limit of nodes below feature level 8.
-	oldReplyDepth = 8
+	MaxReplyDepth = 16
+	// OldReplyDepth is the limit of nodes below feature level 8.
+	OldReplyDepth = 8
 
 	// maxMessageBytes limits the message of an error; a longer one is cut when it is encoded.
 	maxMessageBytes = 4 << 10
@@ -51,14 +51,14 @@ const (
 func AppendReply(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0) }
 
 func appendReply(dst []byte, r *Reply, depth int) []byte {
-	checkEncodable(depth <= maxReplyDepth, "nested too deeply")
+	checkEncodable(depth <= MaxReplyDepth, "nested too deeply")
 	dst = append(dst, byte(r.Kind))
 	switch r.Kind {
 	case ReplyNil, ReplyOK, ReplyNilArray:
 	case ReplyInt, ReplyRevision, ReplyBool:
 		dst = binary.AppendVarint(dst, r.Int)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
-		dst = appendBytes(dst, r.Bulk)
+		dst = AppendBytes(dst, r.Bulk)
 	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
 		dst = binary.AppendUvarint(dst, uint64(len(r.Array)))
 		for i := range r.Array {
@@ -93,7 +93,7 @@ func DecodeReply(data []byte) (r Reply, rest []byte, err error) {
 
 func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 	if len(data) == 0 {
-		return nil, malformed("reply of 0 bytes")
+		return nil, Malformed("reply of 0 bytes")
 	}
 	r.Kind = ReplyKind(data[0])
 	data = data[1:]
@@ -103,27 +103,27 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 	case ReplyInt, ReplyRevision, ReplyBool:
 		r.Int, data, ok = takeVarint(data)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
-		r.Bulk, data, ok = takeBytes(data, len(data))
+		r.Bulk, data, ok = TakeBytes(data, len(data))
 	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
 		return decodeArray(r, data, depth)
 	case ReplyError:
 		return decodeError(r, data)
 	default:
-		return nil, malformed("reply of kind %d", r.Kind)
+		return nil, Malformed("reply of kind %d", r.Kind)
 	}
 	if !ok {
-		return nil, malformed("reply of kind %d cut short", r.Kind)
+		return nil, Malformed("reply of kind %d cut short", r.Kind)
 	}
 	return data, nil
 }
 
 func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
-	if depth == maxReplyDepth {
-		return nil, malformed("reply nested deeper than %d", maxReplyDepth)
+	if depth == MaxReplyDepth {
+		return nil, Malformed("reply nested deeper than %d", MaxReplyDepth)
 	}
-	n, data, ok := takeUvarint(data)
+	n, data, ok := TakeUvarint(data)
 	if !ok || n > maxReplyElements || n > uint64(len(data)) {
-		return nil, malformed("number of array elements")
+		return nil, Malformed("number of array elements")
 	}
 	r.Array = make([]Reply, 0, min(n, firstArrayRoom))
 	for range n {
@@ -142,23 +142,23 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 
 func decodeError(r *Reply, data []byte) ([]byte, error) {
 	if len(data) == 0 {
-		return nil, malformed("error without a code")
+		return nil, Malformed("error without a code")
 	}
 	code := katakv.Code(data[0])
 	if !code.Valid() {
-		return nil, malformed("error code %d", uint8(code))
+		return nil, Malformed("error code %d", uint8(code))
 	}
-	message, data, ok := takeBytes(data[1:], maxMessageBytes)
+	message, data, ok := TakeBytes(data[1:], maxMessageBytes)
 	if !ok {
-		return nil, malformed("error message")
+		return nil, Malformed("error message")
 	}
-	slot, data, ok := takeUvarint(data)
+	slot, data, ok := TakeUvarint(data)
 	if !ok || slot >= katakv.SlotCount {
-		return nil, malformed("error slot")
+		return nil, Malformed("error slot")
 	}
-	leader, data, ok := takeUvarint(data)
+	leader, data, ok := TakeUvarint(data)
 	if !ok {
-		return nil, malformed("error leader")
+		return nil, Malformed("error leader")
 	}
 	r.Err = &katakv.Error{
 		Code: code, Message: string(message), Slot: katakv.Slot(slot), Leader: katakv.NodeID(leader),

@@ -11,6 +11,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 func list(items ...string) [][]byte {
@@ -33,11 +37,11 @@ func operations() []command.Operation {
 	for _, p := range parts() {
 		all = append(all, p.Operation())
 	}
-	return append(all, command.StepOf(command.TransactionID{Node: 1, Number: 2}, 3, command.StepAsk))
+	return append(all, txn.StepOf(txn.ID{Node: 1, Number: 2}, 3, txn.StepAsk))
 }
 
 func withoutParts() []command.Operation {
-	scan := command.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
+	scan := internode.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
 	inDatabase := command.New("get", []byte("k"))
 	inDatabase.DB, inDatabase.Untraced = 15, true
 	return []command.Operation{
@@ -48,16 +52,16 @@ func withoutParts() []command.Operation {
 		command.New("incrby", list("n", "-9223372036854775808")...),
 		command.New("append", list(strings.Repeat("k", katakv.MaxKeyBytes), "v")...),
 		inDatabase,
-		command.CountKeys(katakv.SlotCount - 1),
-		command.GetRecord([]byte("k"), katakv.MaxFeatureLevel),
-		command.SetRecord([]byte("k"), []byte("v"), command.Condition{Revision: katakv.MaxRevision}, command.Expiry{}),
-		command.DeleteRecord([]byte("k"), command.Condition{Present: true}),
+		keyspace.CountKeys(katakv.SlotCount - 1),
+		kata.GetRecord([]byte("k"), katakv.MaxFeatureLevel),
+		kata.SetRecord([]byte("k"), []byte("v"), kata.Condition{Revision: katakv.MaxRevision}, kata.Expiry{}),
+		kata.DeleteRecord([]byte("k"), kata.Condition{Present: true}),
 		scan.Operation(0), scan.Operation(katakv.MaxFeatureLevel),
-		command.ChangeMap([]byte("{}")),
-		command.AskShardStatus(1 << 60),
-		command.AwaitShardStatus(7, 8),
-		command.AskAudit(7),
-		command.AskAuditReport(7),
+		internode.ChangeMap([]byte("{}")),
+		internode.AskShardStatus(1 << 60),
+		internode.AwaitShardStatus(7, 8),
+		internode.AskAudit(7),
+		internode.AskAuditReport(7),
 		withOnce(command.New("incr", []byte("n")), "a", time.Minute),
 		withOnce(command.New("mset", list("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
 	}
@@ -86,8 +90,8 @@ func replies() []command.Reply {
 		{Kind: command.ReplyDouble, Bulk: []byte("1.5")},
 		command.ErrorReply(&katakv.Error{}),
 		recordReply(katakv.MaxRevision, "v"),
-		command.Change{Applied: true, Revision: 7}.Reply(),
-		(&command.Page{Next: katakv.SlotCount, Start: []byte{}, Records: []command.Record{{Key: []byte("k"), Revision: 1, Value: []byte{}}}}).Reply(),
+		kata.Change{Applied: true, Revision: 7}.Reply(),
+		(&internode.Page{Next: katakv.SlotCount, Start: []byte{}, Records: []kata.Record{{Key: []byte("k"), Revision: 1, Value: []byte{}}}}).Reply(),
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package command defines every command: one row ([Spec]) in a table gives its name, arity, flags and keys, and one
+// Package command defines what a command is: one row ([Spec]) in a table gives its name, arity, flags and keys, and one
 // function executes it on a shard's state, which it reads and writes through a [Tx]. An [Operation] is a command whose
 // arguments were checked; a [Reply] is its result. Both have a binary form of limited size, because nodes send them to
 // each other.
@@ -9,18 +9,8 @@
 //
 // Other packages encode replies for clients (resp, server) and implement Tx (kv).
 //
-// # Files
-//
-// The commands on a type of data are in files that begin with its name: strings, bitmaps, hashes, lists, sets,
-// sortedsets, streams, geo, hyperloglog. Others are in
-//
-//	keys*, keyspace*  commands on keys of any type, and on whole databases
-//	scripts*          EVAL, and the functions that scripts call
-//	transaction.go    MULTI and EXEC
-//	kata*             commands that Redis does not have
-//	server*           rows of commands that the server answers without a shard
-//	node*             commands that only nodes send, to each other
-//	spec*, table.go   the table, and what follows from a row
+// This package implements no command. Those of data types are below package datatype, and all others below this one.
+// Package catalog lists them and calls [Install]. In a program that does not import it, every use of the table panics.
 //
 // # Concurrency
 //

@@ -1,17 +1,14 @@
 package command
 
-import (
-	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/collection"
-)
+import "github.com/katakv/katakv/internal/base/keyevent"
 
 // Functions that several commands use to report keyspace events through [Tx]'s Event. The events have Redis's names.
 
-func notifyDeleted(tx Tx, key []byte) { tx.Event(keyevent.Generic, "del", key) }
+func NotifyDeleted(tx Tx, key []byte) { tx.Event(keyevent.Generic, "del", key) }
 
-// notifySet reports that a string was set, and that its expiry was if expires is true. If expireAt has passed, the key
+// NotifySet reports that a string was set, and that its expiry was if expires is true. If expireAt has passed, the key
 // is absent already, and reported as expired.
-func notifySet(tx Tx, key []byte, expires bool, expireAt int64) {
+func NotifySet(tx Tx, key []byte, expires bool, expireAt int64) {
 	tx.Event(keyevent.String, "set", key)
 	if expires {
 		tx.Event(keyevent.Generic, "expire", key)
@@ -21,17 +18,17 @@ func notifySet(tx Tx, key []byte, expires bool, expireAt int64) {
 	}
 }
 
-// notifyRemoved reports that elements were removed, and that the key was deleted if none are left.
-func notifyRemoved(tx Tx, class keyevent.Classes, name string, key []byte, left int) {
+// NotifyRemoved reports that elements were removed, and that the key was deleted if none are left.
+func NotifyRemoved(tx Tx, class keyevent.Classes, name string, key []byte, left int) {
 	tx.Event(class, name, key)
 	if left == 0 {
-		notifyDeleted(tx, key)
+		NotifyDeleted(tx, key)
 	}
 }
 
-// storeResult replaces whatever the key holds by a collection of size elements, which write stores. If size is 0, it
+// StoreResult replaces whatever the key holds by a collection of size elements, which write stores. If size is 0, it
 // only deletes the key. It returns size as the reply.
-func storeResult(tx Tx, key []byte, class keyevent.Classes, event string, size int, write func()) Reply {
+func StoreResult(tx Tx, key []byte, class keyevent.Classes, event string, size int, write func()) Reply {
 	existed := tx.Exists(key)
 	if existed {
 		tx.Delete(key)
@@ -41,23 +38,7 @@ func storeResult(tx Tx, key []byte, class keyevent.Classes, event string, size i
 		write()
 		tx.Event(class, event, key)
 	case existed:
-		notifyDeleted(tx, key)
+		NotifyDeleted(tx, key)
 	}
 	return IntReply(int64(size))
-}
-
-func notifyPushed(tx Tx, key []byte, at collection.End) {
-	event := "lpush"
-	if at == collection.Right {
-		event = "rpush"
-	}
-	tx.Event(keyevent.List, event, key)
-}
-
-func notifyPopped(tx Tx, key []byte, at collection.End, left int) {
-	event := "lpop"
-	if at == collection.Right {
-		event = "rpop"
-	}
-	notifyRemoved(tx, keyevent.List, event, key, left)
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // rows returns all commands and subcommands that shards execute.
@@ -173,8 +175,8 @@ func TestCommandsKeepTheContract(t *testing.T) {
 		}
 	}
 	for _, spec := range rows() {
-		_, by := (&command.Operation{Spec: spec, Args: make([][]byte, 3)}).Script()
-		if by != command.ScriptBySource || spec.Target == command.TargetFunctions { // TestFunctions calls these
+		_, by := scripting.ScriptOf((&command.Operation{Spec: spec, Args: make([][]byte, 3)}))
+		if by != scripting.BySource || spec.Target == command.TargetFunctions { // TestFunctions calls these
 			continue
 		}
 		if !answered[spec] || wrote[spec] != spec.Flags.Has(command.SpecWrite) {
@@ -216,7 +218,7 @@ func checkParts(t *testing.T, before, after *store, op *command.Operation, whole
 	if !reflect.DeepEqual(&joined, whole) {
 		t.Fatalf("%q: the parts answer %s, the whole %s", op.Args, show(&joined), show(whole))
 	}
-	if !maps.EqualFunc(before.records, after.records, func(a, b command.Record) bool { return slices.Equal(a.Value, b.Value) }) {
+	if !maps.EqualFunc(before.records, after.records, func(a, b kata.Record) bool { return slices.Equal(a.Value, b.Value) }) {
 		t.Fatalf("%q: the parts leave %v, the whole %v", op.Args, before.records, after.records)
 	}
 }

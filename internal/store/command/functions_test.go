@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // TestFunctions loads libraries, changes them, and calls a function as a node does: with its library in place of its name.
@@ -17,22 +18,22 @@ func TestFunctions(t *testing.T) {
 	library := func(name, function, body string) []byte {
 		return []byte("#!lua name=" + name + "\nlocal n = 0\nredis.register_function('" + function + "', " + body + ")")
 	}
-	load := func(source []byte) string { return run(command.StoredFunctions("function|load", source)) }
+	load := func(source []byte) string { return run(scripting.StoredFunctions("function|load", source)) }
 	body := "function(keys, args) n = n + 1 redis.call('set', keys[1], args[1]) return n end"
 	for _, c := range []struct{ got, want string }{
 		{load(library("a", "f", body)), `"a"`},
 		{load(library("a", "g", body)), "ERR Library 'a' already exists"},
 		{load(library("b", "F", body)), "ERR Function F already exists"},
 		{load(library("b", "g", body)), `"b"`},
-		{run(command.StoredFunctions("function|delete", []byte("b"))), "OK"},
+		{run(scripting.StoredFunctions("function|delete", []byte("b"))), "OK"},
 	} {
 		if c.got != c.want {
 			t.Errorf("got %s, want %s", c.got, c.want)
 		}
 	}
-	dump := command.StoredFunctions("function|dump")
+	dump := scripting.StoredFunctions("function|dump")
 	reply := s.execute(&dump)
-	libraries, err := command.Libraries(reply.Bulk)
+	libraries, err := scripting.Libraries(reply.Bulk)
 	if err != nil || len(libraries) != 1 || libraries.Function("F") == nil {
 		t.Fatalf("got libraries %v, %v", libraries, err)
 	}
@@ -41,7 +42,7 @@ func TestFunctions(t *testing.T) {
 		t.Errorf("without its library: got %s", got)
 	}
 	for range 2 { // variables begin anew
-		if got := run(call.WithSource(libraries[0].Call("F"))); got != "1" {
+		if got := run(scripting.WithSource(&call, libraries[0].Call("F"))); got != "1" {
 			t.Errorf("got %s", got)
 		}
 	}

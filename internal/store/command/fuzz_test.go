@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // FuzzResolve takes any arguments for a command. What parses has the keys that the table says, comes back from another node
@@ -49,7 +50,7 @@ func FuzzResolve(f *testing.F) {
 			t.Fatalf("got %+v, %d bytes left, %v; want %+v", again, len(rest), err, op)
 		}
 		s := newStore(t)
-		s.records["k"] = command.Record{Revision: 1, Value: []byte("12")}
+		s.records["k"] = kata.Record{Revision: 1, Value: []byte("12")}
 		s.execute(&op)
 	})
 }

@@ -3,8 +3,6 @@ package command
 import (
 	"cmp"
 	"strconv"
-
-	"github.com/katakv/katakv/internal/store/stream"
 )
 
 // PageStart says where the pages of a type of collection start.
@@ -21,9 +19,14 @@ const (
 
 // Items says with which commands the elements of a type of collection are read page by page.
 type Items struct {
-	size, read string
-	options    []string
-	Start      PageStart
+	// SizeCommand returns the number of elements. ReadCommand returns a page; Options follow a range of indexes.
+	SizeCommand, ReadCommand string
+	Options                  []string
+	Start                    PageStart
+	// ValidID checks the start of a page, with AtID.
+	ValidID func(text []byte) bool
+	// Numbered is set if elements are shown with their index.
+	Numbered bool
 	// Parts are the names of the parts of an element. That with the name [FieldsPart] is an array of fields and values
 	// in turn, any other is a string.
 	Parts []string
@@ -32,40 +35,24 @@ type Items struct {
 // FieldsPart is the name of the part that holds the fields of an entry of a stream.
 const FieldsPart = "fields"
 
-var items = map[string]*Items{
-	TypeHash.String(): {size: "hlen", read: "hscan", Parts: []string{"field", "value"}},
-	TypeList.String(): {size: "llen", read: "lrange", Start: AtIndex, Parts: []string{"value"}},
-	TypeSet.String():  {size: "scard", read: "sscan", Parts: []string{"member"}},
-	TypeSortedSet.String(): {
-		size: "zcard", read: "zrange", options: []string{"WITHSCORES"}, Start: AtIndex,
-		Parts: []string{"member", "score"},
-	},
-	TypeStream.String(): {size: "xlen", read: "xrevrange", Start: AtID, Parts: []string{"id", FieldsPart}},
+// ItemsOf returns the Items of a type, by the name that TYPE returns, or nil if this program knows no such collection.
+func ItemsOf(kind string) *Items {
+	if d := TypeNamed(kind).DataType(); d != nil {
+		return d.Items
+	}
+	return nil
 }
 
-// ItemsOf returns the Items of a type, by the name that TYPE returns, or nil if this program knows no such collection.
-func ItemsOf(kind string) *Items { return items[kind] }
-
 // Size returns the operation that returns the number of elements.
-func (i *Items) Size(key []byte) Operation { return New(i.size, key) }
+func (i *Items) Size(key []byte) Operation { return New(i.SizeCommand, key) }
 
 // IsStart reports whether a page may start at text.
 func (i *Items) IsStart(text string) bool {
 	if i.Start == AtID {
-		_, ok := stream.ParseID([]byte(text), 0)
-		return ok || text == ""
+		return i.ValidID([]byte(text)) || text == ""
 	}
 	_, err := strconv.ParseUint(text, 10, 63)
 	return err == nil || text == ""
-}
-
-// StartBehind returns where the page behind an entry of a stream starts; "" if no entry can be there.
-func StartBehind(id []byte) string {
-	at, _ := stream.ParseID(id, 0)
-	if next, ok := at.Prev(); ok {
-		return next.String()
-	}
-	return ""
 }
 
 // Page returns the operation that reads about count elements, from an index, a cursor or an id on; "" stands for the
@@ -73,16 +60,16 @@ func StartBehind(id []byte) string {
 func (i *Items) Page(key []byte, start string, count int) Operation {
 	limit := strconv.AppendInt(nil, int64(count), 10)
 	if i.Start == AtID {
-		return New(i.read, key, []byte(cmp.Or(start, "+")), []byte("-"), []byte("COUNT"), limit)
+		return New(i.ReadCommand, key, []byte(cmp.Or(start, "+")), []byte("-"), []byte("COUNT"), limit)
 	}
 	from := []byte(cmp.Or(start, "0"))
 	if i.Start == AtCursor {
-		return New(i.read, key, from, []byte("COUNT"), limit)
+		return New(i.ReadCommand, key, from, []byte("COUNT"), limit)
 	}
 	index, _ := strconv.ParseUint(string(from), 10, 63)
 	args := [][]byte{key, from, strconv.AppendUint(nil, index+uint64(count)-1, 10)}
-	for _, option := range i.options {
+	for _, option := range i.Options {
 		args = append(args, []byte(option))
 	}
-	return New(i.read, args...)
+	return New(i.ReadCommand, args...)
 }

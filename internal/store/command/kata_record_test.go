@@ -9,28 +9,30 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 func TestTypedReplies(t *testing.T) {
 	record := recordReply(7, "v")
-	if got, found, err := record.Record(); err != nil || !found || got.Revision != 7 || string(got.Value) != "v" {
+	if got, found, err := kata.DecodeRecord(&record); err != nil || !found || got.Revision != 7 || string(got.Value) != "v" {
 		t.Errorf("record: got %+v, %v, %v", got, found, err)
 	}
 	missing := command.Reply{}
-	if _, found, err := missing.Record(); found || err != nil {
+	if _, found, err := kata.DecodeRecord(&missing); found || err != nil {
 		t.Errorf("missing record: got %v, %v", found, err)
 	}
-	for _, want := range []command.Change{{}, {Applied: true, Revision: katakv.MaxRevision}, {Revision: 5}, {Applied: true}} {
+	for _, want := range []kata.Change{{}, {Applied: true, Revision: katakv.MaxRevision}, {Revision: 5}, {Applied: true}} {
 		reply := want.Reply()
-		if got, err := reply.Change(); err != nil || got != want {
+		if got, err := kata.DecodeChange(&reply); err != nil || got != want {
 			t.Errorf("change: got %+v, %v; want %+v", got, err, want)
 		}
 	}
-	want := command.Page{Next: 99, Start: []byte("s"), Records: []command.Record{
+	want := internode.Page{Next: 99, Start: []byte("s"), Records: []kata.Record{
 		{Key: []byte("a"), Revision: 1, Value: []byte("x")}, {Key: []byte{}, Revision: 2, Value: []byte{}},
 	}}
 	page := want.Reply()
-	if got, err := page.Page(); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := internode.DecodePage(&page); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("page: got %+v, %v; want %+v", got, err, want)
 	}
 }
@@ -38,18 +40,18 @@ func TestTypedReplies(t *testing.T) {
 // asked is a state that notes which page it is asked for.
 type asked struct {
 	command.Tx
-	scan command.Scan
+	scan internode.Scan
 }
 
 func (a *asked) Database() uint8 { return 0 }
 
-func (a *asked) Page(s command.Scan) command.Reply {
+func (a *asked) Page(s internode.Scan) command.Reply {
 	a.scan = s
 	return command.Reply{}
 }
 
 func TestScanOperation(t *testing.T) {
-	want := command.Scan{Slot: 16383, Start: []byte("s"), Prefix: []byte("p"), Expiry: true}
+	want := internode.Scan{Slot: 16383, Start: []byte("s"), Prefix: []byte("p"), Expiry: true}
 	op := want.Operation(katakv.MaxFeatureLevel)
 	var tx asked
 	op.Spec.Exec(&tx, op.Args)
@@ -61,15 +63,15 @@ func TestScanOperation(t *testing.T) {
 func TestAwaitShardStatus(t *testing.T) {
 	replicas := []katakv.ReplicaID{7}
 	for _, tt := range []struct {
-		status     command.ShardStatus
+		status     internode.ShardStatus
 		ask, await bool
 	}{
-		{command.ShardStatus{Configured: 4}, true, false},
-		{command.ShardStatus{Configured: 5}, true, true},
-		{command.ShardStatus{Configured: 6, Learners: replicas}, true, false},
-		{command.ShardStatus{Configured: 6, Learners: replicas, Ready: replicas}, true, true},
+		{internode.ShardStatus{Configured: 4}, true, false},
+		{internode.ShardStatus{Configured: 5}, true, true},
+		{internode.ShardStatus{Configured: 6, Learners: replicas}, true, false},
+		{internode.ShardStatus{Configured: 6, Learners: replicas, Ready: replicas}, true, true},
 	} {
-		ask, await := command.AskShardStatus(3), command.AwaitShardStatus(3, 5)
+		ask, await := internode.AskShardStatus(3), internode.AwaitShardStatus(3, 5)
 		if got := tt.status.Satisfies(&ask); got != tt.ask {
 			t.Errorf("%+v, asked: got %v", tt.status, got)
 		}
@@ -89,9 +91,9 @@ func FuzzTypedReply(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_, _, recordErr := r.Record()
-		_, changeErr := r.Change()
-		_, pageErr := r.Page()
+		_, _, recordErr := kata.DecodeRecord(&r)
+		_, changeErr := kata.DecodeChange(&r)
+		_, pageErr := internode.DecodePage(&r)
 		for _, err := range []error{recordErr, changeErr, pageErr} {
 			if err != nil && !errors.Is(err, command.ErrMalformed) {
 				t.Fatalf("got %v, want ErrMalformed", err)
@@ -102,10 +104,10 @@ func FuzzTypedReply(f *testing.F) {
 
 // A retry may come by HTTP or by the Go client, which writes conditions in capitals: a shard compares what was asked for.
 func TestConditionsAreWrittenAsClientsDo(t *testing.T) {
-	for want, c := range map[string]command.Condition{
+	for want, c := range map[string]kata.Condition{
 		"": {}, "IF ABSENT": {Absent: true}, "IF PRESENT": {Present: true}, "IF 12-3": {Revision: katakv.NewRevision(12, 3)},
 	} {
-		op := command.SetRecord([]byte("k"), []byte("v"), c, command.Expiry{})
+		op := kata.SetRecord([]byte("k"), []byte("v"), c, kata.Expiry{})
 		if got := string(bytes.Join(op.Args[4:], []byte(" "))); got != want {
 			t.Errorf("%+v: got %q, want %q", c, got, want)
 		}
@@ -140,7 +142,7 @@ func TestRecordOptionsAreChecked(t *testing.T) {
 
 func TestExpiryIsWrittenInMilliseconds(t *testing.T) {
 	at := time.Date(2030, 1, 1, 0, 0, 0, 1_999_999, time.UTC)
-	for want, e := range map[string]command.Expiry{
+	for want, e := range map[string]kata.Expiry{
 		"": {}, "KEEPTTL": {Keep: true}, "PXAT 1893456000001": {At: at}, "PX 1": {In: 1}, "PX 1000": {In: time.Second}, "PX 1001": {In: time.Second + 1}, "PX -1": {In: -1},
 	} {
 		if got := string(bytes.Join(e.Words(), []byte(" "))); got != want {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 func TestParseWith(t *testing.T) {
@@ -13,16 +14,16 @@ func TestParseWith(t *testing.T) {
 		line string
 		name string
 		id   string
-		with command.With
+		with kata.With
 		err  string
 	}{
 		{
 			line: "KATA WITH session TOKEN GET k", name: "get",
-			with: command.With{Read: katakv.Consistency{Level: katakv.LevelSession}, Token: []byte("TOKEN")},
+			with: kata.With{Read: katakv.Consistency{Level: katakv.LevelSession}, Token: []byte("TOKEN")},
 		},
-		{line: "kata with DEFAULT t MGET a b", name: "mget", with: command.With{Default: true}},
-		{line: "KATA WITH default t KATA ONCE id-1 INCR n", name: "incr", id: "id-1", with: command.With{Default: true}},
-		{line: "KATA WITH default t KATA ONCE id-1 KATA SET k v IF ABSENT", name: "kata|set", id: "id-1", with: command.With{Default: true}},
+		{line: "kata with DEFAULT t MGET a b", name: "mget", with: kata.With{Default: true}},
+		{line: "KATA WITH default t KATA ONCE id-1 INCR n", name: "incr", id: "id-1", with: kata.With{Default: true}},
+		{line: "KATA WITH default t KATA ONCE id-1 KATA SET k v IF ABSENT", name: "kata|set", id: "id-1", with: kata.With{Default: true}},
 		{line: "KATA WITH strong t KATA GET k", name: "kata|get"},
 		{line: "KATA WITH strong t GET", err: "ERR wrong number of arguments for 'kata|with' command"},
 		{line: "KATA WITH strong t SET k", err: "ERR wrong number of arguments for 'set' command"},
@@ -35,9 +36,9 @@ func TestParseWith(t *testing.T) {
 	for _, tt := range tests {
 		args := split(tt.line)
 		op, err := command.Parse(args)
-		var with command.With
+		var with kata.With
 		if err == nil {
-			with, err = command.ParseWith(args)
+			with, err = kata.ParseWith(args)
 		}
 		if got := errorText(err); got != tt.err {
 			t.Errorf("%q: got error %q, want %q", tt.line, got, tt.err)
@@ -59,7 +60,7 @@ func TestParseWith(t *testing.T) {
 	}
 	words := split("KATA WITH x t GET k")
 	words[2] = []byte("Bounded 2s")
-	if with, err := command.ParseWith(words); err != nil || with.Read.Bound != 2*time.Second {
+	if with, err := kata.ParseWith(words); err != nil || with.Read.Bound != 2*time.Second {
 		t.Errorf("a bound in one argument: got %+v, %v", with, err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // TestMatches has patterns whose answers were taken from Redis 7.0.15. TestSameAsRedis draws more.
@@ -37,7 +39,7 @@ func TestMatches(t *testing.T) {
 	} {
 		for want, texts := range map[bool][]string{true: tt.match, false: tt.not} {
 			for _, text := range texts {
-				if got := command.Matches([]byte(tt.pattern), []byte(text)); got != want {
+				if got := syntax.Matches([]byte(tt.pattern), []byte(text)); got != want {
 					t.Errorf("%q with %q: got %v", tt.pattern, text, got)
 				}
 			}
@@ -51,7 +53,7 @@ func TestSlotOfPattern(t *testing.T) {
 		"{a}*": true, "x{a}?": true, "{a}": true, "abc": true, `\{a\}*`: true, `{a\*}[bc]`: true, `{a}\`: true, "{}{a}": true,
 		"*": false, "a*": false, "{a*}": false, "{a?}x": false, "{[a]}*": false, "{a": true, "{a*": false, "{}{a}*": false, "[{]a}*": false, "*{a}": false,
 	} {
-		if _, got := command.SlotOfPattern([]byte(pattern)); got != known {
+		if _, got := syntax.SlotOfPattern([]byte(pattern)); got != known {
 			t.Errorf("%s: got %v, want %v", pattern, got, known)
 		}
 	}
@@ -66,7 +68,7 @@ func TestSlotOfPattern(t *testing.T) {
 	matched := 0
 	for range 300_000 {
 		pattern, key := draw(`{{}}a*?[]\^-`), draw(`{{}}a*\`)
-		if at, known := command.SlotOfPattern(pattern); known && command.Matches(pattern, key) {
+		if at, known := syntax.SlotOfPattern(pattern); known && syntax.Matches(pattern, key) {
 			if matched++; slot.Of(key) != at {
 				t.Fatalf("%q matches %q, which is in slot %d, not %d", pattern, key, slot.Of(key), at)
 			}
@@ -91,7 +93,7 @@ func TestListsAreBounded(t *testing.T) {
 		{6, 2, `[0 2 "\x01c\x01a"]`},
 		{5, 3, "ERR the keys take more than 64 MiB: use SCAN, which returns some at a time, or a narrower pattern"},
 	} {
-		op := command.ListRange(slot.Range{First: home, Last: home}, []byte("*"), tt.bytes, tt.most)
+		op := keyspace.ListRange(slot.Range{First: home, Last: home}, []byte("*"), tt.bytes, tt.most)
 		if reply := s.execute(&op); show(&reply) != tt.want {
 			t.Errorf("%d keys in %d bytes: got %s, want %s", tt.most, tt.bytes, show(&reply), tt.want)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // Limits are the largest sizes, in bytes, of the keys and of the other arguments of an operation.
@@ -62,4 +63,27 @@ func ValueLimitAdvice(size int) string {
 		mebibytes *= 2
 	}
 	return fmt.Sprintf("raise it with 'katakv set max-value-bytes=%dMiB'", mebibytes)
+}
+
+// MaxValueOverhead is the highest [Spec.ValueOverhead]: the size of a DUMP payload without the string in it.
+const MaxValueOverhead = rdb.MaxOverhead
+
+// SubscriberCounter counts the subscribers of all nodes without blocking.
+type SubscriberCounter interface {
+	// CountSubscribers returns how many clients get the messages of a channel or shard channel. If the budget does not
+	// cover all subscribed patterns, the result is at least 1.
+	CountSubscribers(channel []byte, sharded bool, budget *MatchBudget) int
+}
+
+// maxMatchSteps keeps pattern matching from holding a core for longer than the script itself may. It covers about
+// 35,000 comparisons of names with 30 bytes.
+const maxMatchSteps = 1 << 25
+
+// MatchBudget limits the pattern matching that one command does to count subscribers. The zero value is a full budget.
+type MatchBudget struct{ spent int64 }
+
+// Spend charges the worst case of one comparison, and reports whether the budget covers it.
+func (b *MatchBudget) Spend(patternBytes, channelBytes int) bool {
+	b.spent += int64(patternBytes+1) * int64(channelBytes+1)
+	return b.spent <= maxMatchSteps
 }

@@ -7,32 +7,33 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 func TestAuditReportRoundTrip(t *testing.T) {
-	for _, want := range []command.AuditReport{
+	for _, want := range []internode.AuditReport{
 		{Voters: []katakv.ReplicaID{1}},
-		{Index: 9, Voters: []katakv.ReplicaID{1, 2, 7}, Sums: []command.AuditSum{{Replica: 1, Sum: 5}, {Replica: 7, Sum: 1<<64 - 1}}},
+		{Index: 9, Voters: []katakv.ReplicaID{1, 2, 7}, Sums: []internode.AuditSum{{Replica: 1, Sum: 5}, {Replica: 7, Sum: 1<<64 - 1}}},
 	} {
 		reply := want.Reply()
 		decoded, _, err := command.DecodeReply(command.AppendReply(nil, &reply))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := decoded.AuditReport(); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := internode.DecodeAuditReport(&decoded); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}
 }
 
 func TestAuditReportRefusesOtherReplies(t *testing.T) {
-	good := (&command.AuditReport{Voters: []katakv.ReplicaID{1}, Sums: []command.AuditSum{{Replica: 1}}}).Reply()
+	good := (&internode.AuditReport{Voters: []katakv.ReplicaID{1}, Sums: []internode.AuditSum{{Replica: 1}}}).Reply()
 	short, odd, flat := good, good, good
 	short.Array = good.Array[:3]
 	odd.Array = []command.Reply{good.Array[0], good.Array[1], good.Array[2], {Kind: command.ReplyArray}}
 	flat.Array = []command.Reply{good.Array[0], command.IntReply(1), good.Array[2], good.Array[3]}
 	for _, bad := range []command.Reply{command.OKReply(), short, odd, flat} {
-		if a, err := bad.AuditReport(); !errors.Is(err, command.ErrMalformed) {
+		if a, err := internode.DecodeAuditReport(&bad); !errors.Is(err, command.ErrMalformed) {
 			t.Errorf("%+v: got %+v, %v; want an error", bad, a, err)
 		}
 	}
@@ -43,27 +44,27 @@ func TestVerdict(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		sums []uint64
-		want command.Verdict
+		want internode.Verdict
 	}{
-		{"all agree", []uint64{7, 7, 7}, command.Verdict{Complete: true}},
-		{"the first differs", []uint64{8, 7, 7}, command.Verdict{Complete: true, Differ: []katakv.ReplicaID{1}}},
-		{"a majority has answered", []uint64{7, 0, 7}, command.Verdict{}},
-		{"one has answered", []uint64{7, 0, 0}, command.Verdict{}},
-		{"nobody knows yet", []uint64{7, 8, 0}, command.Verdict{}},
-		{"two of five differ from each other", []uint64{7, 8, 7, 9, 7}, command.Verdict{Complete: true, Differ: []katakv.ReplicaID{2, 4}}},
-		{"two of five have not answered", []uint64{7, 8, 0, 0, 7}, command.Verdict{}},
-		{"all differ", []uint64{7, 8, 9}, command.Verdict{Complete: true, Undecided: true}},
-		{"one of two", []uint64{7, 8}, command.Verdict{Complete: true, Undecided: true}},
-		{"two of four", []uint64{7, 7, 8, 8}, command.Verdict{Complete: true, Undecided: true}},
-		{"it cannot be decided any more", []uint64{7, 8, 9, 6, 0}, command.Verdict{Undecided: true}},
-		{"alone", []uint64{7}, command.Verdict{Complete: true}},
+		{"all agree", []uint64{7, 7, 7}, internode.Verdict{Complete: true}},
+		{"the first differs", []uint64{8, 7, 7}, internode.Verdict{Complete: true, Differ: []katakv.ReplicaID{1}}},
+		{"a majority has answered", []uint64{7, 0, 7}, internode.Verdict{}},
+		{"one has answered", []uint64{7, 0, 0}, internode.Verdict{}},
+		{"nobody knows yet", []uint64{7, 8, 0}, internode.Verdict{}},
+		{"two of five differ from each other", []uint64{7, 8, 7, 9, 7}, internode.Verdict{Complete: true, Differ: []katakv.ReplicaID{2, 4}}},
+		{"two of five have not answered", []uint64{7, 8, 0, 0, 7}, internode.Verdict{}},
+		{"all differ", []uint64{7, 8, 9}, internode.Verdict{Complete: true, Undecided: true}},
+		{"one of two", []uint64{7, 8}, internode.Verdict{Complete: true, Undecided: true}},
+		{"two of four", []uint64{7, 7, 8, 8}, internode.Verdict{Complete: true, Undecided: true}},
+		{"it cannot be decided any more", []uint64{7, 8, 9, 6, 0}, internode.Verdict{Undecided: true}},
+		{"alone", []uint64{7}, internode.Verdict{Complete: true}},
 	} {
-		report := command.AuditReport{Index: 3}
+		report := internode.AuditReport{Index: 3}
 		for i, sum := range test.sums {
 			id := katakv.ReplicaID(i + 1)
 			report.Voters = append(report.Voters, id)
 			if sum != 0 {
-				report.Sums = append(report.Sums, command.AuditSum{Replica: id, Sum: sum})
+				report.Sums = append(report.Sums, internode.AuditSum{Replica: id, Sum: sum})
 			}
 		}
 		if got := report.Verdict(); !reflect.DeepEqual(got, test.want) {
@@ -77,11 +78,11 @@ func TestAuditOperations(t *testing.T) {
 		op           command.Operation
 		begins, asks bool
 	}{
-		{command.AskAudit(3), true, false},
-		{command.AskAuditReport(3), false, true},
-		{command.AskShardStatus(3), false, false},
+		{internode.AskAudit(3), true, false},
+		{internode.AskAuditReport(3), false, true},
+		{internode.AskShardStatus(3), false, false},
 	} {
-		if begins, asks := tt.op.IsAudit(), tt.op.AsksAudit(); begins != tt.begins || asks != tt.asks {
+		if begins, asks := internode.IsAudit(&tt.op), internode.AsksAudit(&tt.op); begins != tt.begins || asks != tt.asks {
 			t.Errorf("%s: begins an audit %v, asks for its report %v", tt.op.Spec.Name, begins, asks)
 		}
 	}

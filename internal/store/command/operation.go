@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Operation is a command for shards whose number of arguments and options were checked, or the part of it for one
@@ -20,21 +21,21 @@ type Operation struct {
 	// Wait says how the operation waits if it finds nothing; nil: it does not wait, as in a transaction or script.
 	Wait *Wait
 	// ScriptRules are the access rules of the user, with which a shard checks the commands that a script calls; see
-	// [SetAuthorizers]. Empty rules allow everything.
+	// [scripting.SetAuthorizers]. Empty rules allow everything.
 	ScriptRules []byte
 	// DB is the number of the database.
 	DB uint8
 	// Internal is set for writes that the cluster makes itself, also while it takes none of clients.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
-	// script that is allowed there. It reaches other nodes only within a [Part], from feature level 11 on.
+	// script that is allowed there. It reaches other nodes only within a [txn.Part], from feature level 11 on.
 	AllowOOM bool
 	// Untraced is set if the operation does not count as a use of its keys, unless it is a TOUCH.
 	Untraced bool
 	// Dated is set for a read whose reply also says since when its keys are as it has found them; see [DatedReply].
 	Dated bool
 	// ReportsReads is set if the replies of scripts also name the undeclared keys that they have read; see
-	// [ScriptReads]. It needs feature level 11.
+	// [scripting.Reads]. It needs feature level 11.
 	ReportsReads bool
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
 	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs feature level 11.
@@ -55,11 +56,11 @@ func Parse(args [][]byte) (Operation, *katakv.Error) {
 
 // Operation checks the options in args and returns the operation, which aliases args. args must have passed [Resolve].
 func (s *Spec) Operation(args [][]byte) (Operation, *katakv.Error) {
-	if s.parseInner != nil {
-		return s.parseInner(args)
+	if s.ParseInner != nil {
+		return s.ParseInner(args)
 	}
-	if s.aliasOf != "" {
-		same := table[s.aliasOf]
+	if s.AliasOf != "" {
+		same := table[s.AliasOf]
 		return same.Operation(append([][]byte{[]byte(same.Name)}, args[1:]...))
 	}
 	if s.Exec == nil && !s.asksLeader() {
@@ -88,11 +89,11 @@ func New(name string, args ...[]byte) Operation {
 // newOperation is like Parse, and also accepts the commands that nodes send each other. It refuses commands such as
 // KATA ONCE, which contain another: the binary form of an operation would lose the request id.
 func newOperation(args [][]byte) (Operation, *katakv.Error) {
-	s, err := resolve(args)
+	s, err := ResolveInternal(args)
 	if err != nil {
 		return Operation{}, err
 	}
-	if s.parseInner != nil {
+	if s.ParseInner != nil {
 		return Operation{}, katakv.Errorf(katakv.CodeInvalid, "%s is no operation, but stands before one", s.FullName())
 	}
 	return s.Operation(args)
@@ -110,8 +111,8 @@ func (op *Operation) EmitsKeyMisses() bool {
 
 // FeatureLevel returns the level that the cluster must have reached before the operation may be executed.
 func (op *Operation) FeatureLevel() katakv.FeatureLevel {
-	if op.Spec.optionsFeatureLevel != nil {
-		return max(op.Spec.FeatureLevel, op.Spec.optionsFeatureLevel(op.Args))
+	if op.Spec.OptionsFeatureLevel != nil {
+		return max(op.Spec.FeatureLevel, op.Spec.OptionsFeatureLevel(op.Args))
 	}
 	return op.Spec.FeatureLevel
 }
@@ -212,7 +213,7 @@ func (op *Operation) CountsKeys() bool {
 
 // UsesKeyspace reports whether the operation reads or deletes keys that it does not name, in one slot or several.
 func (op *Operation) UsesKeyspace() bool {
-	if op.Spec == partSpec || op.Spec == stepSpec {
+	if op.Spec.HasCommands || op.Spec.Bookkeeping { // their slot only names the shard
 		return false
 	}
 	return op.Spec.Target == TargetSlot || op.Spec.Target == TargetDatabase && op.NumKeys() == 0
@@ -220,7 +221,7 @@ func (op *Operation) UsesKeyspace() bool {
 
 // number returns the slot or shard that the operation names. Options has checked that it is a number.
 func (op *Operation) number() int64 {
-	n, _ := ParseInt(op.Args[op.Spec.NameArgs()])
+	n, _ := syntax.ParseInt(op.Args[op.Spec.NameArgs()])
 	return n
 }
 
@@ -234,4 +235,22 @@ func (op *Operation) Bytes() int {
 		n += 48 + len(op.Once.ID)
 	}
 	return n
+}
+
+// MayHaveScripts reports whether the operation is a script or a transaction, which may contain scripts.
+func (op *Operation) MayHaveScripts() bool {
+	return op.Spec.Flags.Has(SpecScript) || op.Spec.HasCommands
+}
+
+// CheckOptions returns the error for arguments that are wrong whatever the keys hold.
+func (op *Operation) CheckOptions() *katakv.Error {
+	if op.Spec.Options == nil {
+		return nil
+	}
+	return op.Spec.Options(op.Args)
+}
+
+// OnlyOverwrites reports whether the operation sets its keys to strings, whatever they hold.
+func (op *Operation) OnlyOverwrites() bool {
+	return op.Spec.Overwrites != nil && op.Spec.Overwrites(op.Args)
 }

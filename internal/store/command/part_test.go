@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 func inDatabase(db uint8, op command.Operation) command.Operation {
@@ -17,13 +18,13 @@ func inDatabase(db uint8, op command.Operation) command.Operation {
 }
 
 // parts are an anchor's part, one with everything, and one that only locks.
-func parts() []command.Part {
+func parts() []txn.Part {
 	key := []byte("{a}k")
 	here := slot.Of(key)
 	single := slot.In(3, nil)
-	return []command.Part{
+	return []txn.Part{
 		{
-			Transaction: command.TransactionID{Node: 3, Number: 1 << 60}, Slot: here, Anchor: here, Repeats: 4,
+			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Anchor: here, Repeats: 4,
 			Slots: []katakv.Slot{0, here, katakv.SlotCount - 1},
 			Commands: []command.Operation{
 				command.New("mset", key, []byte("v"), []byte("{a}l"), []byte{}), command.New("get", key),
@@ -32,9 +33,9 @@ func parts() []command.Part {
 		{
 			Slot: single, Anchor: here, Once: &command.Once{ID: []byte("id"), Retention: time.Minute},
 			ScriptRules: []byte("rules"),
-			Watched: []command.WatchedIn{
-				{DB: 3, Watched: command.Watched{Key: []byte("x"), Revision: 7}},
-				{DB: 3, Watched: command.Watched{Key: []byte("")}},
+			Watched: []txn.WatchedIn{
+				{DB: 3, Watched: txn.Watched{Key: []byte("x"), Revision: 7}},
+				{DB: 3, Watched: txn.Watched{Key: []byte("")}},
 			},
 			Commands: []command.Operation{inDatabase(3, command.New("incr", []byte("n")))},
 		},
@@ -49,7 +50,7 @@ func TestPartRoundTrip(t *testing.T) {
 		if err != nil || len(rest) > 0 || !sent.Writes() || sent.Slot() != want.Slot {
 			t.Fatalf("part %d: got %+v for slot %d, %v", i, sent, sent.Slot(), err)
 		}
-		got, refusal := command.ParsePart(sent.Args)
+		got, refusal := txn.ParsePart(sent.Args)
 		if refusal != nil {
 			t.Fatalf("part %d: %v", i, refusal)
 		}
@@ -72,22 +73,22 @@ func TestPartRoundTrip(t *testing.T) {
 func TestPartsRefused(t *testing.T) {
 	key := []byte("{a}k")
 	here := slot.Of(key)
-	for name, spoil := range map[string]func(*command.Part){
-		"anchor without slots":    func(p *command.Part) { p.Slots = nil },
-		"slots without anchor":    func(p *command.Part) { p.Slots = []katakv.Slot{here + 1} },
-		"slots beside the anchor": func(p *command.Part) { p.Anchor++ },
-		"copy to another slot":    func(p *command.Part) { p.Commands[0] = command.New("copy", key, []byte("other")) },
-		"unknown database":        func(p *command.Part) { p.Commands[0].DB = slot.Single + 1 },
-		"no key":                  func(p *command.Part) { p.Commands[0] = command.New("dbsize") },
-		"watched nowhere":         func(p *command.Part) { p.Watched[0].DB = slot.Single + 1 },
-		"long key":                func(p *command.Part) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
+	for name, spoil := range map[string]func(*txn.Part){
+		"anchor without slots":    func(p *txn.Part) { p.Slots = nil },
+		"slots without anchor":    func(p *txn.Part) { p.Slots = []katakv.Slot{here + 1} },
+		"slots beside the anchor": func(p *txn.Part) { p.Anchor++ },
+		"copy to another slot":    func(p *txn.Part) { p.Commands[0] = command.New("copy", key, []byte("other")) },
+		"unknown database":        func(p *txn.Part) { p.Commands[0].DB = slot.Single + 1 },
+		"no key":                  func(p *txn.Part) { p.Commands[0] = command.New("dbsize") },
+		"watched nowhere":         func(p *txn.Part) { p.Watched[0].DB = slot.Single + 1 },
+		"long key":                func(p *txn.Part) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
 	} {
-		p := command.Part{
+		p := txn.Part{
 			Slot: here, Anchor: here, Slots: []katakv.Slot{here},
-			Watched:  []command.WatchedIn{{Watched: command.Watched{Key: key}}},
+			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: key}}},
 			Commands: []command.Operation{command.New("get", key)},
 		}
-		if _, err := command.ParsePart(p.Operation().Args); err != nil {
+		if _, err := txn.ParsePart(p.Operation().Args); err != nil {
 			t.Fatal(err)
 		}
 		spoil(&p)
@@ -99,39 +100,39 @@ func TestPartsRefused(t *testing.T) {
 }
 
 func TestPartAnswers(t *testing.T) {
-	for _, want := range []command.PartAnswer{
-		{Outcome: command.PartLogged, Replies: []command.Reply{command.OKReply(), {}}},
-		{Outcome: command.PartRefused, Replies: []command.Reply{}},
+	for _, want := range []txn.PartAnswer{
+		{Outcome: txn.PartLogged, Replies: []command.Reply{command.OKReply(), {}}},
+		{Outcome: txn.PartRefused, Replies: []command.Reply{}},
 	} {
 		reply := want.Reply()
-		if got, err := reply.PartAnswer(); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := txn.DecodePartAnswer(&reply); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}
 	for _, reply := range replies() {
-		if got, err := reply.PartAnswer(); err == nil && got.Outcome > command.PartRefused {
+		if got, err := txn.DecodePartAnswer(&reply); err == nil && got.Outcome > txn.PartRefused {
 			t.Errorf("%s: got %+v", show(&reply), got)
 		}
 	}
 }
 
 func TestSteps(t *testing.T) {
-	id := command.TransactionID{Node: 5, Number: 1<<63 - 1}
-	for step := command.StepAsk; step <= command.StepForgetOld; step++ {
-		op := command.StepOf(id, 77, step)
+	id := txn.ID{Node: 5, Number: 1<<63 - 1}
+	for step := txn.StepAsk; step <= txn.StepForgetOld; step++ {
+		op := txn.StepOf(id, 77, step)
 		sent, _, err := command.DecodeOperation(command.AppendOperation(nil, &op))
 		if err != nil || sent.Slot() != 77 {
 			t.Fatalf("step %d: slot %d, %v", step, sent.Slot(), err)
 		}
-		if i, s, got, err := command.ParseStep(sent.Args); err != nil || i != id || s != 77 || got != step {
+		if i, s, got, err := txn.ParseStep(sent.Args); err != nil || i != id || s != 77 || got != step {
 			t.Errorf("step %d: got %v, %d, %d, %v", step, i, s, got, err)
 		}
 	}
-	for _, want := range []command.TransactionState{
-		{}, {Outcome: command.TransactionCommitted, Slots: []katakv.Slot{0, katakv.SlotCount - 1}},
+	for _, want := range []txn.State{
+		{}, {Outcome: txn.Committed, Slots: []katakv.Slot{0, katakv.SlotCount - 1}},
 	} {
 		reply := want.Reply()
-		if got, err := reply.TransactionState(); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := txn.DecodeState(&reply); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}

@@ -1,6 +1,10 @@
 package command
 
-import "github.com/katakv/katakv"
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
 
 // ReplyKind is the type of a reply.
 type ReplyKind uint8
@@ -23,7 +27,7 @@ const (
 	ReplyBool     // Int is 1 or 0
 	// ReplyPublishing is the reply of a script that publishes: Array holds the actual reply, then each channel and its
 	// message. A shard channel is a ReplyStatus. An integer in place of a channel marks the script's reads instead; see
-	// [ScriptReads].
+	// [scripting.Reads].
 	ReplyPublishing
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
 )
@@ -95,10 +99,49 @@ func (r *Reply) TakePublished(publish func(channel, data []byte, sharded bool)) 
 	}
 }
 
-// yesNo returns 1 or 0, with which commands say whether they did something.
-func yesNo(yes bool) Reply {
+// FlagReply returns 1 or 0, with which commands say whether they did something.
+func FlagReply(yes bool) Reply {
 	if yes {
 		return IntReply(1)
 	}
 	return IntReply(0)
+}
+
+func DoubleReply(score float64) Reply {
+	return Reply{Kind: ReplyDouble, Bulk: syntax.FormatScore(score)}
+}
+
+// ReplyUnless returns the error if there is one, and otherwise the reply.
+func ReplyUnless(err *katakv.Error, reply Reply) Reply {
+	if err != nil {
+		return ErrorReply(err)
+	}
+	return reply
+}
+
+func (r *Reply) Revision() (katakv.Revision, error) {
+	if r.Kind != ReplyRevision || r.Int < 0 || r.Int > int64(katakv.MaxRevision) {
+		return 0, Malformed("reply of kind %d is no revision", r.Kind)
+	}
+	return katakv.Revision(r.Int), nil
+}
+
+// SlotRangeReply returns a reply with the slots of a shard; nil, those of the meta shard, gives an empty array.
+func SlotRangeReply(slots *slot.Range) Reply {
+	r := Reply{Kind: ReplyArray}
+	if slots != nil {
+		r.Array = []Reply{IntReply(int64(slots.First)), IntReply(int64(slots.Last))}
+	}
+	return r
+}
+
+// SlotRange decodes the reply to [internode.ResumeWrites] of a shard with data. Any other reply is an error that wraps
+// [ErrMalformed].
+func (r *Reply) SlotRange() (slot.Range, error) {
+	a := r.Array
+	if r.Kind != ReplyArray || len(a) != 2 || a[0].Kind != ReplyInt || a[1].Kind != ReplyInt ||
+		a[0].Int < 0 || a[0].Int > a[1].Int || a[1].Int >= katakv.SlotCount {
+		return slot.Range{}, Malformed("reply of kind %d is no range of slots", r.Kind)
+	}
+	return slot.Range{First: katakv.Slot(a[0].Int), Last: katakv.Slot(a[1].Int)}, nil
 }

@@ -25,25 +25,25 @@ type Once struct {
 //	| 1..4 B                     | uvarint+bytes |
 //	+----------------------------+---------------+
 func appendOnce(dst []byte, o *Once) []byte {
-	return appendBytes(binary.AppendUvarint(dst, uint64(o.Retention.Milliseconds())), o.ID)
+	return AppendBytes(binary.AppendUvarint(dst, uint64(o.Retention.Milliseconds())), o.ID)
 }
 
 // takeOnce decodes a request id, which aliases data.
 func takeOnce(data []byte) (o *Once, rest []byte, err error) {
-	ms, data, ok := takeUvarint(data)
+	ms, data, ok := TakeUvarint(data)
 	if !ok || ms > uint64(katakv.MaxRequestRetention.Milliseconds()) {
-		return nil, nil, malformed("retention of a request")
+		return nil, nil, Malformed("retention of a request")
 	}
-	id, data, ok := takeBytes(data, katakv.MaxRequestIDBytes)
+	id, data, ok := TakeBytes(data, katakv.MaxRequestIDBytes)
 	if !ok {
-		return nil, nil, malformed("request id with %d bytes left", len(data))
+		return nil, nil, Malformed("request id with %d bytes left", len(data))
 	}
 	return &Once{ID: id, Retention: time.Duration(ms) * time.Millisecond}, data, nil
 }
 
-// takesRequestID reports whether the operation may change keys. Others may be repeated freely: reads, and writes whose
+// TakesRequestID reports whether the operation may change keys. Others may be repeated freely: reads, and writes whose
 // arguments are so wrong that they name no key.
-func (op *Operation) takesRequestID() bool {
+func (op *Operation) TakesRequestID() bool {
 	return op.Writes() && (op.NumKeys() > 0 || op.Spec.Flags.Has(SpecScript))
 }
 
@@ -57,12 +57,12 @@ func checkOnce(op *Operation) error {
 	switch {
 	case o == nil:
 		return nil
-	case !op.takesRequestID():
-		return malformed("request id of %s", op.Spec.FullName())
+	case !op.TakesRequestID():
+		return Malformed("request id of %s", op.Spec.FullName())
 	case len(o.ID) == 0 || len(o.ID) > katakv.MaxRequestIDBytes:
-		return malformed("request id of %d bytes", len(o.ID))
+		return Malformed("request id of %d bytes", len(o.ID))
 	case o.Retention < 0 || o.Retention > katakv.MaxRequestRetention || o.Retention%time.Millisecond != 0:
-		return malformed("retention of %v", o.Retention)
+		return Malformed("retention of %v", o.Retention)
 	}
 	return nil
 }
@@ -107,31 +107,3 @@ func (o *Once) Repeated() *Once { return &Once{ID: o.ID, Retention: repeatedRete
 // request even if it has changed nothing. A client may repeat its id at any time; a node marks repeated requests, and
 // those of a pipeline from the first attempt on, with [Once.Repeated].
 func (o *Once) MayHaveOtherAttempts() bool { return !o.FromNode() || o.Retention >= repeatedRetention }
-
-var _ = register(&Spec{
-	Name: "kata|once", Syntax: "request-id command [argument ...]", Arity: -4, FirstKey: onceFirstKey,
-	LastKey: onceFirstKey, Step: 1, CommandAt: onceCommandAt, Flags: SpecWrite | SpecDenyOOM, Group: GroupKata,
-	Since: sinceRedis, Complexity: "that of the command", parseInner: parseOnce,
-	Summary: "Executes a writing command, or a transaction with EXEC, once, however often it is sent with the same " +
-		"request id",
-})
-
-// parseOnce reads KATA ONCE id command [argument ...].
-func parseOnce(args [][]byte) (Operation, *katakv.Error) {
-	spec, err := Resolve(args[onceCommandAt:])
-	if err != nil {
-		return Operation{}, err
-	}
-	if !spec.mayFollowPrefix() {
-		return Operation{}, prefixRefusal("KATA ONCE takes a command on keys", spec, args[onceCommandAt])
-	}
-	op, err := spec.Operation(args[onceCommandAt:])
-	if err != nil {
-		return Operation{}, err
-	}
-	once, err := NewOnce(args[onceCommandAt-1])
-	if err == nil && op.takesRequestID() {
-		op.Once = once
-	}
-	return op, err
-}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 func TestParseOnce(t *testing.T) {
@@ -62,7 +63,7 @@ func TestOnceIsChecked(t *testing.T) {
 	incr := command.New("incr", []byte("n"))
 	for name, op := range map[string]command.Operation{
 		"read":      withOnce(command.New("get", []byte("k")), "id", 0),
-		"no keys":   withOnce(command.ChangeMap([]byte("{}")), "id", 0),
+		"no keys":   withOnce(internode.ChangeMap([]byte("{}")), "id", 0),
 		"no id":     withOnce(incr, "", 0),
 		"long id":   withOnce(incr, strings.Repeat("i", katakv.MaxRequestIDBytes+1), 0),
 		"retention": withOnce(incr, "id", katakv.MaxRequestRetention+time.Millisecond),

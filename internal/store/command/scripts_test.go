@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // scripts are compared with Redis, in this order. Each has the keys k and l, and the arguments 1 and x.
@@ -292,7 +293,7 @@ func TestReadOnlyScriptsPublishNothing(t *testing.T) {
 }
 
 func TestScriptMayDoWhatItsUserMay(t *testing.T) {
-	command.SetAuthorizers(func(rules []byte) command.Authorizer {
+	scripting.SetAuthorizers(func(rules []byte) scripting.Authorizer {
 		return func(spec *command.Spec, _ [][]byte) *katakv.Error {
 			if spec.Name == string(rules) {
 				return nil
@@ -300,7 +301,7 @@ func TestScriptMayDoWhatItsUserMay(t *testing.T) {
 			return katakv.Errorf(katakv.CodeNoPermission, "not %s", spec.Name)
 		}
 	})
-	defer command.SetAuthorizers(nil)
+	defer scripting.SetAuthorizers(nil)
 	s := newStore(t)
 	s.rules = []byte("get")
 	for source, want := range map[string]string{

@@ -6,7 +6,7 @@ import "strings"
 // semicolon apply to all keys but the first. Commands that are not listed have "RW access update" if they write, and
 // "RO access" otherwise. They stand here rather than in the rows because many rows are made by one function for several
 // commands.
-var keyAccess = byCommand(map[string]string{
+var keyAccess = ByCommand(map[string]string{
 	"RO": "zcard llen hexists hlen hstrlen scard sismember xlen exists memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount strlen touch type watch",
 	"RM delete": "del delifeq unlink",
@@ -35,8 +35,8 @@ var keyAccess = byCommand(map[string]string{
 	"RW access delete;OW insert": "renamenx",
 })
 
-// byCommand turns a map from a text to the commands that have it, with spaces between, into one from commands to texts.
-func byCommand(commandsOf map[string]string) map[string]string {
+// ByCommand turns a map from a text to the commands that have it, with spaces between, into one from commands to texts.
+func ByCommand(commandsOf map[string]string) map[string]string {
 	texts := map[string]string{}
 	for text, commands := range commandsOf {
 		for name := range strings.FieldsSeq(commands) {
@@ -75,8 +75,8 @@ const (
 // KeyNeeds returns the permissions that a whole command needs for its first key, and for each other key. args must have
 // been checked.
 func (s *Spec) KeyNeeds(args [][]byte) (first, others Needs) {
-	if s.variableNeeds != nil {
-		first = s.variableNeeds(args)
+	if s.VariableNeeds != nil {
+		first = s.VariableNeeds(args)
 		return first, first
 	}
 	return s.needs[0], s.needs[1]
@@ -94,31 +94,6 @@ func needsOf(access []string) (n Needs) {
 	return n
 }
 
-// setNeeds returns the permissions for SET, which reads only with the option GET.
-func setNeeds(args [][]byte) Needs {
-	for _, arg := range args[3:] {
-		if equalFold(arg, "get") {
-			return NeedsRead | NeedsWrite
-		}
-	}
-	return NeedsWrite
-}
-
-// bitFieldNeeds returns the permissions for BITFIELD, which writes unless all its operations are GET.
-func bitFieldNeeds(args [][]byte) Needs {
-	for rest := args[2:]; len(rest) > 0; {
-		switch {
-		case equalFold(rest[0], "get") && len(rest) > 2:
-			rest = rest[3:]
-		case equalFold(rest[0], "overflow") && len(rest) > 1:
-			rest = rest[2:]
-		default:
-			return NeedsRead | NeedsWrite
-		}
-	}
-	return NeedsRead
-}
-
 // addKeyNeeds derives the permissions of each command from its flags for keys.
 func addKeyNeeds(specs []*Spec) {
 	for _, s := range specs {
@@ -129,7 +104,7 @@ func addKeyNeeds(specs []*Spec) {
 }
 
 // valueReturning has the commands that write and may reply with what clients have stored. SET does with the option GET.
-var valueReturning = byCommand(map[string]string{
+var valueReturning = ByCommand(map[string]string{
 	"values": "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin georadius georadiusbymember getdel " +
 		"getex getset hgetdel hgetex lmove lmpop lpop rpop rpoplpush sort spop xautoclaim xclaim xreadgroup zmpop " +
 		"zpopmax zpopmin",
@@ -146,3 +121,7 @@ func (op *Operation) ReturnsValues() bool {
 	}
 	return valueReturning[op.Spec.FullName()] != ""
 }
+
+// ReadsByPattern reports whether the command reads keys whose names it derives from a pattern and the elements of
+// another key. Such names are not known before the command runs, so only users who may read all keys may run it.
+func (s *Spec) ReadsByPattern(args [][]byte) bool { return s.DerivesKeys != nil && s.DerivesKeys(args) }

@@ -7,7 +7,7 @@ const refusedAdminCommands = "bgrewriteaof bgsave failover psync replicaof shutd
 
 // specialCategories are the ACL categories of commands whose categories in Redis do not follow from their flags and
 // group.
-var specialCategories = byCommand(map[string]string{
+var specialCategories = ByCommand(map[string]string{
 	"@slow":                             "cluster|countkeysinslot object",
 	"@fast @connection":                 "asking readonly readwrite",
 	"@slow @connection":                 "client|capa client|getname client|id client|setinfo client|setname wait",
@@ -44,15 +44,9 @@ func (s *Spec) Categories() []string {
 	add(s.Group == GroupKeyspace, "@keyspace")
 	add(s.Flags.Has(SpecReadOnly), "@read")
 	add(s.Flags.Has(SpecWrite), "@write")
-	add(s.Group == GroupString, "@string")
-	add(s.Group == GroupBitmap, "@bitmap")
-	add(s.Group == GroupHyperLogLog, "@hyperloglog")
-	add(s.Group == GroupHash, "@hash")
-	add(s.Group == GroupSet, "@set")
-	add(s.Group == GroupList, "@list")
-	add(s.Group == GroupSortedSet, "@sortedset")
-	add(s.Group == GroupGeo, "@geo")
-	add(s.Group == GroupStream, "@stream")
+	for _, f := range families {
+		add(f.Group == s.Group && f.Category != "", f.Category)
+	}
 	add(s.Flags.Has(SpecAdmin), "@admin")
 	add(s.Flags.Has(SpecAdmin) || s.Flags.Has(SpecDangerous), "@dangerous")
 	add(s.Flags.Has(SpecFast), "@fast")

@@ -85,7 +85,7 @@ func (s *Spec) InfoFlags() (flags []string) {
 }
 
 // outputTips mark the commands whose replies may differ for the same data.
-var outputTips = byCommand(map[string]string{
+var outputTips = ByCommand(map[string]string{
 	"nondeterministic_output": "client|info client|list cluster|count-failure-reports cluster|getkeysinslot " +
 		"cluster|info cluster|links cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves " +
 		"cluster|slot-stats cluster|slots dump function|stats hotkeys|get hpttl hrandfield hscan httl info lastsave " +
@@ -98,7 +98,7 @@ var outputTips = byCommand(map[string]string{
 
 // routingTips tell a cluster client where to send a command and how to merge the replies. Unlike in Redis, FUNCTION
 // LOAD, DELETE and RESTORE have none: they change the whole cluster, so they would fail on the second node.
-var routingTips = byCommand(map[string]string{
+var routingTips = ByCommand(map[string]string{
 	"request_policy:all_nodes":                         "slowlog|get",
 	"request_policy:all_nodes response_policy:agg_sum": "latency|reset slowlog|len",
 	"request_policy:all_nodes response_policy:all_succeeded": "acl|deluser acl|setuser client|setinfo " +
@@ -144,24 +144,8 @@ func (s *Spec) RoutingRange() (first, last, step int) {
 // KeyAccessOf is like [Spec.KeyAccess], but resolves the flags that depend on the arguments, which must have passed
 // [Spec.CheckArity].
 func (s *Spec) KeyAccessOf(args [][]byte) (first, others []string) {
-	var access string
-	switch {
-	case s.Name == "set" && setNeeds(args) == NeedsWrite && slices.ContainsFunc(args[3:], isValueCondition):
-		access = "RW update"
-	case s.variableNeeds != nil:
-		access = [...]string{
-			NeedsRead: "RO access", NeedsWrite: "OW update", NeedsRead | NeedsWrite: "RW access update",
-		}[s.variableNeeds(args)]
-	case s.Name == "delex" && slices.ContainsFunc(args[2:], isValueCondition):
-		access = "RW delete"
-	case s.Name == "delex":
-		access = "RM delete"
-	default:
+	if s.VariableAccess == nil {
 		return s.KeyAccess()
 	}
-	return strings.Fields(access), nil
-}
-
-func isValueCondition(arg []byte) bool {
-	return equalFold(arg, "ifeq") || equalFold(arg, "ifne") || equalFold(arg, "ifdeq") || equalFold(arg, "ifdne")
+	return strings.Fields(s.VariableAccess(args)), nil
 }

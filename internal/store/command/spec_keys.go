@@ -1,95 +1,98 @@
 package command
 
-import "github.com/katakv/katakv"
+import "github.com/katakv/katakv/internal/store/syntax"
 
-// keyPositions says which arguments of a command are keys: n keys from position first on, one every step arguments. If
+// KeyPositions says which arguments of a command are keys: n keys from position first on, one every step arguments. If
 // separate is not zero, the argument there is a key too, and comes first, such as the target of ZUNIONSTORE.
-type keyPositions struct{ separate, first, n, step int }
+type KeyPositions struct{ Separate, First, N, Step int }
 
-// keyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
-func (s *Spec) keyPositions(args [][]byte) keyPositions {
+// KeyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
+func (s *Spec) keyPositions(args [][]byte) KeyPositions {
 	switch {
 	case s.onlyKey > 0:
-		return keyPositions{first: s.onlyKey, n: 1, step: 1}
-	case s.findKeys != nil:
-		return s.findKeys(args)
+		return KeyPositions{First: s.onlyKey, N: 1, Step: 1}
+	case s.FindKeys != nil:
+		return s.FindKeys(args)
 	case s.CountAt > 0:
 		return s.countedKeys(args)
-	case s.StreamsAt > 0:
-		return streamReadKeys(args)
 	case s.FirstKey == 0:
-		return keyPositions{}
+		return KeyPositions{}
 	}
 	last := s.LastKey
 	if last < 0 {
 		last += len(args)
 	}
-	return keyPositions{first: s.FirstKey, n: (last-s.FirstKey)/s.Step + 1, step: s.Step}
+	return KeyPositions{First: s.FirstKey, N: (last-s.FirstKey)/s.Step + 1, Step: s.Step}
 }
 
 // count returns the number of keys.
-func (p *keyPositions) count() int {
-	if p.separate > 0 {
-		return 1 + p.n
+func (p *KeyPositions) count() int {
+	if p.Separate > 0 {
+		return 1 + p.N
 	}
-	return p.n
+	return p.N
 }
 
 // at returns the position of the i-th key in the arguments.
-func (p *keyPositions) at(i int) int {
-	if p.separate > 0 {
+func (p *KeyPositions) at(i int) int {
+	if p.Separate > 0 {
 		if i == 0 {
-			return p.separate
+			return p.Separate
 		}
 		i--
 	}
-	return p.first + i*p.step
+	return p.First + i*p.Step
 }
 
 // contains reports whether the argument at a position is a key.
-func (p *keyPositions) contains(arg int) bool {
-	return arg == p.separate && arg > 0 || p.n > 0 && arg >= p.first && arg < p.first+p.n*p.step &&
-		(p.step == 1 || (arg-p.first)%p.step == 0)
+func (p *KeyPositions) contains(arg int) bool {
+	return arg == p.Separate && arg > 0 || p.N > 0 && arg >= p.First && arg < p.First+p.N*p.Step &&
+		(p.Step == 1 || (arg-p.First)%p.Step == 0)
 }
 
 // countedKeys returns the positions of the keys of a command with a CountAt. There are none if the number is invalid.
-func (s *Spec) countedKeys(args [][]byte) keyPositions {
-	n, ok := ParseInt(args[s.CountAt])
+func (s *Spec) countedKeys(args [][]byte) KeyPositions {
+	n, ok := syntax.ParseInt(args[s.CountAt])
 	if !ok || n < 1 || n > int64((len(args)-s.CountAt-1)/s.CountStep()) {
-		return keyPositions{}
+		return KeyPositions{}
 	}
-	return keyPositions{separate: s.FirstKey, first: s.CountAt + 1, n: int(n), step: s.CountStep()}
+	return KeyPositions{Separate: s.FirstKey, First: s.CountAt + 1, N: int(n), Step: s.CountStep()}
 }
 
 // CountStep returns the distance between the keys that follow the argument at CountAt.
 func (s *Spec) CountStep() int {
-	if s.countsPairs {
+	if s.CountsPairs {
 		return 2
 	}
 	return 1
-}
-
-var (
-	errNumKeys = katakv.Errorf(katakv.CodeInvalid, "numkeys should be greater than 0")
-	// errWrongType is returned for a key whose value has another type than the command needs.
-	errWrongType = katakv.Errorf(katakv.CodeWrongType, "Operation against a key holding the wrong kind of value")
-)
-
-// takeCountedKeys returns the keys after the argument args[at], which is their number, and the arguments after them.
-func takeCountedKeys(args [][]byte, at int) (keys, rest [][]byte, err *katakv.Error) {
-	n, ok := ParseInt(args[at])
-	rest = args[at+1:]
-	switch {
-	case !ok || n < 1:
-		return nil, nil, errNumKeys
-	case n > int64(len(rest)):
-		return nil, nil, errSyntax
-	}
-	return rest[:n], rest[n:], nil
 }
 
 // HasKeys reports whether the command may have keys.
 func (s *Spec) HasKeys() bool { return s.FirstKey > 0 || s.CountAt > 0 || s.StreamsAt > 0 }
 
 // Movable reports whether FirstKey, LastKey and Step are not enough to find all keys, as Redis's flag movablekeys does.
-func (s *Spec) Movable() bool { return s.findKeys != nil || s.CountAt > 0 || s.StreamsAt > 0 }
+func (s *Spec) Movable() bool { return s.FindKeys != nil || s.CountAt > 0 }
+
+// Keys returns the arguments that are keys. args must have passed [Spec.CheckArity]. The result aliases args if the
+// keys are adjacent; otherwise it is allocated.
+func (s *Spec) Keys(args [][]byte) [][]byte {
+	if !s.HasKeys() || len(args) <= s.FirstKey {
+		return nil
+	}
+	if s.CommandAt > 0 {
+		inner, err := Resolve(args[s.CommandAt:])
+		if err != nil {
+			return nil
+		}
+		return inner.Keys(args[s.CommandAt:])
+	}
+	p := s.keyPositions(args)
+	if p.Separate == 0 && p.Step == 1 {
+		return args[p.First : p.First+p.N]
+	}
+	var keys [][]byte
+	for i := range p.count() {
+		keys = append(keys, args[p.at(i)])
+	}
+	return keys
+}

@@ -2,7 +2,7 @@ package command
 
 // traceless has the commands that do not count as a use of their keys when it is decided which to evict: those that
 // tell nothing of the value, as in Redis.
-var traceless = byCommand(map[string]string{
+var traceless = ByCommand(map[string]string{
 	"looks only": "exists type kata|type ttl pttl expiretime pexpiretime memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount",
 	"holds other commands": "transaction readtransaction",

@@ -14,16 +14,17 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // maxStoredBytes is the limit on values of a store, unless a test sets another one.
 const maxStoredBytes = 100
 
-// store is a shard in a map. It holds commands to the contract of [command.Tx].
+// store is a shard in a map. It holds commands to the contract of [Tx].
 type store struct {
 	command.Tx // for commands between nodes, which it does not execute
 	t          testing.TB
-	records    map[string]command.Record
+	records    map[string]kata.Record
 	expiries   map[string]int64
 	// collections are of keys that hold no string.
 	collections map[string]stored
@@ -43,7 +44,7 @@ type store struct {
 
 func newStore(t testing.TB) *store {
 	return &store{
-		t: t, records: map[string]command.Record{}, expiries: map[string]int64{}, collections: map[string]stored{},
+		t: t, records: map[string]kata.Record{}, expiries: map[string]int64{}, collections: map[string]stored{},
 		revision: katakv.NewRevision(1, 0), maxBytes: maxStoredBytes,
 	}
 }
@@ -137,7 +138,7 @@ func (s *store) fail(format string, args ...any) {
 }
 
 // find returns the record of a key, which must be one of the operation's.
-func (s *store) find(key []byte) (command.Record, bool) {
+func (s *store) find(key []byte) (kata.Record, bool) {
 	s.t.Helper()
 	name := s.op.Spec.Name
 	named := s.op.Spec.Target == command.TargetFunctions || strings.HasSuffix(name, "transaction") || strings.HasPrefix(name, "sort") // they have the watched keys, too, and others that derive
@@ -229,7 +230,7 @@ func (s *store) Set(key, value []byte, expireAt int64) katakv.Revision {
 		s.expiries[string(key)] = expireAt
 	}
 	delete(s.collections, string(key))
-	s.records[string(key)] = command.Record{Revision: s.revision, Value: slices.Clone(value)}
+	s.records[string(key)] = kata.Record{Revision: s.revision, Value: slices.Clone(value)}
 	return s.revision
 }
 

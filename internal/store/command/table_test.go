@@ -12,6 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 func split(line string) [][]byte {
@@ -269,7 +273,7 @@ func TestOptions(t *testing.T) {
 
 func TestSlotsOfOperations(t *testing.T) {
 	get := command.New("get", []byte("{a}1"))
-	count := command.CountKeys(99)
+	count := keyspace.CountKeys(99)
 	if get.Slot() != slot.Of([]byte("a")) || count.Slot() != 99 {
 		t.Errorf("got slots %d and %d, want %d and 99", get.Slot(), count.Slot(), slot.Of([]byte("a")))
 	}
@@ -277,7 +281,7 @@ func TestSlotsOfOperations(t *testing.T) {
 	if !same.OneSlot() || other.OneSlot() || !count.OneSlot() {
 		t.Errorf("in one slot: got %v, %v and %v; want true, false, true", same.OneSlot(), other.OneSlot(), count.OneSlot())
 	}
-	if audit := command.AskAudit(7); !audit.NamesShard() || audit.Shard() != 7 || get.NamesShard() {
+	if audit := internode.AskAudit(7); !audit.NamesShard() || audit.Shard() != 7 || get.NamesShard() {
 		t.Errorf("an audit is for shard %d: %v", audit.Shard(), audit.NamesShard())
 	}
 }
@@ -292,7 +296,7 @@ func TestParseIntAgreesWithStrconv(t *testing.T) {
 		want, err := strconv.ParseInt(text, 10, 64)
 		// Redis accepts exactly the form that it would print.
 		ok := err == nil && strconv.FormatInt(want, 10) == text
-		got, gotOK := command.ParseInt([]byte(text))
+		got, gotOK := syntax.ParseInt([]byte(text))
 		if gotOK != ok || (ok && got != want) {
 			t.Errorf("ParseInt(%q) = %d, %v; want %d, %v", text, got, gotOK, want, ok)
 		}
@@ -306,7 +310,7 @@ func FuzzParseInt(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		want, err := strconv.ParseInt(string(text), 10, 64)
 		ok := err == nil && strconv.FormatInt(want, 10) == string(text)
-		if got, gotOK := command.ParseInt(text); gotOK != ok || (ok && got != want) {
+		if got, gotOK := syntax.ParseInt(text); gotOK != ok || (ok && got != want) {
 			t.Errorf("ParseInt(%q) = %d, %v; want %d, %v", text, got, gotOK, want, ok)
 		}
 	})

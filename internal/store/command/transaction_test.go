@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // commands returns operations as a connection collects them: nobody has checked their options.
@@ -22,19 +24,19 @@ func commands(t *testing.T, lines ...string) []command.Operation {
 }
 
 func TestTransactionAsOneOperation(t *testing.T) {
-	seen := []command.Watched{{Key: []byte("w"), Revision: 7}, {Key: []byte("absent")}}
+	seen := []txn.Watched{{Key: []byte("w"), Revision: 7}, {Key: []byte("absent")}}
 	for _, tt := range []struct {
 		name            string
-		transaction     command.Transaction
+		transaction     txn.Transaction
 		writes, oneSlot bool
 	}{
-		{"reads", command.Transaction{DB: 1, Commands: commands(t, "GET a", "MGET b c")}, false, true},
-		{"writes", command.Transaction{DB: 1, Watched: seen, Commands: commands(t, "GET a", "SET a x NONSENSE", "MSET a 1 b")}, true, true},
-		{"only watches", command.Transaction{DB: 16, Watched: seen}, false, true},
-		{"one tag", command.Transaction{Commands: commands(t, "GET {t}a", "SET {t}b 1")}, true, true},
-		{"several slots", command.Transaction{Commands: commands(t, "GET a", "GET b")}, false, false},
-		{"watched elsewhere", command.Transaction{Watched: seen[:1], Commands: commands(t, "GET a")}, false, false},
-		{"an empty key", command.Transaction{Commands: []command.Operation{{Spec: commands(t, "GET a")[0].Spec, Args: list("get", "")}}}, false, true},
+		{"reads", txn.Transaction{DB: 1, Commands: commands(t, "GET a", "MGET b c")}, false, true},
+		{"writes", txn.Transaction{DB: 1, Watched: seen, Commands: commands(t, "GET a", "SET a x NONSENSE", "MSET a 1 b")}, true, true},
+		{"only watches", txn.Transaction{DB: 16, Watched: seen}, false, true},
+		{"one tag", txn.Transaction{Commands: commands(t, "GET {t}a", "SET {t}b 1")}, true, true},
+		{"several slots", txn.Transaction{Commands: commands(t, "GET a", "GET b")}, false, false},
+		{"watched elsewhere", txn.Transaction{Watched: seen[:1], Commands: commands(t, "GET a")}, false, false},
+		{"an empty key", txn.Transaction{Commands: []command.Operation{{Spec: commands(t, "GET a")[0].Spec, Args: list("get", "")}}}, false, true},
 	} {
 		op, oneSlot := tt.transaction.Operation()
 		if oneSlot != tt.oneSlot || op.Writes() != tt.writes || op.NumKeys() != 1 || op.DB != tt.transaction.DB {
@@ -83,18 +85,18 @@ func FuzzTransaction(f *testing.F) {
 			return
 		}
 		s := newStore(t)
-		s.records["k"] = command.Record{Revision: 1, Value: []byte("12")}
+		s.records["k"] = kata.Record{Revision: 1, Value: []byte("12")}
 		s.execute(&op)
 	})
 }
 
 // TestTransactionStaysInternal though one of its texts could be the name of a command that executes a script.
 func TestTransactionStaysInternal(t *testing.T) {
-	whole := command.Transaction{Commands: commands(t, "hset h evaluated 1", "persist h")}
+	whole := txn.Transaction{Commands: commands(t, "hset h evaluated 1", "persist h")}
 	op, _ := whole.Operation()
 	op.Internal = true
-	op.EachScript(func(*command.Operation) { t.Error("there is no script in it") })
-	if !op.Internal || len(op.Transaction().Commands) != 2 {
+	txn.EachScript(&op, func(*command.Operation) { t.Error("there is no script in it") })
+	if !op.Internal || len(txn.Of(&op).Commands) != 2 {
 		t.Errorf("got %+v", op)
 	}
 }

@@ -7,36 +7,6 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// Type is the type of the value that a key holds.
-type Type uint8
-
-// The types. Backups contain these numbers, so they must not change.
-const (
-	TypeNone Type = iota // the key does not exist
-	TypeString
-	TypeHash
-	TypeList
-	TypeSet
-	TypeSortedSet
-	TypeStream
-)
-
-var typeNames = [...]string{
-	TypeNone: "none", TypeString: "string", TypeHash: "hash", TypeList: "list", TypeSet: "set",
-	TypeSortedSet: "zset", TypeStream: "stream",
-}
-
-// String returns the name that Redis's TYPE command uses.
-func (t Type) String() string { return typeNames[t] }
-
-// descriptions holds for each type how errors describe it, and the command that returns a whole value of it.
-var descriptions = [...][2]string{
-	TypeNone: {"nothing", "EXISTS"}, TypeString: {"a string", "GET"}, TypeHash: {"a hash", "HGETALL"},
-	TypeList: {"a list", "LRANGE"},
-	TypeSet:  {"a set", "SMEMBERS"}, TypeSortedSet: {"a sorted set", "ZRANGE"},
-	TypeStream: {"a stream", "XRANGE"},
-}
-
 // KeyInfo describes what a key holds, without the value itself.
 type KeyInfo struct {
 	Type Type
@@ -121,9 +91,6 @@ type Tx interface {
 	FeatureLevel() katakv.FeatureLevel
 	SubscriberCounter
 
-	// HoldsKeys reports whether the command's database has keys in slot from or in a later slot of the same shard.
-	HoldsKeys(from katakv.Slot) bool
-
 	Keyspace
 }
 
@@ -149,7 +116,7 @@ const (
 	AllShards
 )
 
-// Keyspace is the part of [Tx] for commands on whole slots and databases, and for commands that nodes send each other.
+// Keyspace is the part of [Tx] for commands on whole slots and databases.
 type Keyspace interface {
 	// Database returns the number of the command's database.
 	Database() uint8
@@ -170,19 +137,6 @@ type Keyspace interface {
 	// Flush deletes the keys of the database in the slots of w, or those of all databases if all is set. Its result is
 	// that of Walk.
 	Flush(w Walk, all bool) (next int)
-	// Page returns one page of a listing of keys.
-	Page(s Scan) Reply
-	// Changes returns a page of the shard's history of changes.
-	Changes(q ChangesQuery) Reply
-	// AddPiece writes a piece of a collection from a backup. The first piece replaces any value of the key. A later one
-	// is ignored unless the collection is still incomplete.
-	AddPiece(key []byte, p *Piece, expireAt int64)
-	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It
-	// works on the stored record, even if that has expired. A patch that does not match the record refuses the whole
-	// operation with [ErrPatchMismatch].
-	ApplyPatch(p *Patch) katakv.Revision
-	// Fetch answers the query of a [Fetch].
-	Fetch(key, query []byte) Reply
 	// Ask returns the reply of any shard to a read, on a workspace. The reply is not validated, and does not show the
 	// workspace's own writes. Ask returns false if the command must stop: its operation is then refused and executed
 	// again with the reply, unless its [Reach] is OneSlot.
@@ -196,23 +150,6 @@ type Keyspace interface {
 	InDatabase(database uint8, do func())
 	// Transfer is [Tx.Copy] or [Tx.Move] to a key of another database.
 	Transfer(from []byte, database uint8, to []byte, move bool)
-	// ChangeMap applies an encoded change to the cluster map.
-	ChangeMap(change []byte) Reply
-	// PreparePart executes a part of a transaction over several slots on trial, logs it and locks its keys. Its reply
-	// is a [PartAnswer].
-	PreparePart(p *Part) Reply
-	// StepTransaction does the next step of such a transaction in a slot. Its reply is a [TransactionState].
-	StepTransaction(id TransactionID, s katakv.Slot, step Step) Reply
-	// Remember stores a request that this shard has not executed alone, and its reply, in the slot of a key. It refuses
-	// the command with [katakv.CodeReused] if the slot knows the request id.
-	Remember(key []byte, r *Remembered)
-	// Recall returns the reply of such a request as the only element of an array, or nil.
-	Recall(key, id []byte, fingerprint uint64) Reply
-	// Reserve reserves a key and returns its revision, and Unreserve releases the key; see [Reservation].
-	Reserve(key []byte, r Reservation) katakv.Revision
-	Unreserve(key []byte, holder TransactionID)
 	// Refuse refuses the whole operation, with the other commands of its transaction.
 	Refuse(err *katakv.Error)
-	// BeginAudit marks the index of this log entry as the one at which replicas compare their states.
-	BeginAudit()
 }

@@ -1,6 +1,10 @@
 package command
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/syntax"
+)
 
 // Unsupported names commands of Redis, Valkey or their modules that have no row in the table. Their error starts with
 // "unknown command", by which clients detect a missing feature, and continues with the reason.
@@ -29,9 +33,9 @@ var UnsupportedCommands = []Unsupported{
 	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
 }
 
-// unsupportedReason looks up a command's name in UnsupportedCommands.
-func unsupportedReason(name []byte) (reason string, known bool) {
-	wanted := string(lower(nil, name[:min(len(name), maxNameBytes)]))
+// UnsupportedReason looks up a command's name in UnsupportedCommands.
+func UnsupportedReason(name []byte) (reason string, known bool) {
+	wanted := string(syntax.Lower(nil, name[:min(len(name), maxNameBytes)]))
 	if module, _, found := strings.Cut(wanted, "."); found {
 		wanted = module + ".*"
 	}
@@ -55,7 +59,7 @@ func Lacks(fullName string) (reason string, lacks bool) {
 	if found {
 		return s.Refusal, s.Refusal != ""
 	}
-	if reason, known := unsupportedReason([]byte(name)); known {
+	if reason, known := UnsupportedReason([]byte(name)); known {
 		return reason, true
 	}
 	return "unknown command", true

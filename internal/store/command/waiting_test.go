@@ -7,23 +7,26 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 func TestWaitOf(t *testing.T) {
 	const list, sorted = command.TypeList, command.TypeSortedSet
 	for line, want := range map[string]command.Wait{
-		"BLPOP a b 1.5":          {Type: list, Keys: 2, TimeoutAt: 3, Timeout: 1500 * time.Millisecond},
-		"brpop a 0":              {Type: list, Keys: 1, TimeoutAt: 2},
-		"BLMOVE a b LEFT LEFT 1": {Type: list, Keys: 1, TimeoutAt: 5, Timeout: time.Second},
-		"BRPOPLPUSH a b 2":       {Type: list, Keys: 1, TimeoutAt: 3, Timeout: 2 * time.Second},
-		"BLMPOP 3 1 a LEFT":      {Type: list, Keys: 1, TimeoutAt: 1, Timeout: 3 * time.Second},
-		"BZMPOP 3 2 a b MIN":     {Type: sorted, Keys: 2, TimeoutAt: 1, Timeout: 3 * time.Second},
-		"BZPOPMIN a 1":           {Type: sorted, Keys: 1, TimeoutAt: 2, Timeout: time.Second},
-		"BZPOPMAX a 1":           {Type: sorted, Keys: 1, TimeoutAt: 2, Timeout: time.Second},
+		"BLPOP a b 1.5":          {Type: list, Keys: 2, Blocking: syntax.Blocking{TimeoutAt: 3, Timeout: 1500 * time.Millisecond}},
+		"brpop a 0":              {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 2}},
+		"BLMOVE a b LEFT LEFT 1": {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 5, Timeout: time.Second}},
+		"BRPOPLPUSH a b 2":       {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 3, Timeout: 2 * time.Second}},
+		"BLMPOP 3 1 a LEFT":      {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 1, Timeout: 3 * time.Second}},
+		"BZMPOP 3 2 a b MIN":     {Type: sorted, Keys: 2, Blocking: syntax.Blocking{TimeoutAt: 1, Timeout: 3 * time.Second}},
+		"BZPOPMIN a 1":           {Type: sorted, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 2, Timeout: time.Second}},
+		"BZPOPMAX a 1":           {Type: sorted, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 2, Timeout: time.Second}},
 
-		"KATA ONCE id BLPOP a 1":                     {Type: list, Keys: 1, TimeoutAt: 5, Timeout: time.Second},
-		"kata with default t kata once id blpop a 1": {Type: list, Keys: 1, TimeoutAt: 9, Timeout: time.Second},
-		"KATA IN 3 BLPOP a 1":                        {Type: list, Keys: 1, TimeoutAt: 5, Timeout: time.Second},
+		"KATA ONCE id BLPOP a 1":                     {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 5, Timeout: time.Second}},
+		"kata with default t kata once id blpop a 1": {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 9, Timeout: time.Second}},
+		"KATA IN 3 BLPOP a 1":                        {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 5, Timeout: time.Second}},
 	} {
 		want.Takes = true
 		if got := command.WaitOf(split(line)); got == nil || *got != want {
@@ -66,11 +69,11 @@ func TestWaitForStreams(t *testing.T) {
 // TestWithLastIDs puts ids in place of $.
 func TestWithLastIDs(t *testing.T) {
 	op, _ := command.Parse(split("XREAD BLOCK 0 STREAMS a b c $ 5-1 $"))
-	question := op.AskLastIDs()
+	question := stream.AskLastIDs(&op)
 	if keys := question.NumKeys(); !op.Wait.AfterLastID || keys != 2 || string(question.Key(1)) != "c" {
 		t.Errorf("asks for %d keys: %q", keys, question.Args)
 	}
-	next := op.WithLastIDs(&command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+	next := stream.WithLastIDs(&op, &command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 		command.BulkReply([]byte("1-1")), command.BulkReply([]byte("3-3")),
 	}})
 	if got := string(bytes.Join(next.Args[7:], []byte(" "))); got != "1-1 5-1 3-3" || next.Wait.AfterLastID {
@@ -110,7 +113,7 @@ func TestAtOnce(t *testing.T) {
 		t.Errorf("got %q", got.Args)
 	}
 	for _, timeout := range []time.Duration{0, time.Microsecond, time.Hour} {
-		if op := command.AwaitElements([]byte("a"), command.TypeSortedSet, timeout); op.Wait == nil || (op.Wait.Timeout == 0) != (timeout == 0) {
+		if op := internode.AwaitElements([]byte("a"), command.TypeSortedSet, timeout); op.Wait == nil || (op.Wait.Timeout == 0) != (timeout == 0) {
 			t.Errorf("after %v: got %+v", timeout, op.Wait)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // errDatabaseFull refuses writes in Redis's words.
@@ -25,7 +26,7 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 		return e.WriteRefusal
 	}
 	if len(e.Feeds) > 0 {
-		if err := op.ChangesFeed(t.database, e.Feeds); err != nil {
+		if err := cdc.ChangesFeed(op, t.database, e.Feeds); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // maxEditsBytes bounds the edits of one entry, which repeat the pushed elements. An entry with more has none, and its
@@ -29,7 +32,7 @@ type annotations struct {
 
 // appliedPart is the part of a cross-shard transaction that has made the effects between two counts.
 type appliedPart struct {
-	command.CrossShard
+	cdc.CrossShard
 	from, to effectCount
 }
 
@@ -54,13 +57,13 @@ func (w *writes) count() effectCount {
 }
 
 // annotatePart calls apply, and notes that its effects are those of a part. Later writes do not replace its records.
-func (e *Evaluator) annotatePart(p *command.Part, apply func()) {
+func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 	if p.Writers < 2 || !e.shard.meta.History.On() {
 		apply()
 		return
 	}
 	d := &e.draft
-	part := appliedPart{CrossShard: command.CrossShard{ID: p.Transaction, Shards: p.Writers}, from: d.count()}
+	part := appliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, from: d.count()}
 	apply()
 	part.to, d.sealed = d.count(), len(d.list)
 	d.annotations.parts = append(d.annotations.parts, part)
@@ -73,7 +76,7 @@ func (t *tx) wantsEdits(r *record) bool {
 	return t.writer != nil && t.writer.journals() && r.hasEdits() && r.creation.Index() != t.writer.draft.index
 }
 
-func (r *record) hasEdits() bool { return r.kind == kindList || r.kind == kindStream }
+func (r *record) hasEdits() bool { return r.dataType().Journaled }
 
 // Journal implements [collection.Journaled].
 func (c *elements) Journal() *collection.Journal {
@@ -170,7 +173,7 @@ func decodeAnnotations(data []byte) (a annotations, err error) {
 }
 
 // partOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
-func (a *annotations) partOf(at *effectCount, kind effect, key []byte) command.CrossShard {
+func (a *annotations) partOf(at *effectCount, kind effect, key []byte) cdc.CrossShard {
 	if kind == effectDeleteRange {
 		at.ranges++
 	} else if isRecordKey(key) {
@@ -182,7 +185,7 @@ func (a *annotations) partOf(at *effectCount, kind effect, key []byte) command.C
 			return p.CrossShard
 		}
 	}
-	return command.CrossShard{}
+	return cdc.CrossShard{}
 }
 
 // editsByValue has the edits of an entry that were not taken yet. It is nil unless the entry is journaled.
@@ -215,10 +218,10 @@ func (all editsByValue) take(index katakv.Index, database uint8, key []byte, r *
 }
 
 // addEdits gives the draft's edits to its patches, of which the last ones belong to the records.
-func (e *Evaluator) addEdits(patches []command.Patch, records []writtenRecord) {
+func (e *Evaluator) addEdits(patches []patch.Patch, records []writtenRecord) {
 	all := new(e.finalAnnotations()).byValue()
 	for i, w := range records {
-		if p := &patches[len(patches)-len(records)+i]; p.Kind == command.PatchUpdate {
+		if p := &patches[len(patches)-len(records)+i]; p.Kind == patch.KindUpdate {
 			p.Edits, p.HasEdits = all.take(e.draft.index, w.database, w.key, w.record)
 		}
 	}

@@ -7,20 +7,23 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // annotated executes operations in one journaled entry, and describes the changes that a query finds there.
-func (p *place) annotated(q command.ChangesQuery, ops ...command.Operation) string {
+func (p *place) annotated(q cdc.Query, ops ...command.Operation) string {
 	p.t.Helper()
 	e := kv.NewEvaluator(p.e, p.m)
 	e.Journals, q.From, q.Shard, q.MaxBytes = true, p.m.Meta().Applied+1, p.m.Shard(), 1
 	data, _ := evaluate(p.t, e, q.From, p.clock, ops...)
 	applyEntry(p.t, p.w, p.m, data)
 	var lines []string
-	page, err := new(read(p.m, p.e, q.Operation())).ChangesPage()
+	page, err := cdc.DecodePage(new(read(p.m, p.e, q.Operation())))
 	if err == nil {
-		err = page.Changes.Each(func(c *command.KeyChange) bool {
+		err = page.Changes.Each(func(c *cdc.KeyChange) bool {
 			line := fmt.Sprintf("%s %s %s", c.Effect.Event(), c.Key, c.Value)
 			if c.CrossShard.Shards > 0 {
 				line += fmt.Sprint(" ", c.CrossShard)
@@ -42,14 +45,14 @@ func TestAppliedPartsKeepTheirChanges(t *testing.T) {
 	for want, c := range map[string]struct{ inPart, after command.Operation }{
 		"set a 5 {n1-1 2}; set a 6; applied {n1-1 2}": {incrBy("a", 5), incrBy("a", 1)},
 		"set b 1; applied {n1-1 2}":                   {do("del", "a"), incrBy("b", 1)},
-		"flushed {n1-1 2}; set b 1; applied {n1-1 2}": {command.FlushRange(slot.All, false), incrBy("b", 1)},
+		"flushed {n1-1 2}; set b 1; applied {n1-1 2}": {keyspace.FlushRange(slot.All, false), incrBy("b", 1)},
 	} {
 		p, part := newPlace(t), shardPart(attempt(1), c.inPart)
 		applyEntry(t, p.w, p.m, kv.HistoryEntry(every(), 1, 1))
 		part.Writers = 2
 		p.prepare(part)
-		commit := command.StepOf(attempt(1), part.Slot, command.StepCommit)
-		if got := p.annotated(command.ChangesQuery{Values: true, Applied: true}, commit, c.after); got != want {
+		commit := txn.StepOf(attempt(1), part.Slot, txn.StepCommit)
+		if got := p.annotated(cdc.Query{Values: true, Applied: true}, commit, c.after); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -72,7 +75,7 @@ func TestEditsAreCompleteOrAbsent(t *testing.T) {
 		p := newPlace(t)
 		applyEntry(t, p.w, p.m, kv.HistoryEntry(every(), 1, 1))
 		p.do(do("rpush", "l", strings.Repeat("v", 2000), "b", "c"), do("xadd", "s", "1", "f", "v"))
-		if got := p.annotated(command.ChangesQuery{Elements: true, Dumps: true}, c.ops...); got != c.want {
+		if got := p.annotated(cdc.Query{Elements: true, Dumps: true}, c.ops...); got != c.want {
 			t.Errorf("got %.200q, want %q", got, c.want)
 		}
 	}

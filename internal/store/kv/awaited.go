@@ -4,7 +4,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/stream"
 )
 
 // Awaited are the keys for which clients wait, named as by [WaitedKey].
@@ -34,7 +33,7 @@ func (e *Evaluator) Changed() []Changed {
 	for i, key := range e.draft.changed {
 		changed[i].Key = key
 		if at, ok := e.draft.find([]byte(key)); ok && e.draft.list[at].record != nil {
-			changed[i].Type = types[e.draft.list[at].record.kind]
+			changed[i].Type = e.draft.list[at].record.valueType()
 		}
 	}
 	e.draft.changed = nil
@@ -45,7 +44,7 @@ func (e *Evaluator) Changed() []Changed {
 // something new. That is not so if the entry that is being made leaves the stream its last id, as XACK and XDEL do.
 func (e *Evaluator) MayHaveNewEntries(key string) bool {
 	at, ok := e.draft.find([]byte(key))
-	if !ok || e.draft.list[at].record == nil || e.draft.list[at].record.kind != kindStream {
+	if !ok || e.draft.list[at].record == nil || e.draft.list[at].record.dataType().Grew == nil {
 		return true
 	}
 	now := e.draft.list[at].record
@@ -54,8 +53,8 @@ func (e *Evaluator) MayHaveNewEntries(key string) bool {
 		return true
 	}
 	before, err := decodeRecord(data)
-	return err != nil || before.kind != kindStream || before.creation != now.creation ||
-		stream.LastIDOf(before.payload) != stream.LastIDOf(now.payload)
+	return err != nil || before.kind != now.kind || before.creation != now.creation ||
+		now.dataType().Grew(before.payload, now.payload)
 }
 
 // PendingChange returns the index of the newest entry that changes a key, named as by [WaitedKey], among those that

@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // censuses has an index for each database whose keys were counted lately. Writes to other databases cost nothing.
@@ -30,7 +31,7 @@ func (c *censuses) note(kind effect, key []byte) {
 func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
 		db := ops[i].DB
-		if !ops[i].TakesCensus() || slot.Internal(db) {
+		if !keyspace.TakesCensus(&ops[i]) || slot.Internal(db) {
 			continue
 		}
 		if m.censuses == nil {

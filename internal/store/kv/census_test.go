@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -20,14 +21,14 @@ func beginCensus(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now 
 	if db != 0 {
 		slots = slot.Range{First: slot.In(db, nil), Last: slot.In(db, nil)}
 	}
-	op, view, cached, plain := in(db, command.CensusRange(slots)), e.NewSnapshot(), m.FrozenAt(now), m.FrozenAt(now)
+	op, view, cached, plain := in(db, keyspace.CensusRange(slots)), e.NewSnapshot(), m.FrozenAt(now), m.FrozenAt(now)
 	m.ShareCensus(cached, []command.Operation{op})
 	return func() census.Result {
 		t.Helper()
 		defer view.Close()
 		a, b := read(cached, view, op), read(plain, view, op)
-		got, next, err := a.Census()
-		want, wantNext, _ := b.Census()
+		got, next, err := keyspace.DecodeCensus(&a)
+		want, wantNext, _ := keyspace.DecodeCensus(&b)
 		if err != nil || next != wantNext || got.Totals != want.Totals || !slices.Equal(got.Big, want.Big) {
 			t.Fatalf("database %d: got %+v up to slot %d (%v), want %+v up to %d", db, got, next, err, want, wantNext)
 		}
@@ -65,7 +66,7 @@ func TestCensusEqualsAWalk(t *testing.T) {
 			}
 		}
 		if round%300 == 290 {
-			ops = append(ops, in(uint8(round/300*3), command.FlushRange(slot.All, round > 600)))
+			ops = append(ops, in(uint8(round/300*3), keyspace.FlushRange(slot.All, round > 600)))
 		}
 		now += rng.Int64N(40)
 		applyAt(t, w, m, now, ops...)

@@ -2,8 +2,7 @@ package kv
 
 import (
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/collection"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // partsWritten has the parts that an entry has written or deleted, by the beginning of their keys, which names the
@@ -59,16 +58,11 @@ func partsIn(e *entry) (partsWritten, error) {
 	return all, nil
 }
 
-// collectionKinds has the kinds of records whose elements have parts of their own.
-var collectionKinds = [...]collection.Kind{
-	kindHash: collection.KindMap, kindSet: collection.KindSet, kindSortedSet: collection.KindSorted, kindStream: 0,
-}
-
 // describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
 // anyway. It leaves out collections that are new or packed, or have just become so large that they have parts.
-func (p partsWritten) describe(c *command.KeyChange, r *record) {
-	kind := collectionKinds[r.kind]
-	if kind == 0 || r.creation.Index() == c.Index || !kind.HasParts(r.payload) {
+func (p partsWritten) describe(c *cdc.KeyChange, r *record) {
+	kind := r.dataType().Elements
+	if kind == nil || r.creation.Index() == c.Index || !kind.HasParts(r.payload) {
 		return
 	}
 	w := p[string(appendCreation(nil, c.Database, slot.In(c.Database, c.Key), r.creation))]
@@ -78,17 +72,14 @@ func (p partsWritten) describe(c *command.KeyChange, r *record) {
 	if w.ranges || len(w.names) >= r.size {
 		return
 	}
-	var changed []command.ElementChange
+	var changed []cdc.ElementChange
 	for i, name := range w.names {
 		e, counts, ok := kind.ChangedBy(name, w.values[i])
 		if !ok {
 			return
 		}
-		if kind == collection.KindSorted && !e.Deleted {
-			e.Value = command.FormatScore(e.Score)
-		}
 		if counts {
-			changed = append(changed, command.ElementChange{
+			changed = append(changed, cdc.ElementChange{
 				Name: e.Name, Value: e.Value, ExpireAt: e.ExpireAt, Deleted: e.Deleted,
 			})
 		}

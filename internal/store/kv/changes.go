@@ -8,6 +8,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -24,7 +27,7 @@ const maxChangesValues = 4 << 20
 //
 // The query says what is wanted of them.
 func changesOf(
-	index katakv.Index, payload []byte, q *command.ChangesQuery, visit func(*command.KeyChange),
+	index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange),
 ) error {
 	if commandlog.HoldsCommands(payload) {
 		return errors.New("the entry holds commands, as those of old releases")
@@ -38,7 +41,7 @@ func changesOf(
 		if err != nil {
 			return err
 		}
-		visit(&command.KeyChange{Effect: command.ShardSplit, Index: index, Child: s.Child})
+		visit(&cdc.KeyChange{Effect: cdc.ShardSplit, Index: index, Child: s.Child})
 		return nil
 	}
 	d := describer{index: index, time: e.stamp.Time, query: q}
@@ -63,14 +66,14 @@ func changesOf(
 type describer struct {
 	index       katakv.Index
 	time        int64
-	query       *command.ChangesQuery
+	query       *cdc.Query
 	expired     map[string]bool
 	annotations annotations
 	parts       partsWritten
 	edits       editsByValue
 }
 
-func (d *describer) each(effects []byte, visit func(*command.KeyChange)) error {
+func (d *describer) each(effects []byte, visit func(*cdc.KeyChange)) error {
 	for at := (effectCount{}); len(effects) > 0; {
 		kind, key, value, rest, err := takeEffect(effects)
 		if err != nil {
@@ -81,7 +84,7 @@ func (d *describer) each(effects []byte, visit func(*command.KeyChange)) error {
 		if !isRecordKey(key) {
 			continue
 		}
-		c := command.KeyChange{Effect: command.KeyDeleted, Index: d.index, CrossShard: part}
+		c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: part}
 		if kind == effectDeleteRange {
 			flushedBy(c, key, value, visit)
 			continue
@@ -97,20 +100,20 @@ func (d *describer) each(effects []byte, visit func(*command.KeyChange)) error {
 				return err
 			}
 		case d.expired[string(expiredKey(nil, c.Database, c.Key))]:
-			c.Effect = command.KeyExpired
+			c.Effect = cdc.KeyExpired
 		}
 		visit(&c)
 	}
 	for _, p := range d.annotations.parts {
-		visit(&command.KeyChange{Effect: command.PartApplied, Index: d.index, CrossShard: p.CrossShard})
+		visit(&cdc.KeyChange{Effect: cdc.PartApplied, Index: d.index, CrossShard: p.CrossShard})
 	}
 	return nil
 }
 
 // describe adds what the query asks for to a change that has written a record.
-func (d *describer) describe(c *command.KeyChange, data []byte) error {
+func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	r, err := describeRecord(c, data, d.time)
-	if err != nil || c.Effect != command.KeySet || !d.query.Wants(c) {
+	if err != nil || c.Effect != cdc.KeySet || !d.query.Wants(c) {
 		return err
 	}
 	if d.query.Elements {
@@ -170,12 +173,12 @@ func splitAnyRecordKey(key []byte) (database uint8, client []byte, err error) {
 
 // describeRecord completes a change that has written a record. One that has expired by then is as good as deleted: it
 // is the first piece of a collection that is being restored, for example.
-func describeRecord(c *command.KeyChange, data []byte, now int64) (record, error) {
+func describeRecord(c *cdc.KeyChange, data []byte, now int64) (record, error) {
 	r, err := decodeRecord(data)
 	if err != nil || r.expireAt != 0 && r.expireAt <= now {
 		return r, err
 	}
-	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = command.KeySet, r.revision, types[r.kind], r.size, r.expireAt
+	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = cdc.KeySet, r.revision, r.valueType(), r.size, r.expireAt
 	if r.kind == kindString {
 		c.Value, c.HasValue = r.payload, true
 	}
@@ -186,16 +189,16 @@ func describeRecord(c *command.KeyChange, data []byte, now int64) (record, error
 func dumpOf(r *record, now int64) []byte {
 	switch {
 	case r.kind == kindString:
-		return command.DumpString(r.payload)
-	case r.mayHaveParts(), r.kind == kindStream:
+		return keyspace.DumpString(r.payload)
+	case r.mayHaveParts(), r.dataType().SharesParts:
 		return nil
 	}
-	return command.DumpSmall(types[r.kind], r.size, r.payload, now)
+	return patch.DumpSmall(r.valueType(), r.size, r.payload, now)
 }
 
 // flushedBy calls visit for each database whose records lie in a range that was deleted.
-func flushedBy(c command.KeyChange, start, end []byte, visit func(*command.KeyChange)) {
-	c.Effect = command.KeysFlushed
+func flushedBy(c cdc.KeyChange, start, end []byte, visit func(*cdc.KeyChange)) {
+	c.Effect = cdc.KeysFlushed
 	if start[0] == prefixRecord {
 		c.Slots = slot.Range{
 			First: katakv.Slot(binary.BigEndian.Uint16(start[1:])),
@@ -215,7 +218,7 @@ func flushedBy(c command.KeyChange, start, end []byte, visit func(*command.KeyCh
 }
 
 // Changes implements [command.Tx].
-func (t *tx) Changes(q command.ChangesQuery) command.Reply {
+func (t *tx) Changes(q cdc.Query) command.Reply {
 	meta := &t.shard.meta
 	switch {
 	case t.writer != nil:
@@ -232,7 +235,7 @@ func (t *tx) Changes(q command.ChangesQuery) command.Reply {
 			return command.Reply{}
 		}
 	}
-	page := command.ChangesPage{Kept: true, Next: q.From, Slots: *meta.Slots}
+	page := cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
 	switch {
 	case q.Locate:
 		page.Timeline, _, page.Kept = timelines.At(q.From)
@@ -264,10 +267,10 @@ func (t *tx) hasChangesFrom(from katakv.Index) bool {
 }
 
 // readChanges fills a page with the changes that a query asks for.
-func (t *tx) readChanges(q *command.ChangesQuery, timelines Timelines, page *command.ChangesPage) {
+func (t *tx) readChanges(q *cdc.Query, timelines Timelines, page *cdc.Page) {
 	var failure, err error
 	add := func(index katakv.Index, data []byte) bool {
-		failure = changesOf(index, data, q, func(c *command.KeyChange) {
+		failure = changesOf(index, data, q, func(c *cdc.KeyChange) {
 			if q.Wants(c) {
 				if len(page.Changes) >= maxChangesValues {
 					c.Dump = nil

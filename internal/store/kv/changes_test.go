@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -19,25 +22,25 @@ import (
 type mirror struct {
 	t    *testing.T
 	next katakv.Index
-	keys map[modelKey]command.KeyChange
+	keys map[modelKey]cdc.KeyChange
 	log  []string
 	// dumped counts, by type, the dumps that were compared.
 	dumped map[command.Type]int
 }
 
 // read applies the changes since the last call.
-func (m *mirror) read(s *kv.ShardState, e engine.Engine, ask command.ChangesQuery) {
+func (m *mirror) read(s *kv.ShardState, e engine.Engine, ask cdc.Query) {
 	m.t.Helper()
 	for m.next <= s.Meta().Applied {
 		ask.Shard, ask.From = s.Shard(), m.next
 		reply := read(s, e, ask.Operation())
-		page, err := reply.ChangesPage()
+		page, err := cdc.DecodePage(&reply)
 		if err != nil || !page.Kept || page.Next <= m.next {
 			m.t.Fatalf("read from %d: %v, %+v, %v", m.next, text(reply), page, err)
 		}
 		m.next = page.Next
 		for rest := page.Changes; len(rest) > 0; {
-			var c command.KeyChange
+			var c cdc.KeyChange
 			if c, rest, err = rest.Next(); err != nil {
 				m.t.Fatal(err)
 			}
@@ -46,12 +49,12 @@ func (m *mirror) read(s *kv.ShardState, e engine.Engine, ask command.ChangesQuer
 	}
 }
 
-func (m *mirror) apply(c *command.KeyChange) {
+func (m *mirror) apply(c *cdc.KeyChange) {
 	key := modelKey{c.Database, string(c.Key)}
 	switch c.Effect {
-	case command.KeySet:
+	case cdc.KeySet:
 		m.keys[key] = *c
-	case command.KeysFlushed:
+	case cdc.KeysFlushed:
 		for k := range m.keys {
 			if k.database == c.Database && c.Slots.Contains(slot.In(k.database, []byte(k.key))) {
 				delete(m.keys, k)
@@ -69,8 +72,8 @@ func (m *mirror) check(s *kv.ShardState, e engine.Engine, keys []string) {
 	for _, database := range []uint8{0, 3, slot.Single} {
 		for _, key := range keys {
 			got, told := m.keys[modelKey{database, key}]
-			reply := read(s, e, in(database, command.Describe([]byte(key))))
-			want, found, err := reply.Description()
+			reply := read(s, e, in(database, kata.Describe([]byte(key))))
+			want, found, err := kata.DecodeDescription(&reply)
 			if err != nil {
 				m.t.Fatal(err)
 			}
@@ -101,7 +104,7 @@ func TestChangesTellWhatBecameOfKeys(t *testing.T) {
 	w, s := kv.NewWriter(e), makeReplica(t, e, 1, every())
 	apply(t, w, s, set("before", "x"))
 	changeHistory(t, w, s, 1)
-	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]command.KeyChange{}, dumped: map[command.Type]int{}}
+	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]cdc.KeyChange{}, dumped: map[command.Type]int{}}
 	keys := []string{"{t}a", "{t}b", "{t}c", "{t}d", "{t}\x00\xff", "{t}"}
 	leads, now := kv.NewEvaluator(e, s), int64(noon)
 	for round := range 3000 {
@@ -113,7 +116,7 @@ func TestChangesTellWhatBecameOfKeys(t *testing.T) {
 			do("zadd", key, n, "m"), do("zrem", key, "m"), do("xadd", key, "*", "f", strings.Repeat(n, 2000)), do("xtrim", key, "maxlen", "1"),
 			do("rename", key, other), do("copy", key, other, "replace"), do("pexpire", key, "30"), do("pexpire", key, "-1"), do("persist", key),
 			do("lmove", key, other, "left", "right"), do("sunionstore", other, key), do("getdel", key), do("xgroup", "create", key, "g", "$", "mkstream"),
-			do("flushdb"), command.FlushRange(slot.All, true), do("kata|set", key, n),
+			do("flushdb"), keyspace.FlushRange(slot.All, true), do("kata|set", key, n),
 		}
 		ops := make([]command.Operation, 1+rng.IntN(3))
 		for i := range ops {
@@ -134,7 +137,7 @@ func TestChangesTellWhatBecameOfKeys(t *testing.T) {
 		applyEntry(t, w, s, data)
 		leads.Applied(s.Meta().Applied)
 		if round%3 == 0 {
-			m.read(s, e, command.ChangesQuery{MaxBytes: 1 + rng.IntN(1000), Database: command.AllDatabases, Values: true, Dumps: round%2 == 0})
+			m.read(s, e, cdc.Query{MaxBytes: 1 + rng.IntN(1000), Database: cdc.AllDatabases, Values: true, Dumps: round%2 == 0})
 			m.check(s, e, keys)
 		}
 	}
@@ -190,11 +193,11 @@ func TestElementsThatHaveChanged(t *testing.T) {
 		}
 		now++
 		applyAt(t, w, s, now, ops...)
-		ask := command.ChangesQuery{Shard: s.Shard(), From: from, MaxBytes: 1 << 20, Database: command.AllDatabases, Elements: true}
+		ask := cdc.Query{Shard: s.Shard(), From: from, MaxBytes: 1 << 20, Database: cdc.AllDatabases, Elements: true}
 		reply := read(s, e, ask.Operation())
-		page, err := reply.ChangesPage()
+		page, err := cdc.DecodePage(&reply)
 		for rest := page.Changes; len(rest) > 0 && err == nil; {
-			var c command.KeyChange
+			var c cdc.KeyChange
 			c, rest, err = rest.Next()
 			at, want := modelKey{c.Database, string(c.Key)}, elements(c.Database, string(c.Key))
 			if !c.Partly {
@@ -244,17 +247,17 @@ func TestChangesThatAreToldInWords(t *testing.T) {
 	applyEntry(t, w, s, splitAt(9000, s.Meta().Replica).Entry(every()))
 	for _, tt := range []struct {
 		name string
-		ask  command.ChangesQuery
+		ask  cdc.Query
 		want []string
 	}{
-		{"all", command.ChangesQuery{Database: command.AllDatabases}, []string{
+		{"all", cdc.Query{Database: cdc.AllDatabases}, []string{
 			"set a", "set b", "set h", "set n", "deleted a", "set a", "expired b", "expired h", "flushed ", "set l", "split ",
 		}},
-		{"of a prefix", command.ChangesQuery{Database: 0, Prefix: []byte("a")}, []string{"set a", "deleted a", "split "}},
-		{"of a database", command.ChangesQuery{Database: 3}, []string{"set a", "flushed ", "split "}},
-		{"of a type", command.ChangesQuery{Database: 0, Type: command.TypeList}, []string{"deleted a", "expired b", "expired h", "set l", "split "}},
+		{"of a prefix", cdc.Query{Database: 0, Prefix: []byte("a")}, []string{"set a", "deleted a", "split "}},
+		{"of a database", cdc.Query{Database: 3}, []string{"set a", "flushed ", "split "}},
+		{"of a type", cdc.Query{Database: 0, Type: command.TypeList}, []string{"deleted a", "expired b", "expired h", "set l", "split "}},
 	} {
-		m := &mirror{t: t, next: from, keys: map[modelKey]command.KeyChange{}}
+		m := &mirror{t: t, next: from, keys: map[modelKey]cdc.KeyChange{}}
 		m.read(s, e, tt.ask)
 		slices.Sort(m.log)
 		slices.Sort(tt.want)
@@ -267,11 +270,11 @@ func TestChangesThatAreToldInWords(t *testing.T) {
 func TestChangesThatAreNotKept(t *testing.T) {
 	e := engine.NewMemory()
 	w, s := kv.NewWriter(e), makeReplica(t, e, 1, every())
-	kept := func(from katakv.Index) command.ChangesPage {
+	kept := func(from katakv.Index) cdc.Page {
 		t.Helper()
-		ask := command.ChangesQuery{Shard: 1, From: from, Database: command.AllDatabases}
+		ask := cdc.Query{Shard: 1, From: from, Database: cdc.AllDatabases}
 		reply := read(s, e, ask.Operation())
-		page, err := reply.ChangesPage()
+		page, err := cdc.DecodePage(&reply)
 		if err != nil {
 			t.Fatalf("%v, %v", text(reply), err)
 		}
@@ -296,26 +299,26 @@ func TestChangesThatAreNotKept(t *testing.T) {
 }
 
 func FuzzKeyChanges(f *testing.F) {
-	var all command.KeyChanges
-	for _, c := range []command.KeyChange{
-		{Effect: command.KeySet, Index: 300, Key: []byte("k"), Revision: 9, Type: command.TypeString, Value: []byte("v"), HasValue: true},
+	var all cdc.KeyChanges
+	for _, c := range []cdc.KeyChange{
+		{Effect: cdc.KeySet, Index: 300, Key: []byte("k"), Revision: 9, Type: command.TypeString, Value: []byte("v"), HasValue: true},
 		{
-			Effect: command.KeySet, Key: []byte("k"), Type: command.TypeHash, Partly: true,
-			Elements: []command.ElementChange{{Name: []byte("f"), Value: []byte("v"), ExpireAt: 7}, {Name: []byte("g"), Deleted: true}},
+			Effect: cdc.KeySet, Key: []byte("k"), Type: command.TypeHash, Partly: true,
+			Elements: []cdc.ElementChange{{Name: []byte("f"), Value: []byte("v"), ExpireAt: 7}, {Name: []byte("g"), Deleted: true}},
 		},
-		{Effect: command.KeySet, Key: []byte("k"), Type: command.TypeSet, Dump: []byte("d")},
-		{Effect: command.KeyDeleted, Database: 3, Key: []byte("k")},
-		{Effect: command.KeysFlushed, Slots: slot.All},
-		{Effect: command.ShardSplit, Child: 7},
+		{Effect: cdc.KeySet, Key: []byte("k"), Type: command.TypeSet, Dump: []byte("d")},
+		{Effect: cdc.KeyDeleted, Database: 3, Key: []byte("k")},
+		{Effect: cdc.KeysFlushed, Slots: slot.All},
+		{Effect: cdc.ShardSplit, Child: 7},
 	} {
 		f.Add([]byte(all.Append(&c)))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, rest, err := command.KeyChanges(data).Next()
+		c, rest, err := cdc.KeyChanges(data).Next()
 		if err != nil {
 			return
 		}
-		again, left, err := command.KeyChanges(nil).Append(&c).Next()
+		again, left, err := cdc.KeyChanges(nil).Append(&c).Next()
 		if err != nil || len(left) > 0 || fmt.Sprint(again) != fmt.Sprint(c) || len(rest) >= len(data) {
 			t.Errorf("read %+v, written and read again as %+v, %v", c, again, err)
 		}

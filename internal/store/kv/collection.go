@@ -147,7 +147,7 @@ func (c *elements) Expired(at int64) bool {
 // Damaged implements [collection.Store]. A command that was refused finds nothing any more, which is no damage.
 func (c *elements) Damaged(what string) {
 	if c.damaged = true; !c.looking && c.tx.refusal == nil {
-		c.tx.refuseDamaged(c.key, fmt.Errorf("%v: %s", types[c.kind], what))
+		c.tx.refuseDamaged(c.key, fmt.Errorf("%v: %s", command.Type(c.kind), what))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -489,9 +490,9 @@ func TestPagesTellOfCollections(t *testing.T) {
 	for _, database := range []uint8{0, 3} {
 		data, _ := l.propose(t, noon, in(database, fill(7)), in(database, set("{t}text", "v")))
 		l.apply(t, data)
-		scan := command.Scan{Slot: slot.In(database, []byte("{t}"))}
+		scan := internode.Scan{Slot: slot.In(database, []byte("{t}"))}
 		reply := read(l.machine, l.engine, in(database, scan.Operation(katakv.MaxFeatureLevel)))
-		page, err := reply.Page()
+		page, err := internode.DecodePage(&reply)
 		told := map[string]string{}
 		for _, r := range page.Records {
 			told[string(r.Key)] = fmt.Sprint(r.Type, r.Elements, string(r.Value))

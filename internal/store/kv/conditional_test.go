@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -105,7 +106,7 @@ func TestConcurrentCompareAndSet(t *testing.T) {
 		for at, reply := range apply(t, w, m, ops...) {
 			c := &all[order[at]]
 			if !c.read {
-				record, found, err := reply.Record()
+				record, found, err := kata.DecodeRecord(&reply)
 				if err != nil || !found {
 					t.Fatalf("got %v, %v", found, err)
 				}
@@ -113,7 +114,7 @@ func TestConcurrentCompareAndSet(t *testing.T) {
 				c.revision, c.read = record.Revision, true
 				continue
 			}
-			change, err := reply.Change()
+			change, err := kata.DecodeChange(&reply)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // ErrPanicked is the reply to a request whose execution has panicked.
@@ -51,7 +52,7 @@ func (t *tx) mayAbandon(op *command.Operation, changes int) bool {
 		return true
 	case e.draft.trial != nil: // its transaction is committed, and other shards apply their parts
 		return false
-	case op.Spec.Group == "" && op.Transaction() == nil: // commands between nodes also change locks and clocks
+	case op.Spec.Group == "" && txn.Of(op) == nil: // commands between nodes also change locks and clocks
 		return false
 	case e.undoable:
 		return e.before.changes <= changes

@@ -101,7 +101,7 @@ func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
 // copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
 func (t *tx) copyParts(source creationID, s katakv.Slot, r *record, bounded bool) bool {
-	if !bounded && r.kind != kindStream && !t.canRead(r.size) { // the entries of a stream share parts
+	if !bounded && !r.dataType().SharesParts && !t.canRead(r.size) {
 		return true
 	}
 	span, size := source.span(), 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -126,7 +127,7 @@ func TestDamagedKeyIsReplaced(t *testing.T) {
 			{do("rename", "{t}set", "{t}k"), "OK", "set"},
 			{do("copy", "{t}other", "{t}k", "replace"), "1", "string"},
 			{do("restore", "{t}k", "0", "\x00\xc0\xfb\x0a\x00\x49\xc4\xc6\xf4\xd7\x26\x3f\x68", "replace"), "OK", "string"},
-			{command.FlushRange(slot.All, false), `[16384 0 "" ]`, "none"},
+			{keyspace.FlushRange(slot.All, false), `[16384 0 "" ]`, "none"},
 		} {
 			l, follower := newLeader(t), newLeader(t)
 			step := func(at int64, ops ...command.Operation) string {

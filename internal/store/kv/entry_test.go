@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -86,7 +87,7 @@ func TestEntryOfNothing(t *testing.T) {
 			get("k"), do("set", "k", "w", "nx"), do("set", "absent", "w", "xx", "get"), do("setnx", "k", "w"), do("del", "absent"),
 			do("getdel", "absent"), do("incr", "k"), do("setrange", "k", "7", ""), do("kata|set", "k", "w", "if", "absent"),
 			do("kata|del", "k", "if", "4711-0"), do("append", "k", strings.Repeat("x", katakv.MaxValueBytes)),
-			once("id", time.Minute, set("once", "1")), command.CountKeys(7),
+			once("id", time.Minute, set("once", "1")), keyspace.CountKeys(7),
 		} {
 			if data, replies := l.propose(t, noon, op); data != nil {
 				t.Errorf("applied %v: %s, which answers %s, makes an entry: %x", applied, op.Spec.FullName(), replies, data)

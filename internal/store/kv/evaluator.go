@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -63,7 +64,7 @@ type Evaluator struct {
 	// Events are the classes of key events that clients may have subscribed to.
 	Events keyevent.Classes
 	// Feeds are the streams that the cluster fills with changes, and that clients only read.
-	Feeds []command.FeedStream
+	Feeds []cdc.FeedStream
 	// Journals makes entries and patches carry the edits of lists and streams, for the change feed.
 	Journals bool
 	// Awaited are the keys for which clients wait; nil: there are none. See [Evaluator.Changed].
@@ -102,9 +103,9 @@ type draft struct {
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
 func (t *tx) needs(r *record) (ok bool) {
-	level := max(feature.Level4, command.HeadLevel(types[r.kind], r.payload))
+	level := max(feature.Level4, command.HeadLevel(r.valueType(), r.payload))
 	if level > t.writer.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+types[r.kind].String(), level, t.writer.FeatureLevel))
+		t.refuse(command.FeatureLevelError("this "+r.valueType().String(), level, t.writer.FeatureLevel))
 		return false
 	}
 	t.writer.draft.level = max(t.writer.draft.level, byte(level))

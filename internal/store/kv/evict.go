@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -196,7 +197,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	} else if _, c.key, _ = splitAnyRecordKey(key); c.key == nil {
 		return c, false
 	}
-	if command.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
+	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
 		return c, false
 	}
 	c.key, c.rank = bytes.Clone(c.key), e.rankOf(database, c.key, expireAt)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -142,7 +143,7 @@ func TestFullDatabaseRefusesWrites(t *testing.T) {
 		c.do(t, set(fmt.Sprint("key", i), strings.Repeat("v", 10_000)))
 	}
 	const full = "error full: command not allowed when used memory > 'maxmemory'.; "
-	transaction := command.Transaction{Commands: []command.Operation{do("del", "key1"), set("key1", "v")}}
+	transaction := txn.Transaction{Commands: []command.Operation{do("del", "key1"), set("key1", "v")}}
 	both, _ := transaction.Operation()
 	for _, test := range []struct {
 		op   command.Operation
@@ -204,7 +205,7 @@ func TestUntraced(t *testing.T) {
 	}
 	c.now += 100_000
 	c.do(t, set("other", "v")) // the clock is in the log
-	together, _ := (&command.Transaction{Commands: []command.Operation{get("k")}}).Operation()
+	together, _ := (&txn.Transaction{Commands: []command.Operation{get("k")}}).Operation()
 	if got := idle(get("k"), together); got < 90 {
 		t.Errorf("after reads it is idle for %d s", got)
 	}

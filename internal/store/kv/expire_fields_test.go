@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // fieldsExpire returns the operation that lets fields of a hash expire at noon and so many milliseconds.
@@ -95,7 +96,7 @@ func TestHashWithoutFieldsIsNoKey(t *testing.T) {
 				{do("type", "{t}h"), "hash", "none"},
 				{do("pexpiretime", "{t}h"), fmt.Sprint(noon + 100_000), "-2"},
 				{do("hlen", "{t}h"), fmt.Sprint(size), "0"},
-				{command.CountKeys(slot.Of([]byte("{t}"))), "2", "1"},
+				{keyspace.CountKeys(slot.Of([]byte("{t}"))), "2", "1"},
 			} {
 				if got := text(read(l.machine, l.engine, tt.op)); got != tt.before {
 					t.Errorf("%s: got %s, want %s", tt.op.Args, got, tt.before)

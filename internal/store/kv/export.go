@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -13,7 +13,7 @@ import (
 type Exported struct {
 	Database   uint8
 	Key, Value []byte // valid only during the call of visit
-	// Collects is set for a collection: the value is then a [command.Piece]. The pieces of a collection follow one
+	// Collects is set for a collection: the value is then a [patch.Piece]. The pieces of a collection follow one
 	// another, and Ends is set for the last one. It is always set for a string.
 	Collects, Ends bool
 	// ExpireAt is when the key expires by the shard's time, in milliseconds since 1970; 0 means never.
@@ -82,7 +82,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 				return false
 			}
 			if r.isCollection() {
-				piece := command.Piece{Type: types[r.kind], First: true, Last: true, Size: r.size, Head: r.payload}
+				piece := patch.Piece{Type: r.valueType(), First: true, Last: true, Size: r.size, Head: r.payload}
 				if r.mayHaveParts() {
 					e.open(&out, &piece, key, &r)
 					return false

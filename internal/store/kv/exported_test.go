@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -100,7 +100,7 @@ func exported(t *testing.T, r engine.Reader, shard katakv.ShardID, atOnce int) m
 func TestScriptsAreExportedAlone(t *testing.T) {
 	e := engine.NewMemory()
 	w, m := kv.NewWriter(e), makeReplica(t, e, 1, every())
-	apply(t, w, m, set("a", "1"), in(15, set("b", "2")), command.StoredScripts("set", []byte("hash"), []byte("return 1")))
+	apply(t, w, m, set("a", "1"), in(15, set("b", "2")), scripting.StoredScripts("set", []byte("hash"), []byte("return 1")))
 	if got := exported(t, e, 1, 100); len(got) != 2 {
 		t.Errorf("keys: got %q, want two", got)
 	}

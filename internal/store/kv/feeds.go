@@ -4,7 +4,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // FeedDatabase returns the internal number of the database with the streams that the cluster fills: the one that
@@ -17,11 +17,11 @@ func FeedDatabase(m *placement.Map) uint8 {
 }
 
 // FeedStreams returns the streams that the cluster fills with changes.
-func FeedStreams(m *placement.Map) []command.FeedStream {
+func FeedStreams(m *placement.Map) []cdc.FeedStream {
 	if m.FeatureLevel < feature.Level9 {
 		return nil
 	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.
-	streams, _ := command.ParseFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
+	streams, _ := cdc.ParseFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
 	return streams
 }

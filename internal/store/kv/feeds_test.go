@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -16,7 +18,7 @@ func TestClientsOnlyReadFeedStreams(t *testing.T) {
 	e := engine.NewMemory()
 	s := makeReplica(t, e, 1, every())
 	w := kv.NewWriter(e)
-	feeds, err := command.ParseFeedStreams("{a}changes", 3)
+	feeds, err := cdc.ParseFeedStreams("{a}changes", 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,14 +33,14 @@ func TestClientsOnlyReadFeedStreams(t *testing.T) {
 		return replies[0]
 	}
 	group := run(3, do("xgroup|create", "{a}changes", "early", "$", "MKSTREAM"))
-	appended := command.FeedAppend{Database: 3, Key: feeds[0].Key, Position: []byte("p"), Entries: command.FeedEntries(nil).Append([]byte("f"), []byte("v"))}
+	appended := cdc.FeedAppend{Database: 3, Key: feeds[0].Key, Position: []byte("p"), Entries: cdc.FeedEntries(nil).Append([]byte("f"), []byte("v"))}
 	fed := run(3, appended.Operation())
-	if _, done, err := fed.FeedPosition(); group.Kind == command.ReplyError || !done || err != nil {
+	if _, done, err := cdc.DecodeFeedPosition(&fed); group.Kind == command.ReplyError || !done || err != nil {
 		t.Fatalf("a group in advance, and an entry: got %+v, %+v", group, fed)
 	}
 	run(3, set("{a}other", "x"))
 	del := do("del", "{a}changes")
-	inTransaction, _ := (&command.Transaction{DB: 3, Commands: []command.Operation{del, do("xack", "{a}changes", "early", "1-1")}}).Operation()
+	inTransaction, _ := (&txn.Transaction{DB: 3, Commands: []command.Operation{del, do("xack", "{a}changes", "early", "1-1")}}).Operation()
 	if reply := run(3, inTransaction); reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeNoPermission {
 		t.Errorf("a transaction is answered with %+v, want that all of it is refused", reply)
 	}
@@ -72,7 +74,7 @@ func TestFeedAppends(t *testing.T) {
 	w := kv.NewWriter(e)
 	appendTo := func(key, after, position string, size int) (string, bool, *katakv.Error) {
 		t.Helper()
-		a := command.FeedAppend{Key: []byte(key), After: []byte(after), Position: []byte(position), KeepBytes: 1 << 20}
+		a := cdc.FeedAppend{Key: []byte(key), After: []byte(after), Position: []byte(position), KeepBytes: 1 << 20}
 		if size > 0 {
 			a.Entries = a.Entries.Append([]byte("f"), []byte(strings.Repeat("x", size)))
 		}
@@ -80,7 +82,7 @@ func TestFeedAppends(t *testing.T) {
 		if reply.Kind == command.ReplyError {
 			return "", false, reply.Err
 		}
-		at, done, err := reply.FeedPosition()
+		at, done, err := cdc.DecodeFeedPosition(&reply)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -127,9 +129,9 @@ func TestFeedAppends(t *testing.T) {
 }
 
 func TestParseFeedStreams(t *testing.T) {
-	got, err := command.ParseFeedStreams("changes  a%20b%FF?prefix=user%3A&database=3&type=hash&values=true&keep=2GiB", slot.Single)
+	got, err := cdc.ParseFeedStreams("changes  a%20b%FF?prefix=user%3A&database=3&type=hash&values=true&keep=2GiB", slot.Single)
 	if err != nil || len(got) != 2 || string(got[1].Key) != "a b\xff" || got[1].KeepBytes != 2<<30 || got[0].KeepBytes != 256<<20 ||
-		got[0].Query.Database != command.AllDatabases || got[1].Database != slot.Single {
+		got[0].Query.Database != cdc.AllDatabases || got[1].Database != slot.Single {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	if q := got[1].Query; string(q.Prefix) != "user:" || q.Database != 3 || q.Type != command.TypeHash || !q.Values {
@@ -139,7 +141,7 @@ func TestParseFeedStreams(t *testing.T) {
 		"a a", "?values=true", "a?values=1", "a?follow=false", "a?keep=1KiB", "a?keep=x", "a?keep=99999999TiB", "a?database=16", "a?type=x",
 		"a?values=true&values=true", "%zz", "a?prefix=%zz", strings.Repeat("a ", 2) + "b", "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17",
 	} {
-		if _, err := command.ParseFeedStreams(wrong, 0); err == nil {
+		if _, err := cdc.ParseFeedStreams(wrong, 0); err == nil {
 			t.Errorf("%q is accepted", wrong)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -106,7 +107,7 @@ func growing(rng *rand.Rand) command.Operation {
 	case 22:
 		return do("xtrim", key, "MAXLEN", fmt.Sprint(rng.IntN(20)))
 	default:
-		return []command.Operation{do("getdel", key), do("persist", key), command.FlushRange(slot.All, rng.IntN(2) == 0)}[rng.IntN(3)]
+		return []command.Operation{do("getdel", key), do("persist", key), keyspace.FlushRange(slot.All, rng.IntN(2) == 0)}[rng.IntN(3)]
 	}
 }
 

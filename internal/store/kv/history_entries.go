@@ -7,11 +7,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // readEntries fills a page with entries of the history: for each its index (uvarint), length (uvarint) and payload. An
 // entry that would overfill the page is left for the next one, so a page is never larger than the largest entry.
-func (t *tx) readEntries(q *command.ChangesQuery, timelines Timelines, page *command.ChangesPage) {
+func (t *tx) readEntries(q *cdc.Query, timelines Timelines, page *cdc.Page) {
 	var left katakv.Index
 	add := func(index katakv.Index, payload []byte) bool {
 		if len(page.Changes) > 0 && len(page.Changes)+len(payload) > q.MaxBytes {
@@ -34,9 +35,9 @@ func (t *tx) readEntries(q *command.ChangesQuery, timelines Timelines, page *com
 	}
 }
 
-// EachEntry calls visit for the entries in the answer to a [command.ChangesQuery] with Entries, until visit returns an
+// EachEntry calls visit for the entries in the answer to a [cdc.Query] with Entries, until visit returns an
 // error. The payloads alias the page.
-func EachEntry(page *command.ChangesPage, visit func(index katakv.Index, payload []byte) error) error {
+func EachEntry(page *cdc.Page, visit func(index katakv.Index, payload []byte) error) error {
 	for r := (reader{data: page.Changes}); len(r.data) > 0; {
 		index, payload := katakv.Index(r.uvarint(1<<64-1)), r.bytes()
 		if r.failed {

@@ -10,16 +10,17 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // scanPage reads the next page of a scan as a server does: briefly, if that leads anywhere.
-func scanPage(t *testing.T, m *kv.ShardState, r engine.Reader, database uint8, o *command.ScanOptions) command.KeyPage {
+func scanPage(t *testing.T, m *kv.ShardState, r engine.Reader, database uint8, o *keyspace.ScanOptions) keyspace.KeyPage {
 	t.Helper()
 	for _, brief := range []bool{true, false} {
 		reply := read(m, r, in(database, o.ScanRange(katakv.SlotCount-1, brief)))
-		page, err := reply.KeyPage()
+		page, err := keyspace.DecodeKeyPage(&reply)
 		if err != nil {
 			t.Fatalf("%v: %s", err, text(reply))
 		}
@@ -28,7 +29,7 @@ func scanPage(t *testing.T, m *kv.ShardState, r engine.Reader, database uint8, o
 		}
 	}
 	t.Fatalf("the scan stands still at %d", o.Cursor)
-	return command.KeyPage{}
+	return keyspace.KeyPage{}
 }
 
 // TestScanFindsWhatStays scans while other keys come and go: in slots with few keys, in one with many, and in a database of one slot.
@@ -46,8 +47,8 @@ func TestScanFindsWhatStays(t *testing.T) {
 		apply(t, w, m, batch...)
 		for _, count := range []int{10, 1000} {
 			found, returned, pages := map[string]bool{}, 0, 0
-			o := command.ScanOptions{Count: count}
-			for ; o.Cursor < command.ScanEnd; pages++ {
+			o := keyspace.ScanOptions{Count: count}
+			for ; o.Cursor < keyspace.ScanEnd; pages++ {
 				page := scanPage(t, m, e, database, &o)
 				if most := max(2*count, stay/8); int(page.Count) > most {
 					t.Errorf("database %d, count %d: a page of %d keys", database, count, page.Count)
@@ -92,7 +93,7 @@ func TestExpiredKeysAreNotListed(t *testing.T) {
 	data, _ := evaluate(t, kv.NewEvaluator(e, m), m.Meta().Applied+1, noon+10, set("{t}3", "x"))
 	at := slot.Of([]byte("t"))
 	only := slot.Range{First: at, Last: at}
-	list, count, scan := command.ListRange(only, []byte("*"), 100, 100), command.CountRange(only), (&command.ScanOptions{Count: 9}).ScanRange(16383, true)
+	list, count, scan := keyspace.ListRange(only, []byte("*"), 100, 100), keyspace.CountRange(only), (&keyspace.ScanOptions{Count: 9}).ScanRange(16383, true)
 	for _, tt := range []struct {
 		op   command.Operation
 		want string
@@ -141,7 +142,7 @@ func TestFlushLeavesRequestsAlone(t *testing.T) {
 	if got := left(); got != "CDEKXcdekmx" {
 		t.Fatalf("before: %s", got)
 	}
-	apply(t, w, m, command.FlushRange(slot.All, false))
+	apply(t, w, m, keyspace.FlushRange(slot.All, false))
 	if got := left(); got != "CDEKXdem" {
 		t.Errorf("without database 0: %s", got)
 	}
@@ -149,7 +150,7 @@ func TestFlushLeavesRequestsAlone(t *testing.T) {
 	if got := text(read(m, e, in(slot.Single, do("dbsize")))); got != "2" {
 		t.Errorf("the other database has %s keys", got)
 	}
-	apply(t, w, m, command.FlushRange(slot.All, true))
+	apply(t, w, m, keyspace.FlushRange(slot.All, true))
 	if got := left(); got != "DEdem" {
 		t.Errorf("in the end: %s", got)
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -56,9 +58,9 @@ func TestOperations(t *testing.T) {
 		{[]command.Operation{set("a", "7"), do("del", "a"), get("a"), set("a", "8"), get("a")}, `OK; 1; nil; OK; "8"; `},
 		{[]command.Operation{do("mset", "x", "1", "y", "2", "x", "3")}, "OK; "},
 		{[]command.Operation{do("mget", "x", "no", "y")}, `["3" nil "2" ]; `},
-		{[]command.Operation{set("{t}1", ""), set("{t}2", ""), do("del", "{t}1"), command.CountKeys(slot.Of([]byte("t")))}, "OK; OK; 1; 1; "},
-		{[]command.Operation{set("{t}2", ""), set("{t}3", ""), command.CountKeys(slot.Of([]byte("t")))}, "OK; OK; 2; "},
-		{[]command.Operation{command.ChangeMap([]byte("{}"))}, "error invalid: only the meta shard holds the cluster map; "},
+		{[]command.Operation{set("{t}1", ""), set("{t}2", ""), do("del", "{t}1"), keyspace.CountKeys(slot.Of([]byte("t")))}, "OK; OK; 1; 1; "},
+		{[]command.Operation{set("{t}2", ""), set("{t}3", ""), keyspace.CountKeys(slot.Of([]byte("t")))}, "OK; OK; 2; "},
+		{[]command.Operation{internode.ChangeMap([]byte("{}"))}, "error invalid: only the meta shard holds the cluster map; "},
 	}
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
@@ -76,7 +78,7 @@ func TestOperations(t *testing.T) {
 		{do("mget", "x", "absent"), `["3" nil ]`},
 		{do("exists", "x", "x"), "2"},
 		{do("strlen", "p"), "4"},
-		{command.CountKeys(slot.Of([]byte("t"))), "2"},
+		{keyspace.CountKeys(slot.Of([]byte("t"))), "2"},
 		{set("x", "y"), "error internal: set is no read"},
 	} {
 		if got := text(read(m, e, c.op)); got != c.want {
@@ -102,7 +104,7 @@ func TestOtherSlotsAreRefused(t *testing.T) {
 	mine := slot.Of([]byte("mine"))
 	m, w := makeReplica(t, e, 3, &slot.Range{First: mine, Last: mine}), kv.NewWriter(e)
 	ops := []command.Operation{
-		set("theirs", "x"), set("mine", "x"), do("mget", "mine", "theirs"), get("theirs"), command.CountKeys(mine + 1),
+		set("theirs", "x"), set("mine", "x"), do("mget", "mine", "theirs"), get("theirs"), keyspace.CountKeys(mine + 1),
 	}
 	for i, r := range apply(t, w, m, ops...) {
 		refused := r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNotLeader
@@ -213,7 +215,7 @@ func TestMapChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return command.ChangeMap(data)
+		return internode.ChangeMap(data)
 	}
 	if got := texts(apply(t, w, m, change(1, "x"))); !strings.Contains(got, "no cluster map yet") {
 		t.Fatalf("without a map: got %s", got)
@@ -226,7 +228,7 @@ func TestMapChange(t *testing.T) {
 	if w.MapChanged() != nil {
 		t.Error("the map changed by nobody")
 	}
-	bad := command.ChangeMap([]byte("nonsense"))
+	bad := internode.ChangeMap([]byte("nonsense"))
 	got := texts(apply(t, w, m, change(1, "uno"), bad, change(99, "nobody"), change(2, "due")))
 	if !strings.HasPrefix(got, fmt.Sprintf("%d; ", first.Epoch+1)) || !strings.HasSuffix(got, fmt.Sprintf("; %d; ", first.Epoch+2)) ||
 		strings.Count(got, "error invalid") != 2 {

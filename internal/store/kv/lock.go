@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -16,7 +16,7 @@ import (
 // every replica keeps it in memory, so locking a key writes no record, and looking for a lock reads none. A lock never
 // changes once its part is logged.
 type lock struct {
-	holder command.TransactionID
+	holder txn.ID
 	home   katakv.Slot  // where the part's record is
 	index  katakv.Index // of the entry with the part
 	// repeats is the priority of the transaction; see mayBeAwaitedBy.
@@ -69,7 +69,7 @@ func (l *lock) seal() {
 
 // mayBeAwaitedBy reports whether a transaction may wait until the holder of the lock has finished. Otherwise it has to
 // release its own locks: so no two transactions wait for each other.
-func (l *lock) mayBeAwaitedBy(id command.TransactionID, repeats uint64) bool {
+func (l *lock) mayBeAwaitedBy(id txn.ID, repeats uint64) bool {
 	switch {
 	case repeats != l.repeats:
 		return repeats > l.repeats
@@ -85,7 +85,7 @@ type locks []*lock
 
 func (all locks) with(l *lock) locks { return append(all[:len(all):len(all)], l) }
 
-func (all locks) without(home katakv.Slot, id command.TransactionID) locks {
+func (all locks) without(home katakv.Slot, id txn.ID) locks {
 	at := all.position(home, id)
 	if at < 0 {
 		return all
@@ -94,7 +94,7 @@ func (all locks) without(home katakv.Slot, id command.TransactionID) locks {
 }
 
 // position returns where the lock of a part is, or -1.
-func (all locks) position(home katakv.Slot, id command.TransactionID) int {
+func (all locks) position(home katakv.Slot, id txn.ID) int {
 	return slices.IndexFunc(all, func(l *lock) bool { return l.home == home && l.holder == id })
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -28,7 +29,7 @@ type locking struct {
 	// taking collects the keys that a part uses, while it is executed on trial; nil at other times.
 	taking *lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
-	passed command.Reservation
+	passed txn.Reservation
 	// met is the lock because of which the last command was refused, and key the key that it wanted.
 	met *lock
 	key UsedKey
@@ -113,7 +114,7 @@ func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.from
 
 // Transaction names a transaction over several slots of which a shard has a part or the decision.
 type Transaction struct {
-	ID     command.TransactionID
+	ID     txn.ID
 	Anchor katakv.Slot // the slot that decides it
 	// Slots are those of the shard that have a part or the decision.
 	Slots []katakv.Slot
@@ -125,7 +126,7 @@ type Transaction struct {
 // records.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
 	var failure error
-	known := make(map[command.TransactionID]int)
+	known := make(map[txn.ID]int)
 	err = r.Scan(slotSpan(prefixTransaction, *m.meta.Slots), func(key, value []byte) bool {
 		sub := key[slotKeyBytes]
 		s, id := splitTransactionKey(key)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // replyBytes is the size of a reply without its values, when it is remembered or sent to another node.
@@ -92,9 +93,9 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 func (t *tx) runScript(
 	do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool),
 ) (reply command.Reply, counts bool) {
-	var reads *command.ReadRecorder
+	var reads *scripting.ReadRecorder
 	if t.op.ReportsReads {
-		reads = command.NewReadRecorder(t.op)
+		reads = scripting.NewReadRecorder(t.op)
 	}
 	var limitation *katakv.Error // of the last command
 	reply, counts = do(func(op *command.Operation) (command.Reply, bool) {

@@ -8,20 +8,21 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // transaction returns the operation of commands on one database.
-func transaction(database uint8, watched []command.Watched, commands ...command.Operation) command.Operation {
-	op, _ := (&command.Transaction{DB: database, Watched: watched, Commands: commands}).Operation()
+func transaction(database uint8, watched []txn.Watched, commands ...command.Operation) command.Operation {
+	op, _ := (&txn.Transaction{DB: database, Watched: watched, Commands: commands}).Operation()
 	return op
 }
 
 // transaction draws one of commands on one database; some of its watched keys have changed. In database 0 one key has all.
 func (w *world) transaction(shard int, state *modelEntry) command.Operation {
 	database := databasesOf[shard][1+w.rng.IntN(2)]
-	t := command.Transaction{DB: database}
+	t := txn.Transaction{DB: database}
 	for range w.rng.IntN(6) {
 		op := w.operation(shard, state)
 		for op.DB != database || !op.Spec.AllowedInTransaction() {
@@ -36,7 +37,7 @@ func (w *world) transaction(shard int, state *modelEntry) command.Operation {
 		if w.rng.IntN(3) == 0 {
 			seen = katakv.NewRevision(4, 0)
 		}
-		t.Watched = append(t.Watched, command.Watched{Key: []byte(key), Revision: seen})
+		t.Watched = append(t.Watched, txn.Watched{Key: []byte(key), Revision: seen})
 	}
 	if len(t.Commands)+len(t.Watched) == 0 {
 		return w.operation(shard, state)
@@ -123,11 +124,11 @@ func TestTransactionOnce(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	revision := func() katakv.Revision {
-		got := read(m, e, command.Revisions([][]byte{[]byte("n")}))
+		got := read(m, e, txn.Revisions([][]byte{[]byte("n")}))
 		return katakv.Revision(got.Array[0].Int)
 	}
 	attempt := func(id string, delta int64) string {
-		op := transaction(0, []command.Watched{{Key: []byte("n"), Revision: revision()}}, incrBy("n", delta), get("n"))
+		op := transaction(0, []txn.Watched{{Key: []byte("n"), Revision: revision()}}, incrBy("n", delta), get("n"))
 		return texts(applyAt(t, w, m, noon, once(id, time.Minute, op)))
 	}
 	for _, tt := range []struct {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/script"
@@ -88,8 +90,8 @@ func TestOnceWithFunctions(t *testing.T) {
 		sources = append([][]byte{l.Call("add")}, sources...)
 	}
 	for _, source := range sources {
-		function := call.WithSource(source)
-		transaction, _ := (&command.Transaction{Commands: []command.Operation{function}}).Operation()
+		function := scripting.WithSource(&call, source)
+		transaction, _ := (&txn.Transaction{Commands: []command.Operation{function}}).Operation()
 		got := texts(applyAt(t, w, m, noon, once("a", time.Minute, function), once("b", time.Minute, transaction), get("n")))
 		if want := `10; [20 ]; "20"; `; got != want {
 			t.Errorf("%.20q: got %s, want %s", source, got, want)

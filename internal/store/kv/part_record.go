@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -27,15 +28,15 @@ const (
 )
 
 // transactionKey returns the key of a transaction's part or decision in a slot.
-func transactionKey(sub byte, s katakv.Slot, id command.TransactionID) []byte {
+func transactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
 	key := appendSlotKey(make([]byte, 0, transactionKeyBytes), prefixTransaction, 0, s)
 	return appendTransactionID(append(key, sub), id)
 }
 
 // splitTransactionKey decodes the result of transactionKey.
-func splitTransactionKey(key []byte) (katakv.Slot, command.TransactionID) {
+func splitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 	id := key[slotKeyBytes+1:]
-	return katakv.Slot(binary.BigEndian.Uint16(key[1:])), command.TransactionID{
+	return katakv.Slot(binary.BigEndian.Uint16(key[1:])), txn.ID{
 		Node: katakv.NodeID(binary.BigEndian.Uint64(id)), Number: binary.BigEndian.Uint64(id[8:]),
 	}
 }
@@ -45,7 +46,7 @@ func isPartKey(key []byte) bool {
 	return key[0] == prefixTransaction && len(key) == transactionKeyBytes && key[slotKeyBytes] == subPart
 }
 
-func appendTransactionID(dst []byte, id command.TransactionID) []byte {
+func appendTransactionID(dst []byte, id txn.ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(id.Node)), id.Number)
 }
 
@@ -143,12 +144,12 @@ func decodeLoggedPart(key, data []byte) (p loggedPart, err error) {
 }
 
 // part decodes the part's operation.
-func (p *loggedPart) part() (*command.Operation, *command.Part, error) {
+func (p *loggedPart) part() (*command.Operation, *txn.Part, error) {
 	op, rest, err := command.DecodeOperation(p.operation)
 	if err != nil || len(rest) > 0 {
 		return nil, nil, errors.Join(errNoLoggedPart, err)
 	}
-	part, refusal := command.ParsePart(op.Args)
+	part, refusal := txn.ParsePart(op.Args)
 	if refusal != nil {
 		return nil, nil, refusal
 	}
@@ -185,7 +186,7 @@ func decodeDecision(data []byte) (d decision, err error) {
 
 // abortedID returns the request id under which a slot remembers that a transaction was aborted, or that its part is
 // refused.
-func abortedID(s katakv.Slot, id command.TransactionID) requestID {
+func abortedID(s katakv.Slot, id txn.ID) requestID {
 	return requestID{slot: s, id: appendTransactionID([]byte("\x00aborted"), id)}
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if
@@ -18,7 +19,7 @@ type slotShare struct {
 }
 
 // sharesOf divides a part by slots.
-func sharesOf(p *command.Part) []slotShare {
+func sharesOf(p *txn.Part) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
 	of := func(s katakv.Slot) *slotShare {
@@ -41,9 +42,9 @@ func sharesOf(p *command.Part) []slotShare {
 
 // recallPart returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
 // had all of them in one part, since shards are never merged.
-func (t *tx) recallPart(p *command.Part) (answer command.PartAnswer, recalled bool) {
+func (t *tx) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
 	e, shares, known := t.writer, sharesOf(p), 0
-	answer = command.PartAnswer{Outcome: command.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
 	for _, share := range shares {
 		if !t.ownsSlot(share.slot) {
 			return answer, false
@@ -56,7 +57,7 @@ func (t *tx) recallPart(p *command.Part) (answer command.PartAnswer, recalled bo
 			t.refuse(errOtherRequest)
 			return answer, false
 		case r.reply.Kind == command.ReplyNil:
-			return command.PartAnswer{Outcome: command.PartChanged}, true
+			return txn.PartAnswer{Outcome: txn.PartChanged}, true
 		}
 		known++
 		for i := range min(len(r.reply.Array), len(share.commands)) {
@@ -74,7 +75,7 @@ func (t *tx) recallPart(p *command.Part) (answer command.PartAnswer, recalled bo
 
 // rememberPart stores the replies to a part under the request id of its transaction. nil means that a watched key has
 // changed.
-func (t *tx) rememberPart(p *command.Part, replies []command.Reply) {
+func (t *tx) rememberPart(p *txn.Part, replies []command.Reply) {
 	e := t.writer
 	for _, share := range sharesOf(p) {
 		var reply command.Reply

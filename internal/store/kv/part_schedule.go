@@ -4,10 +4,10 @@ import (
 	"math"
 
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// A part is scheduled if [command.Watched.From] of all its watched keys lies in the near future. An executor computes
+// A part is scheduled if [txn.Watched.From] of all its watched keys lies in the near future. An executor computes
 // such a part for the time of its commit, because keys expire faster than it can validate them. The part waits without
 // locks, and the leader then evaluates it in an entry with exactly that time.
 
@@ -16,7 +16,7 @@ import (
 const maxScheduleWait = 1400
 
 // awaitsSchedule reports whether a part has arrived before its time, and blocks it if so.
-func (t *tx) awaitsSchedule(p *command.Part) bool {
+func (t *tx) awaitsSchedule(p *txn.Part) bool {
 	at := int64(math.MaxInt64)
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)

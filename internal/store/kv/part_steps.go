@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 var errNotAnchor = &katakv.Error{
@@ -12,7 +13,7 @@ var errNotAnchor = &katakv.Error{
 }
 
 // StepTransaction implements [command.Tx].
-func (t *tx) StepTransaction(id command.TransactionID, s katakv.Slot, step command.Step) command.Reply {
+func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
 	if !t.ownsSlot(s) {
 		return command.Reply{}
 	}
@@ -21,14 +22,14 @@ func (t *tx) StepTransaction(id command.TransactionID, s katakv.Slot, step comma
 	return state.Reply()
 }
 
-func (t *tx) stepTransaction(id command.TransactionID, s katakv.Slot, step command.Step) command.TransactionState {
+func (t *tx) stepTransaction(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	if made, found := t.decision(id, s); found {
-		if step == command.StepForget || step == command.StepForgetOld && t.old(&made) {
+		if step == txn.StepForget || step == txn.StepForgetOld && t.old(&made) {
 			t.writer.draft.put(write{effect: effectDelete, key: transactionKey(subDecision, s, id)})
 			t.writer.draft.transactions--
-			return command.TransactionState{}
+			return txn.State{}
 		}
-		return command.TransactionState{Outcome: command.TransactionCommitted, Slots: made.slots}
+		return txn.State{Outcome: txn.Committed, Slots: made.slots}
 	}
 	key := transactionKey(subPart, s, id)
 	data, found := t.raw(key)
@@ -38,38 +39,38 @@ func (t *tx) stepTransaction(id command.TransactionID, s katakv.Slot, step comma
 	logged, err := decodeLoggedPart(key, data)
 	if err != nil {
 		t.fail(err, fmt.Sprintf("read the part of transaction %v", id))
-		return command.TransactionState{}
+		return txn.State{}
 	}
 	isAnchor := logged.anchor == s
 	switch step {
-	case command.StepCommit, command.StepAbort:
+	case txn.StepCommit, txn.StepAbort:
 		if isAnchor {
-			return t.decide(id, s, &logged, step == command.StepCommit)
+			return t.decide(id, s, &logged, step == txn.StepCommit)
 		}
 		t.refuse(errNotAnchor)
-	case command.StepApply, command.StepDrop:
+	case txn.StepApply, txn.StepDrop:
 		if isAnchor {
 			t.refuse(errNotAnchor)
 			break
 		}
-		commit := step == command.StepApply
+		commit := step == txn.StepApply
 		t.endPart(s, id, &logged, commit)
 		if commit {
-			return command.TransactionState{Outcome: command.TransactionCommitted}
+			return txn.State{Outcome: txn.Committed}
 		}
-		return command.TransactionState{Outcome: command.TransactionAborted}
+		return txn.State{Outcome: txn.Aborted}
 	}
-	return command.TransactionState{Outcome: command.TransactionLogged, Slots: t.slotsOf(&logged)}
+	return txn.State{Outcome: txn.Logged, Slots: t.slotsOf(&logged)}
 }
 
 // stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
-func (t *tx) stepWithoutPart(id command.TransactionID, s katakv.Slot, step command.Step) command.TransactionState {
-	aborted := command.TransactionState{Outcome: command.TransactionAborted}
+func (t *tx) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+	aborted := txn.State{Outcome: txn.Aborted}
 	if r, found := t.remembered(abortedID(s, id)); found && t.writer.draft.state.Clock < r.until {
 		return aborted
 	}
-	if step != command.StepAsk && step != command.StepAbort {
-		return command.TransactionState{}
+	if step != txn.StepAsk && step != txn.StepAbort {
+		return txn.State{}
 	}
 	t.refusePart(id, s)
 	return aborted
@@ -77,21 +78,21 @@ func (t *tx) stepWithoutPart(id command.TransactionID, s katakv.Slot, step comma
 
 // decide logs the decision at the anchor, which applies or drops its part in the same entry.
 func (t *tx) decide(
-	id command.TransactionID, s katakv.Slot, logged *loggedPart, commit bool,
-) command.TransactionState {
+	id txn.ID, s katakv.Slot, logged *loggedPart, commit bool,
+) txn.State {
 	t.endPart(s, id, logged, commit)
 	if !commit {
 		t.refusePart(id, s)
-		return command.TransactionState{Outcome: command.TransactionAborted}
+		return txn.State{Outcome: txn.Aborted}
 	}
 	made := decision{clock: t.writer.draft.state.Clock, slots: t.slotsOf(logged)}
 	t.writer.draft.put(write{effect: effectPut, key: transactionKey(subDecision, s, id), value: made.encode()})
 	t.writer.draft.transactions++
-	return command.TransactionState{Outcome: command.TransactionCommitted, Slots: made.slots}
+	return txn.State{Outcome: txn.Committed, Slots: made.slots}
 }
 
 // refusePart remembers that the transaction was aborted, or that its part is not accepted any more.
-func (t *tx) refusePart(transaction command.TransactionID, s katakv.Slot) {
+func (t *tx) refusePart(transaction txn.ID, s katakv.Slot) {
 	e, id := t.writer, abortedID(s, transaction)
 	if old, found := t.remembered(id); found {
 		e.forget(id, old.until)
@@ -102,12 +103,12 @@ func (t *tx) refusePart(transaction command.TransactionID, s katakv.Slot) {
 	}
 	now := e.draft.state.Clock
 	e.remember(id, &request{
-		made: now, until: now + command.TransactionRetention.Milliseconds(), index: e.draft.index,
+		made: now, until: now + txn.Retention.Milliseconds(), index: e.draft.index,
 	})
 }
 
 // decision returns the logged decision to commit a transaction.
-func (t *tx) decision(id command.TransactionID, s katakv.Slot) (d decision, found bool) {
+func (t *tx) decision(id txn.ID, s katakv.Slot) (d decision, found bool) {
 	data, found := t.raw(transactionKey(subDecision, s, id))
 	if !found {
 		return d, false
@@ -119,7 +120,7 @@ func (t *tx) decision(id command.TransactionID, s katakv.Slot) (d decision, foun
 
 // old reports whether the coordinator cannot ask for a decision any more.
 func (t *tx) old(d *decision) bool {
-	return t.writer.draft.state.Clock >= d.clock+command.TransactionRetention.Milliseconds()
+	return t.writer.draft.state.Clock >= d.clock+txn.Retention.Milliseconds()
 }
 
 // slotsOf returns the first slots of all shards of the transaction, if the part is the anchor's.

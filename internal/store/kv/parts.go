@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A shard's side of transactions over several slots: docs/decisions/0046-transactions-over-shards.md has the protocol.
@@ -22,13 +23,13 @@ const (
 )
 
 // PreparePart implements [command.Tx].
-func (t *tx) PreparePart(p *command.Part) command.Reply {
+func (t *tx) PreparePart(p *txn.Part) command.Reply {
 	e := t.writer
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
 	if e.FeatureLevel < feature.Level10 { // the coordinator has a newer map, which is about to arrive here
-		later := command.PartAnswer{Outcome: command.PartConflict}
+		later := txn.PartAnswer{Outcome: txn.PartConflict}
 		return later.Reply()
 	}
 	t.allowRollback()
@@ -37,7 +38,7 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 	case t.refusal == errLocked:
 		if e.RefuseParts || !t.locks.met.mayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
-			answer = command.PartAnswer{Outcome: command.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
+			answer = txn.PartAnswer{Outcome: txn.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
 			if !e.RefuseParts && e.FeatureLevel >= feature.Level11 {
 				answer.HasPriority = true
 				if t.locks.met != reservedLock {
@@ -46,19 +47,19 @@ func (t *tx) PreparePart(p *command.Part) command.Reply {
 			}
 		}
 	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet
-		t.refusal, answer = nil, command.PartAnswer{Outcome: command.PartConflict}
+		t.refusal, answer = nil, txn.PartAnswer{Outcome: txn.PartConflict}
 	}
 	return answer.Reply()
 }
 
-func (t *tx) preparePart(p *command.Part) command.PartAnswer {
+func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	e := t.writer
 	if _, aborted := t.remembered(abortedID(p.Slot, p.Transaction)); aborted ||
 		e.draft.locks.position(p.Slot, p.Transaction) >= 0 {
-		return command.PartAnswer{Outcome: command.PartRefused}
+		return txn.PartAnswer{Outcome: txn.PartRefused}
 	}
 	if e.RefuseParts {
-		return command.PartAnswer{Outcome: command.PartConflict}
+		return txn.PartAnswer{Outcome: txn.PartConflict}
 	}
 	if p.Once != nil {
 		if answer, recalled := t.recallPart(p); recalled || t.refusal != nil {
@@ -73,7 +74,7 @@ func (t *tx) preparePart(p *command.Part) command.PartAnswer {
 		t.database = p.Commands[i].DB
 		if err := t.mayExecute(&p.Commands[i]); err != nil {
 			t.refuse(err)
-			return command.PartAnswer{}
+			return txn.PartAnswer{}
 		}
 	}
 	logged.lock = &lock{
@@ -88,23 +89,23 @@ func (t *tx) preparePart(p *command.Part) command.PartAnswer {
 	e.draft.decide(before, false)
 	t.last, t.locks.taking = found{}, nil
 	if t.refusal != nil {
-		return command.PartAnswer{}
+		return txn.PartAnswer{}
 	}
 	if e.SplitAt != 0 && logged.lock.slots.Last >= e.SplitAt { // else the split might wait for ever
-		return command.PartAnswer{Outcome: command.PartConflict}
+		return txn.PartAnswer{Outcome: txn.PartConflict}
 	}
 	if !unchanged {
 		if p.Once != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
 			t.rememberPart(p, nil)
 		}
-		return command.PartAnswer{Outcome: command.PartChanged}
+		return txn.PartAnswer{Outcome: txn.PartChanged}
 	}
 	t.logPart(p, &logged, changed)
-	return command.PartAnswer{Outcome: command.PartLogged, Replies: replies}
+	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: replies}
 }
 
 // executePart executes the commands of a part. It returns false if a watched key has another revision.
-func (t *tx) executePart(p *command.Part) (replies []command.Reply, unchanged bool) {
+func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) {
 	t.locks.inPart = true
 	defer func() { t.locks.inPart = false }()
 	if p.Once != nil {
@@ -131,20 +132,20 @@ func (t *tx) executePart(p *command.Part) (replies []command.Reply, unchanged bo
 }
 
 // revisionOf returns the present revision of what is watched.
-func (t *tx) revisionOf(w command.WatchedIn) (revision katakv.Revision) {
+func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 	if !w.AllKeys {
 		return t.Find(w.Key).Revision
 	}
 	home := slot.In(w.DB, nil)
 	t.Walk(command.Walk{First: home, Last: home}, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
-		revision = command.AddToDigest(revision, key, v.Revision)
+		revision = txn.AddToDigest(revision, key, v.Revision)
 		return true
 	})
 	return revision
 }
 
 // logPart writes the part, which locks its keys. changed is about how much its commands change.
-func (t *tx) logPart(p *command.Part, logged *loggedPart, changed int) {
+func (t *tx) logPart(p *txn.Part, logged *loggedPart, changed int) {
 	d := &t.writer.draft
 	if p.Once != nil {
 		logged.changes++ // the slots will remember the replies
@@ -166,7 +167,7 @@ func (t *tx) logPart(p *command.Part, logged *loggedPart, changed int) {
 }
 
 // endPart executes a logged part for good, or drops it, and releases its keys.
-func (t *tx) endPart(s katakv.Slot, id command.TransactionID, logged *loggedPart, commit bool) {
+func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *loggedPart, commit bool) {
 	e := t.writer
 	if commit && logged.changes > 0 {
 		op, p, err := logged.part()
@@ -190,7 +191,7 @@ func (t *tx) endPart(s katakv.Slot, id command.TransactionID, logged *loggedPart
 }
 
 // replayPart executes the part again as at its trial. Since then nobody has changed its keys.
-func (t *tx) replayPart(op *command.Operation, p *command.Part, logged *loggedPart) []command.Reply {
+func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *loggedPart) []command.Reply {
 	e := t.writer
 	d := &e.draft
 	present, time, random, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes

@@ -11,6 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -52,10 +54,10 @@ func (p *place) want(what, want string, ops ...command.Operation) {
 }
 
 // step does one for the slot of a key, and returns the outcome.
-func (p *place) step(id command.TransactionID, key string, step command.Step) command.TransactionState {
+func (p *place) step(id txn.ID, key string, step txn.Step) txn.State {
 	p.t.Helper()
-	_, replies := evaluateAndApply(p, command.StepOf(id, slot.Of([]byte(key)), step))
-	state, err := replies[0].TransactionState()
+	_, replies := evaluateAndApply(p, txn.StepOf(id, slot.Of([]byte(key)), step))
+	state, err := txn.DecodeState(&replies[0])
 	if err != nil {
 		p.t.Fatalf("step %d: %s", step, text(replies[0]))
 	}
@@ -63,13 +65,13 @@ func (p *place) step(id command.TransactionID, key string, step command.Step) co
 }
 
 // prepare sends a part.
-func (p *place) prepare(part *command.Part) command.PartAnswer {
+func (p *place) prepare(part *txn.Part) txn.PartAnswer {
 	p.t.Helper()
 	blocked, replies := evaluateAndApply(p, part.Operation())
 	if blocked {
-		return command.PartAnswer{}
+		return txn.PartAnswer{}
 	}
-	answer, err := replies[0].PartAnswer()
+	answer, err := txn.DecodePartAnswer(&replies[0])
 	if err != nil {
 		p.t.Fatalf("part: %s", text(replies[0]))
 	}
@@ -84,11 +86,11 @@ func evaluateAndApply(p *place, op command.Operation) (blocked bool, replies []c
 	return evaluator.Blocked(), replies
 }
 
-func attempt(n uint64) command.TransactionID { return command.TransactionID{Node: 1, Number: n} }
+func attempt(n uint64) txn.ID { return txn.ID{Node: 1, Number: n} }
 
 // partOf returns a part for the slot of a key. The anchor is the slot of a.
-func partOf(id command.TransactionID, key string, commands ...command.Operation) *command.Part {
-	p := &command.Part{
+func partOf(id txn.ID, key string, commands ...command.Operation) *txn.Part {
+	p := &txn.Part{
 		Transaction: id, Slot: slot.Of([]byte(key)), Anchor: slot.Of([]byte("a")), Commands: commands,
 	}
 	if p.Slot == p.Anchor {
@@ -105,7 +107,7 @@ func TestCommittedParts(t *testing.T) {
 		if key == "b" {
 			op = set("b", "8")
 		}
-		if got := p.prepare(partOf(id, key, op)); got.Outcome != command.PartLogged || texts(got.Replies) != want {
+		if got := p.prepare(partOf(id, key, op)); got.Outcome != txn.PartLogged || texts(got.Replies) != want {
 			t.Fatalf("part of %s: got %d, %s", key, got.Outcome, texts(got.Replies))
 		}
 	}
@@ -119,25 +121,25 @@ func TestCommittedParts(t *testing.T) {
 	if reply := read(p.m, p.e, get("c")); text(reply) != `"0"` {
 		t.Errorf("another key: %s", text(reply))
 	}
-	if got := p.step(id, "a", command.StepCommit); got.Outcome != command.TransactionCommitted || len(got.Slots) != 2 {
+	if got := p.step(id, "a", txn.StepCommit); got.Outcome != txn.Committed || len(got.Slots) != 2 {
 		t.Fatalf("committed: got %+v", got)
 	}
 	p.want("the anchor", `"7"; waits`, get("a"), get("b"))
-	if got := p.step(id, "a", command.StepAbort); got.Outcome != command.TransactionCommitted {
+	if got := p.step(id, "a", txn.StepAbort); got.Outcome != txn.Committed {
 		t.Errorf("aborted too late: got %+v", got)
 	}
 	for range 2 {
-		p.step(id, "b", command.StepApply)
+		p.step(id, "b", txn.StepApply)
 	}
 	p.want("the other slot", `"8"`, get("b"))
-	if got := p.step(id, "a", command.StepForgetOld); got.Outcome != command.TransactionCommitted {
+	if got := p.step(id, "a", txn.StepForgetOld); got.Outcome != txn.Committed {
 		t.Errorf("forgotten while the coordinator may ask: %+v", got)
 	}
-	p.step(id, "a", command.StepForget)
+	p.step(id, "a", txn.StepForget)
 	if n := p.m.Meta().Transactions; n != 0 {
 		t.Errorf("%d records are left", n)
 	}
-	if got := p.step(id, "a", command.StepCommit); got.Outcome != command.TransactionUnknown {
+	if got := p.step(id, "a", txn.StepCommit); got.Outcome != txn.Unknown {
 		t.Errorf("committed once more: got %+v", got)
 	}
 }
@@ -146,29 +148,29 @@ func TestAbortedParts(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
 	p.prepare(partOf(id, "a", set("a", "1")))
 	p.prepare(partOf(id, "b", set("b", "1")))
-	if got := p.step(id, "a", command.StepAsk); got.Outcome != command.TransactionLogged || len(got.Slots) != 2 {
+	if got := p.step(id, "a", txn.StepAsk); got.Outcome != txn.Logged || len(got.Slots) != 2 {
 		t.Errorf("the anchor: got %+v", got)
 	}
-	if got := p.step(id, "c", command.StepAsk); got.Outcome != command.TransactionAborted {
+	if got := p.step(id, "c", txn.StepAsk); got.Outcome != txn.Aborted {
 		t.Errorf("a slot without its part: got %+v", got)
 	}
-	if got := p.prepare(partOf(id, "c", set("c", "1"))); got.Outcome != command.PartRefused {
+	if got := p.prepare(partOf(id, "c", set("c", "1"))); got.Outcome != txn.PartRefused {
 		t.Errorf("a late part: got %+v", got)
 	}
 	for range 2 {
-		if got := p.step(id, "a", command.StepAbort); got.Outcome != command.TransactionAborted {
+		if got := p.step(id, "a", txn.StepAbort); got.Outcome != txn.Aborted {
 			t.Errorf("abort: got %+v", got)
 		}
 	}
-	if got := p.step(id, "a", command.StepCommit); got.Outcome != command.TransactionAborted {
+	if got := p.step(id, "a", txn.StepCommit); got.Outcome != txn.Aborted {
 		t.Errorf("committed too late: got %+v", got)
 	}
-	p.step(id, "b", command.StepDrop)
+	p.step(id, "b", txn.StepDrop)
 	p.want("nothing has happened", "nil; nil; nil", get("a"), get("b"), get("c"))
 	if n := p.m.Meta().Transactions; n != 0 || p.m.Meta().Remembered == 0 {
 		t.Errorf("%d records are left, %d bytes remembered", n, p.m.Meta().Remembered)
 	}
-	p.clock += 2 * command.TransactionRetention.Milliseconds()
+	p.clock += 2 * txn.Retention.Milliseconds()
 	p.do(set("d", "1"))
 	if p.m.Meta().Remembered != 0 {
 		t.Errorf("%d bytes are still remembered", p.m.Meta().Remembered)
@@ -179,16 +181,16 @@ func TestPartsDecidedByOthers(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
 	p.prepare(partOf(id, "a", set("a", "1")))
 	p.prepare(partOf(id, "b", set("b", "1")))
-	for key, step := range map[string]command.Step{"a": command.StepApply, "b": command.StepCommit} {
-		if got := p.do(command.StepOf(id, slot.Of([]byte(key)), step)); !strings.Contains(got, "only follow") {
+	for key, step := range map[string]txn.Step{"a": txn.StepApply, "b": txn.StepCommit} {
+		if got := p.do(txn.StepOf(id, slot.Of([]byte(key)), step)); !strings.Contains(got, "only follow") {
 			t.Errorf("step %d for %s: %s", step, key, got)
 		}
 	}
 	p.want("both parts are still there", "waits", get("a"))
-	p.step(id, "a", command.StepCommit)
-	p.step(id, "b", command.StepApply)
-	p.clock += command.TransactionRetention.Milliseconds()
-	if got := p.step(id, "a", command.StepForgetOld); got.Outcome != command.TransactionUnknown || p.m.Meta().Transactions != 0 {
+	p.step(id, "a", txn.StepCommit)
+	p.step(id, "b", txn.StepApply)
+	p.clock += txn.Retention.Milliseconds()
+	if got := p.step(id, "a", txn.StepForgetOld); got.Outcome != txn.Unknown || p.m.Meta().Transactions != 0 {
 		t.Errorf("an old decision: %+v, %d left", got, p.m.Meta().Transactions)
 	}
 }
@@ -200,8 +202,8 @@ func TestWaitOrConflict(t *testing.T) {
 	p.prepare(holder)
 	for _, tt := range []struct {
 		number, repeats uint64
-		want            command.PartOutcome // zero: it waits
-	}{{4, 3, 0}, {9, 4, 0}, {6, 3, command.PartConflict}, {4, 2, command.PartConflict}} {
+		want            txn.PartOutcome // zero: it waits
+	}{{4, 3, 0}, {9, 4, 0}, {6, 3, txn.PartConflict}, {4, 2, txn.PartConflict}} {
 		next := partOf(attempt(tt.number), "a", set("a", "1"))
 		next.Repeats = tt.repeats
 		if got := p.prepare(next); got.Outcome != tt.want {
@@ -218,15 +220,15 @@ func TestWatchedParts(t *testing.T) {
 	p.do(set("a", "1"))
 	revision := katakv.NewRevision(p.m.Meta().Applied, 0)
 	part := partOf(attempt(1), "a", set("a", "2"))
-	part.Watched = []command.WatchedIn{{Watched: command.Watched{Key: []byte("a"), Revision: revision + 1}}}
-	if got := p.prepare(part); got.Outcome != command.PartChanged {
+	part.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a"), Revision: revision + 1}}}
+	if got := p.prepare(part); got.Outcome != txn.PartChanged {
 		t.Errorf("changed: got %d", got.Outcome)
 	}
 	part.Watched[0].Revision = revision
-	if got := p.prepare(part); got.Outcome != command.PartLogged {
+	if got := p.prepare(part); got.Outcome != txn.PartLogged {
 		t.Errorf("unchanged: got %d", got.Outcome)
 	}
-	if got := p.step(attempt(1), "a", command.StepCommit); got.Outcome != command.TransactionCommitted {
+	if got := p.step(attempt(1), "a", txn.StepCommit); got.Outcome != txn.Committed {
 		t.Errorf("got %+v", got)
 	}
 	p.want("after", `"2"`, get("a"))
@@ -235,8 +237,8 @@ func TestWatchedParts(t *testing.T) {
 	for number, what := range []string{"changed", "a late attempt"} {
 		again := partOf(attempt(uint64(2+number)), "a", set("a", "3"))
 		again.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
-		again.Watched = []command.WatchedIn{{Watched: command.Watched{Key: []byte("a")}}}
-		if got := p.prepare(again); got.Outcome != command.PartChanged {
+		again.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a")}}}
+		if got := p.prepare(again); got.Outcome != txn.PartChanged {
 			t.Errorf("%s: got %d", what, got.Outcome)
 		}
 		p.do(do("del", "a"))
@@ -255,27 +257,27 @@ func TestLockedKeysDoNotExpire(t *testing.T) {
 		p.do(set("c", "1"))
 	}
 	p.want("the other key", "nil", get("b"))
-	p.step(attempt(1), "a", command.StepCommit)
+	p.step(attempt(1), "a", txn.StepCommit)
 	p.want("the locked key", `"12"`, get("a"))
-	p.step(attempt(1), "a", command.StepForget)
+	p.step(attempt(1), "a", txn.StepForget)
 	p.prepare(partOf(attempt(2), "a", do("pexpire", "a", "10")))
 	p.clock += minute
-	p.step(attempt(2), "a", command.StepCommit)
+	p.step(attempt(2), "a", txn.StepCommit)
 	p.want("it expires once it is released", "nil", get("a"))
 }
 
 func TestFlushWaitsForParts(t *testing.T) {
 	p := newPlace(t)
 	p.prepare(partOf(attempt(1), "a", set("a", "2")))
-	flush := command.FlushRange(slot.All, true)
+	flush := keyspace.FlushRange(slot.All, true)
 	p.want("flush", "waits", flush)
 	evaluator := kv.NewEvaluator(p.e, p.m)
 	evaluator.RefuseParts = true
 	_, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, partOf(attempt(2), "b").Operation())
-	if answer, err := replies[0].PartAnswer(); err != nil || answer.Outcome != command.PartConflict {
+	if answer, err := txn.DecodePartAnswer(&replies[0]); err != nil || answer.Outcome != txn.PartConflict {
 		t.Errorf("a part behind it: %+v, %v", answer, err)
 	}
-	p.step(attempt(1), "a", command.StepCommit)
+	p.step(attempt(1), "a", txn.StepCommit)
 	p.want("then", `[16384 0 "" ]; nil`, flush, get("a"))
 }
 
@@ -312,7 +314,7 @@ func TestRepliesOfTrials(t *testing.T) {
 			before = before[1:]
 		}
 		_, replies := evaluateMany(p, before)
-		logged, err := replies[len(replies)-1].PartAnswer()
+		logged, err := txn.DecodePartAnswer(&replies[len(replies)-1])
 		if err != nil {
 			t.Fatalf("part %d: %s", n, text(replies[len(replies)-1]))
 		}
@@ -320,12 +322,12 @@ func TestRepliesOfTrials(t *testing.T) {
 			p.clock += rng.Int64N(30)
 			p.do(set("b", "1"))
 		}
-		p.step(part.Transaction, "a", command.StepCommit)
-		p.step(part.Transaction, "a", command.StepForget)
+		p.step(part.Transaction, "a", txn.StepCommit)
+		p.step(part.Transaction, "a", txn.StepForget)
 		again := *part
 		again.Transaction = attempt(n + 1e6)
 		recalled := p.prepare(&again)
-		if recalled.Outcome != command.PartRecalled || texts(recalled.Replies) != texts(logged.Replies) {
+		if recalled.Outcome != txn.PartRecalled || texts(recalled.Replies) != texts(logged.Replies) {
 			t.Fatalf("part %d: got %d, %s; the trial: %s", n, recalled.Outcome, texts(recalled.Replies), texts(logged.Replies))
 		}
 		committed++
@@ -348,7 +350,7 @@ func TestRequestIDOfAnotherTransaction(t *testing.T) {
 	part := partOf(attempt(1), "a", set("a", "1"))
 	part.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
 	p.prepare(part)
-	p.step(attempt(1), "a", command.StepCommit)
+	p.step(attempt(1), "a", txn.StepCommit)
 	other := partOf(attempt(2), "a", set("a", "2"))
 	other.Once = part.Once
 	if got := p.do(other.Operation()); !strings.Contains(got, "used for another command") {
@@ -357,13 +359,13 @@ func TestRequestIDOfAnotherTransaction(t *testing.T) {
 }
 
 // shardPart returns the only part of a transaction, as a coordinator makes it for the shard with all slots.
-func shardPart(id command.TransactionID, commands ...command.Operation) *command.Part {
-	return &command.Part{Transaction: id, Slots: []katakv.Slot{0}, Commands: commands}
+func shardPart(id txn.ID, commands ...command.Operation) *txn.Part {
+	return &txn.Part{Transaction: id, Slots: []katakv.Slot{0}, Commands: commands}
 }
 
-func (p *place) commit(id command.TransactionID) {
+func (p *place) commit(id txn.ID) {
 	p.t.Helper()
-	p.do(command.StepOf(id, 0, command.StepCommit), command.StepOf(id, 0, command.StepForget))
+	p.do(txn.StepOf(id, 0, txn.StepCommit), txn.StepOf(id, 0, txn.StepForget))
 }
 
 // splitBetween splits the shard so that b stays and a goes to the new one, which it returns.
@@ -384,7 +386,7 @@ func TestPartOfSeveralSlots(t *testing.T) {
 		p.want(key, "waits", get(key))
 	}
 	p.want("another key", "OK", set("e", "1"))
-	if got := p.prepare(shardPart(attempt(2), set("d", "1"))); got.Outcome != command.PartConflict || string(got.Key) != "d" {
+	if got := p.prepare(shardPart(attempt(2), set("d", "1"))); got.Outcome != txn.PartConflict || string(got.Key) != "d" {
 		t.Errorf("a later transaction: got %+v", got)
 	}
 	p.commit(id)
@@ -399,18 +401,18 @@ func TestSplitAndParts(t *testing.T) {
 		t.Error("the shard does not know up to which slot keys are locked")
 	}
 	p.commit(attempt(1))
-	for i, want := range []command.PartOutcome{command.PartConflict, command.PartLogged} {
+	for i, want := range []txn.PartOutcome{txn.PartConflict, txn.PartLogged} {
 		evaluator := kv.NewEvaluator(p.e, p.m)
 		evaluator.SplitAt = at
 		part := shardPart(attempt(uint64(2+i)), set([]string{"a", "b"}[i], "2"))
 		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, part.Operation())
 		applyEntry(t, p.w, p.m, data)
-		if got, _ := replies[0].PartAnswer(); got.Outcome != want {
+		if got, _ := txn.DecodePartAnswer(&replies[0]); got.Outcome != want {
 			t.Errorf("part %d before the split: got %d, want %d", i, got.Outcome, want)
 		}
 	}
 	child := p.splitBetween()
-	if got := p.prepare(shardPart(attempt(4), set("a", "3"))); got.Outcome != command.PartConflict {
+	if got := p.prepare(shardPart(attempt(4), set("a", "3"))); got.Outcome != txn.PartConflict {
 		t.Errorf("a part by the old map: got %d", got.Outcome)
 	}
 	p.commit(attempt(3))
@@ -428,10 +430,10 @@ func TestRetryAfterSplit(t *testing.T) {
 	child := p.splitBetween()
 	low, high := shardPart(attempt(2), incrBy("b", 5)), partOf(attempt(2), "a", incrBy("a", 1), incrBy("a", 2))
 	low.Once, high.Once = once, once
-	if got := p.prepare(low); got.Outcome != command.PartRecalled || texts(got.Replies) != "5; " {
+	if got := p.prepare(low); got.Outcome != txn.PartRecalled || texts(got.Replies) != "5; " {
 		t.Errorf("the old shard: got %d, %s", got.Outcome, texts(got.Replies))
 	}
-	if got := child.prepare(high); got.Outcome != command.PartRecalled || texts(got.Replies) != "1; 3; " {
+	if got := child.prepare(high); got.Outcome != txn.PartRecalled || texts(got.Replies) != "1; 3; " {
 		t.Errorf("the new shard: got %d, %s", got.Outcome, texts(got.Replies))
 	}
 }
@@ -441,14 +443,14 @@ func TestWatchedDatabase(t *testing.T) {
 	in := func(op command.Operation) command.Operation { op.DB = 3; return op }
 	p.do(in(set("a", "1")))
 	revision := katakv.NewRevision(p.m.Meta().Applied, 0)
-	all := command.WatchedIn{DB: 3, AllKeys: true}
+	all := txn.WatchedIn{DB: 3, AllKeys: true}
 	part := shardPart(attempt(1), in(set("b", "1")))
-	part.Watched = []command.WatchedIn{all}
-	if got := p.prepare(part); got.Outcome != command.PartChanged {
+	part.Watched = []txn.WatchedIn{all}
+	if got := p.prepare(part); got.Outcome != txn.PartChanged {
 		t.Errorf("taken for empty: got %d", got.Outcome)
 	}
-	part.Watched[0].Revision = command.AddToDigest(0, []byte("a"), revision)
-	if got := p.prepare(part); got.Outcome != command.PartLogged {
+	part.Watched[0].Revision = txn.AddToDigest(0, []byte("a"), revision)
+	if got := p.prepare(part); got.Outcome != txn.PartLogged {
 		t.Errorf("unchanged: got %d", got.Outcome)
 	}
 	p.want("a new key", "waits", in(set("c", "1")))
@@ -503,7 +505,7 @@ func TestPartBeforeFeatureLevel(t *testing.T) {
 	evaluator := kv.NewEvaluator(p.e, p.m)
 	evaluator.FeatureLevel = feature.Level10 - 1
 	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardPart(attempt(1), set("a", "1")).Operation())
-	if got, err := replies[0].PartAnswer(); err != nil || got.Outcome != command.PartConflict || data != nil {
+	if got, err := txn.DecodePartAnswer(&replies[0]); err != nil || got.Outcome != txn.PartConflict || data != nil {
 		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
 	}
 }
@@ -511,10 +513,10 @@ func TestPartBeforeFeatureLevel(t *testing.T) {
 // TestPartThatOnlyRemembers has a part whose trial writes nothing, though the part does when it is applied.
 func TestPartThatOnlyRemembers(t *testing.T) {
 	p := newPlace(t)
-	r := &command.Remembered{Once: command.Once{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
-	p.prepare(shardPart(attempt(1), command.Remember([]byte("a"), r)))
+	r := &txn.Remembered{Once: command.Once{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
+	p.prepare(shardPart(attempt(1), txn.Remember([]byte("a"), r)))
 	p.commit(attempt(1))
-	if got := p.do(command.Recall([]byte("a"), r)); !strings.Contains(got, "7") {
+	if got := p.do(txn.Recall([]byte("a"), r)); !strings.Contains(got, "7") {
 		t.Errorf("got %s", got)
 	}
 }
@@ -523,8 +525,8 @@ func TestPartThatOnlyRemembers(t *testing.T) {
 func TestFailedRewrite(t *testing.T) {
 	p := newPlace(t)
 	p.want("before", "OK", set("a", "0"))
-	part := shardPart(attempt(1), command.Rewrite([]byte("a"), nil, 0, nil),
-		command.Rewrite([]byte("b"), []byte("no payload of DUMP"), 0, nil))
+	part := shardPart(attempt(1), keyspace.Rewrite([]byte("a"), nil, 0, nil),
+		keyspace.Rewrite([]byte("b"), []byte("no payload of DUMP"), 0, nil))
 	if _, replies := evaluateAndApply(p, part.Operation()); replies[0].Kind != command.ReplyError {
 		t.Errorf("the part is answered with %s", text(replies[0]))
 	}
@@ -549,11 +551,11 @@ func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 			members = append(members, fmt.Sprint(i))
 		}
 		p.do(do("sadd", members...))
-		answer, err := atLevel(levels[0], partOf(id, "a", do("spop", "a", "1000")).Operation()).PartAnswer()
+		answer, err := txn.DecodePartAnswer(atLevel(levels[0], partOf(id, "a", do("spop", "a", "1000")).Operation()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		atLevel(levels[1], command.StepOf(id, slot.Of([]byte("a")), command.StepCommit))
+		atLevel(levels[1], txn.StepOf(id, slot.Of([]byte("a")), txn.StepCommit))
 		popped := []string{"a"}
 		for _, member := range answer.Replies[0].Array {
 			popped = append(popped, string(member.Bulk))

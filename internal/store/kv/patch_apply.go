@@ -6,21 +6,22 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 )
 
 // ApplyPatch implements [command.Tx].
-func (t *tx) ApplyPatch(p *command.Patch) (revision katakv.Revision) {
+func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 	t.allowRollback()
 	defer t.useDatabase(t.useDatabase(p.DB))
 	switch {
-	case p.Kind == command.PatchFlush:
+	case p.Kind == patch.KindFlush:
 		if t.ownsSlot(p.Slots.Last) {
 			t.Flush(command.Walk{First: p.Slots.First, Last: p.Slots.Last}, false)
 		}
-	case !t.mayWrite(p.Key), p.Kind == command.PatchNotify:
-	case p.Kind == command.PatchRename:
+	case !t.mayWrite(p.Key), p.Kind == patch.KindNotify:
+	case p.Kind == patch.KindRename:
 		revision = t.renameAll(p.Renames)
-	case p.Kind == command.PatchDelete:
+	case p.Kind == patch.KindDelete:
 		old := *t.lookupEvenDamaged(p.Key)
 		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
 			t.Event(keyevent.New, "new", p.Key)
@@ -43,7 +44,7 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 }
 
 // patchValue applies a PatchReplace or PatchUpdate.
-func (t *tx) patchValue(p *command.Patch) katakv.Revision {
+func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
 	if r.isCollection() && !t.needs(&r) {
 		return 0
@@ -52,9 +53,9 @@ func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 		t.Event(keyevent.New, "new", p.Key)
 	}
 	was := record{} // the record whose expiry notes remain valid
-	if p.Kind == command.PatchUpdate {
+	if p.Kind == patch.KindUpdate {
 		if !old.stored || old.record.kind != r.kind {
-			t.refuse(command.ErrPatchMismatch)
+			t.refuse(patch.ErrMismatch)
 			return 0
 		}
 		was, r.creation, r.written = old.record, old.record.creation, old.record.written
@@ -82,7 +83,7 @@ func (t *tx) patchValue(p *command.Patch) katakv.Revision {
 
 // lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
 // key without reading it, so only the shard knows whether the key is new.
-func lacksNewEvent(events []command.PatchEvent) bool {
+func lacksNewEvent(events []patch.Event) bool {
 	for _, e := range events {
 		if e.Class == keyevent.New {
 			return startsWithSet(events) // then that is a second creation, after a deletion
@@ -92,7 +93,7 @@ func lacksNewEvent(events []command.PatchEvent) bool {
 }
 
 // startsWithSet reports whether the first events are those of a string that was set. MSETEX reports its expiry first.
-func startsWithSet(events []command.PatchEvent) bool {
+func startsWithSet(events []patch.Event) bool {
 	if len(events) > 0 && events[0].Name == "expire" {
 		events = events[1:]
 	}
@@ -100,7 +101,7 @@ func startsWithSet(events []command.PatchEvent) bool {
 }
 
 // recordOfPatch returns the record that a patch describes, without its revisions.
-func recordOfPatch(p *command.Patch) record {
+func recordOfPatch(p *patch.Patch) record {
 	r := record{kind: kindOf(p.Type), size: p.Size, expireAt: p.ExpireAt, payload: p.Head}
 	if p.Long {
 		r.kind = kindLong
@@ -109,15 +110,15 @@ func recordOfPatch(p *command.Patch) record {
 }
 
 // patchParts applies a patch's changes to the parts of the record r, and counts the writes in r.
-func (t *tx) patchParts(p *command.Patch, r *record) {
+func (t *tx) patchParts(p *patch.Patch, r *record) {
 	c := elements{tx: t, key: p.Key, kind: r.kind, slot: slot.In(t.database, p.Key), record: *r, changing: true}
 	for i := range p.Parts {
 		switch change := &p.Parts[i]; change.Kind {
-		case command.PartSet:
+		case patch.PartSet:
 			c.SetPart(change.Name, change.Value)
-		case command.PartDelete:
+		case patch.PartDelete:
 			c.DeletePart(change.Name)
-		case command.PartDeleteRange:
+		case patch.PartDeleteRange:
 			c.DeleteParts(change.Name, change.Value)
 		}
 	}
@@ -127,12 +128,12 @@ func (t *tx) patchParts(p *command.Patch, r *record) {
 }
 
 // renameAll applies a PatchRename, and returns the new revision of the first target.
-func (t *tx) renameAll(renames []command.Rename) (first katakv.Revision) {
+func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	records := make([]record, len(renames))
 	for i, r := range renames {
 		f := t.lookup(r.From)
 		if !f.stored {
-			t.refuse(command.ErrPatchMismatch)
+			t.refuse(patch.ErrMismatch)
 			return 0
 		}
 		records[i] = f.record

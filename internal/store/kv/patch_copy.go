@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -17,7 +18,7 @@ import (
 // Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
 func CopyPatches(
 	r engine.Reader, slots slot.Range, cursor []byte, maxBytes int,
-) (patches []command.Patch, next []byte, err error) {
+) (patches []patch.Patch, next []byte, err error) {
 	// A cursor is the engine key of the next record, with its length in front, and the name of its next part if the
 	// record has been copied already.
 	var from, part []byte
@@ -56,7 +57,7 @@ func CopyPatches(
 type patchCopier struct {
 	reader  engine.Reader
 	left    int // bytes
-	patches []command.Patch
+	patches []patch.Patch
 	next    []byte
 	failure error
 }
@@ -75,7 +76,7 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 	}
 	p := patchOfRecord(database, key, &r)
 	if c.left -= p.Bytes(); len(part) > 0 {
-		p.Kind = command.PatchUpdate
+		p.Kind = patch.KindUpdate
 	}
 	if r.mayHaveParts() {
 		span := creationID{database, p.Slot(), r.creation}.span()
@@ -88,8 +89,8 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 				return false
 			}
 			c.left -= len(key) + len(value)
-			p.Parts = append(p.Parts, command.PartChange{
-				Kind: command.PartSet, Name: bytes.Clone(name), Value: bytes.Clone(value),
+			p.Parts = append(p.Parts, patch.PartChange{
+				Kind: patch.PartSet, Name: bytes.Clone(name), Value: bytes.Clone(value),
 			})
 			return true
 		})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -18,7 +18,7 @@ var ErrUnknownSource = errors.New("the entry renames a collection without naming
 
 // PatchesOf returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
 // payload, and include staging keys, unfinished collections and the internal databases.
-func PatchesOf(index katakv.Index, payload []byte) ([]command.Patch, error) {
+func PatchesOf(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 	switch {
 	case len(payload) == 0:
 		return nil, nil
@@ -47,7 +47,7 @@ func PatchesOf(index katakv.Index, payload []byte) ([]command.Patch, error) {
 // effects itself: expiry notes, and the deletion of a replaced value's parts.
 type converter struct {
 	index   katakv.Index
-	flushes []command.Patch
+	flushes []patch.Patch
 	// records are the last writes of the keys, in the order of the first ones. at has their positions by engine key.
 	records []writtenRecord
 	at      map[string]int
@@ -63,7 +63,7 @@ type writtenRecord struct {
 
 // changedValue is what an entry does to a collection or long string.
 type changedValue struct {
-	parts []command.PartChange
+	parts []patch.PartChange
 	// renamed is set if the value has had several keys. source is the first of them, if hasSource is set.
 	renamed, hasSource bool
 	source             []byte
@@ -101,13 +101,13 @@ func (c *converter) addFlush(span engine.Span) error {
 	}
 	if span.Start[0] == prefixRecord {
 		slots := slot.Range{First: slotOf(span.Start), Last: slotOf(span.End) - 1}
-		c.flushes = append(c.flushes, command.Patch{Kind: command.PatchFlush, Slots: slots})
+		c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, Slots: slots})
 		return nil
 	}
 	for database := uint8(1); database <= slot.Followed; database++ {
 		if home := slot.In(database, nil); span.Contains(appendSlotKey(nil, prefixRecord, database, home)) {
-			c.flushes = append(c.flushes, command.Patch{
-				Kind: command.PatchFlush, DB: database, Slots: slot.Range{First: home, Last: home},
+			c.flushes = append(c.flushes, patch.Patch{
+				Kind: patch.KindFlush, DB: database, Slots: slot.Range{First: home, Last: home},
 			})
 		}
 	}
@@ -148,12 +148,12 @@ func (c *converter) addPart(w *write) {
 	case len(name) == 0: // the mark of a rename, or the deletion of the whole value
 		v.renamed = v.renamed || w.effect == effectDelete
 	case w.effect == effectPut:
-		v.parts = append(v.parts, command.PartChange{Kind: command.PartSet, Name: name, Value: w.value})
+		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartSet, Name: name, Value: w.value})
 	case w.effect == effectDelete:
-		v.parts = append(v.parts, command.PartChange{Kind: command.PartDelete, Name: name})
+		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDelete, Name: name})
 	default:
 		end := w.value[min(len(w.key)-len(name), len(w.value)):]
-		v.parts = append(v.parts, command.PartChange{Kind: command.PartDeleteRange, Name: name, Value: end})
+		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDeleteRange, Name: name, Value: end})
 	}
 }
 
@@ -167,8 +167,8 @@ func (c *converter) value(of creationID) *changedValue {
 }
 
 // patches returns the flushes, then the renames of each slot, and then one patch for each of c.records, in their order.
-func (c *converter) patches() ([]command.Patch, error) {
-	first, rest := c.flushes, make([]command.Patch, len(c.records))
+func (c *converter) patches() ([]patch.Patch, error) {
+	first, rest := c.flushes, make([]patch.Patch, len(c.records))
 	renames := make(map[creationID]int) // positions in first, by database and slot
 	for i, w := range c.records {
 		p := &rest[i]
@@ -180,7 +180,7 @@ func (c *converter) patches() ([]command.Patch, error) {
 		if p.Parts = v.parts; w.record.creation.Index() == c.index {
 			continue
 		}
-		if p.Kind = command.PatchUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {
+		if p.Kind = patch.KindUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {
 			continue
 		}
 		if !v.hasSource {
@@ -189,9 +189,9 @@ func (c *converter) patches() ([]command.Patch, error) {
 		at, known := renames[place]
 		if !known {
 			at, renames[place] = len(first), len(first)
-			first = append(first, command.Patch{Kind: command.PatchRename, DB: w.database, Key: w.key})
+			first = append(first, patch.Patch{Kind: patch.KindRename, DB: w.database, Key: w.key})
 		}
-		first[at].Renames = append(first[at].Renames, command.Rename{From: v.source, To: w.key})
+		first[at].Renames = append(first[at].Renames, patch.Rename{From: v.source, To: w.key})
 	}
 	if len(first) == 0 {
 		return rest, nil
@@ -201,13 +201,13 @@ func (c *converter) patches() ([]command.Patch, error) {
 
 // patchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
 // deletes the key.
-func patchOfRecord(database uint8, key []byte, r *record) command.Patch {
+func patchOfRecord(database uint8, key []byte, r *record) patch.Patch {
 	if r == nil {
-		return command.Patch{Kind: command.PatchDelete, DB: database, Key: key}
+		return patch.Patch{Kind: patch.KindDelete, DB: database, Key: key}
 	}
-	p := command.Patch{
-		Kind: command.PatchReplace, DB: database, Key: key,
-		Type: types[r.kind], Long: r.kind == kindLong, Size: r.size, ExpireAt: r.expireAt,
+	p := patch.Patch{
+		Kind: patch.KindReplace, DB: database, Key: key,
+		Type: r.valueType(), Long: r.kind == kindLong, Size: r.size, ExpireAt: r.expireAt,
 	}
 	if !p.Long {
 		p.Head = r.payload

@@ -14,6 +14,9 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -49,7 +52,7 @@ func drawCommand(rng *rand.Rand) command.Operation {
 }
 
 // storedPatches returns a copy of all that a reader holds, in pages of about maxBytes.
-func storedPatches(t *testing.T, r engine.Reader, maxBytes int) (all []command.Patch) {
+func storedPatches(t *testing.T, r engine.Reader, maxBytes int) (all []patch.Patch) {
 	t.Helper()
 	for cursor := []byte(nil); ; {
 		page, next, err := kv.CopyPatches(r, slot.All, cursor, maxBytes)
@@ -63,11 +66,11 @@ func storedPatches(t *testing.T, r engine.Reader, maxBytes int) (all []command.P
 }
 
 // applyPatches sends patches through their encoding to a shard whose time stands still, so that nothing expires there.
-func applyPatches(t *testing.T, l *leader, patches []command.Patch, together bool) {
+func applyPatches(t *testing.T, l *leader, patches []patch.Patch, together bool) {
 	t.Helper()
 	var ops []command.Operation
 	for i := range patches {
-		p, err := command.ParsePatch(patches[i].Append(nil))
+		p, err := patch.Parse(patches[i].Append(nil))
 		if err != nil {
 			t.Fatalf("patch of kind %d for %q: %v", patches[i].Kind, patches[i].Key, err)
 		}
@@ -94,7 +97,7 @@ func countEngineKeys(r engine.Reader, prefixes string) (n int) {
 // A shard that gets a copy of another and then the patches of its entries holds the same records and parts.
 func TestPatchesRepeatAShard(t *testing.T) {
 	limits := limit(1<<60, placement.NoEviction, 0, 3)
-	kinds := map[command.PatchKind]int{}
+	kinds := map[patch.Kind]int{}
 	for seed := range uint64(6) {
 		rng, primary, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t)
 		standby.evaluator.SetLimits(limits)
@@ -112,7 +115,7 @@ func TestPatchesRepeatAShard(t *testing.T) {
 				ops = append(ops, do("rename", "{k}0", "{k}t"), do("rename", "{k}1", "{k}0"), do("rename", "{k}t", "{k}1"))
 			}
 			if rng.IntN(90) == 0 {
-				ops = slices.Insert(ops, rng.IntN(len(ops)), command.FlushRange(slot.All, rng.IntN(2) == 0))
+				ops = slices.Insert(ops, rng.IntN(len(ops)), keyspace.FlushRange(slot.All, rng.IntN(2) == 0))
 			}
 			data, _ := primary.propose(t, now, ops...)
 			if data == nil {
@@ -142,20 +145,20 @@ func TestPatchesRepeatAShard(t *testing.T) {
 			t.Errorf("seed %d: got %d parts, want %d", seed, got, want)
 		}
 		for _, p := range storedPatches(t, standby.engine, 1<<30) {
-			applyPatches(t, standby, []command.Patch{{Kind: command.PatchDelete, DB: p.DB, Key: p.Key}}, false)
+			applyPatches(t, standby, []patch.Patch{{Kind: patch.KindDelete, DB: p.DB, Key: p.Key}}, false)
 		}
 		if left := countEngineKeys(standby.engine, "cCkKxX"); left != 0 {
 			t.Errorf("seed %d: %d parts or expiry notes are left without a key", seed, left)
 		}
 	}
-	for kind := command.PatchDelete; kind <= command.PatchFlush; kind++ {
+	for kind := patch.KindDelete; kind <= patch.KindFlush; kind++ {
 		if kinds[kind] < 5 {
 			t.Errorf("only %d patches of kind %d", kinds[kind], kind)
 		}
 	}
 }
 
-func patchOp(p command.Patch) command.Operation { return p.Operation() }
+func patchOp(p patch.Patch) command.Operation { return p.Operation() }
 
 func TestPatchedKeysExpire(t *testing.T) {
 	primary, standby := newLeader(t), newLeader(t)
@@ -176,15 +179,15 @@ func TestPatchedKeysExpire(t *testing.T) {
 func TestMismatchedPatchRefusesItsTransaction(t *testing.T) {
 	p := newPlace(t)
 	p.do(set("{k}a", "1"))
-	for _, bad := range []command.Patch{
-		{Kind: command.PatchUpdate, Key: []byte("{k}a"), Type: command.TypeList, Size: 1, Head: []byte{0}},
-		{Kind: command.PatchRename, Key: []byte("{k}a"), Renames: []command.Rename{{From: []byte("{k}b"), To: []byte("{k}a")}}},
+	for _, bad := range []patch.Patch{
+		{Kind: patch.KindUpdate, Key: []byte("{k}a"), Type: command.TypeList, Size: 1, Head: []byte{0}},
+		{Kind: patch.KindRename, Key: []byte("{k}a"), Renames: []patch.Rename{{From: []byte("{k}b"), To: []byte("{k}a")}}},
 	} {
-		both := command.Transaction{Commands: []command.Operation{
-			patchOp(command.Patch{Kind: command.PatchDelete, Key: []byte("{k}c")}), set("{k}d", "1"), bad.Operation(),
+		both := txn.Transaction{Commands: []command.Operation{
+			patchOp(patch.Patch{Kind: patch.KindDelete, Key: []byte("{k}c")}), set("{k}d", "1"), bad.Operation(),
 		}}
 		op, _ := both.Operation()
-		p.want("the patch", text(command.ErrorReply(command.ErrPatchMismatch)), op)
+		p.want("the patch", text(command.ErrorReply(patch.ErrMismatch)), op)
 		p.want("afterwards", `"1"; nil`, get("{k}a"), get("{k}d"))
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -17,7 +18,7 @@ const (
 )
 
 // AddPiece implements [command.Tx].
-func (t *tx) AddPiece(key []byte, p *command.Piece, expireAt int64) {
+func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
 	if !t.mayWrite(key) {
 		return
 	}
@@ -57,13 +58,13 @@ func (t *tx) AddPiece(key []byte, p *command.Piece, expireAt int64) {
 // opened is a collection of which an export has not visited all pieces yet.
 type opened struct {
 	out   Exported
-	piece command.Piece
+	piece patch.Piece
 	parts engine.Span // the parts that are still to be read
 	head  int         // length before the name in the engine key of a part
 }
 
 // open starts to visit a collection that has parts.
-func (e *Export) open(out *Exported, p *command.Piece, at []byte, r *record) {
+func (e *Export) open(out *Exported, p *patch.Piece, at []byte, r *record) {
 	s := slot.In(out.Database, out.Key)
 	e.opened = &opened{out: *out, piece: *p, parts: engine.Span{
 		Start: appendCreation(nil, out.Database, s, r.creation),

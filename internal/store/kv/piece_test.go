@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -67,7 +68,7 @@ func TestPieces(t *testing.T) {
 			if len(k.Value) > 200_000 || !k.Collects {
 				t.Errorf("a piece of %d bytes", len(k.Value))
 			}
-			ops = append(ops, in(k.Database, command.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt)))
+			ops = append(ops, in(k.Database, patch.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt)))
 			return rng.IntN(2) == 0
 		})
 		if err != nil {
@@ -93,9 +94,9 @@ func TestPieces(t *testing.T) {
 // A collection of which pieces are missing is not there, and what is written to its key takes its place.
 func TestUnfinishedCollection(t *testing.T) {
 	l := newLeader(t)
-	first := command.Piece{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01a\x01b")}
-	last := command.Piece{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01c\x01d")}
-	begin, end := command.AddPiece([]byte("{t}set"), first.Append(nil), 0), command.AddPiece([]byte("{t}set"), last.Append(nil), 0)
+	first := patch.Piece{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01a\x01b")}
+	last := patch.Piece{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01c\x01d")}
+	begin, end := patch.AddPiece([]byte("{t}set"), first.Append(nil), 0), patch.AddPiece([]byte("{t}set"), last.Append(nil), 0)
 	data, replies := l.propose(t, noon, begin, do("exists", "{t}set"), onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		s.Set(1, []byte("other"))
 		return command.OKReply()

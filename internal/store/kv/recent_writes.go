@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
 	// A generation of recentWrites ends when it has maxGenerationWrites (2 MiB), or when it is generationMillis old and
-	// has minGenerationWrites. So a replica knows at least the writes of several [command.WatchRenewal] intervals, up
+	// has minGenerationWrites. So a replica knows at least the writes of several [txn.WatchRenewal] intervals, up
 	// to 260,000 writes a second, and the memory of a node grows with its write rate, not with its shards.
 	maxGenerationWrites = 1 << 17
 	minGenerationWrites = 1 << 10
-	generationMillis    = 6 * int64(command.WatchRenewal/1e6)
+	generationMillis    = 6 * int64(txn.WatchRenewal/1e6)
 )
 
 // recentWrites lists the records that the latest entries have written or deleted. An absent key has no revision, so

@@ -3,10 +3,10 @@ package kv
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
 // A record is the value under a 'k' key:
@@ -24,27 +24,23 @@ import (
 // (u64 each, big endian). The value lies in parts of partBytes, whose engine keys contain that revision, so a change of
 // one byte writes one part only.
 //
-// Kinds 2 to 6 are a hash, a list, a set, a sorted set and a stream:
+// Any other kind is the [command.Type] of a collection:
 //
 //	+---------------+---------------+---------+------+
 //	| creation, u64 | elements, u32 | written | head |
 //	| 8 B           | 4 B           | 1 B     | rest |
 //	+---------------+---------------+---------+------+
 //
-// Packages collection and stream decide what the head and the parts hold. The engine keys of the parts contain the
+// The data type decides what the head and the parts hold. The engine keys of the parts contain the
 // creation, too. Written counts how often a part was written since the creation, and stops at manyParts. It decides how
 // the parts are deleted with the collection: one by one, or all in one range.
 const (
 	recordVersion     = 1
 	recordHeaderBytes = 18
 
-	kindString    = 0
-	kindLong      = 1
-	kindHash      = 2
-	kindList      = 3
-	kindSet       = 4
-	kindSortedSet = 5
-	kindStream    = 6
+	kindString = 0
+	kindLong   = 1
+	kindHash   = byte(command.TypeHash) // the only type whose elements expire
 
 	// partBytes is the length of a part, and the longest string that is stored in its record. Larger parts would make
 	// small changes dearer, since a change writes half a part on average; smaller ones would cost more reads, one for
@@ -59,15 +55,14 @@ const (
 	manyParts = maxSingleDeletes + 1
 )
 
-// types maps the kind of a record to the type that commands see.
-var types = [...]command.Type{
-	kindString: command.TypeString, kindLong: command.TypeString,
-	kindHash: command.TypeHash, kindList: command.TypeList,
-	kindSet: command.TypeSet, kindSortedSet: command.TypeSortedSet, kindStream: command.TypeStream,
-}
+// valueType returns the type that commands see.
+func (r *record) valueType() command.Type { return max(command.Type(r.kind), command.TypeString) }
+
+// dataType returns the definition of that type.
+func (r *record) dataType() *command.DataType { return r.valueType().DataType() }
 
 // kindOf returns the kind of the records of a collection type.
-func kindOf(t command.Type) byte { return byte(slices.Index(types[:], t)) }
+func kindOf(t command.Type) byte { return byte(t) }
 
 // record is a decoded record. Its payload aliases the encoded form.
 type record struct {
@@ -80,7 +75,7 @@ type record struct {
 	written  byte            // writes of parts, up to manyParts; for a collection, whose payload here is its head
 }
 
-// isCollection reports whether the record is of a collection: a hash, list, set, sorted set or stream.
+// isCollection reports whether the record is of a collection: any type but the string.
 func (r *record) isCollection() bool { return r.kind > kindLong }
 
 // mayHaveParts reports whether the record may have parts, which are stored under keys of their own.
@@ -128,7 +123,7 @@ func decodeRecord(data []byte) (record, error) {
 		kind: data[0] & 0xf, expireAt: int64(binary.BigEndian.Uint64(data[2:])),
 		revision: katakv.Revision(binary.BigEndian.Uint64(data[10:])), payload: data[recordHeaderBytes:],
 	}
-	if data[0]>>4 != recordVersion || r.kind > kindStream || data[1] != 0 {
+	if data[0]>>4 != recordVersion || r.isCollection() && r.dataType() == nil || data[1] != 0 {
 		return record{}, fmt.Errorf("record of version and kind %#x, flags %#x: a newer version wrote it",
 			data[0], data[1])
 	}

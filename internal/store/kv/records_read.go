@@ -5,13 +5,14 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
 // wanted. The elements of collections and the parts of long strings are not among them. It reuses the memory of keys
 // between the length of the slice and its capacity.
 func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
-	if t := op.Transaction(); t != nil {
+	if t := txn.Of(op); t != nil {
 		for _, inner := range t.Commands {
 			inner.DB = op.DB
 			keys = AppendRecordsRead(keys, &inner, wanted)

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // errKnownRequest refuses the second of two attempts to remember the same request. Nobody sees it: the node looks for
@@ -27,7 +28,7 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 }
 
 // Remember implements [command.Tx]. The trial of a transaction's part only checks whether it is possible.
-func (t *tx) Remember(key []byte, r *command.Remembered) {
+func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if !t.mayWrite(key) {
 		return
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -81,7 +83,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 			if step%4 < 3 {
 				continue
 			}
-			var patches []command.Patch
+			var patches []patch.Patch
 			for ; len(waiting) > 0; waiting = waiting[1:] {
 				l.apply(t, waiting[0])
 				more, _ := kv.PatchesOf(l.machine.Meta().Applied, waiting[0])
@@ -103,7 +105,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p command.Patch) bool { return p.FeatureLevel() == feature.Level12 }
+func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.Level12 }
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {
@@ -133,7 +135,7 @@ func TestLargeRemovalIsCountedAgain(t *testing.T) {
 	l.measure(t)
 	for _, op := range []command.Operation{
 		do("rpush", append([]string{"l"}, slices.Repeat([]string{"a", "b"}, 70_000)...)...),
-		do("lrem", "l", "0", "a"), do("ltrim", "l", "67000", "-1"), command.FlushRange(slot.All, false),
+		do("lrem", "l", "0", "a"), do("ltrim", "l", "67000", "-1"), keyspace.FlushRange(slot.All, false),
 	} {
 		data, _ := l.propose(t, noon, op)
 		if congested := len(data) > 1<<20; l.evaluator.Congested() != congested {

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -34,7 +35,7 @@ func (r *recorded) work(rng *rand.Rand, n int) {
 			do("del", key),
 			do("hset", key+"h", fmt.Sprint(rng.IntN(500)), "v"),
 			do("rpush", key+"l", "a", "b"),
-			command.FlushRange(*r.state.Meta().Slots, true),
+			keyspace.FlushRange(*r.state.Meta().Slots, true),
 		}[min(rng.IntN(51)/10, 5)]
 		index, stamp := r.state.Meta().Applied+1, r.state.Meta().Time+int64(rng.IntN(200))
 		if op.Spec.Target != command.TargetSlot && rng.IntN(4) == 0 {

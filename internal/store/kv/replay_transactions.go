@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // FinishTransactions decides the transactions over several slots that were under way. It applies those of which all
@@ -17,7 +18,7 @@ func (r *Replay) FinishTransactions() error {
 	if err := r.Commit(); err != nil {
 		return err
 	}
-	underWay := make(map[command.TransactionID]Transaction)
+	underWay := make(map[txn.ID]Transaction)
 	for _, shard := range slices.Sorted(maps.Keys(r.shards)) {
 		found, err := r.shards[shard].Transactions(r.engine)
 		if err != nil {
@@ -36,26 +37,26 @@ func (r *Replay) FinishTransactions() error {
 	return nil
 }
 
-func compareTransactions(a, b command.TransactionID) int {
+func compareTransactions(a, b txn.ID) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number, b.Number))
 }
 
 // finish applies or drops all parts of a transaction. t.Slots are the slots that have one.
 func (r *Replay) finish(t Transaction) error {
-	state, err := r.step(t.ID, t.Anchor, command.StepAsk)
+	state, err := r.step(t.ID, t.Anchor, txn.StepAsk)
 	if err != nil {
 		return err
 	}
-	step := command.StepDrop
+	step := txn.StepDrop
 	missing := func(s katakv.Slot) bool { return !slices.Contains(t.Slots, s) }
 	switch {
-	case state.Outcome == command.TransactionCommitted:
-		step = command.StepApply
-	case state.Outcome == command.TransactionLogged && !slices.ContainsFunc(state.Slots, missing):
-		step = command.StepApply
-		_, err = r.step(t.ID, t.Anchor, command.StepCommit)
-	case state.Outcome == command.TransactionLogged:
-		_, err = r.step(t.ID, t.Anchor, command.StepAbort)
+	case state.Outcome == txn.Committed:
+		step = txn.StepApply
+	case state.Outcome == txn.Logged && !slices.ContainsFunc(state.Slots, missing):
+		step = txn.StepApply
+		_, err = r.step(t.ID, t.Anchor, txn.StepCommit)
+	case state.Outcome == txn.Logged:
+		_, err = r.step(t.ID, t.Anchor, txn.StepAbort)
 	}
 	for _, s := range t.Slots {
 		if err == nil && s != t.Anchor {
@@ -66,7 +67,7 @@ func (r *Replay) finish(t Transaction) error {
 }
 
 // step has a slot do a step of a transaction, as its leader would.
-func (r *Replay) step(id command.TransactionID, s katakv.Slot, step command.Step) (command.TransactionState, error) {
+func (r *Replay) step(id txn.ID, s katakv.Slot, step txn.Step) (txn.State, error) {
 	var m *ShardState
 	for _, shard := range r.shards {
 		if shard.meta.Slots.Contains(s) {
@@ -74,23 +75,23 @@ func (r *Replay) step(id command.TransactionID, s katakv.Slot, step command.Step
 		}
 	}
 	if m == nil {
-		return command.TransactionState{}, fmt.Errorf("no shard has slot %d", s)
+		return txn.State{}, fmt.Errorf("no shard has slot %d", s)
 	}
 	e := NewEvaluator(r.engine, m)
 	e.Begin(m.meta.Applied+1, Stamp{})
-	replies, err := e.Execute([]command.Operation{command.StepOf(id, s, step)})
+	replies, err := e.Execute([]command.Operation{txn.StepOf(id, s, step)})
 	if err != nil {
-		return command.TransactionState{}, err
+		return txn.State{}, err
 	}
 	entry, err := e.Entry()
 	if err != nil {
-		return command.TransactionState{}, err
+		return txn.State{}, err
 	}
 	if _, err := r.writer.Apply(m, m.meta.Applied+1, m.meta.AppliedTerm, entry); err != nil {
-		return command.TransactionState{}, err
+		return txn.State{}, err
 	}
 	if err := r.Commit(); err != nil {
-		return command.TransactionState{}, err
+		return txn.State{}, err
 	}
-	return replies[0].TransactionState()
+	return txn.DecodeState(&replies[0])
 }

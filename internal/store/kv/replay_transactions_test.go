@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -18,7 +18,7 @@ func TestReplayFinishesTransactions(t *testing.T) {
 	p.prepare(partOf(attempt(3), "{b}3", set("{b}3", "the anchor's part is missing")))
 	p.prepare(partOf(attempt(4), "{a}4", set("{a}4", "committed")))
 	p.prepare(partOf(attempt(4), "{b}4", set("{b}4", "committed")))
-	p.step(attempt(4), "a", command.StepCommit)
+	p.step(attempt(4), "a", txn.StepCommit)
 
 	e := engine.NewMemory()
 	replay := kv.NewReplay(e)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/commandlog"
 )
 
@@ -131,7 +132,7 @@ func fingerprint(op *command.Operation) uint64 {
 	}
 	sum := crc64.Update(0, crcTable, []byte(op.Spec.FullName()))
 	var room [binary.MaxVarintLen64]byte
-	for _, arg := range op.Identity() {
+	for _, arg := range txn.Identity(op) {
 		sum = crc64.Update(sum, crcTable, binary.AppendUvarint(room[:0], uint64(len(arg))))
 		sum = crc64.Update(sum, crcTable, arg)
 	}

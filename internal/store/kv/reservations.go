@@ -6,10 +6,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// A [command.Reservation] exists only in the leader's evaluator, and ends with it. It affects other operations so:
+// A [txn.Reservation] exists only in the leader's evaluator, and ends with it. It affects other operations so:
 //
 //	reads                   pass
 //	writes                  wait, as for a locked key
@@ -25,7 +25,7 @@ const (
 	// ReservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
 	// its holder is lost, the writes that wait for it are still proposed before their deadline of 1.5 s.
 	ReservationLife = 750
-	// longReservationLife is that of a [command.LongReservation]. One page of a copy can take seconds on a busy
+	// longReservationLife is that of a [txn.LongReservation]. One page of a copy can take seconds on a busy
 	// machine, and losing the reservation restarts the whole copy.
 	longReservationLife = 10_000
 	// maxReservations bounds their memory in one shard. Further keys are not reserved, which only risks a retry.
@@ -40,7 +40,7 @@ type reservations struct {
 }
 
 type reservation struct {
-	command.Reservation
+	txn.Reservation
 	until int64
 }
 
@@ -74,7 +74,7 @@ func (e *Evaluator) BlockedByReservation() bool { return e.blocked && e.tx.locks
 func (e *Evaluator) reservationOf(database uint8, key []byte) (reservation, bool) {
 	r, found := e.reservations.find(UsedKey{database, string(key)}, e.draft.state.Clock)
 	if !found && database != 0 {
-		return e.reservations.find(UsedKey{database, command.WholeDatabase}, e.draft.state.Clock)
+		return e.reservations.find(UsedKey{database, txn.WholeDatabase}, e.draft.state.Clock)
 	}
 	return r, found
 }
@@ -94,7 +94,7 @@ func (t *tx) reserved(key []byte) bool {
 	if !found || t.locks.passed == r.Reservation {
 		return false
 	}
-	if t.op.Passes(r.Reservation) {
+	if txn.Passes(t.op, r.Reservation) {
 		t.locks.passed = r.Reservation
 		return false
 	}
@@ -103,10 +103,10 @@ func (t *tx) reserved(key []byte) bool {
 }
 
 // Reserve implements [command.Tx].
-func (t *tx) Reserve(key []byte, wanted command.Reservation) katakv.Revision {
+func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 	all, now := &t.writer.reservations, t.writer.draft.state.Clock
 	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
-	if wanted.Priority >= command.LongReservation {
+	if wanted.Priority >= txn.LongReservation {
 		r.until = now + longReservationLife
 	}
 	if held, found := all.find(id, now); found && !r.precedes(&held) {
@@ -124,7 +124,7 @@ func (t *tx) Reserve(key []byte, wanted command.Reservation) katakv.Revision {
 }
 
 // Unreserve implements [command.Tx].
-func (t *tx) Unreserve(key []byte, holder command.TransactionID) {
+func (t *tx) Unreserve(key []byte, holder txn.ID) {
 	e, id := t.writer, UsedKey{t.database, string(key)}
 	if !t.ownsSlot(slot.In(t.database, key)) || e.draft.trial != nil { // the trial of the part has released the key
 		return

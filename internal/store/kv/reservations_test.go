@@ -4,15 +4,16 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 func TestReservations(t *testing.T) {
 	key := []byte("a")
 	reserve := func(holder, priority uint64) command.Operation {
-		return command.Reserve(0, key, command.Reservation{Holder: attempt(holder), Priority: priority})
+		return txn.Reserve(0, key, txn.Reservation{Holder: attempt(holder), Priority: priority})
 	}
-	unreserve := func(holder uint64) command.Operation { return command.Unreserve(0, key, attempt(holder)) }
+	unreserve := func(holder uint64) command.Operation { return txn.Unreserve(0, key, attempt(holder)) }
 	part := func(repeats uint64, commands ...command.Operation) command.Operation {
 		p := partOf(attempt(9), "a", commands...)
 		p.Repeats = repeats
@@ -45,7 +46,7 @@ func TestReservations(t *testing.T) {
 		got := "waits"
 		if len(replies) == len(c.ops) {
 			got = "passes"
-			if answer, _ := replies[len(replies)-1].PartAnswer(); answer.Outcome == command.PartConflict {
+			if answer, _ := txn.DecodePartAnswer(&replies[len(replies)-1]); answer.Outcome == txn.PartConflict {
 				got = "conflicts"
 			}
 		}
@@ -58,7 +59,7 @@ func TestReservations(t *testing.T) {
 func TestLongReservationOutlastsASlowPage(t *testing.T) {
 	p := newPlace(t)
 	evaluator, index := kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied+1
-	evaluate(t, evaluator, index, p.clock, command.Reserve(0, []byte("a"), command.Reservation{Holder: attempt(5), Priority: command.LongReservation}))
+	evaluate(t, evaluator, index, p.clock, txn.Reserve(0, []byte("a"), txn.Reservation{Holder: attempt(5), Priority: txn.LongReservation}))
 	for _, elapsed := range []int64{5000, 10_000} {
 		evaluate(t, evaluator, index, p.clock+elapsed, set("a", "1"))
 		if got, want := evaluator.BlockedByReservation(), elapsed < 10_000; got != want {

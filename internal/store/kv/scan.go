@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // A page is read by the core's goroutine, while other shards wait. It ends at whichever limit is reached first.
@@ -28,7 +30,7 @@ var errScanBesideWrites = &katakv.Error{
 }
 
 // Page implements [command.Tx].
-func (t *tx) Page(scan command.Scan) command.Reply {
+func (t *tx) Page(scan internode.Scan) command.Reply {
 	if !t.ownsSlot(scan.Slot) {
 		return command.Reply{}
 	}
@@ -63,7 +65,7 @@ type scanner struct {
 	slot  katakv.Slot
 	start []byte
 
-	page  command.Page
+	page  internode.Page
 	bytes int
 	full  bool
 }
@@ -129,8 +131,8 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *record) {
 	}
 	s.bytes += size
 	if r.isCollection() {
-		s.page.Records = append(s.page.Records, command.Record{
-			Key: bytes.Clone(key), Revision: r.revision, Type: types[r.kind], Elements: r.size, ExpireAt: r.expireAt,
+		s.page.Records = append(s.page.Records, kata.Record{
+			Key: bytes.Clone(key), Revision: r.revision, Type: r.valueType(), Elements: r.size, ExpireAt: r.expireAt,
 		})
 		return
 	}
@@ -138,7 +140,7 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *record) {
 	if r.kind == kindLong {
 		value = s.tx.readLong(key, at, r, 0, r.size)
 	}
-	s.page.Records = append(s.page.Records, command.Record{
+	s.page.Records = append(s.page.Records, kata.Record{
 		Key: bytes.Clone(key), Revision: r.revision, Value: value, ExpireAt: r.expireAt,
 	})
 }

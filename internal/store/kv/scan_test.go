@@ -14,21 +14,23 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 func scanFrom(s katakv.Slot, prefix, start string) command.Operation {
-	return (&command.Scan{Slot: s, Prefix: []byte(prefix), Start: []byte(start)}).Operation(katakv.MaxFeatureLevel)
+	return (&internode.Scan{Slot: s, Prefix: []byte(prefix), Start: []byte(start)}).Operation(katakv.MaxFeatureLevel)
 }
 
 // scanAll reads pages from a place to the end of m's slots. It checks that each is bounded and that they go on.
-func scanAll(t *testing.T, m *kv.ShardState, r engine.Reader, prefix string, s katakv.Slot, start string) (records []command.Record, pages int) {
+func scanAll(t *testing.T, m *kv.ShardState, r engine.Reader, prefix string, s katakv.Slot, start string) (records []kata.Record, pages int) {
 	t.Helper()
 	for {
 		pages++
 		reply := read(m, r, scanFrom(s, prefix, start))
-		page, err := reply.Page()
+		page, err := internode.DecodePage(&reply)
 		if err != nil {
 			t.Fatalf("%v: %s", err, text(reply))
 		}
@@ -68,7 +70,7 @@ func TestScanModel(t *testing.T) {
 					if _, again := written[key]; !again {
 						keys = append(keys, key)
 					}
-					c, err := apply(t, w, m, do("kata|set", key, "value of "+key))[0].Change()
+					c, err := kata.DecodeChange(&apply(t, w, m, do("kata|set", key, "value of "+key))[0])
 					if err != nil {
 						t.Fatal(err)
 					}

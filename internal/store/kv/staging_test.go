@@ -8,6 +8,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -18,17 +21,17 @@ func TestStagingKeyIsHidden(t *testing.T) {
 	e := engine.NewMemory()
 	w, s := kv.NewWriter(e), makeReplica(t, e, 1, every())
 	changeHistory(t, w, s, 1)
-	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]command.KeyChange{}}
+	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]cdc.KeyChange{}}
 	listings := []command.Operation{
-		command.ListRange(slot.All, []byte("*"), 1000, 10),
-		(&command.Scan{Slot: slot.Of([]byte(name))}).Operation(katakv.MaxFeatureLevel),
+		keyspace.ListRange(slot.All, []byte("*"), 1000, 10),
+		(&internode.Scan{Slot: slot.Of([]byte(name))}).Operation(katakv.MaxFeatureLevel),
 	}
 	for _, step := range []struct {
 		write command.Operation
 		told  []string
 	}{{do("rpush", name, "a"), nil}, {do("rename", name, "{t}list"), []string{"set {t}list"}}} {
 		applyAt(t, w, s, noon, step.write)
-		if m.read(s, e, command.ChangesQuery{Database: command.AllDatabases}); !slices.Equal(m.log, step.told) {
+		if m.read(s, e, cdc.Query{Database: cdc.AllDatabases}); !slices.Equal(m.log, step.told) {
 			t.Errorf("the feed has %q, want %q", m.log, step.told)
 		}
 		for _, op := range listings {

@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -21,7 +24,7 @@ import (
 type standbyRecord struct {
 	// following keeps the shard from deleting expired data: the primary may have extended its TTL.
 	following bool
-	position  command.StandbyPosition
+	position  internode.StandbyPosition
 	// stale is the index at which the latest base copy began; zero if its slots were empty. sweep is the engine key
 	// from which the search for stale keys continues.
 	stale katakv.Index
@@ -48,7 +51,7 @@ func (t *tx) standby() (s standbyRecord) {
 	const most = 1<<63 - 1
 	r := reader{data: data}
 	s.following = r.uvarint(1) == 1
-	s.position = command.StandbyPosition{Batch: r.uvarint(most), Step: r.uvarint(most)}
+	s.position = internode.StandbyPosition{Batch: r.uvarint(most), Step: r.uvarint(most)}
 	s.stale = katakv.Index(r.uvarint(most))
 	if s.sweep = bytes.Clone(r.data); r.failed {
 		t.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
@@ -82,21 +85,21 @@ func (e *Evaluator) hideExpired() {
 	}
 }
 
-// ApplyStandby implements [command.StandbyShard].
-func (t *tx) ApplyStandby(a command.StandbyApply) command.Reply {
+// ApplyStandby implements [internode.StandbyShard].
+func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
 	e, s := t.writer, t.standby()
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
-		return command.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
+		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
 	if e.FeatureLevel < feature.Level11 {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the shard's leader has an old cluster map"))
 	}
 	t.allowRollback()
 	if a.Batch > s.position.Batch {
-		s.following, s.position, s.sweep = !a.Promote, command.StandbyPosition{Batch: a.Batch}, nil
+		s.following, s.position, s.sweep = !a.Promote, internode.StandbyPosition{Batch: a.Batch}, nil
 	}
 	for len(a.Steps) > 0 && t.refusal == nil {
 		number, step, err := a.Take()
@@ -115,18 +118,18 @@ func (t *tx) ApplyStandby(a command.StandbyApply) command.Reply {
 	}
 	e.draft.put(write{effect: effectPut, key: metaKey(t.shard.shard, subStandby), value: s.encode()})
 	e.draft.level = max(e.draft.level, byte(feature.Level11))
-	return command.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
+	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 
 // applyStandbyStep applies the shard's share of a step, and reports whether it is finished.
-func (t *tx) applyStandbyStep(step *command.StandbyStep, s *standbyRecord) (finished bool) {
+func (t *tx) applyStandbyStep(step *internode.StandbyStep, s *standbyRecord) (finished bool) {
 	own := *t.shard.meta.Slots
 	slots := slot.Range{First: max(step.Slots.First, own.First), Last: min(step.Slots.Last, own.Last)}
 	switch {
 	case !slots.Valid():
-	case step.Kind == command.StandbyPatch:
+	case step.Kind == internode.StandbyPatch:
 		t.applyStandbyPatch(step.Data, slots)
-	case step.Kind == command.StandbyBeginCopy:
+	case step.Kind == internode.StandbyBeginCopy:
 		if s.stale, s.sweep = 0, nil; t.hasRecords(slots) {
 			s.stale = t.writer.draft.index
 		}
@@ -180,7 +183,7 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := splitAnyRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase || database == slot.Scripts ||
-		command.FeedStreamOf(t.writer.Feeds, database, key) != nil {
+		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {
 		return
 	}
 	t.database, t.last = database, found{}
@@ -192,20 +195,20 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 // applyStandbyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
 // fills with its own changes stays as it is.
 func (t *tx) applyStandbyPatch(data []byte, slots slot.Range) {
-	p, err := command.ParsePatch(data)
+	p, err := patch.Parse(data)
 	switch {
 	case err != nil:
 		t.refuse(katakv.Errorf(katakv.CodeInvalid, "%v", err))
 		return
-	case p.Kind == command.PatchFlush:
+	case p.Kind == patch.KindFlush:
 		p.Slots = slots
-	case command.FeedStreamOf(t.writer.Feeds, p.DB, p.Key) != nil:
+	case cdc.FeedStreamOf(t.writer.Feeds, p.DB, p.Key) != nil:
 		return
 	case t.writer.Events == 0:
-	case p.Kind == command.PatchDelete:
-		p.Events = []command.PatchEvent{{Class: keyevent.Generic, Name: "del"}}
+	case p.Kind == patch.KindDelete:
+		p.Events = []patch.Event{{Class: keyevent.Generic, Name: "del"}}
 	default:
-		p.Events = []command.PatchEvent{{Class: keyevent.Generic, Name: "restore"}}
+		p.Events = []patch.Event{{Class: keyevent.Generic, Name: "restore"}}
 	}
 	t.ApplyPatch(&p)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -50,7 +51,7 @@ func TestStreamsTravel(t *testing.T) {
 	for x, more := kv.NewExport(from.engine, from.machine.Meta()), true; more; {
 		var err error
 		if more, err = x.Next(func(k *kv.Exported) bool {
-			write(to, command.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt))
+			write(to, patch.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt))
 			return true
 		}); err != nil {
 			t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -53,20 +53,20 @@ func (s *elected) write(key string) {
 	s.applyIn(s.m.Meta().AppliedTerm, data)
 }
 
-func (s *elected) ask(from katakv.Index, id katakv.TimelineID) (command.ChangesPage, error) {
-	q := command.ChangesQuery{
-		Shard: s.m.Shard(), From: from, Timelines: true, Timeline: id, MaxBytes: 1 << 20, Database: command.AllDatabases,
+func (s *elected) ask(from katakv.Index, id katakv.TimelineID) (cdc.Page, error) {
+	q := cdc.Query{
+		Shard: s.m.Shard(), From: from, Timelines: true, Timeline: id, MaxBytes: 1 << 20, Database: cdc.AllDatabases,
 	}
 	op := q.Operation()
 	reply := s.m.Read(s.e, &op)
 	if reply.Err != nil {
-		return command.ChangesPage{}, reply.Err
+		return cdc.Page{}, reply.Err
 	}
-	return reply.ChangesPage()
+	return cdc.DecodePage(&reply)
 }
 
 // tip returns the position after everything that is applied.
-func (s *elected) tip() command.ChangesPage {
+func (s *elected) tip() cdc.Page {
 	s.t.Helper()
 	page, err := s.ask(0, 0)
 	if err != nil || !page.Kept {
@@ -76,7 +76,7 @@ func (s *elected) tip() command.ChangesPage {
 }
 
 // keysAfter returns the keys that have changed after a position, "foreign" or "gone".
-func (s *elected) keysAfter(p command.ChangesPage) (keys string) {
+func (s *elected) keysAfter(p cdc.Page) (keys string) {
 	s.t.Helper()
 	for {
 		page, err := s.ask(p.Next, p.Timeline)
@@ -90,7 +90,7 @@ func (s *elected) keysAfter(p command.ChangesPage) (keys string) {
 		case page.Next == p.Next:
 			return keys
 		}
-		if err := page.Changes.Each(func(c *command.KeyChange) bool { keys += string(c.Key); return true }); err != nil {
+		if err := page.Changes.Each(func(c *cdc.KeyChange) bool { keys += string(c.Key); return true }); err != nil {
 			s.t.Fatal(err)
 		}
 		p = page
@@ -104,7 +104,7 @@ func TestPositionsOfAnAbandonedTimeline(t *testing.T) {
 	first.start(1)
 	first.write("a")
 	common, second := first.tip(), first.snapshot()
-	var abandoned []command.ChangesPage
+	var abandoned []cdc.Page
 	for i := range 4 {
 		if i == 2 {
 			first.elect()
@@ -171,7 +171,7 @@ func TestOldTimelinesAreForgotten(t *testing.T) {
 	s := newElected(t)
 	s.start(1)
 	oldest := s.tip()
-	var recent command.ChangesPage
+	var recent cdc.Page
 	for id := katakv.TimelineID(2); id < 1030; id++ {
 		s.elect()
 		if s.start(id); id == 10 {

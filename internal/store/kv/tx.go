@@ -9,6 +9,10 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -104,7 +108,7 @@ var (
 func (t *tx) begin() {
 	t.last, t.own, t.most, t.tooMuch, t.refusal = found{}, 0, maxOperationReplyBytes, errTooMuch, nil
 	t.opened, t.visited, t.parts, t.deletes, t.meter = false, 0, 0, false, newMeter()
-	t.since, t.locks.passed = command.Version{}, command.Reservation{}
+	t.since, t.locks.passed = command.Version{}, txn.Reservation{}
 }
 
 // execute executes a command and ignores its request id.
@@ -386,7 +390,7 @@ func (t *tx) Exists(key []byte) bool {
 }
 
 func valueOf(r *record) command.KeyInfo {
-	return command.KeyInfo{Type: types[r.kind], Size: r.size, Revision: r.revision, ExpireAt: r.expireAt}
+	return command.KeyInfo{Type: r.valueType(), Size: r.size, Revision: r.revision, ExpireAt: r.expireAt}
 }
 
 // Read implements [command.Tx].
@@ -528,3 +532,12 @@ func (t *tx) BeginAudit() { t.writer.draft.audit = true }
 
 // MaxValueBytes implements [command.Tx].
 func (t *tx) MaxValueBytes() int { return t.writer.MaxValueBytes }
+
+// Commands between nodes find these interfaces by type assertions.
+var _ interface {
+	txn.Shard
+	patch.Shard
+	cdc.Shard
+	internode.Shard
+	internode.StandbyShard
+} = (*tx)(nil)

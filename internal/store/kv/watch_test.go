@@ -5,22 +5,24 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // watchOf returns the state of a key after WATCH or its renewal; false: it has changed.
-func (p *place) watchOf(w command.Watched) (command.Watched, bool) {
+func (p *place) watchOf(w txn.Watched) (txn.Watched, bool) {
 	p.t.Helper()
-	reply := read(p.m, p.e, command.Watch([]command.Watched{w}))
+	reply := read(p.m, p.e, txn.Watch([]txn.Watched{w}))
 	if kv.NeedsLeader(&reply) {
-		_, replies := evaluateAndApply(p, command.Watch([]command.Watched{w}))
+		_, replies := evaluateAndApply(p, txn.Watch([]txn.Watched{w}))
 		reply = replies[0]
 	}
-	return command.WatchedAs(w.Key, reply.Array[0].Int), reply.Array[0].Kind == command.ReplyInt
+	return txn.WatchedAs(w.Key, reply.Array[0].Int), reply.Array[0].Kind == command.ReplyInt
 }
 
-func execIf(w command.Watched) command.Operation {
-	t := command.Transaction{Watched: []command.Watched{w}, Commands: []command.Operation{set("{k}n", "1")}}
+func execIf(w txn.Watched) command.Operation {
+	t := txn.Transaction{Watched: []txn.Watched{w}, Commands: []command.Operation{set("{k}n", "1")}}
 	op, _ := t.Operation()
 	return op
 }
@@ -28,7 +30,7 @@ func execIf(w command.Watched) command.Operation {
 // TestWatchSeesUnappliedWrites creates and removes a watched key in the entry of the transaction, and in entries that
 // are only proposed.
 func TestWatchSeesUnappliedWrites(t *testing.T) {
-	flush := command.FlushRange(*every(), true)
+	flush := keyspace.FlushRange(*every(), true)
 	for want, histories := range map[string][][]command.Operation{
 		"nil":   {{set("k", "1"), do("del", "k")}, {set("k", "1"), flush}},
 		"[OK ]": {{set("{k}2", "1"), do("del", "{k}2", "k")}, {set("{k}2", "1"), flush}},
@@ -36,7 +38,7 @@ func TestWatchSeesUnappliedWrites(t *testing.T) {
 		for _, ops := range histories {
 			for _, entries := range [][]int{{3}, {2, 1}, {1, 2}, {1, 1, 1}} { // how many operations each has
 				p := newPlace(t)
-				w, _ := p.watchOf(command.Watched{Key: []byte("k")})
+				w, _ := p.watchOf(txn.Watched{Key: []byte("k")})
 				e, index, left := kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied, append(ops[:2:2], execIf(w))
 				var replies []command.Reply
 				for _, n := range entries {
@@ -60,8 +62,8 @@ func TestWatchExpiredKey(t *testing.T) {
 	p.want("before", "OK", do("set", "k", "1", "px", "5"))
 	p.clock += 10
 	// One entry advances the time and watches the key, so that the record is still there.
-	_, replies := evaluateAndApply(p, command.Watch([]command.Watched{{Key: []byte("k")}}))
-	w := command.WatchedAs([]byte("k"), replies[0].Array[0].Int)
+	_, replies := evaluateAndApply(p, txn.Watch([]txn.Watched{{Key: []byte("k")}}))
+	w := txn.WatchedAs([]byte("k"), replies[0].Array[0].Int)
 	p.clock += 10_000
 	p.want("other writes", "OK", set("a", "1"))
 	p.want("the key had expired before WATCH", "[OK ]", execIf(w))
@@ -70,7 +72,7 @@ func TestWatchExpiredKey(t *testing.T) {
 // TestWatchOutlastsForgottenWrites writes more than a replica remembers.
 func TestWatchOutlastsForgottenWrites(t *testing.T) {
 	p := newPlace(t)
-	first, _ := p.watchOf(command.Watched{Key: []byte("k")})
+	first, _ := p.watchOf(txn.Watched{Key: []byte("k")})
 	renewed := first
 	for range 10 {
 		var pairs []string
@@ -92,14 +94,14 @@ func TestWatchOutlastsForgottenWrites(t *testing.T) {
 func TestFlushingPartLocksItsDatabase(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
 	p.want("before", "OK; OK", set("a", "0"), in(1, set("a", "0")))
-	part := partOf(id, "a", command.FlushRange(*every(), false), set("b", "1"))
-	if got := p.prepare(part); got.Outcome != command.PartLogged {
+	part := partOf(id, "a", keyspace.FlushRange(*every(), false), set("b", "1"))
+	if got := p.prepare(part); got.Outcome != txn.PartLogged {
 		t.Fatalf("got %+v", got)
 	}
 	p.m = openState(t, p.e, 1) // the lock is in the record
 	p.want("a flushed key", "waits", get("a"))
 	p.want("an absent key", "waits", set("c", "1"))
 	p.want("another database", `"0"`, in(1, get("a")))
-	p.step(id, "a", command.StepCommit)
+	p.step(id, "a", txn.StepCommit)
 	p.want("afterwards", `nil; "1"; "0"`, get("a"), get("b"), in(1, get("a")))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -63,14 +64,14 @@ type Source func(s katakv.Slot) engine.Reader
 // Member is a list of commands that take effect together, if no watched key has changed.
 type Member struct {
 	Commands []command.Operation
-	Watched  []command.WatchedIn
+	Watched  []txn.WatchedIn
 }
 
 // Result is the result of executing a member. It is valid once the group's [Outcome] is validated.
 type Result struct {
 	// Incomplete is set if data was missing. Nothing was kept: answer the requests, and execute the member again.
 	Incomplete bool
-	// Changed is set if a watched key has another revision. [command.Watched.AbsentSince] is passed on to the Outcome.
+	// Changed is set if a watched key has another revision. [txn.Watched.AbsentSince] is passed on to the Outcome.
 	Changed bool
 	Replies []command.Reply
 	// Err is set if the member was refused and rolled back. With [katakv.CodeNoRoom] it belongs into the next group.

@@ -6,15 +6,18 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
-// and writes it with [command.Rewrite].
+// and writes it with [keyspace.Rewrite].
 
-// takeDump takes the reply to a [command.DumpRecord].
+// takeDump takes the reply to a [kata.DumpRecord].
 func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
-	described, exists, refusal := reply.DumpedRecord()
+	described, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
 		return refusal
 	}
@@ -25,7 +28,7 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 	e := NewEvaluator(engine.NewMemory(), w.evaluator.shard)
 	w.foreign--
 	e.Begin(w.foreign, Stamp{})
-	restore := command.Rewrite([]byte(id.Key), described.Value, 0, nil)
+	restore := keyspace.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
 	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
 		return reply.Err
@@ -43,7 +46,7 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 }
 
 // rewrites completes an outcome with the whole value of each key that a patch changes, and forgets all keys.
-func (w *Workspace) rewrites(o Outcome, patches []command.Patch) (Outcome, *katakv.Error) {
+func (w *Workspace) rewrites(o Outcome, patches []patch.Patch) (Outcome, *katakv.Error) {
 	defer clear(w.cache.keys)
 	t := &w.evaluator.tx
 	w.run = memberRun{used: make(map[UsedKey]bool)}
@@ -59,7 +62,7 @@ func (w *Workspace) rewrites(o Outcome, patches []command.Patch) (Outcome, *kata
 		for i, e := range p.Events {
 			events[i] = keyevent.Event{Class: e.Class, Name: e.Name}
 		}
-		op := command.Rewrite(key, value.Bulk, p.ExpireAt, events)
+		op := keyspace.Rewrite(key, value.Bulk, p.ExpireAt, events)
 		op.DB, op.AllowOOM = p.DB, !o.Demands.DenyOOM
 		o.Writes = append(o.Writes, op)
 	}

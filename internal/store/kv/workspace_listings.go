@@ -1,6 +1,9 @@
 package kv
 
-import "github.com/katakv/katakv/internal/store/command"
+import (
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+)
 
 // The shards list their keys before a member reads them, so a listed key may have expired by the member's time. Scripts
 // rely on such keys to exist. A member that finds one absent therefore runs again, with listings from which absent keys
@@ -9,7 +12,7 @@ import "github.com/katakv/katakv/internal/store/command"
 // readAbsentListedKey reports whether the open group has found a key absent that a shard has listed for the member.
 func (w *Workspace) readAbsentListedKey() bool {
 	for _, a := range w.needs.answers {
-		page, _ := a.reply.KeyPage() // an error lists no keys
+		page, _ := keyspace.DecodeKeyPage(&a.reply) // an error lists no keys
 		for key := range page.Keys.All() {
 			if r := w.group.byKey[UsedKey{a.database, string(key)}]; r != nil && !r.present() {
 				return true
@@ -22,7 +25,7 @@ func (w *Workspace) readAbsentListedKey() bool {
 // withoutAbsentKeys removes the keys from a listing that are known to be absent. It reads them, so that the commit
 // validates their absence.
 func (t *tx) withoutAbsentKeys(listing command.Reply) command.Reply {
-	page, err := listing.KeyPage()
+	page, err := keyspace.DecodeKeyPage(&listing)
 	if err != nil {
 		return listing
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -233,16 +235,16 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
 	if w.limits.FeatureLevel < feature.Level11 {
-		return command.DumpRecord(id.DB, []byte(id.Key)),
+		return kata.DumpRecord(id.DB, []byte(id.Key)),
 			func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
 	}
 	ranges := need.ranges()
 	if k == nil {
-		return command.Fetch([]byte(id.Key), encodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {
+		return internode.Fetch([]byte(id.Key), encodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {
 			return w.takeRecord(id, ranges, reply)
 		}
 	}
-	return command.Fetch([]byte(id.Key), encodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
+	return internode.Fetch([]byte(id.Key), encodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
 		if len(reply.Array) == 0 {
 			return w.takeChanged(k)
 		}

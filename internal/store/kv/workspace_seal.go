@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -17,7 +19,7 @@ import (
 // keys are unchanged at one instant, at which the writes take effect.
 type Outcome struct {
 	// Watched has every key that was read, also by members that have failed. It lacks keys that were only overwritten.
-	Watched []command.WatchedIn
+	Watched []txn.WatchedIn
 	// Writes must be executed in order. They are empty if nothing has changed.
 	Writes []command.Operation
 	// Demands are those of the commands. Writes inherit them; without writes it is up to the caller to enforce them.
@@ -68,16 +70,16 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 // firstExpiry returns the earlier of two times, of which zero means never.
 func firstExpiry(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-func (r *keyRead) watched() command.WatchedIn {
-	watched := command.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
+func (r *keyRead) watched() txn.WatchedIn {
+	watched := txn.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
 	if r.present() {
 		watched.Revision, watched.AbsentSince, watched.From, watched.Until = r.key.revision, 0, r.from, r.until
 	}
-	return command.WatchedIn{DB: r.key.id.DB, Watched: watched}
+	return txn.WatchedIn{DB: r.key.id.DB, Watched: watched}
 }
 
 // draftPatches returns the patches of a draft without flushes. The last ones belong to the records, in their order.
-func draftPatches(d *draft) ([]command.Patch, []writtenRecord, error) {
+func draftPatches(d *draft) ([]patch.Patch, []writtenRecord, error) {
 	c := newConverter(d.index)
 	for i := range d.list {
 		if err := c.add(&d.list[i]); err != nil {
@@ -89,33 +91,33 @@ func draftPatches(d *draft) ([]command.Patch, []writtenRecord, error) {
 }
 
 // patches is draftPatches for the open group, with its events.
-func (w *Workspace) patches() ([]command.Patch, []writtenRecord, error) {
+func (w *Workspace) patches() ([]patch.Patch, []writtenRecord, error) {
 	d := &w.evaluator.draft
 	patches, records, err := draftPatches(d)
 	if err != nil {
 		return nil, nil, err
 	}
 	w.evaluator.addEdits(patches, records)
-	byKey := make(map[UsedKey]*command.Patch, len(records))
+	byKey := make(map[UsedKey]*patch.Patch, len(records))
 	for i := len(patches) - len(records); i < len(patches); i++ {
 		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]
 	}
-	var notices []*command.Patch
+	var notices []*patch.Patch
 	for _, e := range d.events {
 		key := UsedKey{e.Database, string(e.Key)}
 		p := byKey[key]
 		if p == nil && e.Class&(keyevent.Expired|keyevent.Miss) == 0 { // a read must not become a write
-			p = &command.Patch{Kind: command.PatchNotify, DB: e.Database, Key: e.Key}
+			p = &patch.Patch{Kind: patch.KindNotify, DB: e.Database, Key: e.Key}
 			byKey[key], notices = p, append(notices, p)
 		}
 		if p != nil {
-			p.Events = append(p.Events, command.PatchEvent{Class: e.Class, Name: e.Name})
+			p.Events = append(p.Events, patch.Event{Class: e.Class, Name: e.Name})
 		}
 	}
 	if len(notices) == 0 {
 		return patches, records, nil
 	}
-	all := make([]command.Patch, 0, len(notices)+len(patches))
+	all := make([]patch.Patch, 0, len(notices)+len(patches))
 	for _, p := range notices {
 		all = append(all, *p)
 	}
@@ -123,7 +125,7 @@ func (w *Workspace) patches() ([]command.Patch, []writtenRecord, error) {
 }
 
 // stateAfter returns the pending state of a key after a patch, which writes the record r.
-func (w *Workspace) stateAfter(p *command.Patch, r *record) *cachedKey {
+func (w *Workspace) stateAfter(p *patch.Patch, r *record) *cachedKey {
 	k := &cachedKey{id: UsedKey{p.DB, string(p.Key)}, pending: true, base: katakv.MaxRevision}
 	if old := w.cache.keys[k.id]; old != nil {
 		k.revision = old.revision
@@ -136,7 +138,7 @@ func (w *Workspace) stateAfter(p *command.Patch, r *record) *cachedKey {
 		return k
 	}
 	all := k.value().span()
-	if old := w.cache.owners[k.value()]; p.Kind == command.PatchReplace || old == nil {
+	if old := w.cache.owners[k.value()]; p.Kind == patch.KindReplace || old == nil {
 		k.covered = []engine.Span{all}
 	} else {
 		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
@@ -147,10 +149,10 @@ func (w *Workspace) stateAfter(p *command.Patch, r *record) *cachedKey {
 		}
 	}
 	for _, c := range p.Parts {
-		if c.Kind == command.PartDeleteRange {
+		if c.Kind == patch.PartDeleteRange {
 			k.forgetRange(engine.Span{Start: slices.Concat(all.Start, c.Name), End: slices.Concat(all.Start, c.Value)})
 		} else {
-			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == command.PartSet)
+			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == patch.PartSet)
 		}
 	}
 	return k

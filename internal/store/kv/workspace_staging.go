@@ -10,6 +10,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A collection that is too large for one log entry is copied page by page to a staging key in the target's slot. Every
@@ -30,7 +33,7 @@ type stagedCopy struct {
 	allowOOM bool
 	expireAt int64
 	// pages are fetched and not written yet. next is the name at which the next one begins.
-	pages   [][]command.PartChange
+	pages   [][]patch.PartChange
 	next    []byte
 	fetched bool
 	// revision is that of the staging key; zero before the first page.
@@ -51,8 +54,8 @@ func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 		key := []byte(c.key.Key)
 		deletion := patchOfRecord(c.key.DB, key, nil)
 		deletion.AllowOOM = true
-		t := command.Transaction{
-			DB: c.key.DB, Watched: []command.Watched{{Key: key, Revision: c.revision}},
+		t := txn.Transaction{
+			DB: c.key.DB, Watched: []txn.Watched{{Key: key, Revision: c.revision}},
 			Commands: []command.Operation{deletion.Operation()},
 		}
 		if op, _ := t.Operation(); c.revision != 0 {
@@ -125,7 +128,7 @@ func (c *stagedCopy) addRequests(
 	}
 	if !c.fetched && len(c.pages) < 2 {
 		query := encodeFetch(c.source.revision, []fetchRange{{flags: fetchNeeded, budget: maxFetchBytes, from: c.next}})
-		add(c.source.id.DB, command.Fetch([]byte(c.source.id.Key), query), c.takePage)
+		add(c.source.id.DB, internode.Fetch([]byte(c.source.id.Key), query), c.takePage)
 	}
 }
 
@@ -136,9 +139,9 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 	case len(reply.Array) != 2:
 		return ErrStale
 	}
-	var page []command.PartChange
+	var page []patch.PartChange
 	complete, ok := decodeFetched(bytes.Clone(reply.Array[1].Bulk), func(name, value []byte) {
-		page = append(page, command.PartChange{Kind: command.PartSet, Name: name, Value: value})
+		page = append(page, patch.PartChange{Kind: patch.PartSet, Name: name, Value: value})
 	})
 	if !ok || !complete && len(page) == 0 {
 		return errFetchReply
@@ -154,9 +157,9 @@ func (c *stagedCopy) write() command.Operation {
 	key := []byte(c.key.Key)
 	p := patchOfRecord(c.key.DB, key, c.source.record)
 	p.Parts, p.ExpireAt, p.AllowOOM = c.pages[0], c.expireAt, c.allowOOM
-	t := command.Transaction{DB: c.key.DB}
+	t := txn.Transaction{DB: c.key.DB}
 	if c.revision != 0 {
-		p.Kind, t.Watched = command.PatchUpdate, []command.Watched{{Key: key, Revision: c.revision}}
+		p.Kind, t.Watched = patch.KindUpdate, []txn.Watched{{Key: key, Revision: c.revision}}
 	}
 	t.Commands = []command.Operation{p.Operation()}
 	op, _ := t.Operation()

@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -93,17 +96,17 @@ func (h *host) seal() kv.Outcome {
 func (h *host) commit(o kv.Outcome) bool {
 	h.t.Helper()
 	id := attempt(uint64(h.m.Meta().Applied))
-	part := command.Part{Transaction: id, Slots: []katakv.Slot{0}, Watched: o.Watched, Commands: o.Writes}
+	part := txn.Part{Transaction: id, Slots: []katakv.Slot{0}, Watched: o.Watched, Commands: o.Writes}
 	reply := h.send(part.Operation())
-	answer, err := reply.PartAnswer()
+	answer, err := txn.DecodePartAnswer(&reply)
 	if err != nil || strings.Contains(texts(answer.Replies), "error") {
 		h.t.Fatalf("commit: %s", text(reply))
 	}
-	if answer.Outcome != command.PartLogged {
+	if answer.Outcome != txn.PartLogged {
 		h.ws.Reset()
 		return false
 	}
-	h.send(command.StepOf(id, 0, command.StepCommit))
+	h.send(txn.StepOf(id, 0, txn.StepCommit))
 	h.ws.Committed(answer.Replies)
 	return true
 }
@@ -312,7 +315,7 @@ func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 	}{
 		"an empty list": {member: kv.Member{Commands: []command.Operation{do("lmove", "none", "x", "left", "left")}}, between: do("lpush", "none", "1")},
 		"an error":      {member: kv.Member{Commands: []command.Operation{do("eval", "return redis.pcall('lpop', 'h')", "0")}}, between: do("del", "h")},
-		"a watch":       {member: kv.Member{Watched: []command.WatchedIn{{Watched: command.Watched{Key: []byte("h")}}}}, between: do("del", "h")},
+		"a watch":       {member: kv.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("h")}}}}, between: do("del", "h")},
 		"a field's TTL": {member: kv.Member{Commands: []command.Operation{do("hget", "h", "a")}}, wait: 100},
 	} {
 		for _, changes := range []bool{false, true} {
@@ -334,7 +337,7 @@ func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 
 func TestWorkspaceWatchSeesEarlierMembers(t *testing.T) {
 	h := newHost(t, katakv.MaxFeatureLevel)
-	watcher := kv.Member{Watched: []command.WatchedIn{{Watched: command.Watched{Key: []byte("k")}}}}
+	watcher := kv.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("k")}}}}
 	if h.execute(watcher).Changed {
 		t.Error("the absent key counts as changed")
 	}
@@ -376,8 +379,8 @@ func TestWorkspaceWritesInheritDenyOOM(t *testing.T) {
 func TestWorkspaceTransfersBetweenDatabases(t *testing.T) {
 	h, key := newHost(t, katakv.MaxFeatureLevel), []byte("k")
 	h.do(manyElements("hset", "k", 0, 1000), do("pexpire", "k", "5000"))
-	got := h.atomically(command.Transfer(0, key, 3, key, false, false), command.Transfer(0, key, 3, key, true, false),
-		command.Transfer(0, key, 4, key, true, false), command.Transfer(0, key, 5, key, true, true))
+	got := h.atomically(keyspace.Transfer(0, key, 3, key, false, false), keyspace.Transfer(0, key, 3, key, true, false),
+		keyspace.Transfer(0, key, 4, key, true, false), keyspace.Transfer(0, key, 5, key, true, true))
 	if got != "1; 0; 1; 0" {
 		t.Errorf("got %s", got)
 	}
@@ -430,7 +433,7 @@ func FuzzFetch(f *testing.F) {
 	f.Add([]byte{0, 0, 200, 1, 0, 0})
 	f.Add([]byte{0, 3, 0, 1, 'z', 1, 'a', 1, 9})
 	f.Fuzz(func(t *testing.T, query []byte) {
-		reply := read(l.machine, l.engine, command.Fetch([]byte("k"), query))
+		reply := read(l.machine, l.engine, internode.Fetch([]byte("k"), query))
 		if reply.Kind == command.ReplyError && reply.Err.Code != katakv.CodeInvalid {
 			t.Error(reply.Err)
 		}

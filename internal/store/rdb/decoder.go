@@ -8,7 +8,8 @@ import (
 // decoder takes values from the front of data. After an error, failed is set and all results are empty. A string that
 // is too long is skipped and empty, and sets tooLong.
 type decoder struct {
-	data []byte
+	modules bool // decode the values of modules instead of refusing them
+	data    []byte
 	// source has what follows data in a file. It is nil for a payload, which is whole.
 	source *source
 	// maxBytes is how long a string of the value may be.

@@ -116,6 +116,8 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 	switch {
 	case number == StringForm:
 		v.Text = d.text()
+	case number == formModule && d.modules:
+		v = d.moduleValue()
 	case streamVersion > 0 && (number < firstApart || version < valkeyVersion):
 		v.Type = StreamType
 		v.Stream, v.Lost = d.stream(streamVersion)

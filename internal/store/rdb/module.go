@@ -3,6 +3,9 @@ package rdb
 import (
 	"bytes"
 	"fmt"
+	"strings"
+
+	"github.com/katakv/katakv"
 )
 
 // What modules store is a sequence of values, each after a number that says of which kind it is.
@@ -41,13 +44,49 @@ const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz01234
 
 // module skips what a module has stored, and returns the name of its type and the version of its format.
 func (d *decoder) module() string {
-	id := d.integer()
+	name, version := d.moduleID()
 	d.skipModuleValue()
+	return fmt.Sprintf("%s %d", name, version)
+}
+
+// moduleID takes the name of a module's type, nine letters, and the version of its format, ten bits.
+func (d *decoder) moduleID() (string, int) {
+	id := d.integer()
 	name := make([]byte, 9)
 	for i := range name {
 		name[i] = moduleLetters[id>>(64-6*(i+1))&0x3f]
 	}
-	return fmt.Sprintf("%s %d", name, id&(1<<10-1))
+	return string(name), int(id & (1<<10 - 1))
+}
+
+// NewModule returns the complete Encoder of a module's value that consists of strings. name has nine letters.
+func NewModule(name string, version int, texts ...[]byte) *Encoder {
+	id := uint64(version)
+	for i := range 9 {
+		id |= uint64(strings.IndexByte(moduleLetters, name[i])) << (64 - 6*(i+1))
+	}
+	data := appendLength([]byte{formModule}, id)
+	for _, text := range texts {
+		data = appendText(append(data, moduleText), text)
+	}
+	return &Encoder{data: append(data, moduleEnd)}
+}
+
+// ParseModule is [ParseUpTo] that also accepts the value of a module, if that consists of strings.
+func ParseModule(payload []byte, maxBytes, maxElements int) (Value, *katakv.Error) {
+	return parse(payload, decoder{
+		maxBytes: maxBytes, maxUnpacked: katakv.MaxValueBytes, maxElements: maxElements, modules: true,
+	})
+}
+
+func (d *decoder) moduleValue() Value {
+	v := Value{Type: ModuleType}
+	v.Module, v.ModuleVersion = d.moduleID()
+	for kind := d.integer(); kind != moduleEnd && !d.failed && !d.tooLong; kind = d.integer() {
+		v.Elements = append(v.Elements, d.text())
+		d.failed = d.failed || kind != moduleText || d.maxElements > 0 && len(v.Elements) > d.maxElements
+	}
+	return v
 }
 
 // libraryName returns the name in the first line of a library of functions, such as "#!lua name=mylib".

@@ -112,3 +112,20 @@ func HoldsNothing(payload []byte) bool {
 	form, err := d.formOf(data[0], version)
 	return err == nil && len(form.read(&d)) == 0 && !d.failed && !d.tooLong && len(d.data) == 0
 }
+
+// TypeOf returns the type that the first bytes of a payload announce, and the name of a module's type. It checks
+// nothing else. An unknown form counts as that of a module without a name.
+func TypeOf(payload []byte) (t Type, module string) {
+	switch {
+	case len(payload) == 0:
+	case payload[0] == StringForm:
+		return String, ""
+	case HoldsStream(payload):
+		return StreamType, ""
+	case forms[payload[0]].read != nil:
+		return forms[payload[0]].of, ""
+	case payload[0] == formModule:
+		module, _ = (&decoder{data: payload[1:]}).moduleID()
+	}
+	return ModuleType, module
+}

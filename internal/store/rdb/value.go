@@ -11,6 +11,7 @@ const (
 	Hash
 	SortedSet
 	StreamType
+	ModuleType
 )
 
 // elementsTogether is how many elements of a value form one element of the collection, such as a field and its value.
@@ -29,6 +30,10 @@ type Value struct {
 	Times []int64
 	// Stream is that of a StreamType.
 	Stream *Stream
+	// Module and ModuleVersion are the name and the encoding version of a ModuleType. Its Elements are the strings
+	// that the module has saved.
+	Module        string
+	ModuleVersion int
 	// Lost names what was written and is not in the Value; empty if that is nothing.
 	Lost string
 }
@@ -67,4 +72,14 @@ func (v *Value) Expire(now int64) bool {
 	}
 	v.Elements, v.Times = pairs, times
 	return len(pairs) == 0
+}
+
+// HasDistinctNames reports whether a set, hash or sorted set has no member or field twice.
+func (v *Value) HasDistinctNames() bool {
+	together := elementsTogether[v.Type]
+	seen := make(map[string]bool, len(v.Elements)/together)
+	for i := 0; i < len(v.Elements); i += together {
+		seen[string(v.Elements[i])] = true
+	}
+	return len(seen)*together == len(v.Elements)
 }

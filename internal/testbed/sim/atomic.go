@@ -11,12 +11,13 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // atomicCommands is a transaction whose keys may be in any slots and databases.
 type atomicCommands struct {
 	commands []command.Operation
-	watched  []command.WatchedIn
+	watched  []txn.WatchedIn
 	// untraced leaves out the journey, so that the coordinator may merge the transaction with others.
 	untraced bool
 }

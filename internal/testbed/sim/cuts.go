@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 const (
@@ -80,7 +81,7 @@ func (s *carrier) step() {
 		s.send(maxPatience, command.New("incr", key), s.wrote)
 		return
 	}
-	s.send(maxPatience, command.GetRecord(key, 0), s.read)
+	s.send(maxPatience, kata.GetRecord(key, 0), s.read)
 }
 
 func (s *carrier) wrote(a requestResult) {
@@ -94,7 +95,7 @@ func (s *carrier) wrote(a requestResult) {
 // read learns of the write that the record has its revision from, whoever has sent it.
 func (s *carrier) read(a requestResult) {
 	if a.outcome == katakv.OutcomeApplied {
-		record, found, err := a.reply.Record()
+		record, found, err := kata.DecodeRecord(&a.reply)
 		s.cluster.fail(err)
 		if found {
 			s.knows.Raise(a.served.Shard, record.Revision.Index())

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 
@@ -45,8 +46,8 @@ func TestTransactionOfLeadersThatDoNotHearEachOther(t *testing.T) {
 	keys := [][]byte{ledBy(t, c, 0), ledBy(t, c, 1)}
 	slots := []katakv.Slot{slot.Of(keys[0]), slot.Of(keys[1])}
 	for i, key := range keys {
-		part := command.Part{
-			Transaction: command.TransactionID{Node: 3, Number: 1}, Slot: slots[i], Anchor: slots[0],
+		part := txn.Part{
+			Transaction: txn.ID{Node: 3, Number: 1}, Slot: slots[i], Anchor: slots[0],
 			Commands: []command.Operation{command.New("set", key, []byte("v"))},
 		}
 		if i == 0 {

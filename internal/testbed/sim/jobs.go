@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // jobs are clients that put jobs into queues, and workers that wait for them, like libraries for background jobs.
@@ -120,7 +121,7 @@ func (w *jobClient) putJobs() {
 	op, fails := command.New(name, args...), false
 	switch w.rng.IntN(4) {
 	case 0:
-		t := command.Transaction{DB: w.queue.db, Commands: []command.Operation{op, command.New("type", key)}}
+		t := txn.Transaction{DB: w.queue.db, Commands: []command.Operation{op, command.New("type", key)}}
 		op, _ = t.Operation()
 	case 1:
 		script := fmt.Sprintf("local n = redis.call('%s', KEYS[1], unpack(ARGV))", name)

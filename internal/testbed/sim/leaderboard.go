@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // leaderboard is a sorted set of players. Several clients raise scores by one at a time while others read all scores.
@@ -108,7 +109,7 @@ func (l *leaderboard) record(op *check.Operation) {
 // readScores reads all scores and the rank of one player in one transaction, and checks that they agree.
 func (l *leaderboard) readScores(rng *rand.Rand, done func(error)) {
 	name := player(rng.IntN(l.players))
-	t := command.Transaction{DB: l.db, Commands: []command.Operation{
+	t := txn.Transaction{DB: l.db, Commands: []command.Operation{
 		command.New("zrange", l.key, []byte("0"), []byte("-1"), []byte("WITHSCORES")),
 		command.New("zrank", l.key, []byte(name)),
 		command.New("zrevrank", l.key, []byte(name)),

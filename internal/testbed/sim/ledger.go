@@ -11,6 +11,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // ledger has accounts, between which several clients transfer money, and lists, to which they append. They do so by
@@ -183,7 +185,7 @@ func (b *bookkeeper) watch() {
 		}
 		var watched []check.Watched
 		for i := range a.reply.Array {
-			record, found, err := a.reply.Array[i].Record()
+			record, found, err := kata.DecodeRecord(&a.reply.Array[i])
 			if err != nil {
 				l.cluster.fail(fmt.Errorf("a list of the ledger is answered %+v: %w", a.reply.Array[i], err))
 			}
@@ -241,11 +243,11 @@ func (l *ledger) inOneDatabase(steps []check.Operation) bool {
 func (b *bookkeeper) sendTransaction(
 	commands []command.Operation, watched []check.Watched, ended func(requestResult),
 ) {
-	t, spread := command.Transaction{DB: b.db, Commands: commands}, &atomicCommands{commands: commands}
+	t, spread := txn.Transaction{DB: b.db, Commands: commands}, &atomicCommands{commands: commands}
 	for _, w := range watched {
-		seen := command.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)}
+		seen := txn.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)}
 		t.Watched = append(t.Watched, seen)
-		spread.watched = append(spread.watched, command.WatchedIn{DB: b.ledger.databases[w.Key], Watched: seen})
+		spread.watched = append(spread.watched, txn.WatchedIn{DB: b.ledger.databases[w.Key], Watched: seen})
 	}
 	op, _ := t.Operation()
 	if b.ledger.databases == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // Moves configures the moves of replicas during a run. The zero value means none.
@@ -258,9 +258,9 @@ func (m *mover) continueMove(n *Node, s *placement.Shard) {
 			func() {})
 		return
 	}
-	b := &router.Batch{Calls: []router.Call{{Operation: command.AskShardStatus(s.ID)}}}
+	b := &router.Batch{Calls: []router.Call{{Operation: internode.AskShardStatus(s.ID)}}}
 	n.Execute(b, func() {
-		status, err := b.Calls[0].Reply.ShardStatus()
+		status, err := internode.DecodeShardStatus(&b.Calls[0].Reply)
 		if err != nil || status.Configured != s.Configured {
 			return
 		}

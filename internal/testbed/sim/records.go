@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // records are the records of registers that a client saw last. It overwrites them on condition that they are unchanged.
@@ -35,10 +36,10 @@ func revisionCommand(op *check.Operation) (command.Operation, bool) {
 	key := toKey(op.Keys[0])
 	switch {
 	case op.Kind == check.Get && strings.HasPrefix(name, "register:"):
-		return command.GetRecord(key, 0), true
+		return kata.GetRecord(key, 0), true
 	case op.Kind == check.CompareAndSet:
-		return command.SetRecord(key, []byte(op.Values[1]), command.Condition{Revision: katakv.Revision(op.Delta)},
-			command.Expiry{}), true
+		return kata.SetRecord(key, []byte(op.Values[1]), kata.Condition{Revision: katakv.Revision(op.Delta)},
+			kata.Expiry{}), true
 	}
 	return command.Operation{}, false
 }
@@ -61,7 +62,7 @@ func (known records) reply(op *check.Operation, r *command.Reply) check.Reply {
 	var out check.Reply
 	switch out = toReply(r); {
 	case op.Kind == check.CompareAndSet:
-		change, err := r.Change()
+		change, err := kata.DecodeChange(r)
 		if err != nil {
 			return check.Reply{Kind: check.ReplyError, Error: err.Error()}
 		}
@@ -71,7 +72,7 @@ func (known records) reply(op *check.Operation, r *command.Reply) check.Reply {
 			now = seenRecord{op.Values[1], change.Revision}
 		}
 	case op.Kind == check.Get && r.Kind == command.ReplyArray:
-		record, _, err := r.Record()
+		record, _, err := kata.DecodeRecord(r)
 		if err != nil {
 			return check.Reply{Kind: check.ReplyError, Error: err.Error()}
 		}

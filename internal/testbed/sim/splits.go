@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -40,9 +40,10 @@ func (m *mover) splitShard(n *Node) {
 
 // finishSplit marks a split as finished once the new shard has a leader.
 func (m *mover) finishSplit(n *Node, s *placement.Shard) {
-	b := &router.Batch{Calls: []router.Call{{Operation: command.AskShardStatus(s.ID)}}}
+	b := &router.Batch{Calls: []router.Call{{Operation: internode.AskShardStatus(s.ID)}}}
 	n.Execute(b, func() {
-		if status, err := b.Calls[0].Reply.ShardStatus(); err == nil && status.Configured == s.Configured {
+		if status, err := internode.DecodeShardStatus(&b.Calls[0].Reply); err == nil &&
+			status.Configured == s.Configured {
 			m.change(n, placement.Change{FinishSplit: &placement.FinishSplit{Shard: s.ID}}, func() {})
 		}
 	})

@@ -17,8 +17,11 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -159,7 +162,7 @@ func (s *simulatedStandby) Ask(operations []command.Operation) []cuts.Answer {
 func (s *simulatedStandby) Cut() (cuts.Cut, error) {
 	s.attempts++
 	cut := cuts.Cut{Time: time.UnixMilli(s.attempts)}
-	shards, err := cuts.TakeDrainedCut(command.SnapshotID(s.attempts), 0, s.Map(), s.Ask)
+	shards, err := cuts.TakeDrainedCut(internode.SnapshotID(s.attempts), 0, s.Map(), s.Ask)
 	for _, p := range shards {
 		cut.Shards = append(cut.Shards, p.Position)
 		if view := s.viewOf(p.Shard, p.Index, p.Index); view != nil {
@@ -197,7 +200,7 @@ func (s *simulatedStandby) Copy(request *standby.Request, take func(*standby.Mes
 		shard := all[slices.IndexFunc(all, func(h placement.Shard) bool {
 			return h.Slots != nil && h.Slots.Contains(request.Slot)
 		})].ID
-		latest := command.ChangesQuery{Shard: shard}
+		latest := cdc.Query{Shard: shard}
 		if answer := s.Ask([]command.Operation{latest.Operation()})[0]; answer.Index > 0 {
 			if view := s.viewOf(shard, answer.Index, katakv.MaxRevision.Index()); view != nil {
 				return shard, view, nil
@@ -247,7 +250,7 @@ func (s *simulatedStandby) checkCut() {
 func (s *simulatedStandby) checkLedger() {
 	total := int64(0)
 	for _, op := range s.ledger.commands("get", slices.Concat(s.ledger.accounts, s.ledger.debts)) {
-		balance, _ := command.ParseInt(s.shards.execute(op).Bulk) // zero if it is absent
+		balance, _ := syntax.ParseInt(s.shards.execute(op).Bulk) // zero if it is absent
 		total += balance
 	}
 	if total != 0 {

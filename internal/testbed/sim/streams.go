@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/stream"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // streams are clients of one stream: producers add entries, readers read on from the last id that they have seen, and
@@ -109,7 +110,7 @@ func (w *streamClient) add() {
 		return
 	}
 	var values []string
-	t := command.Transaction{DB: w.db}
+	t := txn.Transaction{DB: w.db}
 	for range pick(w.rng, 1, 1, 3) {
 		w.streams.count++
 		value := fmt.Sprintf("entry %d", w.streams.count)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // check reads the whole stream and its groups, and checks the history.
@@ -14,7 +15,7 @@ func (s *streams) check() error {
 	if s.key == nil {
 		return nil
 	}
-	t := command.Transaction{DB: s.db, Commands: []command.Operation{
+	t := txn.Transaction{DB: s.db, Commands: []command.Operation{
 		command.New("xrange", s.key, []byte{'-'}, []byte{'+'}),
 		command.New("xlen", s.key),
 		command.New("xinfo", []byte("GROUPS"), s.key),

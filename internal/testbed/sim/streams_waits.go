@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/stream"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
 // While other entries follow, a reader that was not told of one gets it together with the next. So in the end, when all

@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // asRecords in the Delta of an MGET makes it a transaction that reads records, whose revisions can be watched.
@@ -85,16 +87,16 @@ func (g *generator) groupValue() string {
 
 // transactionCommand returns the command of operations that are sent as transactions; false for other operations.
 func transactionCommand(op *check.Operation) (command.Operation, bool) {
-	t := command.Transaction{}
+	t := txn.Transaction{}
 	t.DB, _ = splitDatabase(op.Keys[0])
 	switch {
 	case op.Kind == check.MGet && op.Delta == asRecords:
 		for _, key := range op.Keys {
-			t.Commands = append(t.Commands, command.GetRecord(toKey(key), 0))
+			t.Commands = append(t.Commands, kata.GetRecord(toKey(key), 0))
 		}
 	case op.Kind == check.Transaction:
 		for _, w := range op.Multi.Watched {
-			t.Watched = append(t.Watched, command.Watched{Key: toKey(w.Key), Revision: katakv.Revision(w.Revision)})
+			t.Watched = append(t.Watched, txn.Watched{Key: toKey(w.Key), Revision: katakv.Revision(w.Revision)})
 		}
 		for i := range op.Multi.Steps {
 			t.Commands = append(t.Commands, toSteps(&op.Multi.Steps[i])...)
@@ -126,7 +128,7 @@ func (g *generator) replyOfSeveral(op *check.Operation, r *command.Reply) check.
 	}
 	out := check.Reply{Kind: check.Array}
 	for i, key := range op.Keys {
-		record, found, err := r.Array[i].Record()
+		record, found, err := kata.DecodeRecord(&r.Array[i])
 		if err != nil {
 			return check.Reply{Kind: check.ReplyError, Error: err.Error()}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -38,8 +39,8 @@ func newWatchers(c *Cluster) *load {
 func (w *watcher) watch() {
 	w.keys++
 	key := fmt.Appendf(nil, "watched %d %d", w.number, w.keys)
-	w.step(command.Watch([]command.Watched{{Key: key}}), func(states *command.Reply) {
-		seen := command.WatchedAs(key, states.Array[0].Int)
+	w.step(txn.Watch([]txn.Watched{{Key: key}}), func(states *command.Reply) {
+		seen := txn.WatchedAs(key, states.Array[0].Int)
 		w.step(command.New("set", key, key), func(*command.Reply) {
 			w.step(command.New("del", key), func(*command.Reply) { w.execute(seen) })
 		})
@@ -58,7 +59,7 @@ func (w *watcher) step(op command.Operation, then func(*command.Reply)) {
 }
 
 // execute sends a transaction that reads or writes, to the key's shard or through the coordinator.
-func (w *watcher) execute(seen command.Watched) {
+func (w *watcher) execute(seen txn.Watched) {
 	op := command.New(pick(w.rng, "get", "del"), seen.Key)
 	op.DB = w.db
 	ended := func(a requestResult) {
@@ -68,11 +69,11 @@ func (w *watcher) execute(seen command.Watched) {
 		w.next()
 	}
 	if w.rng.IntN(2) == 0 {
-		t := command.Transaction{DB: w.db, Watched: []command.Watched{seen}, Commands: []command.Operation{op}}
+		t := txn.Transaction{DB: w.db, Watched: []txn.Watched{seen}, Commands: []command.Operation{op}}
 		whole, _ := t.Operation()
 		w.send(maxPatience, whole, ended)
 		return
 	}
-	all := &atomicCommands{commands: []command.Operation{op}, watched: []command.WatchedIn{{DB: w.db, Watched: seen}}}
+	all := &atomicCommands{commands: []command.Operation{op}, watched: []txn.WatchedIn{{DB: w.db, Watched: seen}}}
 	w.start(&request{atomic: all, patience: maxPatience, done: ended}, op.Writes())
 }

@@ -77,6 +77,21 @@ var Packages = map[string]Rule{
 	"internal/store/collection/collectiontest": {TestHelp: true},
 	"internal/store/command":                   {Pure: true},
 	"internal/store/commandlog":                {Pure: true},
+	"internal/store/command/catalog":           {Pure: true},
+	"internal/store/command/cdc":               {Pure: true},
+	"internal/store/command/internode":         {Pure: true},
+	"internal/store/command/kata":              {Pure: true},
+	"internal/store/command/keyspace":          {Pure: true},
+	"internal/store/command/patch":             {Pure: true},
+	"internal/store/command/scripting":         {Pure: true},
+	"internal/store/command/txn":               {Pure: true},
+	"internal/store/datatype":                  {Pure: true},
+	"internal/store/datatype/hash":             {Pure: true},
+	"internal/store/datatype/list":             {Pure: true},
+	"internal/store/datatype/set":              {Pure: true},
+	"internal/store/datatype/str":              {Pure: true},
+	"internal/store/datatype/zset":             {Pure: true},
+	"internal/store/syntax":                    {Pure: true},
 	// any goroutine may read the in-memory engine, as it may read one on disk
 	"internal/store/engine":                 {Pure: true, Except: []string{"sync"}},
 	"internal/store/engine/enginetest":      {TestHelp: true, Goroutines: true},
@@ -241,7 +256,10 @@ var Owners = []Owner{
 	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
 	{"github.com/anishathalye/porcupine", []string{"internal/lab/check"}},
 	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
-	{"github.com/zeebo/xxh3", []string{"internal/store/command", "internal/store/kv"}},
+	{"github.com/zeebo/xxh3", []string{
+		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
+		"internal/store/kv",
+	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
 	// on. importer follows a Redis as its replicas do.

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // identifyTimeout bounds the wait for the nodes that a new setting follow names. A primary that is down is accepted.
@@ -94,11 +95,11 @@ func (r *Replicator) checkEmpty(ctx context.Context, m *placement.Map) error {
 	var queries []command.Operation
 	for i := range m.Shards {
 		if slots := m.Shards[i].Slots; slots != nil {
-			queries = append(queries, command.HoldsKeys(0, slots.First))
+			queries = append(queries, internode.HoldsKeys(0, slots.First))
 		}
 	}
 	for database := uint8(1); database <= slot.Single; database++ {
-		queries = append(queries, command.HoldsKeys(database, slot.In(database, nil)))
+		queries = append(queries, internode.HoldsKeys(database, slot.In(database, nil)))
 	}
 	for _, reply := range r.Cluster(ctx).Ask(queries) {
 		switch {

@@ -1,0 +1,37 @@
+package catalog
+
+import (
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/datatype/hash"
+	"github.com/katakv/katakv/internal/store/datatype/list"
+	"github.com/katakv/katakv/internal/store/datatype/set"
+	"github.com/katakv/katakv/internal/store/datatype/str"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/store/datatype/zset"
+)
+
+// types lists the data types.
+var types = []*command.DataType{
+	str.Type,
+	hash.Type,
+	list.Type,
+	set.Type,
+	zset.Type,
+	stream.Type,
+}
+
+// serverCommands are the commands that the server answers without a shard.
+var serverCommands = command.Family{Group: command.GroupServer}
+
+// Go initializes imported packages first, so every family is complete here.
+func init() {
+	command.Install(types, &serverCommands, &keyspace.Commands, &kata.Commands, &scripting.Commands,
+		&txn.Commands, &patch.Commands, &cdc.Commands, &internode.Commands)
+}

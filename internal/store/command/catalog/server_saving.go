@@ -1,0 +1,42 @@
+package catalog
+
+import "github.com/katakv/katakv/internal/store/command"
+
+// savingSpecs are the commands about persistence and replication.
+func savingSpecs() []*command.Spec {
+	const (
+		role = "the cluster chooses leaders and copies data by itself; see `katakv drain`, `katakv move` and " +
+			"`katakv set replicas=N`"
+		saved = "every acknowledged write is on disk already, and files are kept short by themselves; for a copy of " +
+			"the data use `katakv backup`"
+	)
+	return []*command.Spec{
+		{
+			Name: "save", Arity: 1, Flags: command.SpecAdmin | command.SpecNoMulti, Since: "1.0.0", Complexity: "O(1)",
+			Summary: "Returns OK: every acknowledged write is on disk already. It makes no file",
+		},
+		{
+			Name: "lastsave", Arity: 1,
+			Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale | command.SpecFast, Since: "1.0.0",
+			Complexity: "O(1)",
+			Summary:    "Returns the present time: every write acknowledged before it is on disk",
+		},
+		{Name: "bgsave", Arity: -1, Refusal: saved},
+		{Name: "bgrewriteaof", Arity: 1, Refusal: saved},
+		{
+			Name: "waitaof", Arity: 4, Flags: command.SpecStale, Group: command.GroupKeyspace,
+			Syntax: "numlocal numreplicas timeout", Since: "7.2.0", Complexity: "O(1)",
+			Summary: "Returns at once on how many disks every write acknowledged so far is at least: one, and how " +
+				"many others",
+		},
+		{Name: "failover", Arity: -1, Refusal: role},
+		{Name: "replicaof", Arity: 3, Refusal: role},
+		{Name: "slaveof", Arity: 3, Refusal: role},
+		{Name: "sync", Arity: 1, Refusal: role},
+		{Name: "psync", Arity: -3, Refusal: role},
+		{
+			Name: "shutdown", Arity: -1,
+			Refusal: "stop the node's process with SIGTERM, which hands over what it leads",
+		},
+	}
+}

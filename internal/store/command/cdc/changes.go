@@ -1,0 +1,398 @@
+package cdc
+
+import (
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// CrossShard identifies a transaction that has write commands for several shards. The zero value stands for none.
+type CrossShard struct {
+	ID     txn.ID
+	Shards int
+}
+
+// KeyEffect says what a [KeyChange] did.
+type KeyEffect uint8
+
+// The effects. Nodes send these numbers to each other.
+const (
+	// KeySet means that the key has a new value, or another expiry.
+	KeySet KeyEffect = iota + 1
+	KeyDeleted
+	KeyExpired
+	// KeysFlushed means that all keys of a database are deleted, or those in Slots.
+	KeysFlushed
+	// ShardSplit means that the shard has given some of its slots to Child. Their further changes are in that shard's
+	// history, from the next index on.
+	ShardSplit
+	// PartApplied follows a shard's changes of a cross-shard transaction, also if there are none.
+	PartApplied
+	keyEffectCount
+)
+
+// Event returns the name of the effect in change feeds, which leave out splits.
+func (e KeyEffect) Event() string {
+	return [...]string{
+		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed", PartApplied: "applied",
+	}[e]
+}
+
+// KeyChange is what a log entry did to one key, or to all keys of a database.
+type KeyChange struct {
+	Effect KeyEffect
+	// Index is that of the log entry. Changes of one entry took effect together.
+	Index      katakv.Index
+	Database   uint8 // an internal number: see package slot
+	Key        []byte
+	CrossShard CrossShard
+
+	// Revision, Type, Size and ExpireAt are those of a key that was set, as in [command.KeyInfo].
+	Revision katakv.Revision
+	Type     command.Type
+	Size     int
+	ExpireAt int64
+	// Value is that of a short string if HasValue is set. Others must be read.
+	Value    []byte
+	HasValue bool
+
+	// Dump is what DUMP returned for the key behind the change, if the query asks for that and the log entry has all of
+	// the value.
+	Dump []byte
+	// Partly says that Elements are all that has changed of a large hash, set or sorted set, besides its expiry.
+	Partly   bool
+	Elements []ElementChange
+	// HasEdits says that Edits are all that has changed of a list or stream, besides its expiry. The query must ask for
+	// Elements and Dumps.
+	HasEdits bool
+	Edits    collection.Edits
+
+	Slots slot.Range // with KeysFlushed
+	Child katakv.ShardID
+}
+
+// ElementChange is an element of a collection that was written or deleted.
+type ElementChange struct {
+	Name     []byte
+	Value    []byte // of a field, or the score of a member
+	ExpireAt int64  // of a field; 0: never
+	Deleted  bool
+}
+
+// Query asks a shard for changes of keys from its history. Any replica can answer.
+type Query struct {
+	Shard katakv.ShardID
+	// From is the first log index that is wanted. Zero asks for no changes, but where the next one will be.
+	From katakv.Index
+	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs feature level 11.
+	Timelines bool
+	// Timeline is the one on which the reader has come to From; zero: not known.
+	Timeline katakv.TimelineID
+	// Locate, with Timelines, asks for no changes, but for the timeline of the entry at From.
+	Locate bool
+	// MaxBytes is the size from which a page is full. A page never divides the changes of a log entry.
+	MaxBytes int
+	// Prefix is that of the wanted keys.
+	Prefix []byte
+	// Database is the wanted one, as clients number them; AllDatabases: each of them.
+	Database uint8
+	// Type is that of the wanted values; TypeNone: all types. Deletions do not say what was deleted: all are wanted.
+	Type command.Type
+	// Values asks for the values of short strings.
+	Values bool
+	// Elements asks which elements of large collections have changed.
+	Elements bool
+	// Dumps asks for the values of short strings and small collections as DUMP returns them.
+	Dumps bool
+	// Applied asks for the changes with the effect PartApplied, whatever keys are wanted.
+	Applied bool
+	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
+	// feature level 11. The page's Changes then hold what kv.EachEntry reads.
+	Entries bool
+}
+
+// AllDatabases is the Database of a query for the changes of all databases.
+const AllDatabases = 0xff
+
+// Wants reports whether a change is one of those that the query asks for.
+func (q *Query) Wants(c *KeyChange) bool {
+	if c.Effect == ShardSplit || c.Effect == PartApplied {
+		return c.Effect == ShardSplit || q.Applied
+	}
+	ofType := c.Effect != KeySet || q.Type == command.TypeNone || q.Type == c.Type
+	return ofType && (q.Database == AllDatabases || q.Database == c.Database%slot.Single) &&
+		(c.Effect == KeysFlushed || string(c.Key[:min(len(c.Key), len(q.Prefix))]) == string(q.Prefix))
+}
+
+// What the query asks for, beside changes.
+const (
+	queryValues = 1 << iota
+	queryElements
+	queryDumps
+	queryLocate
+	queryEntries
+	queryApplied
+)
+
+// Operation returns the query as an operation.
+func (q *Query) Operation() command.Operation {
+	values := uint64(0)
+	for flag, wanted := range map[uint64]bool{
+		queryValues: q.Values, queryElements: q.Elements, queryDumps: q.Dumps, queryLocate: q.Locate,
+		queryEntries: q.Entries, queryApplied: q.Applied,
+	} {
+		if wanted {
+			values |= flag
+		}
+	}
+	args := [][]byte{
+		syntax.Number(q.Shard), syntax.Number(q.From), syntax.Number(uint64(q.MaxBytes)),
+		syntax.Number(uint64(q.Database)),
+		syntax.Number(uint64(q.Type)), syntax.Number(values), q.Prefix,
+	}
+	if q.Timelines {
+		return command.New("readtimeline", append(args, strconv.AppendInt(nil, int64(q.Timeline), 10))...)
+	}
+	return command.New("readchanges", args...)
+}
+
+// argTimeline is the place of the argument that only readtimeline has: the id of a timeline, as a signed number.
+const argTimeline = 8
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "readchanges", Arity: 8, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
+	FeatureLevel: feature.Level9, Options: checkChangesQuery, Exec: readChanges,
+}, &command.Spec{
+	Name: "readtimeline", Arity: 9, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
+	FeatureLevel: feature.Level11, Options: checkChangesQuery, Exec: readChanges,
+})
+
+func checkChangesQuery(args [][]byte) *katakv.Error {
+	for _, arg := range args[1:7] {
+		if n, ok := syntax.ParseInt(arg); !ok || n < 0 {
+			return syntax.ErrNotInteger
+		}
+	}
+	for _, arg := range args[argTimeline:] {
+		if _, ok := syntax.ParseInt(arg); !ok {
+			return syntax.ErrNotInteger
+		}
+	}
+	return nil
+}
+
+func readChanges(tx command.Tx, args [][]byte) command.Reply {
+	var n [argTimeline + 1]int64
+	for i := 1; i < len(args); i++ {
+		n[i], _ = syntax.ParseInt(args[i])
+	}
+	return tx.(Shard).Changes(Query{
+		Shard: katakv.ShardID(n[1]), From: katakv.Index(n[2]), MaxBytes: int(n[3]), Database: uint8(n[4]),
+		Type: command.Type(n[5]), Values: n[6]&queryValues != 0, Elements: n[6]&queryElements != 0,
+		Dumps: n[6]&queryDumps != 0, Locate: n[6]&queryLocate != 0, Prefix: args[7],
+		Entries: n[6]&queryEntries != 0, Applied: n[6]&queryApplied != 0,
+		Timelines: len(args) > argTimeline, Timeline: katakv.TimelineID(n[argTimeline]),
+	})
+}
+
+// DecodePage is the answer to a [Query].
+type Page struct {
+	// Kept is false if the shard does not have all changes from the wanted index on any more. For a query that asks for
+	// no changes, it is false if the shard cannot say yet what was asked.
+	Kept bool
+	// Foreign is set if the replica's log does not lead to the query's index and timeline. Either the replica lags, or
+	// the timeline was abandoned: a strong read decides.
+	Foreign bool
+	// Next is the index from which the next page is to be read.
+	Next katakv.Index
+	// Timeline is that of all entries of the page. Without any, it is that of the entry before Next.
+	Timeline katakv.TimelineID
+	// Slots are those of the shard behind its last change.
+	Slots   slot.Range
+	Changes KeyChanges
+}
+
+// Reply returns the page as the reply to a query: an array of Kept, Next, the first and the last slot, and the changes.
+// Timeline and Foreign follow if the query has Timelines.
+func (p *Page) Reply(q *Query) command.Reply {
+	r := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+		command.FlagReply(p.Kept), command.IntReply(int64(p.Next)), command.IntReply(int64(p.Slots.First)),
+		command.IntReply(int64(p.Slots.Last)),
+		command.BulkReply(p.Changes),
+	}}
+	if q.Timelines {
+		r.Array = append(r.Array, command.IntReply(int64(p.Timeline)), command.FlagReply(p.Foreign))
+	}
+	return r
+}
+
+// DecodePage decodes the reply to a [Query]. Any other reply is an error that wraps [command.ErrMalformed].
+func DecodePage(r *command.Reply) (Page, error) {
+	a := r.Array
+	timelines := len(a) == 7 && a[5].Kind == command.ReplyInt && a[6].Kind == command.ReplyInt
+	if r.Kind != command.ReplyArray || len(a) != 5 && !timelines || a[0].Kind != command.ReplyInt ||
+		a[1].Kind != command.ReplyInt ||
+		a[1].Int < 0 || a[4].Kind != command.ReplyBulk {
+		return Page{}, command.Malformed("reply of kind %d has no changes", r.Kind)
+	}
+	slots := command.Reply{Kind: command.ReplyArray, Array: a[2:4]}
+	held, err := slots.SlotRange()
+	page := Page{Kept: a[0].Int == 1, Next: katakv.Index(a[1].Int), Slots: held, Changes: a[4].Bulk}
+	if timelines {
+		page.Timeline, page.Foreign = katakv.TimelineID(a[5].Int), a[6].Int == 1
+	}
+	return page, err
+}
+
+// KeyChanges holds encoded changes, in order:
+//
+//	effect, database, index; with 0x80 added to the effect, then the transaction's node, number and shards
+//	KeySet:      key, revision, type, size, expiry, and then 0, or
+//	             1: value
+//	             2: number of elements that changed, and for each: name, 1 if it was deleted, else 0, value, expiry
+//	             3: value as by DUMP
+//	             4: edits
+//	KeysFlushed: first and last slot
+//	ShardSplit:  child
+//	others:      key
+//
+// Keys and values follow their length. All numbers are uvarints.
+type KeyChanges []byte
+
+// Append returns the changes with another one.
+func (l KeyChanges) Append(c *KeyChange) KeyChanges {
+	start := len(l)
+	l = binary.AppendUvarint(append(l, byte(c.Effect), c.Database), uint64(c.Index))
+	if x := c.CrossShard; x.Shards > 0 {
+		l[start] |= hasCrossShard
+		for _, n := range [...]uint64{uint64(x.ID.Node), x.ID.Number, uint64(x.Shards)} {
+			l = binary.AppendUvarint(l, n)
+		}
+	}
+	switch c.Effect {
+	case KeySet:
+		l = binary.AppendUvarint(command.AppendBytes(l, c.Key), uint64(c.Revision))
+		l = binary.AppendUvarint(append(l, byte(c.Type)), uint64(c.Size))
+		l = binary.AppendUvarint(l, uint64(c.ExpireAt))
+		switch {
+		case c.Dump != nil:
+			return command.AppendBytes(append(l, hasDump), c.Dump)
+		case c.HasValue:
+			return command.AppendBytes(append(l, hasValue), c.Value)
+		case c.HasEdits:
+			return command.AppendBytes(append(l, hasEdits), c.Edits)
+		case c.Partly:
+			return l.appendElements(c.Elements)
+		}
+		return append(l, 0)
+	case KeysFlushed:
+		return binary.AppendUvarint(binary.AppendUvarint(l, uint64(c.Slots.First)), uint64(c.Slots.Last))
+	case ShardSplit:
+		return binary.AppendUvarint(l, uint64(c.Child))
+	default:
+		return command.AppendBytes(l, c.Key)
+	}
+}
+
+// What follows the attributes of a key that was set.
+const (
+	hasValue = iota + 1
+	hasElements
+	hasDump
+	hasEdits
+)
+
+const hasCrossShard = 0x80
+
+func (l KeyChanges) appendElements(elements []ElementChange) KeyChanges {
+	l = binary.AppendUvarint(append(l, hasElements), uint64(len(elements)))
+	for i := range elements {
+		e := &elements[i]
+		l = command.AppendBytes(l, e.Name)
+		if e.Deleted {
+			l = append(l, 1)
+			continue
+		}
+		l = binary.AppendUvarint(command.AppendBytes(append(l, 0), e.Value), uint64(e.ExpireAt))
+	}
+	return l
+}
+
+// Each calls visit for each change until it returns false. The changes alias the list. Errors are as those of
+// [KeyChanges.Next], but a *katakv.Error.
+func (l KeyChanges) Each(visit func(*KeyChange) bool) error {
+	for len(l) > 0 {
+		c, rest, err := l.Next()
+		if err != nil {
+			return katakv.Errorf(katakv.CodeInternal, "%v", err)
+		}
+		if !visit(&c) {
+			return nil
+		}
+		l = rest
+	}
+	return nil
+}
+
+// Next returns the first change, which aliases the list, and the rest. Errors wrap [command.ErrMalformed].
+func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
+	if len(l) < 2 || l[0]&^hasCrossShard == 0 || l[0]&^hasCrossShard >= byte(keyEffectCount) {
+		return c, nil, command.Malformed("change in %d bytes", len(l))
+	}
+	c.Effect, c.Database = KeyEffect(l[0]&^hasCrossShard), l[1]
+	d := command.Decoder{Data: l[2:]}
+	c.Index = katakv.Index(d.Number(math.MaxInt64))
+	if l[0]&hasCrossShard != 0 {
+		c.CrossShard.ID = txn.ID{katakv.NodeID(d.Number(math.MaxUint64)), d.Number(math.MaxUint64)}
+		if c.CrossShard.Shards = int(d.Number(katakv.SlotCount)); c.CrossShard.Shards == 0 {
+			return c, nil, command.Malformed("change of a transaction without shards")
+		}
+	}
+	switch c.Effect {
+	case KeySet:
+		c.takeSet(&d)
+	case KeysFlushed:
+		c.Slots.First = katakv.Slot(d.Number(katakv.SlotCount - 1))
+		c.Slots.Last = katakv.Slot(d.Number(katakv.SlotCount - 1))
+	case ShardSplit:
+		c.Child = katakv.ShardID(d.Number(math.MaxUint64))
+	default:
+		c.Key = d.Bytes(katakv.MaxValueBytes)
+	}
+	if d.Failed {
+		return c, nil, command.Malformed("change that is cut short")
+	}
+	return c, d.Data, nil
+}
+
+// takeSet decodes the rest of a change with the effect KeySet.
+func (c *KeyChange) takeSet(d *command.Decoder) {
+	text := func() []byte { return d.Bytes(katakv.MaxValueBytes) }
+	c.Key, c.Revision, c.Type = text(), katakv.Revision(d.Number(math.MaxUint64)), d.Type()
+	c.Size, c.ExpireAt = int(d.Number(math.MaxInt64)), int64(d.Number(math.MaxInt64))
+	switch d.Number(hasEdits) {
+	case hasDump:
+		c.Dump = text()
+	case hasValue:
+		c.Value, c.HasValue = text(), true
+	case hasEdits:
+		c.Edits, c.HasEdits = text(), true
+	case hasElements:
+		c.Partly = true
+		for n := d.Number(uint64(len(d.Data))); n > 0 && !d.Failed; n-- {
+			e := ElementChange{Name: text(), Deleted: d.Number(1) == 1}
+			if !e.Deleted {
+				e.Value, e.ExpireAt = text(), int64(d.Number(math.MaxInt64))
+			}
+			c.Elements = append(c.Elements, e)
+		}
+	}
+}

@@ -1,0 +1,7 @@
+// Package internode has the requests with which nodes manage and read shards: status, audits, snapshots, pages of
+// records, cluster map changes and standby replication. Clients cannot send them.
+//
+// # Concurrency
+//
+// Package state is immutable after initialization.
+package internode

@@ -1,0 +1,228 @@
+package internode
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// StandbyStepKind says what a [StandbyStep] does.
+type StandbyStepKind uint8
+
+// The kinds of steps. Clusters send these numbers to each other.
+const (
+	// StandbyPatch applies the encoded [patch.Patch] in Data.
+	StandbyPatch StandbyStepKind = iota + 1
+	// StandbyBeginCopy starts a base copy of Slots: the keys that are there count as stale until they are written.
+	StandbyBeginCopy
+	// StandbyEndCopy deletes the keys in Slots that are still stale. Data is the highest database that was copied.
+	StandbyEndCopy
+)
+
+// standbyJoined is added to the kind of a step that is Joined.
+const standbyJoined = 0x80
+
+// StandbyStep is one change that a primary cluster sends to its standby. A batch is a sequence of encoded steps:
+//
+//	kind (1 B, plus 0x80 if joined), first slot (u16), last slot (u16), length of data (uvarint), data
+type StandbyStep struct {
+	Kind StandbyStepKind
+	// Joined is set if the step comes from the same log entry as the one before it.
+	Joined bool
+	// Slots are those that the step may change. Every shard with one of them applies its share.
+	Slots slot.Range
+	Data  []byte
+}
+
+// Append appends the encoded step to a batch.
+func (s *StandbyStep) Append(batch []byte) []byte {
+	kind := byte(s.Kind)
+	if s.Joined {
+		kind |= standbyJoined
+	}
+	batch = binary.BigEndian.AppendUint16(append(batch, kind), uint16(s.Slots.First))
+	return command.AppendBytes(binary.BigEndian.AppendUint16(batch, uint16(s.Slots.Last)), s.Data)
+}
+
+// TakeStandbyStep decodes the first step of a batch, which it aliases. Errors wrap [command.ErrMalformed].
+func TakeStandbyStep(batch []byte) (s StandbyStep, rest []byte, err error) {
+	const headBytes = 5
+	if len(batch) < headBytes {
+		return s, nil, command.Malformed("replication step in %d bytes", len(batch))
+	}
+	s.Kind, s.Joined = StandbyStepKind(batch[0]&^standbyJoined), batch[0]&standbyJoined != 0
+	s.Slots.First = katakv.Slot(binary.BigEndian.Uint16(batch[1:]))
+	s.Slots.Last = katakv.Slot(binary.BigEndian.Uint16(batch[3:]))
+	var whole bool
+	s.Data, rest, whole = command.TakeBytes(batch[headBytes:], len(batch))
+	if !whole || !s.Slots.Valid() || s.Kind < StandbyPatch || s.Kind > StandbyEndCopy ||
+		s.Kind == StandbyEndCopy && len(s.Data) != 1 {
+		return s, nil, command.Malformed("replication step of kind %d for slots %v", s.Kind, s.Slots)
+	}
+	return s, rest, nil
+}
+
+// StandbyPosition is the last step that a shard of a standby has applied. Batches are numbered from 1 and never reuse a
+// number. Steps are numbered from 1 within their batch.
+type StandbyPosition struct{ Batch, Step uint64 }
+
+// Before reports whether p is earlier than q.
+func (p StandbyPosition) Before(q StandbyPosition) bool {
+	return p.Batch < q.Batch || p.Batch == q.Batch && p.Step < q.Step
+}
+
+// StandbyApply asks a shard to apply its share of a batch. The shard skips steps at or before its position, and stores
+// the new position in the same log entry, so a request may be repeated or arrive late. It may stop early.
+//
+// A shard whose slots are not exactly Slots changes nothing. Neither does a request for batch 0.
+type StandbyApply struct {
+	Slots slot.Range
+	Batch uint64
+	// Promote ends replication in the shard: it deletes expired keys again.
+	Promote bool
+	// Steps holds, for each step, its number in the batch (uvarint) and the encoded step. See [StandbyApply.Add].
+	Steps []byte
+}
+
+// Add appends a step with its number in the batch. Numbers must ascend.
+func (a *StandbyApply) Add(number uint64, step *StandbyStep) {
+	a.Steps = step.Append(binary.AppendUvarint(a.Steps, number))
+}
+
+// Take removes the first step and returns it. Errors wrap [command.ErrMalformed].
+func (a *StandbyApply) Take() (number uint64, step StandbyStep, err error) {
+	number, rest, ok := command.TakeUvarint(a.Steps)
+	if !ok {
+		return 0, step, command.Malformed("replication step without a number")
+	}
+	step, a.Steps, err = TakeStandbyStep(rest)
+	return number, step, err
+}
+
+// Operation returns the request as an operation for the shard with the first slot. Its reply is a [StandbyApplied].
+func (a *StandbyApply) Operation() command.Operation {
+	promote := uint64(0)
+	if a.Promote {
+		promote = 1
+	}
+	args := [][]byte{
+		syntax.Number(a.Slots.First), syntax.Number(a.Slots.Last), syntax.Number(a.Batch), syntax.Number(promote),
+	}
+	// The patch of the largest value is longer than one argument may be.
+	op := command.New("standbyapply", slices.AppendSeq(args, slices.Chunk(a.Steps, katakv.MaxValueBytes))...)
+	op.Internal = true
+	return op
+}
+
+// DecodeStandbyApplied is a shard's answer to a [StandbyApply].
+type StandbyApplied struct {
+	Slots    slot.Range
+	Position StandbyPosition
+}
+
+// Reply returns the answer as a reply.
+func (a StandbyApplied) Reply() command.Reply {
+	r := command.SlotRangeReply(&a.Slots)
+	r.Array = append(r.Array, command.IntReply(int64(a.Position.Batch)), command.IntReply(int64(a.Position.Step)))
+	return r
+}
+
+// DecodeStandbyApplied decodes the reply to a [StandbyApply]. The error is the reply's own, or wraps
+// [command.ErrMalformed].
+func DecodeStandbyApplied(r *command.Reply) (StandbyApplied, error) {
+	if r.Kind == command.ReplyError {
+		return StandbyApplied{}, r.Err
+	}
+	if r.Kind != command.ReplyArray || len(r.Array) != 4 {
+		return StandbyApplied{}, command.Malformed("reply of kind %d has no replication position", r.Kind)
+	}
+	head := command.Reply{Kind: command.ReplyArray, Array: r.Array[:2]}
+	slots, err := head.SlotRange()
+	return StandbyApplied{slots, StandbyPosition{uint64(r.Array[2].Int), uint64(r.Array[3].Int)}}, err
+}
+
+// StandbyShard is a [command.Tx] that can apply the changes of a primary cluster.
+type StandbyShard interface {
+	ApplyStandby(a StandbyApply) command.Reply
+}
+
+func checkStandbyApply(args [][]byte) *katakv.Error {
+	for _, arg := range args[3:5] {
+		if n, ok := syntax.ParseInt(arg); !ok || n < 0 {
+			return syntax.ErrNotInteger
+		}
+	}
+	if err := syntax.CheckSlot(1)(args); err != nil {
+		return err
+	}
+	return syntax.CheckSlot(2)(args)
+}
+
+func standbyApply(tx command.Tx, args [][]byte) command.Reply {
+	shard, ok := tx.(StandbyShard)
+	if !ok {
+		return command.ErrorReply(syntax.ErrSyntax)
+	}
+	var n [5]int64
+	for i := 1; i < len(n); i++ {
+		n[i], _ = syntax.ParseInt(args[i])
+	}
+	return shard.ApplyStandby(StandbyApply{
+		Slots: slot.Range{First: katakv.Slot(n[1]), Last: katakv.Slot(n[2])}, Batch: uint64(n[3]), Promote: n[4] != 0,
+		Steps: bytes.Join(args[len(n):], nil),
+	})
+}
+
+// StandbyRecord is a string in the database [slot.Followed]. An empty Value deletes it.
+type StandbyRecord struct{ Key, Value []byte }
+
+// StandbyStore returns the operation that writes records if the record guard.Key still has guard.Value. Its reply is 1,
+// or 0 if nothing was written. Values may exceed the cluster's limit for those of clients.
+func StandbyStore(guard StandbyRecord, records []StandbyRecord) command.Operation {
+	args := [][]byte{guard.Key, guard.Value}
+	for _, r := range records {
+		args = append(args, r.Key, r.Value)
+	}
+	op := command.New("standbystore", args...)
+	op.DB, op.Internal = slot.Followed, true
+	return op
+}
+
+func standbyStore(tx command.Tx, args [][]byte) command.Reply {
+	var guard []byte
+	if info := tx.Find(args[1]); info.Found() {
+		guard = tx.Read(args[1], 0, info.Size)
+	}
+	if !bytes.Equal(guard, args[2]) {
+		return command.IntReply(0)
+	}
+	for record := range slices.Chunk(args[3:], 2) {
+		if len(record[1]) > 0 {
+			tx.Set(record[0], record[1], 0)
+		} else if tx.Exists(record[0]) {
+			tx.Delete(record[0])
+		}
+	}
+	return command.IntReply(1)
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "standbyapply", Arity: -5, Flags: command.SpecWrite, Target: command.TargetSlot,
+	FeatureLevel: feature.Level11, Options: checkStandbyApply, Exec: standbyApply,
+}, &command.Spec{
+	Name: "standbystore", Arity: -3, Flags: command.SpecWrite, Target: command.TargetDatabase,
+	FeatureLevel: feature.Level11,
+	Options: func(args [][]byte) *katakv.Error {
+		if len(args)%2 == 0 {
+			return syntax.ErrSyntax
+		}
+		return nil
+	},
+	Exec: standbyStore,
+})

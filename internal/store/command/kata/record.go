@@ -1,0 +1,320 @@
+package kata
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Condition says when a write takes effect. The zero value means always.
+type Condition struct {
+	Absent, Present bool
+	// Revision is the one that the key must have; zero means any.
+	Revision katakv.Revision
+}
+
+// Always reports whether the write is unconditional.
+func (c Condition) Always() bool { return c == Condition{} }
+
+// holds reports whether the condition is true for a key. An absent key has revision zero, which no condition can name.
+func (c Condition) holds(v command.KeyInfo) bool {
+	switch {
+	case c.Absent:
+		return !v.Found()
+	case c.Present:
+		return v.Found()
+	default:
+		return c.Revision == 0 || c.Revision == v.Revision
+	}
+}
+
+// words returns the condition as arguments. They must stay as the Go client writes them: a shard compares the arguments
+// of requests with the same id.
+func (c Condition) words() [][]byte {
+	switch {
+	case c.Absent:
+		return [][]byte{[]byte("IF"), []byte("ABSENT")}
+	case c.Present:
+		return [][]byte{[]byte("IF"), []byte("PRESENT")}
+	case c.Revision != 0:
+		return [][]byte{[]byte("IF"), []byte(c.Revision.String())}
+	}
+	return nil
+}
+
+// parseCondition parses the arguments after the key or value. Anything unknown is an error, because a write that
+// ignored its condition could overwrite what the client wants to keep.
+func parseCondition(args [][]byte) (Condition, *katakv.Error) {
+	if len(args) == 0 {
+		return Condition{}, nil
+	}
+	if len(args) != 2 || !syntax.EqualFold(args[0], "if") {
+		return Condition{}, syntax.ErrSyntax
+	}
+	switch {
+	case syntax.EqualFold(args[1], "absent"):
+		return Condition{Absent: true}, nil
+	case syntax.EqualFold(args[1], "present"):
+		return Condition{Present: true}, nil
+	}
+	revision, err := katakv.ParseRevision(syntax.Printable(args[1]))
+	if err != nil {
+		return Condition{}, katakv.Errorf(katakv.CodeInvalid, "the condition: %v", err)
+	}
+	return Condition{Revision: revision}, nil
+}
+
+func checkGetRecord(args [][]byte) *katakv.Error {
+	if len(args) > 4 || len(args) == 4 && !syntax.EqualFold(args[3], "pexpiretime") {
+		return syntax.ErrSyntax
+	}
+	return nil
+}
+
+// setRecordOptions are the options of KATA SET, after key and value.
+type setRecordOptions struct {
+	condition Condition
+	keepTTL   bool // keep the expiry of the old value
+	expiry    datatype.Expiry
+}
+
+func (o *setRecordOptions) needsOld() bool { return o.keepTTL || !o.condition.Always() }
+
+func parseSetRecord(args [][]byte) (o setRecordOptions, err *katakv.Error) {
+	rest := args[4:]
+	if len(rest) > 1 && syntax.EqualFold(rest[0], "if") {
+		if o.condition, err = parseCondition(rest[:2]); err != nil {
+			return o, err
+		}
+		rest = rest[2:]
+	}
+	switch {
+	case len(rest) == 1 && syntax.EqualFold(rest[0], "keepttl"):
+		o.keepTTL = true
+	case len(rest) == 2 && o.expiry.Take(rest):
+	case len(rest) > 0:
+		return o, syntax.ErrSyntax
+	}
+	return o, nil
+}
+
+// setRecordName names the command in errors.
+var setRecordName = []byte("kata|set")
+
+func checkSetRecord(args [][]byte) *katakv.Error {
+	o, err := parseSetRecord(args)
+	if err == nil {
+		_, err = o.expiry.At(nil, setRecordName)
+	}
+	return err
+}
+
+func checkDeleteRecord(args [][]byte) *katakv.Error {
+	c, err := parseCondition(args[3:])
+	if err == nil && c.Absent {
+		_, err := katakv.ParseRevision(syntax.Printable(args[4]))
+		return katakv.Errorf(katakv.CodeInvalid, "the condition: %v", err)
+	}
+	return err
+}
+
+// GetRecord returns the operation that reads a key's record; see [DecodeRecord]. The record contains the expiry only if
+// the cluster's feature level is high enough.
+func GetRecord(key []byte, level katakv.FeatureLevel) command.Operation {
+	if level < feature.Level2 {
+		return command.New("kata|get", key)
+	}
+	return command.New("kata|get", key, []byte("PEXPIRETIME"))
+}
+
+// Expiry says when a key expires after a write. The zero value means never.
+type Expiry struct {
+	// In is how long it stays, by the shard's clock, rounded up to a millisecond.
+	In time.Duration
+	// At is when it expires, rounded down to a millisecond.
+	At time.Time
+	// Keep lets it expire when it would have without the write.
+	Keep bool
+}
+
+// Words returns the expiry as arguments of a command that sets a value, written as the Go client does.
+func (e Expiry) Words() [][]byte {
+	switch {
+	case e.Keep:
+		return [][]byte{[]byte("KEEPTTL")}
+	case e.In != 0:
+		return [][]byte{[]byte("PX"), strconv.AppendInt(nil, syntax.Milliseconds(e.In), 10)}
+	case !e.At.IsZero():
+		return [][]byte{[]byte("PXAT"), strconv.AppendInt(nil, e.At.UnixMilli(), 10)}
+	}
+	return nil
+}
+
+// SetRecord returns the operation that sets a value under a condition; see [DecodeChange].
+func SetRecord(key, value []byte, c Condition, e Expiry) command.Operation {
+	return command.New("kata|set", slices.Concat([][]byte{key, value}, c.words(), e.Words())...)
+}
+
+// DeleteRecord returns the operation that deletes a key under a condition; see [DecodeChange].
+func DeleteRecord(key []byte, c Condition) command.Operation {
+	return command.New("kata|del", append([][]byte{key}, c.words()...)...)
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "kata|get", Syntax: "key [PEXPIRETIME]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: sinceRedis, Complexity: "O(1)", Exec: getRecord, Options: checkGetRecord,
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		if len(args) > 3 {
+			return feature.Level2
+		}
+		return 0
+	},
+	Summary: "Returns the revision of a key's record, its value and, optionally, what PEXPIRETIME returns",
+})
+
+func getRecord(tx command.Tx, args [][]byte) command.Reply {
+	v := tx.Find(args[2])
+	switch {
+	case !v.Found():
+		return command.Reply{}
+	case v.Type != command.TypeString:
+		return command.ErrorReply(katakv.Errorf(katakv.CodeWrongType, "the key holds %s, which %s shows",
+			v.Type.DataType().Noun, v.Type.DataType().ReadCommand))
+	}
+	record := []command.Reply{command.RevisionReply(v.Revision), command.BulkReply(tx.Read(args[2], 0, v.Size))}
+	if len(args) > 3 {
+		at := v.ExpireAt
+		if at == 0 {
+			at = -1
+		}
+		record = append(record, command.IntReply(at))
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: record}
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name:   "kata|set",
+	Syntax: "key value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax + " | KEEPTTL]", Arity: -4,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: sinceRedis, Complexity: "O(1)", Exec: setRecord,
+	Options: checkSetRecord,
+	Overwrites: func(args [][]byte) bool {
+		o, _ := parseSetRecord(args)
+		return !o.needsOld()
+	},
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		if o, _ := parseSetRecord(args); o.keepTTL || o.expiry.Option != nil {
+			return feature.Level2
+		}
+		return 0
+	},
+	Summary: "Sets the value of a key, and when it expires, if the condition holds; returns whether it did, and the " +
+		"revision that the record has now",
+})
+
+// setRecord reads the key only if there is a condition or the expiry is to be kept.
+func setRecord(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseSetRecord(args)
+	expireAt, err := o.expiry.At(tx, setRecordName)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if o.needsOld() {
+		v := tx.Find(args[2])
+		if !o.condition.holds(v) {
+			return Change{Revision: v.Revision}.Reply()
+		}
+		if o.keepTTL {
+			expireAt = v.ExpireAt
+		}
+	}
+	revision := tx.Set(args[2], args[3], expireAt)
+	command.NotifySet(tx, args[2], o.expiry.Option != nil, expireAt)
+	if expireAt != 0 && expireAt <= tx.Now() { // it leaves no key
+		revision = 0
+	}
+	return Change{Applied: true, Revision: revision}.Reply()
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "kata|del", Syntax: "key [IF revision | IF PRESENT]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Since: sinceRedis, Complexity: "O(1)", Exec: deleteRecord, Options: checkDeleteRecord,
+	Summary: "Deletes a key if the condition holds; returns whether it did, and the revision that the record has now",
+})
+
+func deleteRecord(tx command.Tx, args [][]byte) command.Reply {
+	c, _ := parseCondition(args[3:])
+	if c.Always() {
+		if !tx.Exists(args[2]) {
+			return Change{}.Reply()
+		}
+	} else if v := tx.Find(args[2]); !v.Found() || !c.holds(v) {
+		return Change{Revision: v.Revision}.Reply()
+	}
+	tx.Delete(args[2])
+	command.NotifyDeleted(tx, args[2])
+	return Change{Applied: true}.Reply()
+}
+
+// DecodeRecord is a key with its value, revision and expiry.
+type Record struct {
+	Key      []byte
+	Revision katakv.Revision
+	Value    []byte
+	// Type is that of a collection, for which Elements replaces Value; zero means a string.
+	Type     command.Type
+	Elements int
+	// ExpireAt is when the key expires, in milliseconds since 1970; zero means never, or that the operation did not ask
+	// for it.
+	ExpireAt int64
+}
+
+// DecodeRecord decodes the reply to [GetRecord]. found is false if the key is absent. Any other reply, which a faulty
+// node might send, is an error that wraps [command.ErrMalformed]. The record has no Key.
+func DecodeRecord(r *command.Reply) (record Record, found bool, err error) {
+	switch {
+	case r.Kind == command.ReplyNil:
+		return Record{}, false, nil
+	case r.Kind != command.ReplyArray || len(r.Array) < 2 || len(r.Array) > 3 || r.Array[1].Kind != command.ReplyBulk:
+		return Record{}, false, command.Malformed("reply of kind %d is no record", r.Kind)
+	}
+	record.Value = r.Array[1].Bulk
+	if len(r.Array) == 3 {
+		if r.Array[2].Kind != command.ReplyInt {
+			return Record{}, false, command.Malformed("expiry of kind %d", r.Array[2].Kind)
+		}
+		record.ExpireAt = max(r.Array[2].Int, 0)
+	}
+	record.Revision, err = r.Array[0].Revision()
+	return record, err == nil, err
+}
+
+// DecodeChange is the result of a conditional write.
+type Change struct {
+	// Applied says that the condition was true and, for a deletion, that the key existed.
+	Applied bool
+	// Revision is that of the record as the operation left it; zero when the key is absent now.
+	Revision katakv.Revision
+}
+
+// Reply is the answer to a conditional write: an array of 1 or 0, and the revision.
+func (c Change) Reply() command.Reply {
+	return command.Reply{
+		Kind:  command.ReplyArray,
+		Array: []command.Reply{command.FlagReply(c.Applied), command.RevisionReply(c.Revision)},
+	}
+}
+
+// DecodeChange reads the reply of a Change. Any other reply is an error that wraps [command.ErrMalformed].
+func DecodeChange(r *command.Reply) (Change, error) {
+	if r.Kind != command.ReplyArray || len(r.Array) != 2 || r.Array[0].Kind != command.ReplyInt {
+		return Change{}, command.Malformed("reply of kind %d is no change", r.Kind)
+	}
+	revision, err := r.Array[1].Revision()
+	return Change{Applied: r.Array[0].Int == 1, Revision: revision}, err
+}

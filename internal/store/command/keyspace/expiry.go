@@ -1,0 +1,180 @@
+package keyspace
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// timeFormat says how a command represents a time: in units of unit milliseconds, since 1970 or from now on.
+type timeFormat struct {
+	unit    int64
+	fromNow bool
+}
+
+// expireOptions are the conditions NX, XX, GT and LT of EXPIRE. For GT and LT, a key without expiry counts as one that
+// expires after all others.
+type expireOptions struct{ nx, xx, gt, lt bool }
+
+func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
+	for _, arg := range args {
+		switch {
+		case syntax.EqualFold(arg, "nx"):
+			o.nx = true
+		case syntax.EqualFold(arg, "xx"):
+			o.xx = true
+		case syntax.EqualFold(arg, "gt"):
+			o.gt = true
+		case syntax.EqualFold(arg, "lt"):
+			o.lt = true
+		default:
+			text, _, _ := bytes.Cut(arg, []byte{0}) // as Redis shows it
+			return o, katakv.Errorf(katakv.CodeInvalid, "Unsupported option %s", syntax.Printable(text))
+		}
+	}
+	switch {
+	case o.nx && (o.xx || o.gt || o.lt):
+		return o, katakv.Errorf(katakv.CodeInvalid, "NX and XX, GT or LT options at the same time are not compatible")
+	case o.gt && o.lt:
+		return o, katakv.Errorf(katakv.CodeInvalid, "GT and LT options at the same time are not compatible")
+	}
+	return o, nil
+}
+
+// hold reports whether the conditions allow the expiry to change from old to next.
+func (o expireOptions) hold(old, next int64) bool {
+	switch {
+	case o.nx && old != 0, o.xx && old == 0:
+		return false
+	case o.gt:
+		return old != 0 && next > old
+	case o.lt:
+		return old == 0 || next < old
+	}
+	return true
+}
+
+func checkExpire(args [][]byte, m timeFormat) *katakv.Error {
+	if _, err := parseExpireOptions(args[3:]); err != nil {
+		return err
+	}
+	n, ok := syntax.ParseInt(args[2])
+	if !ok {
+		return syntax.ErrNotInteger
+	}
+	if n > math.MaxInt64/m.unit || n < math.MinInt64/m.unit {
+		return syntax.ErrExpireTime(args[0])
+	}
+	return nil
+}
+
+var _ = Commands.Add(
+	expireSpec("expire", "seconds", "1.0.0", "Sets a key's TTL in seconds",
+		timeFormat{unit: 1000, fromNow: true}),
+	expireSpec("pexpire", "milliseconds", "2.6.0", "Sets a key's TTL in milliseconds",
+		timeFormat{unit: 1, fromNow: true}),
+	expireSpec("expireat", "unix-time-seconds", "1.2.0", "Sets a key's expiry time in seconds since 1970",
+		timeFormat{unit: 1000}),
+	expireSpec("pexpireat", "unix-time-milliseconds", "2.6.0",
+		"Sets a key's expiry time in milliseconds since 1970", timeFormat{unit: 1}),
+)
+
+// expireSpec returns the row of a command that sets when a key expires.
+func expireSpec(name, argument, since, summary string, m timeFormat) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT]", Arity: -3,
+		Flags: command.SpecWrite | command.SpecFast, Since: since, Complexity: "O(1)",
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return expire(tx, args, m) },
+		Options: func(args [][]byte) *katakv.Error { return checkExpire(args, m) },
+		Summary: summary + ", optionally only if it has no expiry (NX), has one (XX), or the new one is later (GT) " +
+			"or earlier (LT)",
+	}
+}
+
+// expire sets when a key expires, or deletes it if that time has passed. checkExpire has accepted the arguments.
+func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
+	at, _ := syntax.ParseInt(args[2])
+	at *= m.unit
+	if m.fromNow {
+		if at > math.MaxInt64-tx.Now() {
+			return command.ErrorReply(syntax.ErrExpireTime(args[0]))
+		}
+		at += tx.Now()
+	}
+	o, _ := parseExpireOptions(args[3:])
+	over := at <= tx.Now()
+	if over && o == (expireOptions{}) { // it is deleted, whatever it holds
+		if !tx.Exists(args[1]) {
+			return command.IntReply(0)
+		}
+	} else if v := tx.Find(args[1]); !v.Found() || !o.hold(v.ExpireAt, at) {
+		return command.IntReply(0)
+	}
+	if over {
+		tx.Delete(args[1])
+		command.NotifyDeleted(tx, args[1])
+	} else {
+		tx.Expire(args[1], at)
+		tx.Event(keyevent.Generic, "expire", args[1])
+	}
+	return command.IntReply(1)
+}
+
+var _ = Commands.Add(
+	ttlSpec("ttl", "1.0.0", "Returns in how many seconds a key expires; -1: never, -2: there is no such key",
+		timeFormat{unit: 1000, fromNow: true}),
+	ttlSpec("pttl", "2.6.0", "Returns in how many milliseconds a key expires; -1: never, -2: there is no such key",
+		timeFormat{unit: 1, fromNow: true}),
+	ttlSpec("expiretime", "7.0.0",
+		"Returns when a key expires, in seconds since 1970; -1: never, -2: there is no such key",
+		timeFormat{unit: 1000}),
+	ttlSpec("pexpiretime", "7.0.0",
+		"Returns when a key expires, in milliseconds since 1970; -1: never, -2: there is no such key",
+		timeFormat{unit: 1}),
+)
+
+// ttlSpec returns the row of a command that returns when a key expires.
+func ttlSpec(name, since, summary string, m timeFormat) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: since,
+		Complexity: "O(1)", Exec: func(tx command.Tx, args [][]byte) command.Reply { return ttl(tx, args[1], m) },
+		Summary: summary,
+	}
+}
+
+func ttl(tx command.Tx, key []byte, m timeFormat) command.Reply {
+	v := tx.Find(key)
+	switch {
+	case !v.Found():
+		return command.IntReply(-2)
+	case v.ExpireAt == 0:
+		return command.IntReply(-1)
+	}
+	at := v.ExpireAt
+	if m.fromNow {
+		at = max(at-tx.Now(), 0)
+	}
+	if m.unit > 1 { // rounded, as in Redis; the highest number must not overflow
+		return command.IntReply(at/m.unit + at%m.unit*2/m.unit)
+	}
+	return command.IntReply(at)
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "persist", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecFast, Since: "2.2.0",
+	Complexity: "O(1)", Exec: persist,
+	Summary: "Removes a key's TTL",
+})
+
+func persist(tx command.Tx, args [][]byte) command.Reply {
+	if tx.Find(args[1]).ExpireAt == 0 {
+		return command.IntReply(0)
+	}
+	tx.Expire(args[1], 0)
+	tx.Event(keyevent.Generic, "persist", args[1])
+	return command.IntReply(1)
+}

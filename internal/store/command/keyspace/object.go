@@ -1,0 +1,100 @@
+package keyspace
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var _ = Commands.Add(&command.Spec{
+	Name: "object", Syntax: "subcommand [argument ...]", Arity: -2,
+	Since: "2.2.3", Complexity: "depends on the subcommand",
+	Subcommands: []*command.Spec{
+		{
+			Name: "help", Arity: 2, Flags: command.SpecLoading | command.SpecStale,
+			Since: "6.2.0", Complexity: "O(1)", Summary: "Lists the subcommands",
+		},
+	},
+	Summary: "Groups the commands for how values are held",
+})
+
+// maxEmbeddedBytes is the longest string that Redis stores in one allocation with its header (encoding embstr).
+const maxEmbeddedBytes = 44
+
+var _ = Commands.Add(&command.Spec{
+	Name: "object|encoding", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
+	Complexity: "O(1)", Exec: objectEncoding,
+	Summary: "Returns the encoding that Redis would use for the value, such as embstr or listpack",
+})
+
+func objectEncoding(tx command.Tx, args [][]byte) command.Reply {
+	v := tx.Find(args[2])
+	switch {
+	case !v.Found():
+		return command.Reply{}
+	case v.Type != command.TypeString:
+		return command.BulkReply([]byte(v.Type.DataType().Encoding(tx.Collection(args[2], v.Type))))
+	case v.Size > maxEmbeddedBytes:
+		return command.BulkReply([]byte("raw"))
+	case v.Size <= syntax.MaxIntBytes:
+		if _, ok := syntax.ParseInt(tx.Read(args[2], 0, v.Size)); ok {
+			return command.BulkReply([]byte("int"))
+		}
+	}
+	return command.BulkReply([]byte("embstr"))
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "object|refcount", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
+	Complexity: "O(1)", Exec: objectRefcount,
+	Summary: "Returns 1: keys share no values",
+})
+
+func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
+	if !tx.Find(args[2]).Found() {
+		return command.Reply{}
+	}
+	return command.IntReply(1)
+}
+
+// errNoTraces refuses to tell how a key is used.
+var errNoTraces = &katakv.Error{
+	Code: katakv.CodeInvalid,
+	Message: "the use of keys is recorded only in databases with a limit, and by the leader of the shard: " +
+		"see CONFIG SET maxmemory, and read at level strong",
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
+	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectIdleTime,
+	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
+}, &command.Spec{
+	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "4.0.0",
+	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectFrequency,
+	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
+})
+
+// LacksTraces reports whether the reply says that the shard does not record how keys are used.
+func LacksTraces(r *command.Reply) bool {
+	return r.Kind == command.ReplyError && r.Err.Message == errNoTraces.Message
+}
+
+func objectIdleTime(tx command.Tx, args [][]byte) command.Reply {
+	if !tx.Find(args[2]).Found() {
+		return command.Reply{}
+	}
+	idle, _, _ := tx.Used(args[2])
+	return command.IntReply(idle / 1000)
+}
+
+func objectFrequency(tx command.Tx, args [][]byte) command.Reply {
+	if !tx.Find(args[2]).Found() {
+		return command.Reply{}
+	}
+	_, frequency, known := tx.Used(args[2])
+	if !known {
+		return command.ErrorReply(errNoTraces)
+	}
+	return command.IntReply(int64(frequency))
+}

@@ -1,0 +1,339 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"hash/crc32"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// SCAN returns keys in the order of their slots, and within a slot in the order of their CRC-32C. The cursor consists
+// of both numbers. So it says exactly which keys were returned, even if keys are added or deleted, or slots move to
+// other shards, between two calls. All keys with the same cursor are returned by the same call.
+//
+// In databases other than 0, keys are stored in this order. In database 0, the keys of a slot are stored in the order
+// of their names, so a page reads all keys of the slot, which are usually few. To limit how often a slot with many keys
+// is read, a page returns at least one in maxSlotPages of them.
+const (
+	// ScanEnd is greater than every cursor.
+	ScanEnd = uint64(katakv.SlotCount) << hashBits
+
+	hashBits = 32
+
+	// maxScanBytes is the size at which a page ends, whatever COUNT says.
+	maxScanBytes = 256 << 10
+	// maxSlotPages is how many pages one slot of database 0 takes at most, unless a sixteenth of its keys is larger
+	// than maxScanBytes.
+	maxSlotPages = 16
+	defaultCount = 10
+)
+
+// ScanCursor returns the cursor of the keys in slot s whose CRC-32C is hash.
+func ScanCursor(s int, hash uint32) uint64 { return uint64(s)<<hashBits | uint64(hash) }
+
+// ScanSlot returns the slot of a cursor, which must be below [ScanEnd].
+func ScanSlot(cursor uint64) katakv.Slot { return katakv.Slot(cursor >> hashBits) }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// ScanOptions are the arguments of SCAN. A nil Pattern matches every key, a nil Type every type.
+type ScanOptions struct {
+	Cursor        uint64
+	Count         int
+	Pattern, Type []byte
+}
+
+// selects reports whether a key has the pattern and type of the options. Pattern must not be nil.
+func (o *ScanOptions) selects(key []byte, v command.KeyInfo) bool {
+	return (len(o.Type) == 0 || syntax.EqualFold(o.Type, v.Type.String())) && syntax.Matches(o.Pattern, key)
+}
+
+// ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
+func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
+	o.Count = defaultCount
+	digits, negative := bytes.CutPrefix(args[1], []byte("-")) // as C's strtoul takes it
+	if !negative {
+		digits = bytes.TrimPrefix(digits, []byte("+"))
+	}
+	cursor, failed := strconv.ParseUint(string(digits), 10, 64)
+	if failed != nil && len(args[1]) > 0 {
+		return o, katakv.Errorf(katakv.CodeInvalid, "invalid cursor")
+	}
+	if o.Cursor = cursor; negative {
+		o.Cursor = -cursor
+	}
+	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
+		switch {
+		case len(rest) == 1:
+			return o, syntax.ErrSyntax
+		case syntax.EqualFold(rest[0], "match"):
+			o.Pattern = rest[1]
+		case syntax.EqualFold(rest[0], "type"):
+			if o.Type = rest[1]; len(o.Type) == 0 {
+				o.Type = []byte(command.TypeNone.String()) // no key has it
+			}
+		case syntax.EqualFold(rest[0], "count"):
+			n, ok := syntax.ParseInt(rest[1])
+			if !ok {
+				return o, syntax.ErrNotInteger
+			}
+			if n < 1 {
+				return o, syntax.ErrSyntax
+			}
+			o.Count = int(min(n, maxScanBytes))
+		default:
+			return o, syntax.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+func checkScan(args [][]byte) *katakv.Error {
+	_, err := ParseScan(args)
+	return err
+}
+
+// ScanRange returns the operation that scans from the cursor up to slot last. With brief it reads only as much as takes
+// little time. If such a scan returns its own cursor, because a group of keys is too large for it, repeat it without
+// brief.
+func (o *ScanOptions) ScanRange(last katakv.Slot, brief bool) command.Operation {
+	name := map[bool]string{true: "scankeys", false: "scanslot"}[brief]
+	pattern := o.Pattern
+	if pattern == nil {
+		pattern = []byte("*")
+	}
+	return command.New(name, syntax.Number(ScanSlot(o.Cursor)), syntax.Number(last),
+		syntax.Number(uint64(uint32(o.Cursor))),
+		syntax.Number(uint64(o.Count)), pattern, o.Type)
+}
+
+// scanPart executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards.
+func scanPart(tx command.Tx, args [][]byte, brief bool) command.Reply {
+	w := walkOf(args)
+	hash, _ := syntax.ParseInt(args[3])
+	count, _ := syntax.ParseInt(args[4])
+	w.Hash, w.Brief = uint32(hash), brief
+	o := ScanOptions{Cursor: ScanCursor(int(w.First), w.Hash), Count: int(count), Pattern: args[5], Type: args[6]}
+	page, err := o.page(tx, w)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return page.Reply()
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Target: command.TargetDatabase,
+	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for each call, O(N) for N keys in all",
+	Exec: scan, Options: checkScan,
+	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
+})
+
+// scan executes SCAN in a script or transaction. In a database other than 0, clients get only the CRC-32C as the
+// cursor.
+func scan(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := ParseScan(args)
+	if o.Pattern == nil {
+		o.Pattern = []byte("*")
+	}
+	l, sharded := newListing(tx, o.Pattern)
+	switch first := ScanCursor(int(l.slots.First), 0); {
+	case tx.Database() == 0:
+		o.Cursor = max(o.Cursor, first)
+	case o.Cursor>>hashBits == 0:
+		o.Cursor |= first
+	default:
+		o.Cursor = ScanEnd
+	}
+	if sharded {
+		found, next, err := l.scan(o)
+		cursor := command.BulkReply(ClientCursor(tx.Database(), next))
+		return command.ReplyUnless(err,
+			command.Reply{Kind: command.ReplyArray, Array: []command.Reply{cursor, command.TextsReply(found)}})
+	}
+	at, err := homeOf(tx, o.Pattern)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	page := KeyPage{Next: ScanEnd}
+	if ScanSlot(o.Cursor) == at {
+		w := command.Walk{First: at, Last: at, Hash: uint32(o.Cursor), Brief: true}
+		if page, err = o.page(tx, w); err == nil && page.Next == o.Cursor {
+			w.Brief = false
+			page, err = o.page(tx, w)
+		}
+		if err != nil {
+			return command.ErrorReply(err)
+		}
+	}
+	if ScanSlot(page.Next) != at {
+		page.Next = ScanEnd
+	}
+	return command.Reply{
+		Kind:  command.ReplyArray,
+		Array: []command.Reply{command.BulkReply(ClientCursor(tx.Database(), page.Next)), page.Keys.reply()},
+	}
+}
+
+// ClientCursor formats a cursor for the client: 0 at the end, and without the slot in a database other than 0.
+func ClientCursor(database uint8, cursor uint64) []byte {
+	switch {
+	case database == 0 && cursor >= ScanEnd, database != 0 && ScanSlot(cursor) != slot.In(database, nil):
+		cursor = 0
+	case database != 0:
+		cursor = uint64(uint32(cursor))
+	}
+	return strconv.AppendUint(nil, cursor, 10)
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "randomkey", Arity: 1, Target: command.TargetDatabase, Flags: command.SpecReadOnly, Since: "1.0.0",
+	Complexity: "O(1)", Exec: randomKey,
+	Summary: "Returns a random key, or nil if the database is empty",
+})
+
+func randomKey(tx command.Tx, _ [][]byte) command.Reply {
+	if l, ok := newListing(tx, nil); ok {
+		key, err := l.randomKey()
+		if key == nil {
+			return command.ReplyUnless(err, command.Reply{})
+		}
+		return command.BulkReply(key)
+	}
+	at, err := home(tx)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	var found command.Reply
+	for _, from := range []uint32{uint32(tx.Random()), 0} {
+		if found.Kind == command.ReplyNil {
+			tx.Walk(command.Walk{First: at, Last: at, Hash: from},
+				func(_ katakv.Slot, key []byte, _ command.KeyInfo) bool {
+					found = command.BulkReply(bytes.Clone(key))
+					return false
+				})
+		}
+	}
+	return found
+}
+
+// scanner collects the keys of a page.
+type scanner struct {
+	*ScanOptions
+	unordered bool // the keys of a slot are not in the order of their hashes
+	page      KeyPage
+	full      bool
+	err       *katakv.Error
+
+	// group is the cursor of the keys that are being collected together: all keys of a slot if unordered is set,
+	// otherwise the keys with the same cursor.
+	group     uint64
+	begun     bool
+	seen      int         // keys of the group that were read
+	found     []candidate // keys of the group that match
+	bytes     int         // size of the keys in found
+	hashLimit uint64      // keys of the group with this hash or a higher one are left to later pages
+}
+
+type candidate struct {
+	hash uint32
+	key  []byte
+}
+
+// page returns the page that begins at the cursor.
+func (o *ScanOptions) page(tx command.Tx, w command.Walk) (KeyPage, *katakv.Error) {
+	s := scanner{ScanOptions: o, unordered: tx.Database() == 0}
+	next := tx.Walk(w, func(at katakv.Slot, key []byte, v command.KeyInfo) bool { return s.visit(at, key, v, w.Brief) })
+	switch {
+	case s.err != nil || s.full:
+	case next > 0:
+		s.closeGroup()
+		if !s.full {
+			s.page.Next = ScanCursor(next, 0)
+		}
+	default: // it would have taken longer: what it has not read whole comes next time
+		s.page.Next = max(s.group, o.Cursor)
+	}
+	return s.page, s.err
+}
+
+// visit processes a key, and reports whether the walk should go on.
+func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief bool) bool {
+	hash := crc32.Checksum(key, castagnoli)
+	group := ScanCursor(int(at), hash)
+	if s.unordered {
+		group = ScanCursor(int(at), 0)
+	}
+	if !s.begun || group != s.group {
+		if s.begun && !s.endGroup(group, brief) {
+			return false
+		}
+		s.begun, s.group, s.seen, s.found, s.bytes, s.hashLimit = true, group, 0, s.found[:0], 0, 1<<hashBits
+	}
+	s.seen++
+	wanted := ScanCursor(int(at), hash) >= s.Cursor && uint64(hash) < s.hashLimit && s.selects(key, v)
+	if !wanted {
+		return true
+	}
+	s.found = append(s.found, candidate{hash, bytes.Clone(key)})
+	if s.bytes += len(key); s.bytes > 2*maxScanBytes && s.unordered {
+		s.dropHighHashes()
+	}
+	if s.bytes > MaxListedBytes {
+		s.err = errCollisions
+	}
+	return s.err == nil
+}
+
+var errCollisions = katakv.Errorf(katakv.CodeTooLarge,
+	"keys with the same CRC-32C take more than %d MiB: SCAN cannot tell them apart", MaxListedBytes>>20)
+
+// endGroup ends a group of keys, and reports whether the page has room for the next one. Without brief, a page has only
+// one group.
+func (s *scanner) endGroup(next uint64, brief bool) bool {
+	s.closeGroup()
+	if !s.full && (int(s.page.Count) >= s.Count || len(s.page.Keys) >= maxScanBytes || !brief) {
+		s.full, s.page.Next = true, next
+	}
+	return !s.full
+}
+
+// closeGroup adds the keys of the group to the page in the order of their hashes, and stops when there are enough.
+func (s *scanner) closeGroup() {
+	s.sort()
+	most := max(s.Count, s.seen/maxSlotPages)
+	for i := range s.found {
+		another := i > 0 && s.found[i].hash != s.found[i-1].hash
+		if another && (i >= most || len(s.page.Keys) >= maxScanBytes) {
+			s.hashLimit = uint64(s.found[i].hash)
+			break
+		}
+		s.page.add(s.found[i].key)
+	}
+	if s.begun && s.hashLimit < 1<<hashBits {
+		s.full, s.page.Next = true, s.group|s.hashLimit
+	}
+}
+
+// dropHighHashes drops the keys with the higher hashes from found, to limit its memory. Later pages return them.
+func (s *scanner) dropHighHashes() {
+	s.sort()
+	for i, size := 0, 0; i < len(s.found); i++ {
+		if i > 0 && size >= maxScanBytes && s.found[i].hash != s.found[i-1].hash {
+			s.hashLimit = uint64(s.found[i].hash)
+			clear(s.found[i:])
+			s.found, s.bytes = s.found[:i], size
+			return
+		}
+		size += len(s.found[i].key)
+	}
+}
+
+func (s *scanner) sort() {
+	slices.SortFunc(s.found, func(a, b candidate) int { return cmp.Compare(a.hash, b.hash) })
+}

@@ -1,0 +1,151 @@
+package patch
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Assembly rebuilds a collection in memory from its pieces, to dump it. The zero value is ready, and can be used for
+// one collection after another.
+type Assembly struct {
+	kind  command.Type
+	store assembled
+}
+
+// Add adds the next encoded [Piece] of a collection. It copies the data.
+func (a *Assembly) Add(piece []byte) error {
+	p, err := DecodePiece(bytes.Clone(piece))
+	switch {
+	case err != nil:
+		return err
+	case p.First:
+		a.kind, a.store = p.Type, assembled{size: p.Size, head: p.Head}
+	case p.Type != a.kind:
+		return command.Malformed("piece of a collection without its first piece")
+	}
+	p.Each(func(name, value []byte) { a.store.parts = append(a.store.parts, assembledPart{name, value}) })
+	return nil
+}
+
+// Dump returns the complete collection as DUMP does, and empties the assembly. It leaves out hash fields that have
+// expired at now, in milliseconds since 1970, and returns nil if no field remains.
+func (a *Assembly) Dump(now int64) ([]byte, error) {
+	kind, store := a.kind, a.store
+	*a, store.now = Assembly{}, now
+	var payload []byte
+	if kind != command.TypeHash || collection.OpenMap(&store).Len() > 0 {
+		payload = kind.DataType().Dump(&store).Payload()
+	}
+	if store.damage != "" {
+		return nil, command.Malformed("collection is damaged: %s", store.damage)
+	}
+	return payload, nil
+}
+
+// assembled is a read-only [collection.Store]. Its parts are sorted by name, as pieces have them.
+type assembled struct {
+	collection.Unmetered
+	size   int
+	head   []byte
+	parts  []assembledPart
+	now    int64
+	damage string
+}
+
+type assembledPart struct{ name, value []byte }
+
+func (s *assembled) search(name []byte) (int, bool) {
+	return slices.BinarySearchFunc(s.parts, name, func(p assembledPart, name []byte) int {
+		return bytes.Compare(p.name, name)
+	})
+}
+
+// between returns the parts whose names lie in [from, to).
+func (s *assembled) between(from, to []byte) []assembledPart {
+	first, _ := s.search(from)
+	end := len(s.parts)
+	if to != nil {
+		end, _ = s.search(to)
+	}
+	return s.parts[first:max(first, end)]
+}
+
+// Size implements [collection.Store].
+func (s *assembled) Size() int { return s.size }
+
+// Head implements [collection.Store].
+func (s *assembled) Head() []byte { return s.head }
+
+// Expired implements [collection.Store].
+func (s *assembled) Expired(at int64) bool { return at <= s.now }
+
+// Part implements [collection.Store].
+func (s *assembled) Part(name []byte) ([]byte, bool) {
+	if i, found := s.search(name); found {
+		return s.parts[i].value, true
+	}
+	return nil, false
+}
+
+// Ascend implements [collection.Store].
+func (s *assembled) Ascend(from, to []byte, visit func(name, value []byte) bool) {
+	for _, p := range s.between(from, to) {
+		if !visit(p.name, p.value) {
+			return
+		}
+	}
+}
+
+// Descend implements [collection.Store].
+func (s *assembled) Descend(from, to []byte, visit func(name, value []byte) bool) {
+	for _, p := range slices.Backward(s.between(from, to)) {
+		if !visit(p.name, p.value) {
+			return
+		}
+	}
+}
+
+// Names implements [collection.Store].
+func (s *assembled) Names(from, to []byte, visit func(name []byte) bool) {
+	s.Ascend(from, to, func(name, _ []byte) bool { return visit(name) })
+}
+
+// Kept implements [collection.Store].
+func (*assembled) Kept(collection.Group) []byte { return nil }
+
+// MayRead implements [collection.Store].
+func (*assembled) MayRead(int) bool { return true }
+
+// Damaged implements [collection.Store].
+func (s *assembled) Damaged(what string) { s.damage = what }
+
+// Set implements [collection.Store]. Like the other writes, it fails the dump.
+func (s *assembled) Set(int, []byte) { s.refuseWrite() }
+
+// SetPart implements [collection.Store].
+func (s *assembled) SetPart(_, _ []byte) { s.refuseWrite() }
+
+// DeletePart implements [collection.Store].
+func (s *assembled) DeletePart([]byte) { s.refuseWrite() }
+
+// DeleteParts implements [collection.Store].
+func (s *assembled) DeleteParts(_, _ []byte) { s.refuseWrite() }
+
+// ClearParts implements [collection.Store].
+func (s *assembled) ClearParts() { s.refuseWrite() }
+
+func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }
+
+// DumpSmall returns what DUMP returned at a time, in milliseconds since 1970, for a collection whose
+// elements are all in its head, or nil if the head is damaged.
+func DumpSmall(t command.Type, size int, head []byte, now int64) []byte {
+	s := &assembled{size: size, head: head, now: now}
+	payload := t.DataType().Dump(s).Payload()
+	if s.damage != "" {
+		return nil
+	}
+	return payload
+}

@@ -1,0 +1,164 @@
+package patch
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// An encoded patch is the database (1 B), the key and a body. Numbers are uvarints, and byte strings have their length
+// in front:
+//
+//	body:             kind  number of events  { class  name }  rest
+//	replace, update:  type  form  size  expireAt  head  [edits]  { kind of change  name  [value or end of range] }
+//	rename:           { from  to }
+//	flush:            first slot  last slot
+
+// The forms of a value in an encoded patch.
+const (
+	patchPlain = iota
+	patchLong
+	patchEdited
+)
+
+// Append appends the encoded patch to dst.
+func (p *Patch) Append(dst []byte) []byte {
+	return p.appendBody(command.AppendBytes(append(dst, p.DB), p.Key))
+}
+
+// Bytes returns the approximate size of the encoded patch.
+func (p *Patch) Bytes() int {
+	const header, perItem = 32, 8
+	n := header + len(p.Key) + len(p.Head) + len(p.Edits)
+	for i := range p.Parts {
+		n += perItem + len(p.Parts[i].Name) + len(p.Parts[i].Value)
+	}
+	for _, r := range p.Renames {
+		n += perItem + len(r.From) + len(r.To)
+	}
+	for _, e := range p.Events {
+		n += perItem + len(e.Name)
+	}
+	return n
+}
+
+func (p *Patch) appendBody(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(p.Kind)), uint64(len(p.Events)))
+	for _, e := range p.Events {
+		dst = command.AppendBytes(binary.AppendUvarint(dst, uint64(e.Class)), []byte(e.Name))
+	}
+	switch p.Kind {
+	case KindReplace, KindUpdate:
+		return p.appendValue(dst)
+	case KindRename:
+		for _, r := range p.Renames {
+			dst = command.AppendBytes(command.AppendBytes(dst, r.From), r.To)
+		}
+	case KindFlush:
+		return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(p.Slots.First)), uint64(p.Slots.Last))
+	}
+	return dst
+}
+
+func (p *Patch) appendValue(dst []byte) []byte {
+	form := byte(patchPlain)
+	if p.Long {
+		form = patchLong
+	} else if p.HasEdits {
+		form = patchEdited
+	}
+	dst = binary.AppendUvarint(append(dst, byte(p.Type), form), uint64(p.Size))
+	dst = command.AppendBytes(binary.AppendUvarint(dst, uint64(p.ExpireAt)), p.Head)
+	if form == patchEdited {
+		dst = command.AppendBytes(dst, p.Edits)
+	}
+	for i := range p.Parts {
+		c := &p.Parts[i]
+		if dst = command.AppendBytes(append(dst, byte(c.Kind)), c.Name); c.Kind != PartDelete {
+			dst = command.AppendBytes(dst, c.Value)
+		}
+	}
+	return dst
+}
+
+// Parse decodes what [Patch.Append] has appended. The patch aliases data. Errors wrap [command.ErrMalformed].
+func Parse(data []byte) (Patch, error) {
+	d := command.Decoder{Data: data}
+	p := Patch{DB: uint8(d.Number(slot.Followed)), Key: d.Bytes(katakv.MaxKeyBytes)}
+	if d.Failed || !p.takeBody(d.Data) {
+		return Patch{}, command.Malformed("key patch of %d bytes", len(data))
+	}
+	return p, nil
+}
+
+// takeBody decodes the body of a patch whose database and key are set, and reports whether it is valid.
+func (p *Patch) takeBody(body []byte) bool {
+	d := command.Decoder{Data: body}
+	p.Kind = Kind(d.Number(uint64(KindNotify)))
+	for events := d.Number(uint64(len(body))); events > 0 && !d.Failed; events-- {
+		class := keyevent.Classes(d.Number(math.MaxUint16))
+		p.Events = append(p.Events, Event{Class: class, Name: string(d.Bytes(katakv.MaxKeyBytes))})
+	}
+	valid := false
+	switch p.Kind {
+	case KindDelete, KindNotify:
+		valid = true
+	case KindReplace, KindUpdate:
+		valid = p.takeValue(&d)
+	case KindRename:
+		valid = p.takeRenames(&d)
+	case KindFlush:
+		p.Slots.First = katakv.Slot(d.Number(katakv.SlotCount - 1))
+		p.Slots.Last = katakv.Slot(d.Number(katakv.SlotCount - 1))
+		valid = p.Slots.First <= p.Slots.Last
+	}
+	return valid && !d.Failed && len(d.Data) == 0
+}
+
+func (p *Patch) takeValue(d *command.Decoder) bool {
+	p.Type = d.Type()
+	form := d.Number(patchEdited)
+	p.Size, p.ExpireAt = int(d.Number(math.MaxUint32)), int64(d.Number(math.MaxInt64))
+	p.Head = d.Bytes(katakv.MaxEntryBytes)
+	if p.Long, p.HasEdits = form == patchLong, form == patchEdited; p.HasEdits {
+		p.Edits = d.Bytes(katakv.MaxEntryBytes)
+	}
+	for len(d.Data) > 0 {
+		c := PartChange{Kind: PartChangeKind(d.Number(uint64(PartDeleteRange))), Name: d.Bytes(katakv.MaxEntryBytes)}
+		if c.Kind != PartDelete {
+			c.Value = d.Bytes(katakv.MaxEntryBytes)
+		}
+		if c.Kind == 0 || len(c.Name) == 0 || p.Long && c.Kind != PartSet ||
+			c.Kind == PartDeleteRange && string(c.Name) >= string(c.Value) {
+			return false
+		}
+		p.Parts = append(p.Parts, c)
+	}
+	switch {
+	case p.Long:
+		return p.Type == command.TypeString && len(p.Head) == 0 && p.Size > 0 && p.Size <= katakv.MaxValueBytes
+	case p.Type == command.TypeString:
+		return p.Kind == KindReplace && p.Size == len(p.Head) && len(p.Parts) == 0
+	}
+	return p.Type != command.TypeNone
+}
+
+// takeRenames accepts only renames in which no key is the source or the target twice: two records would then share
+// their parts.
+func (p *Patch) takeRenames(d *command.Decoder) bool {
+	sources, targets := make(map[string]bool), make(map[string]bool)
+	for len(d.Data) > 0 {
+		r := Rename{From: d.Bytes(katakv.MaxKeyBytes), To: d.Bytes(katakv.MaxKeyBytes)}
+		if sources[string(r.From)] || targets[string(r.To)] ||
+			slot.In(p.DB, r.From) != p.Slot() || slot.In(p.DB, r.To) != p.Slot() {
+			return false
+		}
+		sources[string(r.From)], targets[string(r.To)] = true, true
+		p.Renames = append(p.Renames, r)
+	}
+	return len(p.Renames) > 0
+}

@@ -1,0 +1,190 @@
+package scripting
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Commands are the rows of this package.
+var Commands = command.Family{Group: command.GroupScripting}
+
+// The positions of the arguments of EVAL.
+const (
+	scriptSource = 1
+	scriptCount  = 2
+	scriptKeys   = 3
+)
+
+var _ = Commands.Add(&command.Spec{
+	Name: "script", Arity: -2, Syntax: "subcommand [argument ...]", Since: "2.6.0",
+	Complexity: "depends on the subcommand",
+	Summary:    "Groups the commands for scripts", Subcommands: scriptSubcommands(),
+}, &command.Spec{
+	Name: "function", Arity: -2, Syntax: "subcommand [argument ...]", Since: "7.0.0",
+	Complexity: "depends on the subcommand",
+	Summary:    "Groups the commands for functions",
+	Subcommands: []*command.Spec{command.HelpSpec(command.GroupScripting), {
+		Name: "kill", Arity: 2, Since: "7.0.0", Complexity: "O(1)",
+		Summary: "Reports that no function is running: a step limit stops long ones",
+	}},
+})
+
+func scriptSubcommands() []*command.Spec {
+	row := func(name string, arity int, syntax, complexity, summary string) *command.Spec {
+		return &command.Spec{
+			Name: name, Arity: arity, Syntax: syntax, Since: "2.6.0", Complexity: complexity,
+			Summary: summary, FeatureLevel: feature.Level4,
+		}
+	}
+	help := row("help", 2, "", "O(1)", "Lists the subcommands")
+	help.Flags, help.Since, help.FeatureLevel = command.SpecLoading|command.SpecStale, "5.0.0", 0
+	show := row("show", 3, "sha1", "O(N) for N bytes", "Returns the source of a script that EVALSHA would find")
+	show.Since = "8.0.0"
+	return []*command.Spec{
+		help, show,
+		row("load", 3, "script", "O(N) for N bytes",
+			"Loads a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1"),
+		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",
+			"Returns for each script whether EVALSHA would find it"),
+		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts"),
+		row("kill", 2, "", "O(1)", "Reports that no script is running: a step limit stops long ones"),
+		{
+			Name: "debug", Arity: 3, Syntax: "<YES | SYNC | NO>", Since: "3.2.0",
+			Refusal: "a script runs where its shard's leader is; return what you want to see",
+		},
+	}
+}
+
+var (
+	errNoScript     = &katakv.Error{Code: katakv.CodeNoScript, Message: "No matching script. Please use EVAL."}
+	errNegativeKeys = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be negative")
+	errManyKeys     = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be greater than number of args")
+)
+
+var _ = Commands.Add(
+	scriptSpec("eval", "script", "2.6.0", "Executes a Lua script atomically; an error rolls back its writes",
+		command.SpecWrite, checkScript, func(tx command.Tx, args [][]byte) command.Reply {
+			return runScript(tx, args, false)
+		}),
+	scriptSpec("eval_ro", "script", "7.0.0", "Executes a read-only Lua script",
+		command.SpecReadOnly, checkScript, func(tx command.Tx, args [][]byte) command.Reply {
+			return runScript(tx, args, true)
+		}),
+	scriptSpec("evalsha", "sha1", "2.6.0",
+		"Executes a script that was loaded, or executed by EVAL on this node, by its SHA-1",
+		command.SpecWrite, checkNamedScript, noScript),
+	scriptSpec("evalsha_ro", "sha1", "7.0.0", "Executes a read-only script by its SHA-1",
+		command.SpecReadOnly, checkNamedScript, noScript),
+)
+
+func scriptSpec(name, source, since, summary string, flags command.SpecFlags, check func(args [][]byte) *katakv.Error,
+	exec func(tx command.Tx, args [][]byte) command.Reply,
+) *command.Spec {
+	s := &command.Spec{
+		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
+		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Level4,
+		Complexity: "that of the script", Exec: exec, Options: check, Summary: summary,
+	}
+	if source == "script" { // a hash or a function's name is replaced by the source before a shard looks at flags
+		s.Declares = declaredFlags
+	}
+	return s
+}
+
+func declaredFlags(args [][]byte) command.ScriptFlags {
+	p, err := newProgram(args[scriptSource])
+	if err != nil {
+		return command.ScriptFlags{}
+	}
+	return p.ScriptFlags
+}
+
+// noScript answers EVALSHA, which shards cannot execute: the node that receives it replaces the hash by the source, if
+// it knows the script.
+func noScript(command.Tx, [][]byte) command.Reply { return command.ErrorReply(errNoScript) }
+
+// checkNamedScript is checkScript for a command with a hash in place of the source.
+func checkNamedScript(args [][]byte) *katakv.Error {
+	if len(args[scriptSource]) != script.HashLength {
+		return errNoScript
+	}
+	return checkScript(args)
+}
+
+func checkScript(args [][]byte) *katakv.Error {
+	n, ok := syntax.ParseInt(args[scriptCount])
+	switch {
+	case !ok:
+		return syntax.ErrNotInteger
+	case n > int64(len(args)-scriptKeys):
+		return errManyKeys
+	case n < 0:
+		return errNegativeKeys
+	}
+	return nil
+}
+
+// ScriptBy says how an operation names the script that it executes.
+type ScriptBy uint8
+
+// The ways to name a script.
+const (
+	BySource ScriptBy = iota
+	ByHash
+	ByFunction // the name of a function in a library
+)
+
+// ScriptOf returns how the operation names its script, or nil for a command without a script.
+func ScriptOf(op *command.Operation) (name []byte, by ScriptBy) {
+	if !op.Spec.Flags.Has(command.SpecScript) || len(op.Args) <= scriptSource {
+		return nil, by
+	}
+	switch op.Spec.Name {
+	case "evalsha", "evalsha_ro":
+		by = ByHash
+	case "fcall", "fcall_ro":
+		by = ByFunction
+	}
+	return op.Args[scriptSource], by
+}
+
+// WithSource returns the operation with EVAL in place of EVALSHA or FCALL, and the source in place of the name.
+func WithSource(op *command.Operation, source []byte) command.Operation {
+	next, name := *op, "eval"
+	if !op.Writes() {
+		name = "eval_ro"
+	}
+	next.Spec = command.Named(name)
+	next.Args = append([][]byte{[]byte(name), source}, op.Args[scriptCount:]...)
+	return next
+}
+
+// StoredScripts returns an operation on the internal database that holds the loaded scripts, as strings whose keys are
+// their hashes.
+func StoredScripts(name string, args ...[]byte) command.Operation {
+	op := command.New(name, args...)
+	op.DB = slot.Scripts
+	return op
+}
+
+// CheckSource returns an error if the source does not compile.
+func CheckSource(source []byte) *katakv.Error {
+	if _, err := script.Compile(source); err != nil {
+		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
+	}
+	return nil
+}
+
+// EmptyWrite returns an operation that changes nothing, but that the shard of key refuses whenever it would refuse a
+// write. denyOOM makes a full database refuse it too.
+func EmptyWrite(key []byte, denyOOM bool) command.Operation {
+	source := "#!lua flags=allow-oom\n"
+	if denyOOM {
+		source = "#!lua\n"
+	}
+	return command.New("eval", []byte(source), []byte("1"), key)
+}

@@ -1,0 +1,68 @@
+package scripting
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var (
+	errNoFunction    = katakv.Errorf(katakv.CodeInvalid, "Function not found")
+	errFunctionCount = katakv.Errorf(katakv.CodeInvalid, "Bad number of keys provided")
+)
+
+var _ = Commands.Add(
+	functionSpec("fcall", "Calls a function atomically; an error rolls back its writes", command.SpecWrite),
+	functionSpec("fcall_ro", "Calls a read-only function", command.SpecReadOnly),
+)
+
+func functionSpec(name, summary string, flags command.SpecFlags) *command.Spec {
+	s := scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
+		// nodes replace the name by the library
+		func(command.Tx, [][]byte) command.Reply { return command.ErrorReply(errNoFunction) })
+	s.FeatureLevel = feature.Level9
+	return s
+}
+
+func checkFunctionCall(args [][]byte) *katakv.Error {
+	if _, ok := syntax.ParseInt(args[scriptCount]); !ok {
+		return errFunctionCount
+	}
+	return checkScript(args)
+}
+
+// FunctionsLease is how long a node may call functions of libraries since it began to read them. Each change of a
+// library is acknowledged after that time, so that afterwards no node calls the old one.
+const FunctionsLease = 20 * time.Millisecond
+
+// StoredFunctions returns an operation on the internal database that holds the libraries of functions.
+func StoredFunctions(name string, args ...[]byte) command.Operation {
+	op := command.New(name, args...)
+	op.DB = slot.Functions
+	return op
+}
+
+// Libraries decodes the reply to FUNCTION DUMP, which is what the internal database holds.
+func Libraries(dump []byte) (script.Libraries, *katakv.Error) {
+	sources, err := rdb.ParseFunctions(dump, script.MaxSourceBytes)
+	if err != nil {
+		return nil, err
+	}
+	var all script.Libraries
+	for _, source := range sources {
+		l, err := script.Load(source)
+		if err == nil {
+			all, err = all.Join(script.Libraries{l}, false)
+		}
+		if err != nil {
+			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
+		}
+	}
+	return all, nil
+}

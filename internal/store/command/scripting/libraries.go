@@ -1,0 +1,257 @@
+package scripting
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// LibrariesKey is the only key of the internal database [slot.Functions], on which the subcommands of FUNCTION work. It
+// holds all libraries, as FUNCTION DUMP returns them.
+var LibrariesKey = []byte("libraries")
+
+// maxLibrariesBytes bounds all libraries together: nodes that call functions have them in memory, and a shard that
+// changes one compiles those that it has not seen yet.
+const maxLibrariesBytes = 4 << 20
+
+var (
+	errNoLibrary     = katakv.Errorf(katakv.CodeInvalid, "Library not found")
+	errRestorePolicy = katakv.Errorf(katakv.CodeInvalid,
+		"Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
+	errFunctionFlush = katakv.Errorf(katakv.CodeInvalid, "FUNCTION FLUSH only supports SYNC|ASYNC option")
+	errListPattern   = katakv.Errorf(katakv.CodeInvalid, "library name argument was not given")
+	errManyLibraries = katakv.Errorf(katakv.CodeTooLarge, "all libraries together take at most %d bytes",
+		maxLibrariesBytes)
+)
+
+func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summary string,
+	check func([][]byte) *katakv.Error,
+	exec func(tx command.Tx, args [][]byte, all script.Libraries) command.Reply,
+) *command.Spec {
+	return &command.Spec{
+		Name: "function|" + name, Syntax: syntax, Arity: arity, Flags: flags, Since: "7.0.0",
+		FeatureLevel: feature.Level9, Target: command.TargetFunctions, Complexity: "O(N) for N functions",
+		Summary: summary, Options: check, Exec: func(tx command.Tx, args [][]byte) command.Reply {
+			all, err := readLibraries(tx)
+			if err != nil {
+				return command.ErrorReply(err)
+			}
+			return exec(tx, args, all)
+		},
+	}
+}
+
+var _ = Commands.Add(
+	librarySpec("load", "[REPLACE] function-code", -3, command.SpecWrite,
+		"Loads a library of functions for FCALL on all nodes, and returns its name", checkFunctionLoad, functionLoad),
+	librarySpec("delete", "library-name", 3, command.SpecWrite, "Deletes a library and its functions", nil,
+		functionDelete),
+	librarySpec("flush", "[ASYNC | SYNC]", -2, command.SpecWrite, "Deletes all libraries", checkFunctionFlush,
+		functionFlush),
+	librarySpec("restore", "serialized-libraries [FLUSH | APPEND | REPLACE]", -3, command.SpecWrite,
+		"Adds the libraries that FUNCTION DUMP has returned", checkFunctionRestore, functionRestore),
+	librarySpec("dump", "", 2, command.SpecReadOnly, "Returns all libraries, for FUNCTION RESTORE", nil, functionDump),
+	librarySpec("list", "[LIBRARYNAME library-name-pattern] [WITHCODE]", -2, command.SpecReadOnly,
+		"Returns the libraries and their functions", checkFunctionList, functionList),
+	librarySpec("stats", "", 2, command.SpecReadOnly, "Returns how many libraries and functions there are", nil,
+		functionStats),
+)
+
+func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {
+	v := tx.Find(LibrariesKey)
+	if !v.Found() {
+		return nil, nil
+	}
+	return Libraries(tx.Read(LibrariesKey, 0, v.Size))
+}
+
+// writeLibraries stores all libraries, and returns ok or an error.
+func writeLibraries(tx command.Tx, all script.Libraries, ok command.Reply) command.Reply {
+	dump := dumpLibraries(all)
+	if len(dump) > min(maxLibrariesBytes, tx.MaxValueBytes()) {
+		return command.ErrorReply(errManyLibraries)
+	}
+	tx.Set(LibrariesKey, dump, 0)
+	return ok
+}
+
+func dumpLibraries(all script.Libraries) []byte {
+	sources := make([]string, len(all))
+	for i, l := range all {
+		sources[i] = l.Source
+	}
+	return rdb.SealFunctions(sources)
+}
+
+// invalid returns an error that has Redis's words already.
+func invalid(err error) command.Reply {
+	var own *katakv.Error
+	if !errors.As(err, &own) {
+		own = katakv.Errorf(katakv.CodeInvalid, "%v", err)
+	}
+	return command.ErrorReply(own)
+}
+
+func checkFunctionLoad(args [][]byte) *katakv.Error {
+	for _, option := range args[2 : len(args)-1] {
+		if !syntax.EqualFold(option, "replace") {
+			return katakv.Errorf(katakv.CodeInvalid, "Unknown option given: %s", syntax.Echoed(option))
+		}
+	}
+	return nil
+}
+
+func functionLoad(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+	source, replace := string(args[len(args)-1]), len(args) > 3
+	name, err := script.LibraryName(source)
+	if err == nil && !replace && all.Named(name) != nil {
+		err = fmt.Errorf("Library '%s' already exists", name) //nolint:staticcheck // Redis's words
+	}
+	if err != nil {
+		return invalid(err)
+	}
+	l, err := script.Load(source)
+	if err != nil {
+		return invalid(err)
+	}
+	if all, err = all.Join(script.Libraries{l}, replace); err != nil {
+		return invalid(err)
+	}
+	return writeLibraries(tx, all, command.BulkReply([]byte(l.Name)))
+}
+
+func functionDelete(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+	if all.Named(string(args[2])) == nil {
+		return command.ErrorReply(errNoLibrary)
+	}
+	return writeLibraries(tx, all.Without(string(args[2])), command.OKReply())
+}
+
+func checkFunctionFlush(args [][]byte) *katakv.Error {
+	switch {
+	case len(args) > 3:
+		return syntax.ErrSubcommandArguments(args)
+	case len(args) == 3 && !syntax.EqualFold(args[2], "sync") && !syntax.EqualFold(args[2], "async"):
+		return errFunctionFlush
+	}
+	return nil
+}
+
+func functionFlush(tx command.Tx, _ [][]byte, _ script.Libraries) command.Reply {
+	return writeLibraries(tx, nil, command.OKReply())
+}
+
+func checkFunctionRestore(args [][]byte) *katakv.Error {
+	switch {
+	case len(args) > 4:
+		return syntax.ErrSubcommandArguments(args)
+	case len(args) == 4 && !syntax.EqualFold(args[3], "flush") && !syntax.EqualFold(args[3], "append") &&
+		!syntax.EqualFold(args[3], "replace"):
+		return errRestorePolicy
+	}
+	return nil
+}
+
+func functionRestore(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+	added, problem := Libraries(args[2])
+	if problem != nil {
+		return command.ErrorReply(problem)
+	}
+	if len(args) == 4 && syntax.EqualFold(args[3], "flush") {
+		all = nil
+	}
+	all, err := all.Join(added, len(args) == 4 && syntax.EqualFold(args[3], "replace"))
+	if err != nil {
+		return invalid(err)
+	}
+	return writeLibraries(tx, all, command.OKReply())
+}
+
+func functionDump(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
+	return command.BulkReply(dumpLibraries(all))
+}
+
+// listOptions are the options of FUNCTION LIST.
+type listOptions struct {
+	pattern  []byte // nil: all
+	withCode bool
+}
+
+func parseFunctionList(args [][]byte) (o listOptions, err *katakv.Error) {
+	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
+		switch {
+		case !o.withCode && syntax.EqualFold(rest[0], "withcode"):
+			o.withCode = true
+		case o.pattern == nil && syntax.EqualFold(rest[0], "libraryname"):
+			if len(rest) == 1 {
+				return o, errListPattern
+			}
+			rest = rest[1:]
+			o.pattern = rest[0]
+		default:
+			return o, katakv.Errorf(katakv.CodeInvalid, "Unknown argument %s", syntax.Echoed(rest[0]))
+		}
+	}
+	return o, nil
+}
+
+func checkFunctionList(args [][]byte) *katakv.Error {
+	_, err := parseFunctionList(args)
+	return err
+}
+
+func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Reply {
+	o, _ := parseFunctionList(args)
+	reply := command.Reply{Kind: command.ReplyArray}
+	for _, l := range all {
+		if o.pattern != nil && !syntax.Matches(syntax.Lower(nil, o.pattern), syntax.Lower(nil, []byte(l.Name))) {
+			continue
+		}
+		functions := command.Reply{Kind: command.ReplyArray}
+		for i := range l.Functions {
+			functions.Array = append(functions.Array, describeFunction(&l.Functions[i]))
+		}
+		described := []command.Reply{
+			text("library_name"), text(l.Name), text("engine"), text("LUA"), text("functions"), functions,
+		}
+		if o.withCode {
+			described = append(described, text("library_code"), text(l.Source))
+		}
+		reply.Array = append(reply.Array, command.Reply{Kind: command.ReplyMap, Array: described})
+	}
+	return reply
+}
+
+func describeFunction(f *script.Function) command.Reply {
+	description, flags := command.Reply{}, command.Reply{Kind: command.ReplySet}
+	if f.Description != nil {
+		description = text(*f.Description)
+	}
+	for _, flag := range f.Flags {
+		flags.Array = append(flags.Array, command.StatusReply(flag))
+	}
+	return command.Reply{Kind: command.ReplyMap, Array: []command.Reply{
+		text("name"), text(f.Name), text("description"), description, text("flags"), flags,
+	}}
+}
+
+// functionStats knows of no running function: one that takes long blocks its core, until its own limits end it.
+func functionStats(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
+	return command.Reply{Kind: command.ReplyMap, Array: []command.Reply{
+		text("running_script"),
+		{},
+		text("engines"),
+		{Kind: command.ReplyMap, Array: []command.Reply{text("LUA"), {Kind: command.ReplyMap, Array: []command.Reply{
+			text("libraries_count"), command.IntReply(int64(len(all))),
+			text("functions_count"), command.IntReply(int64(all.FunctionCount())),
+		}}}},
+	}}
+}
+
+func text(s string) command.Reply { return command.BulkReply([]byte(s)) }

@@ -1,0 +1,280 @@
+package scripting
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/lua"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// scriptGlobals holds the global variables that all scripts share. Each script gets a copy of the table, with its own
+// KEYS and ARGV.
+var scriptGlobals *lua.Table
+
+// An init function avoids an initialisation cycle: the globals call commands, and the table of commands contains EVAL.
+func init() { scriptGlobals, scriptStates.StringMethods = newScriptGlobals() }
+
+func newScriptGlobals() (globals, methods *lua.Table) {
+	globals, methods = lua.Libraries()
+	script.AddLibraries(globals)
+	pcall := globals.Field("pcall")
+	globals.SetField("pcall", lua.NewFunction("pcall", func(s *lua.State, arguments []lua.Value) []lua.Value {
+		results := s.Call(pcall, arguments)
+		if ok, isBool := results[0].AsBool(); isBool && !ok && len(results) == 2 {
+			if t := results[1].AsTable(); t != nil {
+				problem := t.Field("err")
+				if _, isText := problem.ToText(); !isText {
+					return append(results, problem)
+				}
+				results[1] = problem // scripts of earlier releases of Redis expect a string
+			}
+		}
+		return results
+	}))
+	redis := lua.Library(globals, "redis", redisFunctions)
+	script.AddConstants(redis)
+	for name, n := range map[string]int{
+		"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3,
+	} {
+		redis.SetField(name, lua.Int(n))
+	}
+	for _, name := range []string{"KEYS", "ARGV", "_G"} {
+		globals.SetField(name, lua.Bool(false)) // room for those of each script
+	}
+	globals.SetMeta(script.UnknownNames())
+	globals.Freeze()
+	methods.Freeze()
+	return globals, methods
+}
+
+var redisFunctions = map[string]lua.Native{
+	"call":         func(s *lua.State, arguments []lua.Value) []lua.Value { return callRedis(s, arguments, false) },
+	"pcall":        func(s *lua.State, arguments []lua.Value) []lua.Value { return callRedis(s, arguments, true) },
+	"error_reply":  func(s *lua.State, arguments []lua.Value) []lua.Value { return redisReply(s, arguments, "err") },
+	"status_reply": func(s *lua.State, arguments []lua.Value) []lua.Value { return redisReply(s, arguments, "ok") },
+	"sha1hex": func(s *lua.State, arguments []lua.Value) []lua.Value {
+		if len(arguments) != 1 {
+			raise(s, "ERR wrong number of arguments")
+		}
+		text, _ := arguments[0].ToText()
+		s.Spend(len(text) / 8)
+		return s.Return(s.String(script.Hash([]byte(text))))
+	},
+	"log": func(s *lua.State, arguments []lua.Value) []lua.Value {
+		if len(arguments) < 2 {
+			raise(s, "ERR redis.log() requires two arguments or more.")
+		}
+		if level, ok := arguments[0].ToNumber(); !ok {
+			raise(s, "ERR First argument must be a number (log level).")
+		} else if level < 0 || level > 3 {
+			raise(s, "ERR Invalid debug level.")
+		}
+		return nil
+	},
+	"setresp": func(s *lua.State, arguments []lua.Value) []lua.Value {
+		if len(arguments) != 1 {
+			raise(s, "ERR redis.setresp() requires one argument.")
+		}
+		version, _ := arguments[0].ToNumber()
+		if version != 2 && version != 3 {
+			raise(s, "ERR RESP version must be 2 or 3.")
+		}
+		s.Host.(*scriptRun).protocol = int(version)
+		return nil
+	},
+	"acl_check_cmd": func(s *lua.State, arguments []lua.Value) []lua.Value {
+		args, err := s.Host.(*scriptRun).arguments(s, arguments)
+		if err != nil {
+			raise(s, err.Error())
+		}
+		spec, err := command.Resolve(args)
+		if err != nil {
+			raise(s, "ERR Invalid command passed to redis.acl_check_cmd()")
+		}
+		judge := s.Host.(*scriptRun).authorize
+		return s.Return(lua.Bool(judge == nil || judge(spec, args) == nil))
+	},
+	// All effects are replicated, in one entry.
+	"replicate_commands": func(s *lua.State, _ []lua.Value) []lua.Value { return s.Return(lua.Bool(true)) },
+	"set_repl":           func(*lua.State, []lua.Value) []lua.Value { return nil },
+	"breakpoint":         func(s *lua.State, _ []lua.Value) []lua.Value { return s.Return(lua.Bool(false)) },
+	"debug":              func(*lua.State, []lua.Value) []lua.Value { return nil },
+}
+
+func raise(s *lua.State, text string) { script.Raise(s, text) }
+
+// redisReply returns a table that a script can return as an error or a status.
+func redisReply(s *lua.State, arguments []lua.Value, field string) []lua.Value {
+	text, ok := "", false
+	if len(arguments) == 1 {
+		text, ok = arguments[0].AsString()
+	}
+	if !ok {
+		return s.Return(script.ErrorTable(s, "ERR wrong number or type of arguments"))
+	}
+	if field == "err" {
+		if text = strings.TrimPrefix(text, "-"); !strings.Contains(text, " ") {
+			text = "ERR " + text
+		}
+	}
+	t := s.NewTable(0, 1)
+	t.Set(s, lua.Constant(field), s.String(text))
+	return s.Return(lua.TableValue(t))
+}
+
+// arguments converts the arguments of redis.call into those of a command. The list is valid until the next call.
+func (r *scriptRun) arguments(s *lua.State, arguments []lua.Value) ([][]byte, *katakv.Error) {
+	if len(arguments) == 0 {
+		return nil, errScriptNothing
+	}
+	args := slices.Grow(r.op.Args[:0], max(len(arguments), usualArguments))
+	for _, v := range arguments {
+		text, ok := v.AsString()
+		if n, isNumber := v.AsNumber(); isNumber {
+			text, ok = lua.FormatDigits(n, 17), true
+		}
+		if !ok {
+			return nil, errScriptArgument
+		}
+		s.Alloc(len(text) + 24)
+		args = append(args, r.copyText(text))
+	}
+	r.op.Args = args
+	return args, nil
+}
+
+const (
+	// usualArguments is how many arguments most commands of scripts have at most.
+	usualArguments = 16
+	// spareBytes is how much memory is allocated at a time for short arguments.
+	spareBytes = 512
+)
+
+// copyText returns the bytes of a text, which nothing overwrites later.
+func (r *scriptRun) copyText(text string) []byte {
+	if len(text) > spareBytes/4 || text == "" {
+		return []byte(text)
+	}
+	if len(r.spare) < len(text) {
+		r.spare = make([]byte, spareBytes)
+	}
+	n := copy(r.spare, text)
+	copied := r.spare[:n:n]
+	r.spare = r.spare[n:]
+	return copied
+}
+
+// callRedis implements redis.call, and redis.pcall if protected is set, which returns errors instead of raising them.
+func callRedis(s *lua.State, arguments []lua.Value, protected bool) []lua.Value {
+	r := s.Host.(*scriptRun)
+	s.Spend(scriptCallSteps)
+	args, problem := r.arguments(s, arguments)
+	reply := command.ErrorReply(problem)
+	if problem == nil {
+		reply = r.call(args)
+	}
+	v := replyToLua(s, &reply, r.protocol)
+	if reply.Kind == command.ReplyError && !protected {
+		s.Throw(v)
+	}
+	return s.Return(v)
+}
+
+// Errors for commands that a script may not call. Most have Redis's words.
+var (
+	errScriptNothing = katakv.Errorf(katakv.CodeInvalid,
+		"Please specify at least one argument for this redis lib call")
+	errScriptArgument = katakv.Errorf(katakv.CodeInvalid, "Lua redis lib command arguments must be strings or integers")
+
+	errScriptUnknown  = katakv.Errorf(katakv.CodeInvalid, "Unknown Redis command called from script")
+	errScriptArity    = katakv.Errorf(katakv.CodeInvalid, "Wrong number of args calling Redis command from script")
+	errScriptNever    = katakv.Errorf(katakv.CodeInvalid, "This Redis command is not allowed from script")
+	errScriptWrites   = katakv.Errorf(katakv.CodeInvalid, "Write commands are not allowed from read-only scripts.")
+	errScriptDatabase = katakv.Errorf(katakv.CodeCrossSlot,
+		"a script works on one database, that of its client: databases lie in different shards")
+)
+
+// call checks and executes a command that the script calls.
+func (r *scriptRun) call(args [][]byte) command.Reply {
+	spec, refusal := scriptCommand(args)
+	if refusal == nil && r.authorize != nil {
+		refusal = r.authorize(spec, args)
+	}
+	if refusal != nil {
+		return command.ErrorReply(refusal)
+	}
+	if answer := scriptServerCommands[spec.Name]; answer != nil && spec.Parent() == nil {
+		return answer(r, args)
+	}
+	if !spec.AllowedInTransaction() || spec.Flags.Has(command.SpecScript) {
+		return command.ErrorReply(errScriptNever)
+	}
+	if spec.Name == "scan" {
+		args = r.widenScan(args)
+	}
+	return r.callShard(spec, r.database, args)
+}
+
+// callShard executes a command on data. A blocking command does not wait, as in a transaction.
+func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte) command.Reply {
+	if database != r.tx.Database() && r.tx.Reach() == command.OneSlot {
+		return command.ErrorReply(errScriptDatabase)
+	}
+	op := &r.op
+	*op = command.Operation{Spec: spec, DB: database, Args: args, AllowOOM: r.allowOOM}
+	if op.Writes() && r.readOnly {
+		return command.ErrorReply(errScriptWrites)
+	}
+	limits := command.Limits{MaxKeyBytes: katakv.MaxKeyBytes, MaxValueBytes: katakv.MaxValueBytes}
+	if op.Writes() {
+		limits.MaxValueBytes = r.tx.MaxValueBytes()
+	}
+	if err := limits.Check(op); err != nil {
+		return command.ErrorReply(err)
+	}
+	for i := range op.NumKeys() {
+		if slot.In(op.DB, op.Key(i)) != r.slot && r.tx.Reach() == command.OneSlot {
+			return command.ErrorReply(command.ErrLacksSlots)
+		}
+	}
+	reply, ok := r.run(op)
+	if !ok {
+		panic(errTransactionRefused)
+	}
+	if op.Writes() && (reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeFull) {
+		r.allowOOM = true
+	}
+	r.hasReadStream = r.hasReadStream || spec.Group == command.GroupStream && len(reply.Array) > 0
+	return reply
+}
+
+// scriptCommand returns the row of the command that a script calls. Its errors are in Redis's words.
+func scriptCommand(args [][]byte) (*command.Spec, *katakv.Error) {
+	spec, ok := command.Lookup(args[0])
+	if !ok {
+		if why, known := command.UnsupportedReason(args[0]); known {
+			return nil, syntax.Invalidf("%s: %s", errScriptUnknown.Message, why)
+		}
+		return nil, errScriptUnknown
+	}
+	if spec.CheckArity(args) != nil {
+		return nil, errScriptArity
+	}
+	if len(spec.Subcommands) > 0 && len(args) > 1 {
+		if spec, ok = spec.Subcommand(args[1]); !ok {
+			return nil, errScriptUnknown
+		}
+		if spec.CheckArity(args) != nil {
+			return nil, errScriptArity
+		}
+	}
+	if spec.Refusal != "" {
+		return nil, errScriptNever
+	}
+	return spec, nil
+}

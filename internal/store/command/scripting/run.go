@@ -1,0 +1,126 @@
+package scripting
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/lua"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// scriptLimits stop a script that takes too long. The core that executes a script does nothing else meanwhile, and the
+// other nodes replace a leader that is silent for 0.9 s. With these limits a script takes at most 0.1 to 0.4 s,
+// measured on two cores. They count steps instead of time, so that a script stops at the same point wherever it is
+// executed.
+var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
+
+var scriptStates = script.States{Limits: scriptLimits}
+
+// scriptCallSteps is the least number of steps that a call of a command costs. It limits a script to 80,000 commands.
+const scriptCallSteps = 500
+
+// Authorizer returns an error if a user may not execute a command.
+type Authorizer func(spec *command.Spec, args [][]byte) *katakv.Error
+
+// authorizerOf returns the authorizer for [command.Operation.ScriptRules]; see [SetAuthorizers].
+var authorizerOf func(rules []byte) Authorizer
+
+// SetAuthorizers sets the function that makes an authorizer from a user's access rules. Package access calls it from an
+// init function, because this package must not import access.
+func SetAuthorizers(of func(rules []byte) Authorizer) { authorizerOf = of }
+
+// scriptRun is the state of a running script.
+type scriptRun struct {
+	tx        command.Tx
+	run       func(op *command.Operation) (command.Reply, bool)
+	authorize Authorizer // nil: the user may do everything
+	readOnly  bool
+	// allowOOM lets the script call any command in a full database. As in Redis, it is set if the script has declared
+	// the flag, and once the script has called a write command, even one that failed or changed nothing.
+	allowOOM bool
+	// database is the one that the script has selected, at first that of its client.
+	database uint8
+	// scans counts the script's calls of SCAN.
+	scans int
+	// slot is the only one whose keys the script may use, if its [command.Reach] is OneSlot.
+	slot katakv.Slot
+	// protocol is the version of RESP (2 or 3) whose types the script gets as replies.
+	protocol int
+	// hasReadStream is set once a command has returned something of a stream.
+	hasReadStream bool
+	// published holds the channel and the message of each PUBLISH in turn.
+	published []command.Reply
+	matching  command.MatchBudget
+	// op is the command that is being called. Its memory is reused, but not that of its arguments: the log entry may
+	// refer to them. They are cut from spare.
+	op    command.Operation
+	spare []byte
+}
+
+// errTransactionRefused stops a script after one of its commands was refused by the transaction.
+var errTransactionRefused = errors.New("the transaction was refused")
+
+func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
+	p, err := newProgram(args[scriptSource])
+	if err != nil {
+		return invalid(err)
+	}
+	if readOnly && p.MayWrite {
+		return command.ErrorReply(errReadOnlyScript)
+	}
+	n, _ := syntax.ParseInt(args[scriptCount])
+	keys := args[scriptKeys : scriptKeys+n]
+	r := &scriptRun{
+		tx: tx, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2, slot: tx.OperationSlot(),
+		database: tx.Database(),
+	}
+	if rules := tx.ScriptRules(); len(rules) > 0 {
+		if authorizerOf == nil {
+			return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "nobody can say what the user may do"))
+		}
+		r.authorize = authorizerOf(rules)
+	}
+	return tx.Attempt(func(run func(op *command.Operation) (command.Reply, bool)) (command.Reply, bool) {
+		r.run = run
+		return r.execute(p, keys, args[scriptKeys+n:])
+	})
+}
+
+// execute runs the script. It returns the reply, and whether the script's writes are to be kept.
+func (r *scriptRun) execute(p *program, keys, arguments [][]byte) (reply command.Reply, keepWrites bool) {
+	state := scriptStates.Get()
+	defer func() {
+		switch v := recover(); v {
+		case nil:
+		case errTransactionRefused:
+			reply, keepWrites = command.Reply{}, false
+		default:
+			panic(v)
+		}
+		scriptStates.Put(state)
+	}()
+	results, err := p.run(r, state, keys, arguments)
+	if err != nil {
+		return command.ErrorReply(p.error(state, err)), false
+	}
+	if len(results) > 0 {
+		reply = luaToReply(state, results[0], 0)
+	}
+	if len(r.published) > 0 {
+		reply = command.Reply{Kind: command.ReplyPublishing, Array: append([]command.Reply{reply}, r.published...)}
+	}
+	return reply, true
+}
+
+// oneLine replaces line breaks, which an error or simple string of the protocol must not contain.
+func oneLine(text string) string {
+	return strings.Map(func(c rune) rune {
+		if c == '\r' || c == '\n' {
+			return ' '
+		}
+		return c
+	}, strings.Trim(text, "\r\n"))
+}

@@ -1,0 +1,90 @@
+package scripting
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// scriptServerCommands are commands that scripts may call although the server answers them, and no shard.
+var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.Reply{
+	"ping": func(_ *scriptRun, args [][]byte) command.Reply {
+		if len(args) > 1 {
+			return command.BulkReply(args[1])
+		}
+		return command.StatusReply("PONG")
+	},
+	"echo": func(_ *scriptRun, args [][]byte) command.Reply { return command.BulkReply(args[1]) },
+	"time": func(r *scriptRun, _ [][]byte) command.Reply {
+		now := r.tx.Now()
+		return command.TextsReply([][]byte{syntax.Number(uint64(now / 1000)), syntax.Number(uint64(now % 1000 * 1000))})
+	},
+	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Now() / 1000) },
+	"info":     scriptInfo,
+	"select":   (*scriptRun).selectDatabase,
+	"flushall": (*scriptRun).flushAll,
+	"publish":  (*scriptRun).publish,
+	"spublish": (*scriptRun).publish,
+}
+
+// scriptInfo answers INFO with the fields by which scripts choose their commands. All others describe a node, and a
+// script may run on any.
+func scriptInfo(_ *scriptRun, args [][]byte) command.Reply {
+	hasServer := func(name []byte) bool {
+		return syntax.EqualFold(name, "server") || syntax.EqualFold(name, "default") || syntax.EqualFold(name, "all") ||
+			syntax.EqualFold(name, "everything")
+	}
+	if len(args) > 1 && !slices.ContainsFunc(args[1:], hasServer) {
+		return command.BulkReply([]byte{})
+	}
+	return command.BulkReply([]byte("# Server\r\nredis_version:" + script.RedisVersion + "\r\n"))
+}
+
+func (r *scriptRun) selectDatabase(args [][]byte) command.Reply {
+	n, ok := syntax.ParseInt(args[1])
+	switch {
+	case !ok || !command.DatabaseExists(n):
+		return command.ErrorReply(command.ErrNoDatabase)
+	case n == int64(r.tx.Database()%slot.Single):
+		r.database = r.tx.Database()
+	case n == 0 && r.tx.Reach() == command.OwnShard: // only the client's node knows which database that is
+		r.tx.Refuse(command.ErrLacksSlots)
+		panic(errTransactionRefused)
+	case n == 0:
+		r.database = r.tx.DatabaseZero()
+	default:
+		r.database = uint8(n)
+	}
+	return command.OKReply()
+}
+
+// flushAll executes FLUSHALL as a FLUSHDB of each database.
+func (r *scriptRun) flushAll(args [][]byte) command.Reply {
+	if r.tx.Reach() == command.OneSlot {
+		return command.ErrorReply(errScriptNever)
+	}
+	reply := command.ReplyUnless(keyspace.CheckFlush(args), command.OKReply())
+	for database := uint8(0); database <= slot.Single && reply.Kind != command.ReplyError; database++ {
+		reply = r.callShard(command.Named("flushdb"), database, [][]byte{[]byte("flushdb")})
+	}
+	return reply
+}
+
+// maxScanDoublings bounds how often [scriptRun.widenScan] doubles COUNT, and maxWidenedCount the result. It lies below
+// the 8,000 values that a script can unpack.
+const maxScanDoublings, maxWidenedCount = 16, 4096
+
+// widenScan doubles the COUNT of each further SCAN on a workspace. There, each page costs a request to a shard and a
+// new run of the script, so a loop over small pages would take quadratic time.
+func (r *scriptRun) widenScan(args [][]byte) [][]byte {
+	o, err := keyspace.ParseScan(args)
+	doublings := min(r.scans, maxScanDoublings)
+	if r.scans++; err != nil || doublings == 0 || o.Count >= maxWidenedCount || r.tx.Reach() != command.AllShards {
+		return args
+	}
+	return append(args, []byte("count"), syntax.Number(uint64(min(o.Count<<doublings, maxWidenedCount))))
+}

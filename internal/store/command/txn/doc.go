@@ -1,0 +1,7 @@
+// Package txn encodes transactions as operations: MULTI and WATCH on one shard, and the parts, steps and reservations
+// of cross-shard transactions.
+//
+// # Concurrency
+//
+// Package state is immutable after initialization.
+package txn

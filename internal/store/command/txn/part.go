@@ -1,0 +1,342 @@
+package txn
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// A transaction over several slots consists of one part for each shard. Its coordinator, a node's router, sends the
+// parts and then the steps (see part_step.go) as operations to the leaders. They name the shard by its first slot,
+// which stays with it when it is split. docs/decisions/0046 has the protocol.
+
+// ID names one attempt of a transaction over slots. A repetition has another id.
+type ID struct {
+	Node   katakv.NodeID // the coordinator
+	Number uint64        // a node uses each number once, also after a restart; below 2^63
+}
+
+// String returns the id for messages, such as "n3-17".
+func (id ID) String() string { return fmt.Sprintf("%v-%d", id.Node, id.Number) }
+
+// Part is what one shard executes of a transaction.
+//
+// A leader that accepts it executes it on trial, logs it, and locks its keys until the decision. Send each part only
+// once: if the answer is lost, have the anchor abort the transaction.
+type Part struct {
+	Transaction ID
+	// Slot is where the part is logged: the first slot of the shard.
+	Slot katakv.Slot
+	// Repeats is the priority: of two transactions, the one with the higher number goes first. Its lowest byte is how
+	// often the transaction has been repeated after conflicts.
+	Repeats uint64
+	// Anchor is the Slot of the part with the transaction's first key; it logs the decision. Slots lists the Slot of
+	// each part, including the anchor, in the anchor's part. In others it is empty.
+	Anchor katakv.Slot
+	Slots  []katakv.Slot
+	// Writers is the number of parts with write commands, in each of them, if change feeds are to link these parts.
+	// Otherwise it is zero. It needs feature level 11.
+	Writers int
+	// Once is the request id of the whole transaction; nil: it has none. With one, the keys of each command are in
+	// one slot, which remembers its reply.
+	Once *command.Once
+	// ScriptRules are those of [command.Operation.ScriptRules].
+	ScriptRules []byte
+	// Watched are keys whose revisions must be the given ones.
+	Watched []WatchedIn
+	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers PartConflict if
+	// it lacks a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
+	Commands []command.Operation
+}
+
+// WatchedIn is a watched key in a database.
+type WatchedIn struct {
+	DB uint8
+	Watched
+	// AllKeys watches a whole database other than 0, and locks it. Then there is no key, and the revision is the sum of
+	// all that [AddToDigest] makes.
+	AllKeys bool
+}
+
+// AddToDigest adds a key to the digest of a database's keys and revisions, which begins with zero. The order of the
+// keys makes no difference.
+func AddToDigest(digest katakv.Revision, key []byte, revision katakv.Revision) katakv.Revision {
+	return katakv.Revision((uint64(digest) + xxh3.HashSeed(key, uint64(revision))) & math.MaxInt64)
+}
+
+// allKeysMark is added to the number of a database of which all keys are watched.
+const allKeysMark = 100
+
+// allowOOMMark is added to the number of the database of a command with [command.Operation.AllowOOM].
+const allowOOMMark = 200
+
+// The operation of a part has these arguments:
+//
+//	name  slot  head  number of watched keys  { database  key  state }
+//	{ database  number of arguments  argument... }
+//
+// The head is binary, all numbers are uvarints:
+//
+//	node  number  repeats  anchor  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
+//
+// Without a request id, its length is zero. For watched keys, see also allKeysMark.
+const partHead = 2 // position of the head
+
+// Operation returns the operation that a coordinator sends to the leader of the slot. Its reply is that of
+// [DecodePartAnswer].
+func (p *Part) Operation() command.Operation {
+	args := make([][]byte, 0, p.arguments())
+	args = append(args, []byte(partSpec.Name), syntax.Number(p.Slot), p.appendHead(nil),
+		syntax.Number(uint64(len(p.Watched))))
+	for _, w := range p.Watched {
+		database := uint64(w.DB)
+		if w.AllKeys {
+			database += allKeysMark
+		}
+		args = append(args, syntax.Number(database), w.Key, w.stateArgument())
+	}
+	for i := range p.Commands {
+		c := &p.Commands[i]
+		database := uint64(c.DB)
+		if c.AllowOOM {
+			database += allowOOMMark
+		}
+		args = append(append(args, syntax.Number(database), syntax.Number(uint64(len(c.Args)))), c.Args...)
+	}
+	return command.Operation{Spec: partSpec, Args: args, ScriptRules: p.ScriptRules}
+}
+
+// Fits reports whether the operation of the part has so few arguments that nodes can decode it.
+func (p *Part) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
+
+func (p *Part) arguments() int {
+	n := partHead + 2 + 3*len(p.Watched)
+	for i := range p.Commands {
+		n += 2 + len(p.Commands[i].Args)
+	}
+	return n
+}
+
+func (p *Part) appendHead(dst []byte) []byte {
+	once := command.Once{}
+	if p.Once != nil {
+		once = *p.Once
+	}
+	for _, n := range [...]uint64{
+		uint64(p.Transaction.Node), p.Transaction.Number, p.Repeats, uint64(p.Anchor),
+		uint64(once.Retention.Milliseconds()),
+	} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	dst = command.AppendBytes(dst, once.ID)
+	for _, s := range p.Slots {
+		dst = binary.AppendUvarint(dst, uint64(s))
+	}
+	if p.Writers > 0 {
+		dst = binary.AppendUvarint(dst, uint64(katakv.SlotCount+p.Writers))
+	}
+	return dst
+}
+
+// takeHead decodes the head, and reports whether it is valid.
+func (p *Part) takeHead(data []byte) bool {
+	var n [5]uint64
+	for i := range n {
+		var ok bool
+		if n[i], data, ok = command.TakeUvarint(data); !ok {
+			return false
+		}
+	}
+	id, data, ok := command.TakeBytes(data, katakv.MaxRequestIDBytes)
+	if !ok || n[3] >= katakv.SlotCount || n[4] > uint64(katakv.MaxRequestRetention.Milliseconds()) {
+		return false
+	}
+	p.Transaction = ID{Node: katakv.NodeID(n[0]), Number: n[1]}
+	p.Repeats, p.Anchor = n[2], katakv.Slot(n[3])
+	if len(id) > 0 {
+		p.Once = &command.Once{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
+	}
+	for len(data) > 0 {
+		var s uint64
+		if s, data, ok = command.TakeUvarint(data); !ok || s == katakv.SlotCount || s > 2*katakv.SlotCount ||
+			p.Writers > 0 {
+			return false
+		}
+		if s < katakv.SlotCount {
+			p.Slots = append(p.Slots, katakv.Slot(s))
+		} else {
+			p.Writers = int(s - katakv.SlotCount)
+		}
+	}
+	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
+}
+
+var errNoPart = katakv.Errorf(katakv.CodeInvalid, "these arguments are no part of a transaction")
+
+// ParsePart parses the arguments of [Part.Operation]. The part aliases args, and lacks the rules for scripts.
+func ParsePart(args [][]byte) (*Part, *katakv.Error) {
+	s, _ := syntax.ParseInt(args[1])
+	p := &Part{Slot: katakv.Slot(s)}
+	watched, rest, ok := syntax.TakeNumber(args[partHead+1:])
+	if !ok || watched > len(rest)/3 || !p.takeHead(args[partHead]) {
+		return nil, errNoPart
+	}
+	p.Watched = slices.Grow(p.Watched, watched)
+	for ; watched > 0; watched-- {
+		w, ok := parseWatched(rest[0], rest[1], rest[2])
+		if !ok {
+			return nil, errNoPart
+		}
+		p.Watched = append(p.Watched, w)
+		rest = rest[3:]
+	}
+	for len(rest) > 0 {
+		var c command.Operation
+		var err *katakv.Error
+		if c, rest, err = takePartCommand(rest); err != nil {
+			return nil, err
+		}
+		p.Commands = append(p.Commands, c)
+	}
+	return p, nil
+}
+
+func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {
+	n, ok := syntax.ParseInt(database)
+	if w.AllKeys = n > allKeysMark; w.AllKeys {
+		n -= allKeysMark
+	}
+	seen, valid := parseState(key, state)
+	w.DB, w.Watched = uint8(n), seen
+	return w, ok && n >= 0 && n <= slot.Single && valid && len(key) <= katakv.MaxKeyBytes
+}
+
+func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
+	n, ok := syntax.ParseInt(arg)
+	if allowOOM = n >= allowOOMMark; allowOOM {
+		n -= allowOOMMark
+	}
+	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
+}
+
+// takePartCommand parses one command.
+func takePartCommand(args [][]byte) (c command.Operation, rest [][]byte, err *katakv.Error) {
+	database, allowOOM, ok := takeDatabase(args[0])
+	n, rest, valid := syntax.TakeNumber(args[1:])
+	if !ok || !valid || n == 0 || n > len(rest) {
+		return c, nil, errNoPart
+	}
+	spec, err := command.ResolveInternal(rest[:n])
+	if err != nil {
+		return c, nil, err
+	}
+	c = command.Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM}
+	if _, _, flushes := keyspace.Flushes(&c); flushes && c.CheckOptions() == nil {
+		return c, rest[n:], nil
+	}
+	if !spec.AllowedInTransaction() || c.NumKeys() == 0 || c.Check() != nil ||
+		spec.Join == command.JoinNone && !c.OneSlot() {
+		return c, nil, errNoPart
+	}
+	return c, rest[n:], nil
+}
+
+// PartOutcome says what a slot's leader did with a part.
+type PartOutcome uint8
+
+const (
+	// PartLogged means that the part is in the log and its keys are locked. Replies has a reply for each command: that
+	// which the client gets if the transaction is committed.
+	PartLogged PartOutcome = iota + 1
+	// PartRecalled means that an earlier attempt with the same request id was committed. Replies are its replies. This
+	// attempt has locked nothing here.
+	PartRecalled
+	// PartConflict means that another transaction has locked a key and goes first, or that the shard is being split or
+	// emptied. Abort, and repeat the transaction with one more repetition.
+	PartConflict
+	// PartChanged means that a watched key has another revision. With a request id, no attempt is executed any more.
+	PartChanged
+	// PartRefused means that the part came too late: somebody has aborted the transaction.
+	PartRefused
+)
+
+// DecodePartAnswer is a leader's answer to a part. Only after PartLogged does the slot have anything of the
+// transaction.
+type PartAnswer struct {
+	Outcome PartOutcome
+	Replies []command.Reply
+	// DB and Key name the locked key of a PartConflict, if there is one.
+	DB  uint8
+	Key []byte
+	// Priority is the [Part.Repeats] of the transaction that has locked the key, from feature level 11 on.
+	Priority    uint64
+	HasPriority bool
+}
+
+// Reply returns the answer as a reply.
+func (a *PartAnswer) Reply() command.Reply {
+	rest := a.Replies
+	if a.Outcome == PartConflict && len(a.Key) > 0 {
+		rest = []command.Reply{command.IntReply(int64(a.DB)), command.BulkReply(a.Key)}
+		if a.HasPriority {
+			rest = append(rest, command.IntReply(int64(a.Priority)))
+		}
+	}
+	return command.Reply{
+		Kind: command.ReplyArray, Array: append([]command.Reply{command.IntReply(int64(a.Outcome))}, rest...),
+	}
+}
+
+// DecodePartAnswer decodes the reply to a [Part]. Any other reply is an error that wraps [command.ErrMalformed]. If the
+// leader could not execute the part, for example because it is too large, the reply is a [command.ReplyError]: look for
+// that first.
+func DecodePartAnswer(r *command.Reply) (PartAnswer, error) {
+	if r.Kind != command.ReplyArray || len(r.Array) == 0 || r.Array[0].Kind != command.ReplyInt ||
+		r.Array[0].Int < int64(PartLogged) || r.Array[0].Int > int64(PartRefused) {
+		return PartAnswer{}, command.Malformed("reply of kind %d is no answer to a part", r.Kind)
+	}
+	outcome, rest := PartOutcome(r.Array[0].Int), r.Array[1:]
+	if outcome == PartConflict && len(rest) >= 2 {
+		answer := PartAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}
+		if len(rest) > 2 {
+			answer.Priority, answer.HasPriority = uint64(rest[2].Int), true
+		}
+		return answer, nil
+	}
+	return PartAnswer{Outcome: outcome, Replies: rest}, nil
+}
+
+var partSpec = &command.Spec{
+	Name: "transactionpart", Arity: -4, Flags: command.SpecWrite, Target: command.TargetSlot,
+	FeatureLevel: feature.Level10, HasCommands: true,
+	Options: func(args [][]byte) *katakv.Error {
+		if err := syntax.CheckSlot(1)(args); err != nil {
+			return err
+		}
+		_, err := ParsePart(args)
+		return err
+	},
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		p, err := ParsePart(args)
+		if err != nil {
+			return command.ErrorReply(err)
+		}
+		return tx.(Shard).PreparePart(p)
+	},
+}
+
+var _ = Commands.AddInternal(partSpec)
+
+// IsPart reports whether the operation prepares a part of a cross-shard transaction.
+func IsPart(op *command.Operation) bool { return op.Spec == partSpec }

@@ -1,0 +1,79 @@
+package txn
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// A request on keys in several slots that no shard can execute alone, such as RENAME, is executed by the node that was
+// asked: see package executor. If it has a request id, its reply is remembered in the slot of one of its keys, by the
+// transaction that writes what it has changed. A retry finds it there.
+
+// Remembered is a request with its reply.
+type Remembered struct {
+	command.Once
+	// Fingerprint is a checksum of the commands. It tells whether the client has used the id for other ones.
+	Fingerprint uint64
+	Reply       command.Reply
+}
+
+// Remember returns the operation that remembers a request with one of its keys. It is refused with
+// [katakv.CodeReused] if the id is known there: then nothing of its transaction takes effect.
+func Remember(key []byte, r *Remembered) command.Operation {
+	return command.New("rememberreply", key, r.ID, strconv.AppendInt(nil, r.Retention.Milliseconds(), 10),
+		strconv.AppendUint(nil, r.Fingerprint, 10), command.AppendReply(nil, &r.Reply))
+}
+
+// Recall returns the operation that looks for a remembered request. Its reply has the remembered one as only element,
+// or is nil.
+func Recall(key []byte, r *Remembered) command.Operation {
+	return command.New("recallreply", key, r.ID, strconv.AppendUint(nil, r.Fingerprint, 10))
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "rememberreply", Bookkeeping: true, Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level10,
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		r, _ := parseRemembered(args)
+		tx.(Shard).Remember(args[1], r)
+		return command.OKReply()
+	},
+	Options: func(args [][]byte) *katakv.Error {
+		if _, ok := parseRemembered(args); !ok {
+			return syntax.ErrSyntax
+		}
+		return nil
+	},
+})
+
+func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
+	ms, valid := syntax.ParseInt(args[3])
+	r = &Remembered{Once: command.Once{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
+	sum, err := strconv.ParseUint(string(args[4]), 10, 64)
+	reply, rest, malformed := command.DecodeReply(args[5])
+	r.Fingerprint, r.Reply = sum, reply
+	return r, valid && ms >= 0 && ms <= katakv.MaxRequestRetention.Milliseconds() && err == nil && malformed == nil &&
+		len(rest) == 0 && isRequestID(args[2])
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "recallreply", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level10,
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
+		return tx.(Shard).Recall(args[1], args[2], sum)
+	},
+	Options: func(args [][]byte) *katakv.Error {
+		if _, err := strconv.ParseUint(string(args[3]), 10, 64); err != nil || !isRequestID(args[2]) {
+			return syntax.ErrSyntax
+		}
+		return nil
+	},
+})
+
+func isRequestID(id []byte) bool { return len(id) > 0 && len(id) <= katakv.MaxRequestIDBytes }

@@ -1,0 +1,153 @@
+package txn
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+const (
+	// WatchRenewal is how often a connection renews [Watched.AbsentSince], because replicas only remember their latest
+	// writes.
+	WatchRenewal = 500 * time.Millisecond
+)
+
+// Watched is a watched key and the state in which the client has seen it.
+type Watched struct {
+	Key []byte
+	// Revision is zero if the key was absent.
+	Revision katakv.Revision
+	// AbsentSince is the index of the shard at which WATCH has found the key absent. The key then counts as changed if
+	// a later entry has written it, even if it is absent again. With zero it only has to be absent.
+	AbsentSince katakv.Index
+	// From and Until limit the shard's time, in milliseconds since 1970; zero means no limit. The key counts as changed
+	// before From, and from Until on: fields of a hash expire without a new revision. They need feature level 11.
+	From, Until int64
+}
+
+// Recreated reports whether a key may differ from the watched state although it has the watched revision: it was
+// absent and may have existed since, or the time is outside its limits.
+func (w *Watched) Recreated(tx command.Tx) bool {
+	return w.AbsentSince != 0 && tx.WrittenAfter(w.Key, w.AbsentSince) ||
+		w.From != 0 && !tx.TimeReached(w.From) || w.Until != 0 && tx.TimeReached(w.Until)
+}
+
+// state returns the state as an element of a reply: the revision, or the negative index of AbsentSince.
+func (w *Watched) state() int64 {
+	if w.AbsentSince != 0 {
+		return -int64(w.AbsentSince)
+	}
+	return int64(w.Revision)
+}
+
+const (
+	// absentMark begins the argument for a key with an AbsentSince.
+	absentMark = "@"
+	// timeMark precedes From and Until in the argument for a key that has either.
+	timeMark = "/"
+)
+
+// stateArgument returns the state as an argument of an operation: the revision, or absentMark and the index, and then
+// the time limits.
+func (w *Watched) stateArgument() []byte {
+	state := syntax.Number(uint64(w.Revision))
+	if w.AbsentSince != 0 {
+		state = strconv.AppendUint([]byte(absentMark), uint64(w.AbsentSince), 10)
+	}
+	if w.From == 0 && w.Until == 0 {
+		return state
+	}
+	return fmt.Appendf(nil, "%s%s%d%s%d", state, timeMark, w.From, timeMark, w.Until)
+}
+
+// parseState returns a watched key by its stateArgument.
+func parseState(key, state []byte) (w Watched, ok bool) {
+	w.Key = key
+	state, times, timed := bytes.Cut(state, []byte(timeMark))
+	if timed {
+		from, until, _ := bytes.Cut(times, []byte(timeMark))
+		if w.From, ok = syntax.ParseInt(from); !ok {
+			return w, false
+		}
+		if w.Until, ok = syntax.ParseInt(until); !ok {
+			return w, false
+		}
+	}
+	digits, absent := bytes.CutPrefix(state, []byte(absentMark))
+	n, ok := syntax.ParseInt(digits)
+	if absent {
+		w.AbsentSince = katakv.Index(n)
+		return w, ok && n > 0
+	}
+	w.Revision = katakv.Revision(n)
+	return w, ok && n >= 0
+}
+
+// WatchedAs returns a watched key by its element in the reply to [Watch] or [Revisions].
+func WatchedAs(key []byte, state int64) Watched {
+	if state < 0 {
+		return Watched{Key: key, AbsentSince: katakv.Index(-state)}
+	}
+	return Watched{Key: key, Revision: katakv.Revision(state)}
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "revisions", Arity: -2, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -1, Step: 1,
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		revisions := make([]command.Reply, len(args)-1)
+		for i, key := range args[1:] {
+			revisions[i] = command.RevisionReply(tx.Find(key).Revision)
+		}
+		return command.Reply{Kind: command.ReplyArray, Array: revisions}
+	},
+}, &command.Spec{
+	Name: "watchkeys", Arity: -3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2,
+	FeatureLevel: feature.Level11, Exec: watchKeys,
+	Options: func(args [][]byte) *katakv.Error {
+		for i := 1; i < len(args); i += 2 {
+			if i+1 == len(args) {
+				return syntax.ErrSyntax
+			}
+			if _, ok := parseState(args[i], args[i+1]); !ok {
+				return syntax.ErrNotInteger
+			}
+		}
+		return nil
+	},
+})
+
+// Revisions returns the operation that reads the revisions of keys, as an array. The revision of an absent key is zero.
+// It is for clusters below feature level 11.
+func Revisions(keys [][]byte) command.Operation { return command.New("revisions", keys...) }
+
+// Watch returns the operation that reads the current state of keys. Its reply has an integer for [WatchedAs] for each
+// key, or nil if the key has an AbsentSince and may have existed since.
+func Watch(keys []Watched) command.Operation {
+	args := make([][]byte, 0, 2*len(keys))
+	for i := range keys {
+		args = append(args, keys[i].Key, keys[i].stateArgument())
+	}
+	return command.New("watchkeys", args...)
+}
+
+func watchKeys(tx command.Tx, args [][]byte) command.Reply {
+	states := make([]command.Reply, len(args)/2)
+	for i := range states {
+		key := args[1+2*i]
+		if earlier, _ := parseState(key, args[2+2*i]); earlier.Recreated(tx) {
+			continue
+		}
+		now := Watched{Revision: tx.Find(key).Revision}
+		if now.Revision == 0 {
+			now.AbsentSince = tx.AbsentSince(key)
+		}
+		states[i] = command.IntReply(now.state())
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: states}
+}

@@ -1,0 +1,150 @@
+package datatype
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// ElementsOf returns the names of all elements of a map, their values, or both in turn.
+func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
+	const presized = 1024 // elements; a large map may be refused before it is read
+	size := m.Len()
+	if !m.CanRead(size) {
+		return nil
+	}
+	var array []command.Reply
+	if n := min(size, presized); names && values {
+		array = slices.Grow(array, 2*n)
+	} else {
+		array = slices.Grow(array, n)
+	}
+	m.All(func(name, value []byte) bool {
+		if names {
+			array = append(array, command.BulkReply(bytes.Clone(name)))
+		}
+		if values {
+			array = append(array, command.BulkReply(append([]byte{}, value...)))
+		}
+		return true
+	})
+	return array
+}
+
+// DeleteElements deletes the elements that the arguments after the key name, and returns how many existed.
+func DeleteElements(
+	tx command.Tx, args [][]byte, m *collection.Map, class keyevent.Classes, event string,
+) command.Reply {
+	n := int64(0)
+	for _, name := range args[2:] {
+		if m.Delete(name) {
+			n++
+		}
+	}
+	m.Save()
+	if n > 0 {
+		command.NotifyRemoved(tx, class, event, args[1], m.Len())
+	}
+	return command.IntReply(n)
+}
+
+// CheckCursor checks the cursor of HSCAN, SSCAN or ZSCAN. The options after it are checked only if the key exists, as
+// in Redis.
+func CheckCursor(args [][]byte) *katakv.Error {
+	_, err := keyspace.ParseScan(args[1:3])
+	return err
+}
+
+// ScanElements returns a page of the elements of a map that is not empty.
+func ScanElements(m *collection.Map, args [][]byte, values bool) command.Reply {
+	o, err := keyspace.ParseScan(args[1:])
+	if err == nil && o.Type != nil {
+		err = syntax.ErrSyntax
+	}
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	var array []command.Reply
+	next := m.Scan(o.Cursor, o.Count, func(name, value []byte) {
+		if o.Pattern != nil && !syntax.Matches(o.Pattern, name) {
+			return
+		}
+		array = append(array, command.BulkReply(bytes.Clone(name)))
+		if values {
+			array = append(array, command.BulkReply(append([]byte{}, value...)))
+		}
+	})
+	return ScanReply(next, array)
+}
+
+func ScanReply(next uint64, array []command.Reply) command.Reply {
+	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+		command.BulkReply(strconv.AppendUint(nil, next, 10)),
+		{Kind: command.ReplyArray, Array: array},
+	}}
+}
+
+// CutScanFlag removes NOVALUES or NOSCORES from the arguments of a scan, and reports whether it was there.
+func CutScanFlag(args [][]byte, flag string) (rest [][]byte, found bool) {
+	rest = args[:3:3]
+	for args = args[3:]; len(args) > 0; {
+		n := min(2, len(args))
+		if syntax.EqualFold(args[0], flag) {
+			n, found = 1, true
+		} else {
+			rest = append(rest, args[:n]...)
+		}
+		args = args[n:]
+	}
+	return rest, found
+}
+
+// MaxRandomElements limits how many random elements a command returns if they may repeat: the collection's size does
+// not limit that number.
+const MaxRandomElements = katakv.MaxCommandArgs
+
+var (
+	ErrManyRandom = katakv.Errorf(katakv.CodeTooLarge,
+		"more than %d random elements at a time: ask for fewer", MaxRandomElements)
+	ErrNegatable = katakv.Errorf(katakv.CodeInvalid, "value is out of range, value must between %d and %d",
+		-math.MaxInt64, math.MaxInt64)
+	ErrOutside = katakv.Errorf(katakv.CodeInvalid, "value is out of range")
+)
+
+// CheckNegatable returns an error unless arg is an integer whose negative is an integer, too.
+func CheckNegatable(arg []byte) *katakv.Error {
+	switch n, ok := syntax.ParseInt(arg); {
+	case !ok:
+		return syntax.ErrNotInteger
+	case n == math.MinInt64:
+		return ErrNegatable
+	}
+	return nil
+}
+
+// RandomElements returns random elements: up to n different ones, or exactly -n that may repeat if n is negative.
+func RandomElements(tx command.Tx, m *collection.Map, n int64) ([]collection.Element, *katakv.Error) {
+	switch {
+	case n >= 0:
+		return m.DrawDistinct(int(n), tx.Random), nil
+	case n < -MaxRandomElements:
+		return nil, ErrManyRandom
+	}
+	return m.Draw(int(-n), tx.Random), nil
+}
+
+// RandomName returns the name of a random element, or nil if there is none.
+func RandomName(tx command.Tx, m *collection.Map) command.Reply {
+	if name, _, found := m.Random(tx.Random); found {
+		return command.BulkReply(name)
+	}
+	return command.Reply{}
+}

@@ -1,0 +1,372 @@
+package hash
+
+import (
+	"math"
+	"math/big"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+func openHash(tx command.Tx, key []byte) (*collection.Map, *katakv.Error) {
+	elements, err := datatype.Open(tx, key, command.TypeHash)
+	if err != nil {
+		return nil, err
+	}
+	return collection.OpenMap(elements), nil
+}
+
+// checkFields returns an error if a field has no value.
+func checkFields(args [][]byte) *katakv.Error {
+	if len(args)%2 != 0 {
+		return syntax.ErrArguments(args[0])
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hset", Syntax: "key field value [field value ...]", Arity: -4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
+	Exec: hashSet, Options: checkFields,
+	Summary: "Sets fields of a hash and returns how many of them are new",
+})
+
+func hashSet(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	added := int64(0)
+	for i := 2; i < len(args); i += 2 {
+		if h.Set(args[i], args[i+1]) {
+			added++
+		}
+	}
+	h.Save()
+	tx.Event(keyevent.Hash, "hset", args[1])
+	return command.IntReply(added)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hmset", Syntax: "key field value [field value ...]", Arity: -4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
+	Exec: hashSetMany, Options: checkFields,
+	Summary: "Sets fields of a hash",
+})
+
+func hashSetMany(tx command.Tx, args [][]byte) command.Reply {
+	if reply := hashSet(tx, args); reply.Kind == command.ReplyError {
+		return reply
+	}
+	return command.OKReply()
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hsetnx", Syntax: "key field value", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
+	Exec:    hashSetNew,
+	Summary: "Sets a field of a hash only if it is absent",
+})
+
+func hashSetNew(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if h.Has(args[2]) {
+		return command.IntReply(0)
+	}
+	h.Set(args[2], args[3])
+	h.Save()
+	tx.Event(keyevent.Hash, "hset", args[1])
+	return command.IntReply(1)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hget", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
+	Complexity: "O(1)", Exec: hashGet,
+	Summary: "Returns the value of a field",
+})
+
+func hashGet(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return hashValue(h, args[2])
+}
+
+// hashValue returns the value of a field, or nil if it is absent.
+func hashValue(h *collection.Map, field []byte) command.Reply {
+	if value, found := h.Get(field); found {
+		return command.BulkReply(value)
+	}
+	return command.Reply{}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hmget", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: hashGetMany,
+	Summary: "Returns the values of several fields",
+})
+
+func hashGetMany(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return hashValues(h, args[2:])
+}
+
+// hashValues returns the value of each field, or nil where it is absent.
+func hashValues(h *collection.Map, fields [][]byte) command.Reply {
+	array := make([]command.Reply, len(fields))
+	for i, field := range fields {
+		array[i] = hashValue(h, field)
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hgetall", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
+	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		return hashAll(tx, args[1], command.ReplyMap, true, true)
+	},
+	Summary: "Returns all fields of a hash with their values",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "hkeys", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
+	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		return hashAll(tx, args[1], command.ReplyArray, true, false)
+	},
+	Summary: "Returns all fields of a hash",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "hvals", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
+	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		return hashAll(tx, args[1], command.ReplyArray, false, true)
+	},
+	Summary: "Returns the values of all fields of a hash",
+})
+
+// hashAll returns all fields of a hash, all values, or both in turn.
+func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values bool) command.Reply {
+	h, err := openHash(tx, key)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.Reply{Kind: shape, Array: datatype.ElementsOf(h, fields, values)}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
+	Complexity: "O(1)", Exec: hashLength,
+	Summary: "Returns how many fields a hash has",
+})
+
+func hashLength(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.IntReply(int64(h.Len()))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hstrlen", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "3.2.0",
+	Complexity: "O(1)", Exec: hashValueLength,
+	Summary: "Returns the length of a field's value in bytes",
+})
+
+func hashValueLength(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	value, _ := h.Get(args[2])
+	return command.IntReply(int64(len(value)))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hexists", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
+	Complexity: "O(1)", Exec: hashHas,
+	Summary: "Returns whether a hash has a field",
+})
+
+func hashHas(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.FlagReply(h.Has(args[2]))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: hashDelete,
+	Summary: "Deletes fields of a hash and returns how many existed",
+})
+
+func hashDelete(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return datatype.DeleteElements(tx, args, h, keyevent.Hash, "hdel")
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hincrby", Syntax: "key field increment", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
+	Exec: hashAdd, Options: func(args [][]byte) *katakv.Error { return syntax.CheckIncrement(args[1:]) },
+	Summary: "Adds to the integer in a field",
+})
+
+func hashAdd(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	n, delta := int64(0), int64(0)
+	if value, found := h.Get(args[2]); found {
+		if n, found = syntax.ParseInt(value); !found {
+			return command.ErrorReply(errHashNotInteger)
+		}
+	}
+	delta, _ = syntax.ParseInt(args[3])
+	if delta > 0 && n > math.MaxInt64-delta || delta < 0 && n < math.MinInt64-delta {
+		return command.ErrorReply(command.ErrOverflow)
+	}
+	n += delta
+	h.Replace(args[2], strconv.AppendInt(nil, n, 10))
+	h.Save()
+	tx.Event(keyevent.Hash, "hincrby", args[1])
+	return command.IntReply(n)
+}
+
+var (
+	errHashNotInteger = katakv.Errorf(katakv.CodeInvalid, "hash value is not an integer")
+	errHashNotFloat   = katakv.Errorf(katakv.CodeInvalid, "hash value is not a float")
+	errNotFinite      = katakv.Errorf(katakv.CodeInvalid, "value is NaN or Infinity")
+)
+
+func checkFloatIncrement(args [][]byte) *katakv.Error {
+	switch x, ok := syntax.ParseLongDouble(args[3]); {
+	case !ok:
+		return syntax.ErrNotFloat
+	case x.IsInf():
+		return errNotFinite
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hincrbyfloat", Syntax: "key field increment", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.6.0", Complexity: "O(1)",
+	Exec: hashAddFloat, Options: checkFloatIncrement,
+	Summary: "Increments a field by a floating-point number",
+})
+
+func hashAddFloat(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	old := new(big.Float)
+	if value, found := h.Get(args[2]); found {
+		if old, found = syntax.ParseLongDouble(value); !found {
+			return command.ErrorReply(errHashNotFloat)
+		}
+	}
+	increment, _ := syntax.ParseLongDouble(args[3])
+	sum, ok := syntax.AddLongDoubles(old, increment)
+	if !ok {
+		return command.ErrorReply(command.ErrInfinite)
+	}
+	text := syntax.FormatLongDouble(sum)
+	h.Replace(args[2], text)
+	h.Save()
+	tx.Event(keyevent.Hash, "hincrbyfloat", args[1])
+	return command.BulkReply(text)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Arity: -3,
+	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N fields", Exec: hashScan,
+	Options: datatype.CheckCursor,
+	Summary: "Returns some fields with their values and a cursor for the next call; 0 ends the scan",
+})
+
+func hashScan(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case h.Len() == 0:
+		return datatype.ScanReply(0, nil)
+	}
+	args, names := datatype.CutScanFlag(args, "novalues")
+	return datatype.ScanElements(h, args, !names)
+}
+
+func checkRandomFields(args [][]byte) *katakv.Error {
+	if len(args) == 2 {
+		return nil
+	}
+	if err := datatype.CheckNegatable(args[2]); err != nil {
+		return err
+	}
+	if len(args) == 3 {
+		return nil
+	}
+	if len(args) > 4 || !syntax.EqualFold(args[3], "withvalues") {
+		return syntax.ErrSyntax
+	}
+	if n, _ := syntax.ParseInt(args[2]); n < -math.MaxInt64/2 || n > math.MaxInt64/2 {
+		return datatype.ErrOutside
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: command.SpecReadOnly,
+	Since: "6.2.0", Complexity: "O(N) for N fields returned", Exec: hashRandom, Options: checkRandomFields,
+	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
+})
+
+// hashRandom is HRANDFIELD. With WITHVALUES, RESP3 clients get pairs.
+func hashRandom(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if len(args) == 2 {
+		return datatype.RandomName(tx, h)
+	}
+	n, _ := syntax.ParseInt(args[2])
+	drawn, err := datatype.RandomElements(tx, h, n)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	reply := command.Reply{Kind: command.ReplyArray}
+	if len(args) > 3 {
+		reply.Kind = command.ReplyPairs
+	}
+	for _, e := range drawn {
+		reply.Array = append(reply.Array, command.BulkReply(e.Name))
+		if len(args) > 3 {
+			reply.Array = append(reply.Array, command.BulkReply(e.Value))
+		}
+	}
+	return reply
+}

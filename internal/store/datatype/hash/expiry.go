@@ -1,0 +1,230 @@
+package hash
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// maxFieldExpiry is the latest expiry of a field, in milliseconds since 1970: Redis's limit, in the year 4199.
+const maxFieldExpiry = rdb.MaxFieldExpiry
+
+var (
+	errNoFields = katakv.Errorf(katakv.CodeInvalid,
+		"Mandatory argument FIELDS is missing or not at the right position")
+	errFieldsMatch = katakv.Errorf(katakv.CodeInvalid, "The `numfields` parameter must match the number of arguments")
+	errFieldsCount = katakv.Errorf(katakv.CodeInvalid, "Number of fields must be a positive integer")
+	errFieldsZero  = katakv.Errorf(katakv.CodeInvalid, "Parameter `numFields` should be greater than 0")
+	errExpirySign  = katakv.Errorf(katakv.CodeInvalid, "invalid expire time, must be >= 0")
+)
+
+// parseFieldList parses FIELDS numfields field [field ...].
+func parseFieldList(args [][]byte) ([][]byte, *katakv.Error) {
+	if len(args) < 2 || !syntax.EqualFold(args[0], "fields") {
+		return nil, errNoFields
+	}
+	switch n, ok := syntax.ParseInt(args[1]); {
+	case !ok || n < 1:
+		return nil, errFieldsCount
+	case n != int64(len(args)-2):
+		return nil, errFieldsMatch
+	}
+	return args[2:], nil
+}
+
+// eachField returns an array with the result of number for each field.
+func eachField(fields [][]byte, number func(field []byte) int64) command.Reply {
+	array := make([]command.Reply, len(fields))
+	for i, field := range fields {
+		array[i] = command.IntReply(number(field))
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+// Results for a field other than a time, as in Redis.
+const (
+	fieldAbsent  = -2
+	fieldForever = -1
+	fieldRefused = 0
+	fieldDone    = 1
+	fieldDeleted = 2
+)
+
+// fieldExpiry parses the expiry of fields, in units of unit milliseconds, and returns it in milliseconds since 1970.
+// Errors name the command. With a nil tx it only checks the number.
+func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool) (int64, *katakv.Error) {
+	at, ok := syntax.ParseInt(count)
+	switch {
+	case !ok:
+		return 0, syntax.ErrNotInteger
+	case at < 0:
+		return 0, errExpirySign
+	case at > maxFieldExpiry/unit:
+		return 0, syntax.ErrExpireTime(command)
+	}
+	if at *= unit; !absolute && tx != nil {
+		at += tx.Now()
+	}
+	if at > maxFieldExpiry {
+		return 0, syntax.ErrExpireTime(command)
+	}
+	return at, nil
+}
+
+// notifyFieldsExpire reports that the expiry of fields was set, or that they were deleted because it has passed. left
+// is the number of fields that remain.
+func notifyFieldsExpire(tx command.Tx, key []byte, at int64, left int) {
+	if at <= tx.Now() {
+		command.NotifyRemoved(tx, keyevent.Hash, "hdel", key, left)
+		return
+	}
+	tx.Event(keyevent.Hash, "hexpire", key)
+}
+
+var _ = commands.Add(
+	hashExpireSpec("hexpire", "seconds", "after a number of seconds", 1000, false),
+	hashExpireSpec("hpexpire", "milliseconds", "after a number of milliseconds", 1, false),
+	hashExpireSpec("hexpireat", "unix-time-seconds", "at a time in seconds since 1970", 1000, true),
+	hashExpireSpec("hpexpireat", "unix-time-milliseconds", "at a time in milliseconds since 1970", 1, true),
+)
+
+func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT] FIELDS numfields field [field ...]", Arity: -6,
+		Flags: command.SpecWrite | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields",
+		Exec: func(tx command.Tx, args [][]byte) command.Reply { return hashExpire(tx, args, unit, absolute) },
+		Summary: "Makes hash fields expire " + when + ". Returns for each field 1 (set), 2 (deleted), 0 " +
+			"(condition not met) or -2 (absent)",
+	}
+}
+
+func hashExpire(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	at, err := fieldExpiry(tx, args[0], args[2], unit, absolute)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	condition, fields, err := parseExpireFields(args[3:])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	changed := false
+	reply := eachField(fields, func(field []byte) int64 {
+		before, found := h.ExpireAt(field)
+		switch {
+		case !found:
+			return fieldAbsent
+		case !mayExpire(condition, before, at):
+			return fieldRefused
+		}
+		changed = true
+		if at <= tx.Now() {
+			h.Delete(field)
+			return fieldDeleted
+		}
+		h.Expire(field, at)
+		return fieldDone
+	})
+	h.Save()
+	if changed {
+		notifyFieldsExpire(tx, args[1], at, h.Len())
+	}
+	return reply
+}
+
+// mayExpire reports whether the condition (NX, XX, GT, LT or none) allows a field to change its expiry from before to
+// at. before is zero if the field did not expire.
+func mayExpire(condition string, before, at int64) bool {
+	switch condition {
+	case "nx":
+		return before == 0
+	case "xx":
+		return before != 0
+	case "gt":
+		return before != 0 && at > before
+	case "lt":
+		return before == 0 || at < before
+	}
+	return true
+}
+
+// openFields opens the hash of a command and parses the list of fields after the key.
+func openFields(tx command.Tx, args [][]byte) (*collection.Map, [][]byte, *katakv.Error) {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return nil, nil, err
+	}
+	fields, err := parseFieldList(args[2:])
+	return h, fields, err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hpersist", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
+	Flags: command.SpecWrite | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields", Exec: hashPersist,
+	Summary: "Keeps fields of a hash from expiring: for each 1, -1 if it does not expire, -2 if it is absent",
+})
+
+func hashPersist(tx command.Tx, args [][]byte) command.Reply {
+	h, fields, err := openFields(tx, args)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	persisted := false
+	reply := eachField(fields, func(field []byte) int64 {
+		switch at, found := h.ExpireAt(field); {
+		case !found:
+			return fieldAbsent
+		case at == 0:
+			return fieldForever
+		}
+		h.Expire(field, 0)
+		persisted = true
+		return fieldDone
+	})
+	h.Save()
+	if persisted {
+		tx.Event(keyevent.Hash, "hpersist", args[1])
+	}
+	return reply
+}
+
+var _ = commands.Add(
+	hashExpirySpec("httl", "how many seconds fields of a hash have to live", 1000, false),
+	hashExpirySpec("hpttl", "how many milliseconds fields of a hash have to live", 1, false),
+	hashExpirySpec("hexpiretime", "when fields of a hash expire, in seconds since 1970", 1000, true),
+	hashExpirySpec("hpexpiretime", "when fields of a hash expire, in milliseconds since 1970", 1, true),
+)
+
+func hashExpirySpec(name, what string, unit int64, absolute bool) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
+		Flags: command.SpecReadOnly | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields",
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return hashExpiry(tx, args, unit, absolute) },
+		Summary: "Returns " + what + "; -1: never, -2: there is no such field",
+	}
+}
+
+func hashExpiry(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
+	h, fields, err := openFields(tx, args)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return eachField(fields, func(field []byte) int64 {
+		at, found := h.ExpireAt(field)
+		switch {
+		case !found:
+			return fieldAbsent
+		case at == 0:
+			return fieldForever
+		case !absolute:
+			at = max(at-tx.Now(), 0)
+		}
+		return (at + unit - 1) / unit
+	})
+}

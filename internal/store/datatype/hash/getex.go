@@ -1,0 +1,142 @@
+package hash
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "hgetdel", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: 7, Complexity: "O(N) for N fields",
+	Exec:    hashGetDelete,
+	Summary: "Returns the values of fields of a hash, and deletes them",
+})
+
+func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
+	h, fields, err := openFields(tx, args)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	reply, deleted := hashValues(h, fields), false
+	for i, field := range fields {
+		if h.Delete(field) {
+			deleted = true
+		} else {
+			reply.Array[i] = command.Reply{} // it may have been named before
+		}
+	}
+	h.Save()
+	if deleted {
+		command.NotifyRemoved(tx, keyevent.Hash, "hdel", args[1], h.Len())
+	}
+	return reply
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hgetex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST] FIELDS numfields field [field ...]",
+	Arity: -5, Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: 7,
+	Complexity: "O(N) for N fields", Exec: hashGetExpire,
+	Summary: "Returns the values of fields of a hash, and changes when they expire",
+})
+
+// hashGetExpire checks its options after the type of the key, as Redis does.
+func hashGetExpire(tx command.Tx, args [][]byte) command.Reply {
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	o, err := parseFieldOptions(tx, args, false)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	fields, persist, at := o.fields, o.persist, o.at
+	reply := hashValues(h, fields)
+	if !persist && !o.expires {
+		return reply
+	}
+	changed := false
+	for i, field := range fields {
+		switch before, found := h.ExpireAt(field); {
+		case !found:
+			reply.Array[i] = command.Reply{} // it may have been named before, and deleted
+			continue
+		case persist && before == 0:
+			continue
+		case !persist && at <= tx.Now():
+			h.Delete(field)
+		default:
+			h.Expire(field, at)
+		}
+		changed = true
+	}
+	h.Save()
+	switch {
+	case changed && persist:
+		tx.Event(keyevent.Hash, "hpersist", args[1])
+	case changed:
+		notifyFieldsExpire(tx, args[1], at, h.Len())
+	}
+	return reply
+}
+
+func checkHashSetExpire(args [][]byte) *katakv.Error {
+	_, err := parseFieldOptions(nil, args, true)
+	return err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "hsetex", Arity: -6, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.0.0",
+	FeatureLevel: 7, Complexity: "O(N) for N fields", Exec: hashSetExpire, Options: checkHashSetExpire,
+	Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
+		" | KEEPTTL] FIELDS numfields field value [field value ...]",
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parseFieldOptions(nil, args, true)
+		return command.LevelIf(o.trailing || o.keyAbsent || o.keyPresent, feature.Level11)
+	},
+	Summary: "Sets fields of a hash and when they expire, optionally only if none exists (FNX) or all do (FXX). NX " +
+		"and XX apply to the key",
+})
+
+func hashSetExpire(tx command.Tx, args [][]byte) command.Reply {
+	o, err := parseFieldOptions(tx, args, true)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	h, err := openHash(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if o.keyAbsent && h.Len() > 0 || o.keyPresent && h.Len() == 0 {
+		return command.IntReply(0)
+	}
+	if o.absent || o.present {
+		for i := 0; i < len(o.fields); i += 2 {
+			if h.Has(o.fields[i]) != o.present {
+				return command.IntReply(0)
+			}
+		}
+	}
+	if h.Len() == 0 && o.expires && o.at <= tx.Now() { // Redis creates the key, and then deletes it
+		tx.Event(keyevent.New, "new", args[1])
+	}
+	for i := 0; i < len(o.fields); i += 2 {
+		field, value := o.fields[i], o.fields[i+1]
+		switch {
+		case o.keepTTL:
+			h.Replace(field, value)
+		case o.expires && o.at <= tx.Now():
+			h.Delete(field)
+		default:
+			h.SetWithExpiry(field, value, o.at)
+		}
+	}
+	h.Save()
+	tx.Event(keyevent.Hash, "hset", args[1])
+	if o.expires {
+		notifyFieldsExpire(tx, args[1], o.at, h.Len())
+	}
+	return command.IntReply(1)
+}

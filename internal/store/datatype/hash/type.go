@@ -1,0 +1,53 @@
+package hash
+
+import (
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Type defines the data type.
+var Type = &command.DataType{
+	ID: command.TypeHash, Name: "hash", Noun: "a hash", ReadCommand: "HGETALL",
+	Commands: []*command.Family{&commands},
+	RDB:      rdb.Hash, Dump: dumpHash, Restore: restoreHash, Valid: (*rdb.Value).HasDistinctNames,
+	Bytes: collection.Bytes, Elements: collection.MapParts{Expiring: true},
+	Encoding: func(s collection.Store) string { return collection.OpenMap(s).Encoding().String() },
+	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
+}
+
+var commands = command.Family{Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Level4}
+
+func dumpHash(s collection.Store) *rdb.Encoder {
+	h := collection.OpenMap(s)
+	if first := collection.NextExpiry(s.Head()); first != 0 {
+		e := rdb.NewExpiringHash(h.Len(), first)
+		h.AllWithExpiry(func(name, value []byte, expireAt int64) bool {
+			e.Expiry(expireAt)
+			e.Text(name)
+			e.Text(value)
+			return true
+		})
+		return e
+	}
+	e := rdb.NewHash(h.Len())
+	h.All(func(name, value []byte) bool {
+		e.Text(name)
+		e.Text(value)
+		return true
+	})
+	return e
+}
+
+func restoreHash(s collection.Store, v *rdb.Value) {
+	h := collection.OpenMap(s)
+	for i := 0; i < len(v.Elements); i += 2 {
+		expireAt := int64(0)
+		if v.Times != nil {
+			expireAt = v.Times[i/2]
+		}
+		h.SetWithExpiry(v.Elements[i], v.Elements[i+1], expireAt)
+	}
+	h.Save()
+}

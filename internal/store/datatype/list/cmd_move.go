@@ -1,0 +1,186 @@
+package list
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "lmove", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT>", Arity: 5, FirstKey: 1, LastKey: 2,
+	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(1)",
+	Exec: moveBetween, Options: checkMove,
+	Summary: "Moves an element from an end of one list to an end of another, or of the same one, and returns it",
+})
+
+var _ = commands.Add(waitingMoveSpec(&command.Spec{
+	Name: "blmove", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", Arity: 6, FirstKey: 1,
+	LastKey: 2, Step: 1, TimeoutAt: 5, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0",
+	Complexity: "O(1)", Exec: moveBetween, Options: checkMove,
+	Summary: "Like LMOVE, but blocks until the timeout for an element",
+}))
+
+func moveBetween(tx command.Tx, args [][]byte) command.Reply {
+	from, _ := parseEnd(args[3])
+	to, _ := parseEnd(args[4])
+	return moveElement(tx, args[1], args[2], from, to)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "rpoplpush", Syntax: "source destination", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.2.0", Complexity: "O(1)", Exec: moveLastToFront,
+	Summary: "Moves the last element of a list to the front of another and returns it, as LMOVE RIGHT LEFT does",
+})
+
+var _ = commands.Add(waitingMoveSpec(&command.Spec{
+	Name: "brpoplpush", Syntax: "source destination timeout", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1, TimeoutAt: 3,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.2.0", Complexity: "O(1)", Exec: moveLastToFront,
+	Summary: "Like RPOPLPUSH, but blocks until the timeout for an element",
+}))
+
+func moveLastToFront(tx command.Tx, args [][]byte) command.Reply {
+	return moveElement(tx, args[1], args[2], collection.Right, collection.Left)
+}
+
+// parseEnd parses LEFT or RIGHT.
+func parseEnd(word []byte) (collection.End, *katakv.Error) {
+	switch {
+	case syntax.EqualFold(word, "left"):
+		return collection.Left, nil
+	case syntax.EqualFold(word, "right"):
+		return collection.Right, nil
+	}
+	return collection.Left, syntax.ErrSyntax
+}
+
+func checkMove(args [][]byte) *katakv.Error {
+	_, err := parseEnd(args[3])
+	if err == nil {
+		_, err = parseEnd(args[4])
+	}
+	return err
+}
+
+// moveElement moves an element from an end of one list to an end of another one, or of the same. The reply is nil if
+// there is none.
+func moveElement(tx command.Tx, source, destination []byte, from, to collection.End) command.Reply {
+	l, err := openList(tx, source)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if l.Len() == 0 {
+		return command.Reply{}
+	}
+	target := l
+	if !bytes.Equal(source, destination) {
+		if target, err = openList(tx, destination); err != nil {
+			return command.ErrorReply(err)
+		}
+	}
+	moved := l.Pop(from, 1)
+	if len(moved) == 0 { // the command read too much, and is refused whatever it returns
+		return command.Reply{}
+	}
+	target.Push(to, moved...)
+	l.Save()
+	if target != l {
+		target.Save()
+	}
+	notifyPushed(tx, destination, to)
+	notifyPopped(tx, source, from, l.Len())
+	return command.BulkReply(moved[0])
+}
+
+// popSeveralOptions are the arguments of LMPOP.
+type popSeveralOptions struct {
+	keys  [][]byte
+	from  collection.End
+	count int64
+}
+
+// parsePopSeveral parses the arguments of LMPOP or BLMPOP. at is the position of numkeys.
+func parsePopSeveral(args [][]byte, at int) (o popSeveralOptions, err *katakv.Error) {
+	keys, rest, err := datatype.TakeCountedKeys(args, at)
+	if err != nil {
+		return o, err
+	}
+	if len(rest) == 0 {
+		return o, syntax.ErrSyntax
+	}
+	if o.from, err = parseEnd(rest[0]); err != nil {
+		return o, err
+	}
+	o.keys = keys
+	for rest = rest[1:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 || o.count > 0 || !syntax.EqualFold(rest[0], "count") {
+			return o, syntax.ErrSyntax
+		}
+		n, ok := syntax.ParseInt(rest[1])
+		if o.count = n; !ok || n < 1 {
+			return o, datatype.ErrCount
+		}
+	}
+	o.count = max(o.count, 1)
+	return o, nil
+}
+
+func popSeveral(tx command.Tx, o *popSeveralOptions) command.Reply {
+	for _, key := range o.keys {
+		l, err := openList(tx, key)
+		if err != nil {
+			return command.ErrorReply(err)
+		}
+		if l.Len() > 0 {
+			return command.Reply{
+				Kind: command.ReplyArray,
+				Array: []command.Reply{
+					command.BulkReply(key), command.TextsReply(popFrom(tx, key, l, o.from, o.count)),
+				},
+			}
+		}
+	}
+	return command.Reply{Kind: command.ReplyNilArray}
+}
+
+func checkPopSeveral(at int) func(args [][]byte) *katakv.Error {
+	return func(args [][]byte) *katakv.Error {
+		_, err := parsePopSeveral(args, at)
+		return err
+	}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "lmpop", Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -4, CountAt: 1,
+	Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(N+M) for N keys and M elements that are removed",
+	Exec: popSeveralAt(1), Options: checkPopSeveral(1),
+	Summary: "Removes elements from the first non-empty list, and returns them with the key",
+})
+
+var _ = commands.Add(command.WaitingSpec(command.TypeList, &command.Spec{
+	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
+	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0",
+	Complexity: "O(N+M) for N keys and M elements that are removed", Exec: popSeveralAt(2), Options: checkPopSeveral(2),
+	Summary: "Like LMPOP, but blocks until the timeout for an element",
+}))
+
+func popSeveralAt(at int) func(tx command.Tx, args [][]byte) command.Reply {
+	return func(tx command.Tx, args [][]byte) command.Reply {
+		o, _ := parsePopSeveral(args, at)
+		return popSeveral(tx, &o)
+	}
+}
+
+// waitingMoveSpec is waitingSpec for a command that moves an element from its first key to its second.
+func waitingMoveSpec(s *command.Spec) *command.Spec {
+	wait := command.WaitingSpec(command.TypeList, s).Wait
+	s.Wait = func(args [][]byte) *command.Wait {
+		w := wait(args)
+		w.Keys = 1
+		return w
+	}
+	return s
+}

@@ -1,0 +1,102 @@
+package list
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// positionsOptions are the options of LPOS, after key and element.
+type positionsOptions struct {
+	// rank says which match is returned first, from 1. If it is negative, the search starts at the end of the list.
+	rank int64
+	// count limits the matches that are returned, maxLen the elements that are compared; zero means no limit.
+	count, maxLen int64
+	withCount     bool
+}
+
+var errRank = katakv.Errorf(katakv.CodeInvalid,
+	"RANK can't be zero: use 1 to start from the first match, 2 from the second ... "+
+		"or use negative to start from the end of the list")
+
+func parsePositions(args [][]byte) (positionsOptions, *katakv.Error) {
+	o := positionsOptions{rank: 1, count: 1}
+	for rest := args[3:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 {
+			return o, syntax.ErrSyntax
+		}
+		n, ok := syntax.ParseInt(rest[1])
+		switch {
+		case syntax.EqualFold(rest[0], "rank"):
+			switch o.rank = n; {
+			case !ok:
+				return o, syntax.ErrNotInteger
+			case n == math.MinInt64: // as Redis from 7.2 on
+				return o, datatype.ErrNegatable
+			case n == 0:
+				return o, errRank
+			}
+		case syntax.EqualFold(rest[0], "count"):
+			if o.count, o.withCount = n, true; !ok || n < 0 {
+				return o, katakv.Errorf(katakv.CodeInvalid, "COUNT can't be negative")
+			}
+		case syntax.EqualFold(rest[0], "maxlen"):
+			if o.maxLen = n; !ok || n < 0 {
+				return o, katakv.Errorf(katakv.CodeInvalid, "MAXLEN can't be negative")
+			}
+		default:
+			return o, syntax.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "lpos", Syntax: "key element [RANK rank] [COUNT num-matches] [MAXLEN len]", Arity: -3,
+	Flags: command.SpecReadOnly, Since: "6.0.6", Complexity: "O(N) for N elements that are looked at",
+	Exec: listPositions,
+	Options: func(args [][]byte) *katakv.Error {
+		_, err := parsePositions(args)
+		return err
+	},
+	Summary: "Returns the index of an element in a list, or with COUNT those of several that are equal to it",
+})
+
+func listPositions(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parsePositions(args)
+	return onList(tx, args, func(l *collection.List) command.Reply {
+		found := positions(l, args[2], &o)
+		switch {
+		case o.withCount:
+			return command.Reply{Kind: command.ReplyArray, Array: found}
+		case len(found) > 0:
+			return found[0]
+		}
+		return command.Reply{}
+	})
+}
+
+func positions(l *collection.List, wanted []byte, o *positionsOptions) []command.Reply {
+	index, step, skip, visit := 0, 1, o.rank-1, l.Ascend
+	if o.rank < 0 {
+		index, step, skip, visit = l.Len()-1, -1, -o.rank-1, l.Descend
+	}
+	var found []command.Reply
+	compared := int64(0)
+	visit(index, func(element []byte) bool {
+		if bytes.Equal(element, wanted) {
+			if skip--; skip < 0 {
+				found = append(found, command.IntReply(int64(index)))
+			}
+		}
+		compared++
+		index += step
+		return (o.count == 0 || int64(len(found)) < o.count) && (o.maxLen == 0 || compared < o.maxLen)
+	})
+	return found
+}

@@ -1,0 +1,315 @@
+package list
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// sortOptions are the options of SORT, after the key.
+type sortOptions struct {
+	// by is the pattern of the keys whose values decide the order; nil means that the elements themselves do.
+	by            []byte
+	get           [][]byte
+	offset, count int64
+	descending    bool
+	alpha         bool
+	store         int // the argument that is the destination; zero: none
+	readOnly      bool
+}
+
+func parseSort(args [][]byte) (o sortOptions, err *katakv.Error) {
+	o.count, o.readOnly = -1, syntax.EqualFold(args[0], "sort_ro")
+	for i := 2; i < len(args); i++ {
+		left := len(args) - 1 - i
+		switch word := args[i]; {
+		case syntax.EqualFold(word, "asc"):
+			o.descending = false
+		case syntax.EqualFold(word, "desc"):
+			o.descending = true
+		case syntax.EqualFold(word, "alpha"):
+			o.alpha = true
+		case syntax.EqualFold(word, "limit") && left >= 2:
+			var ok1, ok2 bool
+			o.offset, ok1 = syntax.ParseInt(args[i+1])
+			o.count, ok2 = syntax.ParseInt(args[i+2])
+			if !ok1 || !ok2 {
+				return o, syntax.ErrNotInteger
+			}
+			i += 2
+		case syntax.EqualFold(word, "store") && left >= 1 && !o.readOnly:
+			i++
+			o.store = i
+		case syntax.EqualFold(word, "by") && left >= 1:
+			i++
+			o.by = args[i]
+		case syntax.EqualFold(word, "get") && left >= 1:
+			i++
+			o.get = append(o.get, args[i])
+		default:
+			return o, syntax.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+// sortKeys returns the positions of the keys of SORT. Keys that BY and GET derive from elements are not arguments.
+func sortKeys(args [][]byte) command.KeyPositions {
+	if o, _ := parseSort(args); o.store > 0 {
+		return command.KeyPositions{Separate: 1, First: o.store, N: 1, Step: 1}
+	}
+	return command.KeyPositions{First: 1, N: 1, Step: 1}
+}
+
+// readsByPattern reports whether BY or GET derives the names of keys from elements.
+func readsByPattern(args [][]byte) bool {
+	o, _ := parseSort(args)
+	return o.by != nil && !o.unsorted() || slices.ContainsFunc(o.get, hasStar)
+}
+
+// hasStar reports whether the pattern depends on the element, that is, contains a *.
+func hasStar(pattern []byte) bool { return bytes.IndexByte(pattern, '*') >= 0 }
+
+// unsorted reports whether the elements keep their stored order: BY has a pattern without *.
+func (o *sortOptions) unsorted() bool { return o.by != nil && !hasStar(o.by) }
+
+// checkPatterns returns an error if keys of a pattern may be in another slot than the sorted key, and the operation
+// may use only that slot.
+func (o *sortOptions) checkPatterns(tx command.Tx, key []byte) *katakv.Error {
+	if tx.Database() != 0 || tx.Reach() != command.OneSlot {
+		return nil
+	}
+	for _, pattern := range append([][]byte{o.by}, o.get...) {
+		prefix, _, derives := bytes.Cut(pattern, []byte("*"))
+		if at, fixed := slot.OfPrefix(prefix); derives && (!fixed || at != slot.Of(key)) {
+			return katakv.Errorf(katakv.CodeCrossSlot,
+				"the keys of the pattern '%s' may lie in other slots than the key that is sorted: "+
+					"give both one hash tag, as in {user1}:ids and {user1}:name:*, or SELECT 1, a database in which "+
+					"any keys go together", syntax.Printable(pattern))
+		}
+	}
+	return nil
+}
+
+// sortedElement is an element and the value by which it is sorted.
+type sortedElement struct {
+	element []byte
+	by      []byte // nil: there is no such key
+	score   float64
+}
+
+var errNoScores = katakv.Errorf(katakv.CodeInvalid, "One or more scores can't be converted into double")
+
+const sortSyntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]"
+
+func checkSort(args [][]byte) *katakv.Error {
+	_, err := parseSort(args)
+	return err
+}
+
+var _ = commands.Add(
+	sortSpec("sort", sortSyntax+" [STORE destination]", "1.0.0",
+		"Returns the elements of a list, a set or a sorted set in order, or what keys hold that are named after "+
+			"them, or stores that as a list",
+		command.SpecWrite|command.SpecDenyOOM),
+	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", command.SpecReadOnly),
+)
+
+func sortSpec(name, syntax, since, summary string, flags command.SpecFlags) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: syntax, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern,
+		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, Since: since, FeatureLevel: 4,
+		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: checkSort,
+		Summary: summary,
+	}
+}
+
+func sortElements(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseSort(args)
+	if err := o.checkPatterns(tx, args[1]); err != nil {
+		return command.ErrorReply(err)
+	}
+	elements, kind, err := elementsToSort(tx, args[1], o.unsorted() && o.descending)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if kind == command.TypeSet && o.unsorted() && o.store > 0 {
+		o.by, o.alpha = nil, true // what is stored must not depend on how a set is held
+	}
+	if !o.unsorted() {
+		if err := o.sort(tx, elements); err != nil {
+			return command.ErrorReply(err)
+		}
+	}
+	from := min(max(o.offset, 0), int64(len(elements)))
+	to := int64(len(elements))
+	if o.count >= 0 {
+		to = min(to-from, o.count) + from
+	}
+	return o.returnOrStore(tx, args, elements[from:to])
+}
+
+// elementsToSort returns the elements of a key in their stored order, or in reverse with down. The elements of a set
+// have no order to reverse.
+func elementsToSort(
+	tx command.Tx, key []byte, down bool,
+) (elements []sortedElement, kind command.Type, err *katakv.Error) {
+	add := func(element []byte) { elements = append(elements, sortedElement{element: bytes.Clone(element)}) }
+	v := tx.Find(key)
+	sortable := v.Type == command.TypeList || v.Type == command.TypeSet || v.Type == command.TypeSortedSet
+	if sortable && !tx.Collection(key, v.Type).CanRead(v.Size) {
+		return nil, v.Type, nil
+	}
+	switch v.Type {
+	case command.TypeNone:
+	case command.TypeList:
+		collection.OpenList(tx.Collection(key, command.TypeList)).Ascend(0, func(element []byte) bool {
+			add(element)
+			return true
+		})
+		if down {
+			slices.Reverse(elements)
+		}
+	case command.TypeSet:
+		collection.OpenSet(tx.Collection(key, command.TypeSet)).All(func(name, _ []byte) bool {
+			add(name)
+			return true
+		})
+	case command.TypeSortedSet:
+		collection.OpenSortedSet(tx.Collection(key,
+			command.TypeSortedSet)).Visit(collection.Range{Reverse: down, Limit: -1},
+			func(e collection.Scored) bool {
+				add(e.Member)
+				return true
+			})
+	default:
+		return nil, v.Type, command.ErrWrongType
+	}
+	return elements, v.Type, nil
+}
+
+// sort sorts the elements by themselves, or by the values of the keys that the pattern after BY names.
+func (o *sortOptions) sort(tx command.Tx, elements []sortedElement) *katakv.Error {
+	for i := range elements {
+		e := &elements[i]
+		if e.by = e.element; o.by != nil {
+			e.by = patternValue(tx, o.by, e.element)
+		}
+		if !o.alpha && e.by != nil {
+			var ok bool
+			if e.score, ok = parseSortScore(e.by); !ok {
+				return errNoScores
+			}
+		}
+	}
+	slices.SortStableFunc(elements, func(a, b sortedElement) int {
+		order := 0
+		switch {
+		case !o.alpha:
+			order = cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.element, b.element))
+		case a.by == nil || b.by == nil:
+			order = cmp.Compare(presence(a.by), presence(b.by))
+		default:
+			order = bytes.Compare(a.by, b.by)
+		}
+		if o.descending {
+			return -order
+		}
+		return order
+	})
+	return nil
+}
+
+// presence returns 1 if value is not nil, otherwise 0.
+func presence(value []byte) int {
+	if value == nil {
+		return 0
+	}
+	return 1
+}
+
+// parseSortScore parses a number as C's strtod does: leading spaces are skipped, a zero byte ends the number, and an
+// empty text means zero.
+func parseSortScore(text []byte) (float64, bool) {
+	text, _, _ = bytes.Cut(text, []byte{0})
+	word := strings.TrimLeft(string(text), " \t\n\v\f\r")
+	if word == "" {
+		return 0, len(text) == 0
+	}
+	if unsigned := strings.ToLower(strings.TrimLeft(word, "+-")); strings.HasPrefix(unsigned, "0x") &&
+		!strings.Contains(unsigned, "p") {
+		word += "p0"
+	}
+	n, err := strconv.ParseFloat(word, 64)
+	return n, err == nil && !math.IsNaN(n) && !strings.Contains(word, "_")
+}
+
+// patternValue returns the value of the key that results when * in the pattern is replaced by the element. A pattern
+// such as key:*->field names a field of a hash. The result is nil if there is no such value.
+func patternValue(tx command.Tx, pattern, element []byte) []byte {
+	if string(pattern) == "#" {
+		return element
+	}
+	before, behind, ok := bytes.Cut(pattern, []byte("*"))
+	if !ok {
+		return nil
+	}
+	behind, field, inHash := bytes.Cut(behind, []byte("->"))
+	if inHash && len(field) == 0 {
+		behind, inHash = pattern[len(before)+1:], false
+	}
+	key := slices.Concat(before, element, behind)
+	v := tx.Find(key)
+	switch {
+	case inHash && v.Type == command.TypeHash:
+		value, found := collection.OpenMap(tx.Collection(key, command.TypeHash)).Get(field)
+		if found {
+			return append([]byte{}, value...)
+		}
+	case !inHash && v.Type == command.TypeString:
+		return append([]byte{}, tx.Read(key, 0, v.Size)...)
+	}
+	return nil
+}
+
+// returnOrStore returns the elements, or the values that GET asks for in their place, or stores them if there is a
+// destination.
+func (o *sortOptions) returnOrStore(tx command.Tx, args [][]byte, elements []sortedElement) command.Reply {
+	values := make([][]byte, 0, len(elements)*max(len(o.get), 1))
+	for i := range elements {
+		if len(o.get) == 0 {
+			values = append(values, elements[i].element)
+		}
+		for _, pattern := range o.get {
+			values = append(values, patternValue(tx, pattern, elements[i].element))
+		}
+	}
+	if o.store > 0 {
+		return storeOutcome(tx, args[o.store], values)
+	}
+	array := make([]command.Reply, len(values))
+	for i, value := range values {
+		if value != nil {
+			array[i] = command.BulkReply(value)
+		}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+func storeOutcome(tx command.Tx, destination []byte, values [][]byte) command.Reply {
+	return command.StoreResult(tx, destination, keyevent.List, "sortstore", len(values), func() {
+		l := collection.OpenList(tx.Collection(destination, command.TypeList))
+		l.Push(collection.Right, values...)
+		l.Save()
+	})
+}

@@ -1,0 +1,116 @@
+package set
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var (
+	_ = commands.Add(setAlgebraSpecs("sinter", "the intersection of sets",
+		"O(N*M) for M sets, of which the smallest has N members",
+		func(sets []*collection.Map) [][]byte { return collection.Intersect(sets, 0) })...)
+	_ = commands.Add(setAlgebraSpecs("sunion", "the union of sets", "O(N) for N members in all sets",
+		collection.Unite)...)
+	_ = commands.Add(setAlgebraSpecs("sdiff", "the difference of sets",
+		"O(N) for N members in all sets", collection.Subtract)...)
+)
+
+// setAlgebraSpecs returns the rows of a command that combines sets, such as SINTER, and of the one that stores the
+// result, such as SINTERSTORE.
+func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) [][]byte) []*command.Spec {
+	store := name + "store"
+	return []*command.Spec{
+		{
+			Name: name, Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
+			Flags: command.SpecReadOnly, Since: "1.0.0", Complexity: cost,
+			Exec: func(tx command.Tx, args [][]byte) command.Reply {
+				sets, err := openSets(tx, args[1:])
+				if err != nil {
+					return command.ErrorReply(err)
+				}
+				reply := command.TextsReply(combine(sets))
+				reply.Kind = command.ReplySet
+				return reply
+			},
+			Summary: "Returns " + result,
+		},
+		{
+			Name: store, Syntax: "destination key [key ...]", Arity: -3, FirstKey: 1, LastKey: -1, Step: 1,
+			Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.0", Complexity: cost,
+			Exec: func(tx command.Tx, args [][]byte) command.Reply {
+				sets, err := openSets(tx, args[2:])
+				if err != nil {
+					return command.ErrorReply(err)
+				}
+				return storeSet(tx, args[1], combine(sets), store)
+			},
+			Summary: "Stores " + result + " in the destination, and returns its size",
+		},
+	}
+}
+
+func openSets(tx command.Tx, keys [][]byte) ([]*collection.Map, *katakv.Error) {
+	sets := make([]*collection.Map, len(keys))
+	for i, key := range keys {
+		var err *katakv.Error
+		if sets[i], err = openSet(tx, key); err != nil {
+			return nil, err
+		}
+	}
+	return sets, nil
+}
+
+// storeSet replaces the value of the key by a set of the members, or deletes the key if there are none.
+func storeSet(tx command.Tx, key []byte, members [][]byte, event string) command.Reply {
+	return command.StoreResult(tx, key, keyevent.Set, event, len(members), func() {
+		s := collection.OpenSet(tx.Collection(key, command.TypeSet))
+		s.Fill(members)
+		s.Save()
+	})
+}
+
+// parseIntersection parses numkeys key [key ...] [LIMIT limit]. A limit of zero means no limit.
+func parseIntersection(args [][]byte) (keys [][]byte, limit int, err *katakv.Error) {
+	keys, rest, err := datatype.TakeCountedKeys(args, 1)
+	if err == syntax.ErrSyntax {
+		err = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be greater than number of args")
+	}
+	for ; err == nil && len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 || !syntax.EqualFold(rest[0], "limit") {
+			return nil, 0, syntax.ErrSyntax
+		}
+		most, ok := syntax.ParseInt(rest[1])
+		if !ok || most < 0 {
+			return nil, 0, katakv.Errorf(katakv.CodeInvalid, "LIMIT can't be negative")
+		}
+		limit = int(min(most, math.MaxInt))
+	}
+	return keys, limit, err
+}
+
+func checkIntersection(args [][]byte) *katakv.Error {
+	_, _, err := parseIntersection(args)
+	return err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "sintercard", Syntax: "numkeys key [key ...] [LIMIT limit]", Arity: -3, CountAt: 1,
+	Flags: command.SpecReadOnly, Since: "7.0.0", Complexity: "O(N*M) for M sets, of which the smallest has N members",
+	Exec: countIntersection, Options: checkIntersection,
+	Summary: "Returns how many members all of the sets have, or the limit if there are more",
+})
+
+func countIntersection(tx command.Tx, args [][]byte) command.Reply {
+	keys, limit, _ := parseIntersection(args)
+	sets, err := openSets(tx, keys)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.IntReply(int64(len(collection.Intersect(sets, limit))))
+}

@@ -1,0 +1,250 @@
+package set
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+func openSet(tx command.Tx, key []byte) (*collection.Map, *katakv.Error) {
+	elements, err := datatype.Open(tx, key, command.TypeSet)
+	if err != nil {
+		return nil, err
+	}
+	return collection.OpenSet(elements), nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "sadd", Syntax: "key member [member ...]", Arity: -3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(N) for N members",
+	Exec:    setAdd,
+	Summary: "Adds members to a set and returns how many of them are new",
+})
+
+func setAdd(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	added := int64(0)
+	for _, member := range args[2:] {
+		if s.Set(member, nil) {
+			added++
+		}
+	}
+	s.Save()
+	if added > 0 {
+		tx.Event(keyevent.Set, "sadd", args[1])
+	}
+	return command.IntReply(added)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "srem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Since: "1.0.0", Complexity: "O(N) for N members", Exec: setRemove,
+	Summary: "Removes members from a set and returns how many existed",
+})
+
+func setRemove(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return datatype.DeleteElements(tx, args, s, keyevent.Set, "srem")
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "sismember", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
+	Complexity: "O(1)", Exec: setHas,
+	Summary: "Returns whether a set has a member",
+})
+
+func setHas(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.FlagReply(s.Has(args[2]))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "smismember", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "6.2.0", Complexity: "O(N) for N members", Exec: setHasMany,
+	Summary: "Returns for each of several members whether a set has it",
+})
+
+func setHasMany(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	array := make([]command.Reply, len(args)-2)
+	for i, member := range args[2:] {
+		array[i] = command.FlagReply(s.Has(member))
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "smembers", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "1.0.0",
+	Complexity: "O(N) for N members", Exec: setMembers,
+	Summary: "Returns all members of a set",
+})
+
+func setMembers(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.Reply{Kind: command.ReplySet, Array: datatype.ElementsOf(s, true, false)}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "scard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
+	Complexity: "O(1)", Exec: setSize,
+	Summary: "Returns how many members a set has",
+})
+
+func setSize(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.IntReply(int64(s.Len()))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "smove", Syntax: "source destination member", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1,
+	Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: setMove,
+	Summary: "Moves a member from one set to another",
+})
+
+func setMove(tx command.Tx, args [][]byte) command.Reply {
+	if !tx.Find(args[1]).Found() {
+		return command.IntReply(0) // whatever the other key holds
+	}
+	source, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	destination, err := openSet(tx, args[2])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if string(args[1]) == string(args[2]) {
+		return command.FlagReply(source.Has(args[3]))
+	}
+	if !source.Delete(args[3]) {
+		return command.IntReply(0)
+	}
+	source.Save()
+	command.NotifyRemoved(tx, keyevent.Set, "srem", args[1], source.Len())
+	if destination.Set(args[3], nil) {
+		destination.Save()
+		tx.Event(keyevent.Set, "sadd", args[2])
+	}
+	return command.IntReply(1)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "sscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: command.SpecReadOnly,
+	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Exec: setScan, Options: datatype.CheckCursor,
+	Summary: "Returns some members, and a cursor for the next call; 0 ends the scan",
+})
+
+func setScan(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case s.Len() == 0:
+		return datatype.ScanReply(0, nil)
+	}
+	return datatype.ScanElements(s, args, false)
+}
+
+// checkSetPop checks the count of SPOP.
+func checkSetPop(args [][]byte) *katakv.Error {
+	if len(args) > 3 {
+		return syntax.ErrSyntax
+	}
+	if len(args) == 3 {
+		if n, ok := syntax.ParseInt(args[2]); !ok || n < 0 {
+			return datatype.ErrNotPositive
+		}
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "spop", Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",
+	Complexity: "O(N) for N members returned", Exec: setPop, Options: checkSetPop,
+	Summary: "Removes a random member of a set, or up to count, and returns them",
+})
+
+func setPop(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if len(args) == 2 {
+		name, _, found := s.Random(tx.Random)
+		if !found {
+			return command.Reply{}
+		}
+		s.Delete(name)
+		s.Save()
+		command.NotifyRemoved(tx, keyevent.Set, "spop", args[1], s.Len())
+		return command.BulkReply(name)
+	}
+	n, _ := syntax.ParseInt(args[2])
+	reply := command.TextsReply(s.Pop(int(n), tx.Random))
+	if reply.Kind = command.ReplySet; len(reply.Array) > 0 {
+		s.Save()
+		command.NotifyRemoved(tx, keyevent.Set, "spop", args[1], s.Len())
+	}
+	return reply
+}
+
+func membersReply(members []collection.Element) command.Reply {
+	array := make([]command.Reply, len(members))
+	for i := range members {
+		array[i] = command.BulkReply(members[i].Name)
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+func checkRandomMembers(args [][]byte) *katakv.Error {
+	switch {
+	case len(args) == 2:
+		return nil
+	case len(args) > 3:
+		return syntax.ErrSyntax
+	}
+	return datatype.CheckNegatable(args[2])
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "srandmember", Syntax: "key [count]", Arity: -2, Flags: command.SpecReadOnly, Since: "1.0.0",
+	Complexity: "O(N) for N members returned", Exec: setRandom, Options: checkRandomMembers,
+	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
+})
+
+func setRandom(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSet(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if len(args) == 2 {
+		return datatype.RandomName(tx, s)
+	}
+	n, _ := syntax.ParseInt(args[2])
+	drawn, err := datatype.RandomElements(tx, s, n)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return membersReply(drawn)
+}

@@ -1,0 +1,38 @@
+package set
+
+import (
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Type defines the data type.
+var Type = &command.DataType{
+	ID: command.TypeSet, Name: "set", Noun: "a set", ReadCommand: "SMEMBERS",
+	Commands: []*command.Family{&commands},
+	RDB:      rdb.Set, Dump: dumpSet, Restore: restoreSet, Valid: (*rdb.Value).HasDistinctNames,
+	Bytes: collection.Bytes, Elements: collection.MapParts{},
+	Encoding: func(s collection.Store) string { return collection.OpenSet(s).Encoding().String() },
+	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
+}
+
+var commands = command.Family{Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Level4}
+
+func dumpSet(s collection.Store) *rdb.Encoder {
+	m := collection.OpenSet(s)
+	e := rdb.NewSet(m.Len())
+	m.All(func(name, _ []byte) bool {
+		e.Text(name)
+		return true
+	})
+	return e
+}
+
+func restoreSet(s collection.Store, v *rdb.Value) {
+	m := collection.OpenSet(s)
+	for _, member := range v.Elements {
+		m.Set(member, nil)
+	}
+	m.Save()
+}

@@ -1,0 +1,393 @@
+package str
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// bitOffsetLimit is the first offset that is refused, as in Redis: a string has at most 512 MiB.
+const bitOffsetLimit = 1 << 32
+
+var (
+	errBitOffset = katakv.Errorf(katakv.CodeInvalid, "bit offset is not an integer or out of range")
+	errBit       = katakv.Errorf(katakv.CodeInvalid, "bit is not an integer or out of range")
+	errBitWanted = katakv.Errorf(katakv.CodeInvalid, "The bit argument must be 1 or 0.")
+	errBitNot    = katakv.Errorf(katakv.CodeInvalid, "BITOP NOT must be called with a single source key.")
+)
+
+func parseBitOffset(text []byte) (int, *katakv.Error) {
+	n, ok := syntax.ParseInt(text)
+	if !ok || n < 0 || n >= bitOffsetLimit {
+		return 0, errBitOffset
+	}
+	return int(n), nil
+}
+
+// readPadded returns n bytes of a string from position at on. Bytes after the end of the string are zero.
+func readPadded(tx command.Tx, key []byte, size, at, n int) []byte {
+	data := make([]byte, n)
+	if at < size {
+		copy(data, tx.Read(key, at, min(at+n, size)))
+	}
+	return data
+}
+
+func checkGetBit(args [][]byte) *katakv.Error {
+	_, err := parseBitOffset(args[2])
+	return err
+}
+
+var _ = bitmapCommands.Add(&command.Spec{
+	Name: "getbit", Syntax: "key offset", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.2.0",
+	Complexity: "O(1)", Exec: requireString(getBit), Options: checkGetBit,
+	Summary: "Returns a bit of a value",
+})
+
+func getBit(tx command.Tx, args [][]byte) command.Reply {
+	offset, _ := parseBitOffset(args[2])
+	data := readPadded(tx, args[1], tx.Find(args[1]).Size, offset/8, 1)
+	return command.FlagReply(data[0]&(0x80>>(offset%8)) != 0)
+}
+
+func checkSetBit(args [][]byte) *katakv.Error {
+	if _, err := parseBitOffset(args[2]); err != nil {
+		return err
+	}
+	if n, ok := syntax.ParseInt(args[3]); !ok || n&^1 != 0 {
+		return errBit
+	}
+	return nil
+}
+
+var _ = bitmapCommands.Add(&command.Spec{
+	Name: "setbit", Syntax: "key offset bit", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
+	Since: "2.2.0", Complexity: "O(1)", Exec: requireString(setBit), Options: checkSetBit,
+	Summary: "Sets a bit of a value, with zeros before it if the value is shorter, and returns what it was",
+})
+
+func setBit(tx command.Tx, args [][]byte) command.Reply {
+	offset, _ := parseBitOffset(args[2])
+	at, mask, size := offset/8, byte(0x80)>>(offset%8), tx.Find(args[1]).Size
+	if at >= max(size, tx.MaxValueBytes()) {
+		return command.ErrorReply(command.ErrTooLong)
+	}
+	data := readPadded(tx, args[1], size, at, 1)
+	old, next := data[0]&mask != 0, args[3][0] == '1'
+	if old != next {
+		data[0] ^= mask
+	}
+	if old != next || at >= size {
+		tx.Write(args[1], at, data)
+		tx.Event(keyevent.String, "setbit", args[1])
+	}
+	return command.FlagReply(old)
+}
+
+// parseUnit parses BYTE or BIT and returns the number of bits of the unit.
+func parseUnit(word []byte) (int64, *katakv.Error) {
+	switch {
+	case syntax.EqualFold(word, "byte"):
+		return 8, nil
+	case syntax.EqualFold(word, "bit"):
+		return 1, nil
+	}
+	return 0, syntax.ErrSyntax
+}
+
+func checkBitCount(args [][]byte) *katakv.Error {
+	if len(args) == 3 || len(args) > 5 {
+		return syntax.ErrSyntax
+	}
+	if len(args) == 2 {
+		return nil
+	}
+	err := syntax.CheckIntegers(args[:4])
+	if err == nil && len(args) == 5 {
+		_, err = parseUnit(args[4])
+	}
+	return err
+}
+
+// bitRange returns the first and the last bit of the range from start to end, which count in units of unit bits. size
+// is the length of the string in bytes.
+func bitRange(size int, unit, start, end int64) (first, last int64) {
+	first, last = clampRange(int64(size)*8/unit, start, end)
+	return first * unit, last*unit + unit - 1
+}
+
+var _ = bitmapCommands.Add(&command.Spec{
+	Name: "bitcount", Syntax: "key [start end [BYTE | BIT]]", Arity: -2, Flags: command.SpecReadOnly,
+	Since: "2.6.0", Complexity: "O(N) for N bytes", Exec: requireString(bitCount), Options: checkBitCount,
+	Summary: "Returns how many bits of a value are ones",
+})
+
+func bitCount(tx command.Tx, args [][]byte) command.Reply {
+	size, start, end, unit := tx.Find(args[1]).Size, int64(0), int64(-1), int64(8)
+	if len(args) > 2 {
+		start, _ = syntax.ParseInt(args[2])
+		end, _ = syntax.ParseInt(args[3])
+	}
+	if len(args) > 4 {
+		unit, _ = parseUnit(args[4])
+	}
+	if start < 0 && end < 0 && start > end {
+		return command.IntReply(0)
+	}
+	first, last := bitRange(size, unit, start, end)
+	n := 0
+	eachChunk(tx, args[1], first, last, 0, func(_ int, piece []byte) bool {
+		for ; len(piece) >= 8; piece = piece[8:] {
+			n += bits.OnesCount64(binary.LittleEndian.Uint64(piece))
+		}
+		for _, b := range piece {
+			n += bits.OnesCount8(b)
+		}
+		return true
+	})
+	return command.IntReply(int64(n))
+}
+
+// chunkBytes is how much of a string is read at a time, because strings can be much larger than memory should be used
+// for.
+const chunkBytes = 256 << 10
+
+// eachChunk reads the bytes that contain the bits from first to last, and calls f with each chunk and its position
+// until f returns false. In the first and the last byte, bits outside of the range are replaced by those of outside.
+func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f func(at int, piece []byte) bool) {
+	from, to := int(first/8), int(last/8)
+	for at := from; first <= last && at <= to; {
+		end := at + 1
+		if at != from && at != to {
+			end = min(at+chunkBytes, to)
+		}
+		piece := tx.Read(key, at, end)
+		if len(piece) == 0 { // the command read too much, and is refused whatever it returns
+			return
+		}
+		if at == from || at == to {
+			inside := byte(0xff)
+			if at == from {
+				inside >>= first % 8
+			}
+			if at == to {
+				inside &= 0xff << (7 - last%8)
+			}
+			piece = []byte{piece[0]&inside | outside&^inside}
+		}
+		if !f(at, piece) {
+			return
+		}
+		at = end
+	}
+}
+
+func checkBitPos(args [][]byte) *katakv.Error {
+	if bit, ok := syntax.ParseInt(args[2]); !ok {
+		return syntax.ErrNotInteger
+	} else if bit&^1 != 0 {
+		return errBitWanted
+	}
+	if len(args) > 6 {
+		return syntax.ErrSyntax
+	}
+	for i, arg := range args[3:min(len(args), 5)] {
+		if i == 1 && len(args) == 6 { // Redis looks at the unit before the end
+			if _, err := parseUnit(args[5]); err != nil {
+				return err
+			}
+		}
+		if _, ok := syntax.ParseInt(arg); !ok {
+			return syntax.ErrNotInteger
+		}
+	}
+	return nil
+}
+
+var _ = bitmapCommands.Add(&command.Spec{
+	Name: "bitpos", Syntax: "key bit [start [end [BYTE | BIT]]]", Arity: -3, Flags: command.SpecReadOnly,
+	Since: "2.8.7", Complexity: "O(N) for N bytes", Exec: requireString(bitPos), Options: checkBitPos,
+	Summary: "Returns the position of the first bit with this value, or -1",
+})
+
+// bitPos returns the position after the end of the string if a zero is wanted, all bits are ones, and the client gave
+// no end.
+func bitPos(tx command.Tx, args [][]byte) command.Reply {
+	one, v := args[2][0] == '1', tx.Find(args[1])
+	start, end, unit := int64(0), int64(-1), int64(8)
+	if len(args) > 3 {
+		start, _ = syntax.ParseInt(args[3])
+	}
+	if len(args) > 4 {
+		end, _ = syntax.ParseInt(args[4])
+	}
+	if len(args) > 5 {
+		unit, _ = parseUnit(args[5])
+	}
+	first, last := bitRange(v.Size, unit, start, end)
+	switch {
+	case !v.Found() && !one:
+		return command.IntReply(0)
+	case first > last:
+		return command.IntReply(-1)
+	}
+	other, position := byte(0xff), int64(-1)
+	if one {
+		other = 0
+	}
+	eachChunk(tx, args[1], first, last, other, func(at int, piece []byte) bool {
+		if i := bitInBytes(piece, other); i >= 0 {
+			position = int64(at)*8 + int64(i)
+		}
+		return position < 0
+	})
+	if position < 0 && !one && len(args) < 5 {
+		position = int64(v.Size) * 8
+	}
+	return command.IntReply(position)
+}
+
+// bitInBytes returns the position of the first bit that differs from other, or -1. All bits of other must be equal.
+func bitInBytes(data []byte, other byte) int {
+	at, same := 0, uint64(other)*0x0101010101010101
+	for at+8 <= len(data) && binary.LittleEndian.Uint64(data[at:]) == same {
+		at += 8
+	}
+	for ; at < len(data); at++ {
+		if data[at] != other {
+			return at*8 + bits.LeadingZeros8(data[at]^other)
+		}
+	}
+	return -1
+}
+
+// bitOperation describes how BITOP combines words.
+type bitOperation struct {
+	// fold combines the sources after the first one. result then combines the first source with that.
+	fold, result func(a, b uint64) uint64
+	// exclusive clears the bits that are set in more than one source.
+	exclusive  bool
+	minSources int
+	level      katakv.FeatureLevel
+}
+
+func andBits(a, b uint64) uint64 { return a & b }
+func orBits(a, b uint64) uint64  { return a | b }
+func xorBits(a, b uint64) uint64 { return a ^ b }
+func onlyInA(a, b uint64) uint64 { return a &^ b }
+func onlyInB(a, b uint64) uint64 { return b &^ a }
+
+var bitOperations = map[string]bitOperation{
+	"and":   {fold: andBits, result: andBits},
+	"or":    {fold: orBits, result: orBits},
+	"xor":   {fold: xorBits, result: xorBits},
+	"not":   {},
+	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: feature.Level11},
+	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: feature.Level11},
+	"andor": {fold: orBits, result: andBits, minSources: 2, level: feature.Level11},
+	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Level11},
+}
+
+func checkBitOp(args [][]byte) *katakv.Error {
+	name := string(syntax.Lower(nil, args[1]))
+	switch operation, ok := bitOperations[name]; {
+	case !ok:
+		return syntax.ErrSyntax
+	case name == "not" && len(args) != 4:
+		return errBitNot
+	case len(args[3:]) < operation.minSources:
+		return syntax.Invalidf("BITOP %s must be called with at least two source keys.", strings.ToUpper(name))
+	}
+	return nil
+}
+
+var _ = bitmapCommands.Add(&command.Spec{
+	Name: "bitop", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]", Arity: -4,
+	FirstKey: 2, LastKey: -1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.6.0",
+	Complexity: "O(N) for N bytes of all values", Exec: bitOp, Options: checkBitOp,
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		return bitOperations[string(syntax.Lower(nil, args[1]))].level
+	},
+	Summary: "Combines the bits of keys, stores the result and returns its length",
+})
+
+func bitOp(tx command.Tx, args [][]byte) command.Reply {
+	target, sources, size := args[2], args[3:], 0
+	for _, key := range sources {
+		v := tx.Find(key)
+		if v.Type > command.TypeString {
+			return command.ErrorReply(command.ErrWrongType)
+		}
+		size = max(size, v.Size)
+	}
+	if size == 0 {
+		if tx.Exists(target) {
+			tx.Delete(target)
+			command.NotifyDeleted(tx, target)
+		}
+		return command.IntReply(0)
+	}
+	name := string(syntax.Lower(nil, args[1]))
+	operation, result := bitOperations[name], make([]byte, size)
+	operation.apply(tx, result, sources)
+	if name == "not" {
+		for i := range result {
+			result[i] = ^result[i]
+		}
+	}
+	tx.Set(target, result, 0)
+	command.NotifySet(tx, target, false, 0)
+	return command.IntReply(int64(size))
+}
+
+// apply combines the sources in result, which has the length of the longest and is zero. Its cost depends on the
+// sum of their lengths.
+func (o *bitOperation) apply(tx command.Tx, result []byte, sources [][]byte) {
+	var repeated []byte // the bits that are set in more than one source
+	if o.exclusive {
+		repeated = make([]byte, len(result))
+	}
+	used := 0 // result is zero from here on
+	for i, key := range slices.Backward(sources) {
+		step := o.fold
+		switch i {
+		case len(sources) - 1:
+			step = orBits
+		case 0:
+			step = func(others, first uint64) uint64 { return o.result(first, others) }
+		}
+		length := tx.Find(key).Size
+		for at := 0; at < length; at += chunkBytes {
+			part := result[at:min(at+chunkBytes, length)]
+			source := readPadded(tx, key, length, at, len(part))
+			for j := 0; o.exclusive && j < len(part); j++ {
+				repeated[at+j] |= part[j] & source[j]
+			}
+			combine(part, source, step)
+		}
+		if used = max(used, length); step(1, 0) == 0 { // the zeros after a short source clear the result
+			clear(result[length:used])
+			used = length
+		}
+	}
+	if o.exclusive {
+		combine(result, repeated, onlyInA)
+	}
+}
+
+// combine stores the result of the operation on a and b in a. Both must have the same length.
+func combine(a, b []byte, operation func(a, b uint64) uint64) {
+	for ; len(a) >= 8; a, b = a[8:], b[8:] {
+		binary.LittleEndian.PutUint64(a, operation(binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b)))
+	}
+	for i := range a {
+		a[i] = byte(operation(uint64(a[i]), uint64(b[i])))
+	}
+}

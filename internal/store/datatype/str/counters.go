@@ -1,0 +1,114 @@
+package str
+
+import (
+	"math"
+	"math/big"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+func checkDecrement(args [][]byte) *katakv.Error {
+	switch n, ok := syntax.ParseInt(args[2]); {
+	case !ok:
+		return syntax.ErrNotInteger
+	case n == math.MinInt64:
+		return katakv.Errorf(katakv.CodeInvalid, "decrement would overflow")
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "incrby", Syntax: "key increment", Arity: 3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: incrBy,
+	Options: syntax.CheckIncrement,
+	Summary: "Adds to the integer at a key",
+})
+
+func incrBy(tx command.Tx, args [][]byte) command.Reply {
+	n, _ := syntax.ParseInt(args[2])
+	return add(tx, args[1], n)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "decrby", Syntax: "key decrement", Arity: 3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: decrBy,
+	Options: checkDecrement,
+	Summary: "Subtracts from the integer at a key",
+})
+
+func decrBy(tx command.Tx, args [][]byte) command.Reply {
+	n, _ := syntax.ParseInt(args[2])
+	return add(tx, args[1], -n)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "incr", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
+	Since: "1.0.0", Complexity: "O(1)",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return add(tx, args[1], 1) },
+	Summary: "Adds one to the integer at a key",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "decr", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
+	Since: "1.0.0", Complexity: "O(1)",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return add(tx, args[1], -1) },
+	Summary: "Subtracts one from the integer at a key",
+})
+
+// add adds delta to the integer under the key and returns the sum. An absent key counts as zero.
+func add(tx command.Tx, key []byte, delta int64) command.Reply {
+	n, v := int64(0), tx.Find(key)
+	if v.Type > command.TypeString {
+		return command.ErrorReply(command.ErrWrongType)
+	}
+	if v.Found() {
+		ok := v.Size <= syntax.MaxIntBytes
+		if ok {
+			n, ok = syntax.ParseInt(tx.Read(key, 0, v.Size))
+		}
+		if !ok {
+			return command.ErrorReply(syntax.ErrNotInteger)
+		}
+	}
+	if delta > 0 && n > math.MaxInt64-delta || delta < 0 && n < math.MinInt64-delta {
+		return command.ErrorReply(command.ErrOverflow)
+	}
+	n += delta
+	tx.Set(key, strconv.AppendInt(nil, n, 10), v.ExpireAt)
+	tx.Event(keyevent.String, "incrby", key)
+	return command.IntReply(n)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "incrbyfloat", Syntax: "key increment", Arity: 3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.6.0", Complexity: "O(1)",
+	Exec:    requireString(incrByFloat),
+	Summary: "Increments a key by a floating-point number",
+})
+
+// incrByFloat checks the increment after the current value, as Redis does.
+func incrByFloat(tx command.Tx, args [][]byte) command.Reply {
+	v, old, ok := tx.Find(args[1]), new(big.Float), true
+	if v.Found() {
+		ok = v.Size <= syntax.MaxLongDoubleBytes
+		if ok {
+			old, ok = syntax.ParseLongDouble(tx.Read(args[1], 0, v.Size))
+		}
+	}
+	increment, isNumber := syntax.ParseLongDouble(args[2])
+	if !ok || !isNumber {
+		return command.ErrorReply(syntax.ErrNotFloat)
+	}
+	sum, ok := syntax.AddLongDoubles(old, increment)
+	if !ok {
+		return command.ErrorReply(command.ErrInfinite)
+	}
+	text := syntax.FormatLongDouble(sum)
+	tx.Set(args[1], text, v.ExpireAt)
+	tx.Event(keyevent.String, "incrbyfloat", args[1])
+	return command.BulkReply(text)
+}

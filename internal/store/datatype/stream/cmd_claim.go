@@ -1,0 +1,276 @@
+package stream
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// claimOptions are the arguments of XCLAIM behind the consumer.
+type claimOptions struct {
+	minIdle       int64
+	ids           []ID
+	force, justID bool
+	deliveredAt   int64
+	deliveries    int64 // -1: one more than before
+	lastID        ID
+}
+
+func errClaimOption(option string) *katakv.Error {
+	return katakv.Errorf(katakv.CodeInvalid, "Invalid %s option argument for XCLAIM", option)
+}
+
+// parseClaim parses the arguments of XCLAIM. Redis does that only once it has found the group.
+func parseClaim(args [][]byte, now int64) (o claimOptions, err *katakv.Error) {
+	o.deliveredAt, o.deliveries = now, -1
+	var ok bool
+	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
+		return o, katakv.Errorf(katakv.CodeInvalid, "Invalid min-idle-time argument for XCLAIM")
+	}
+	rest := args[5:]
+	for ; len(rest) > 0; rest = rest[1:] {
+		id, ok := ParseID(rest[0], 0)
+		if !ok {
+			break
+		}
+		o.ids = append(o.ids, id)
+	}
+	for len(rest) > 0 && err == nil {
+		rest, err = o.option(rest, now)
+	}
+	if o.deliveredAt < 0 || o.deliveredAt > now { // clients may compute it by a clock of their own
+		o.deliveredAt = now
+	}
+	return o, err
+}
+
+// option parses the first option in args, and returns the arguments behind it.
+func (o *claimOptions) option(args [][]byte, now int64) (rest [][]byte, err *katakv.Error) {
+	var ok bool
+	switch option := args[0]; {
+	case syntax.EqualFold(option, "force"):
+		o.force = true
+		return args[1:], nil
+	case syntax.EqualFold(option, "justid"):
+		o.justID = true
+		return args[1:], nil
+	case len(args) == 1:
+	case syntax.EqualFold(option, "idle"):
+		idle, ok := syntax.ParseInt(args[1])
+		if o.deliveredAt = now - idle; !ok {
+			return nil, errClaimOption("IDLE")
+		}
+		return args[2:], nil
+	case syntax.EqualFold(option, "time"):
+		if o.deliveredAt, ok = syntax.ParseInt(args[1]); !ok {
+			return nil, errClaimOption("TIME")
+		}
+		return args[2:], nil
+	case syntax.EqualFold(option, "retrycount"):
+		if o.deliveries, ok = syntax.ParseInt(args[1]); !ok {
+			return nil, errClaimOption("RETRYCOUNT")
+		}
+		return args[2:], nil
+	case syntax.EqualFold(option, "lastid"):
+		o.lastID, err = parseExactID(args[1], 0)
+		return args[2:], err
+	}
+	return nil, katakv.Errorf(katakv.CodeInvalid, "Unrecognized XCLAIM option '%s'", syntax.Echoed(args[0]))
+}
+
+// claimer gives pending entries of a group to a consumer.
+type claimer struct {
+	stream *Stream
+	group  *Group
+	to     *Consumer
+	now    int64
+	justID bool
+	reply  command.Reply // the entries, or their ids
+}
+
+func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) *claimer {
+	c := &claimer{stream: s, group: g, now: tx.Now(), justID: justID, reply: command.Reply{Kind: command.ReplyArray}}
+	if c.to = g.Consumer(args[3]); c.to == nil {
+		c.to = createConsumer(tx, args[1], g, args[3])
+	}
+	c.to.SeenAt = c.now
+	return c
+}
+
+// entry returns what to reply for an entry; false if the stream no longer has it.
+func (c *claimer) entry(id ID) (reply command.Reply, found bool) {
+	c.stream.Ascend(id, id, func(e Entry) bool {
+		if found = true; c.justID {
+			reply = idReply(id)
+		} else {
+			reply = entryReply(e)
+		}
+		return false
+	})
+	return reply, found
+}
+
+// take gives an entry to the consumer. entry is the reply for it.
+func (c *claimer) take(p Pending, entry command.Reply) {
+	p.Consumer = c.to
+	c.to.ActiveAt = c.now
+	c.group.SetPending(p)
+	c.reply.Array = append(c.reply.Array, entry)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xclaim", Syntax: "key group consumer min-idle-time id [id ...] [IDLE ms] " +
+		"[TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
+	Arity: -6, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
+	Complexity: "O(1) for each id", Exec: claim,
+	Summary: "Gives pending entries to another consumer if they were delivered long enough ago, and returns them",
+})
+
+func claim(tx command.Tx, args [][]byte) command.Reply {
+	s, g, err := openGroupAt(tx, args)
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case g == nil:
+		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
+	}
+	o, err := parseClaim(args, tx.Now())
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if g.LastID.Less(o.lastID) {
+		g.LastID = o.lastID
+	}
+	c := newClaimer(tx, args, s, g, o.justID)
+	for _, id := range o.ids {
+		entry, exists := c.entry(id)
+		if !exists {
+			g.DeletePending(id)
+			continue
+		}
+		p, found := g.Pending(id)
+		if !found && !o.force || found && !p.IdleFor(o.minIdle, c.now) {
+			continue
+		}
+		if !found {
+			p = Pending{ID: id, Deliveries: 1}
+		}
+		p.DeliveredAt = o.deliveredAt
+		if o.deliveries >= 0 {
+			p.Deliveries = uint64(o.deliveries)
+		} else if !o.justID {
+			p.CountDelivery()
+		}
+		c.take(p, entry)
+	}
+	s.Save()
+	return c.reply
+}
+
+// claimFromOptions are the arguments of XAUTOCLAIM behind the consumer.
+type claimFromOptions struct {
+	minIdle int64
+	from    ID
+	count   int64
+	justID  bool
+}
+
+const (
+	// defaultClaims is how many entries XAUTOCLAIM claims without COUNT.
+	defaultClaims = 100
+	// attemptsForEach is how many pending entries XAUTOCLAIM looks at for each that it may return, as in Redis.
+	attemptsForEach = 10
+	maxClaims       = math.MaxInt64 / 16
+)
+
+func checkClaimFrom(args [][]byte) *katakv.Error {
+	_, err := parseClaimFrom(args)
+	return err
+}
+
+func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
+	var ok bool
+	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
+		return o, katakv.Errorf(katakv.CodeInvalid, "Invalid min-idle-time argument for XAUTOCLAIM")
+	}
+	if o.from, err = parseRangeStart(args[5]); err != nil {
+		return o, err
+	}
+	o.count = defaultClaims
+	for rest := args[6:]; len(rest) > 0; rest = rest[1:] {
+		switch {
+		case syntax.EqualFold(rest[0], "count") && len(rest) > 1:
+			rest = rest[1:]
+			if o.count, ok = syntax.ParseInt(rest[0]); !ok || o.count < 1 || o.count > maxClaims {
+				return o, katakv.Errorf(katakv.CodeInvalid, "COUNT must be > 0")
+			}
+		case syntax.EqualFold(rest[0], "justid"):
+			o.justID = true
+		default:
+			return o, syntax.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xautoclaim", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]", Arity: -6,
+	Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0",
+	Complexity: "O(1) if COUNT is small", Exec: claimFrom, Options: checkClaimFrom,
+	Summary: "Like XCLAIM for the pending entries from an id on, and returns a cursor, the entries, and the ids of " +
+		"those that were deleted",
+})
+
+// maxClaimedAtOnce is more entries than a command may look up. Trying would take seconds.
+const maxClaimedAtOnce = 1 << 20
+
+func claimFrom(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseClaimFrom(args)
+	s, g, err := openGroupAt(tx, args)
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case g == nil:
+		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
+	}
+	c := newClaimer(tx, args, s, g, o.justID)
+	var next ID // where the next call is to begin
+	var claimed []Pending
+	var entries, deleted []command.Reply
+	var gone []ID
+	attempts := o.count * attemptsForEach
+	if min(o.count, int64(g.PendingCount())) > maxClaimedAtOnce {
+		attempts = manyEntries // the cursor leads to the rest
+	}
+	g.EachPending(o.from, nil, func(p Pending) bool {
+		if attempts == 0 || int64(len(claimed)+len(gone)) == o.count {
+			next = p.ID
+			return false
+		}
+		attempts--
+		entry, exists := c.entry(p.ID)
+		switch {
+		case !exists:
+			gone, deleted = append(gone, p.ID), append(deleted, idReply(p.ID))
+		case p.IdleFor(o.minIdle, c.now):
+			claimed, entries = append(claimed, p), append(entries, entry)
+		}
+		return true
+	})
+	for _, id := range gone {
+		g.DeletePending(id)
+	}
+	for i, p := range claimed {
+		if p.DeliveredAt = c.now; !o.justID {
+			p.CountDelivery()
+		}
+		c.take(p, entries[i])
+	}
+	s.Save()
+	return command.Reply{
+		Kind:  command.ReplyArray,
+		Array: []command.Reply{idReply(next), c.reply, {Kind: command.ReplyArray, Array: deleted}},
+	}
+}

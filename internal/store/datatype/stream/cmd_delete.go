@@ -1,0 +1,158 @@
+package stream
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "xdel", Syntax: "key id [id ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Since: "5.0.0", Complexity: "O(1) for each id", Exec: streamDelete,
+	Summary: "Deletes entries of a stream and returns how many there were; groups keep them as pending",
+})
+
+// streamDelete parses the ids only if there is a stream, as Redis does.
+func streamDelete(tx command.Tx, args [][]byte) command.Reply {
+	s, err := OpenKey(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case !s.Exists():
+		return command.IntReply(0)
+	}
+	ids, err := parseExactIDs(args[2:])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	n := int64(0)
+	for _, id := range ids {
+		if s.Delete(id) {
+			n++
+		}
+	}
+	if n > 0 {
+		s.Save()
+		tx.Event(keyevent.Stream, "xdel", args[1])
+	}
+	return command.IntReply(n)
+}
+
+func parseStreamTrim(args [][]byte) (o streamAddOptions, err *katakv.Error) {
+	_, err = o.parse(args, false)
+	return o, err
+}
+
+func checkStreamTrim(args [][]byte) *katakv.Error {
+	_, err := parseStreamTrim(args)
+	return err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xtrim", Syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
+	Arity: -4, Flags: command.SpecWrite, Since: "5.0.0", Complexity: "O(N) for N entries that are removed",
+	Exec: streamTrim, Options: checkStreamTrim,
+	Summary: "Removes the oldest entries of a stream, down to a number of entries or up to an id, and returns how " +
+		"many; with ~ it leaves up to a hundred more, and costs less",
+})
+
+func streamTrim(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseStreamTrim(args)
+	s, err := OpenKey(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	n := s.Trim(o.trimming)
+	if n > 0 {
+		s.Save()
+		tx.Event(keyevent.Stream, "xtrim", args[1])
+	}
+	return command.IntReply(int64(n))
+}
+
+// streamIDOptions are the arguments of XSETID.
+type streamIDOptions struct {
+	last, maxDeleted ID
+	added            int64 // -1 means that it stays
+}
+
+var (
+	errEntriesAdded = katakv.Errorf(katakv.CodeInvalid, "entries_added must be positive")
+	errMaxDeletedID = katakv.Errorf(katakv.CodeInvalid,
+		"The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+	errLastIDDeleted = katakv.Errorf(katakv.CodeInvalid,
+		"The ID specified in XSETID is smaller than current max_deleted_entry_id")
+	errLastIDTooLow = katakv.Errorf(katakv.CodeInvalid,
+		"The ID specified in XSETID is smaller than the target stream top item")
+	errFewEverAdded = katakv.Errorf(katakv.CodeInvalid,
+		"The entries_added specified in XSETID is smaller than the target stream length")
+)
+
+func parseStreamSetID(args [][]byte) (o streamIDOptions, err *katakv.Error) {
+	o.added = -1
+	if o.last, err = parseExactID(args[2], 0); err != nil {
+		return o, err
+	}
+	for rest := args[3:]; len(rest) > 0; rest = rest[2:] {
+		switch {
+		case len(rest) > 1 && syntax.EqualFold(rest[0], "entriesadded"):
+			var ok bool
+			if o.added, ok = syntax.ParseInt(rest[1]); !ok {
+				return o, syntax.ErrNotInteger
+			}
+			if o.added < 0 {
+				return o, errEntriesAdded
+			}
+		case len(rest) > 1 && syntax.EqualFold(rest[0], "maxdeletedid"):
+			if o.maxDeleted, err = parseExactID(rest[1], 0); err != nil {
+				return o, err
+			}
+			if o.last.Less(o.maxDeleted) {
+				return o, errMaxDeletedID
+			}
+		default:
+			return o, syntax.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+func checkStreamSetID(args [][]byte) *katakv.Error {
+	_, err := parseStreamSetID(args)
+	return err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xsetid", Syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]", Arity: -3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "5.0.0", Complexity: "O(1)",
+	Exec: streamSetID, Options: checkStreamSetID,
+	Summary: "Sets the id above which the next entry of a stream must be, for tools that copy streams",
+})
+
+func streamSetID(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseStreamSetID(args)
+	s, err := OpenKey(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case !s.Exists():
+		return command.ErrorReply(command.ErrNoKey)
+	case o.last.Less(s.MaxDeletedID()):
+		return command.ErrorReply(errLastIDDeleted)
+	case s.Len() > 0 && o.last.Less(s.TopID()):
+		return command.ErrorReply(errLastIDTooLow)
+	case o.added >= 0 && int64(s.Len()) > o.added:
+		return command.ErrorReply(errFewEverAdded)
+	}
+	s.SetLastID(o.last)
+	if o.added >= 0 {
+		s.SetEntriesAdded(uint64(o.added))
+	}
+	if o.maxDeleted != (ID{}) {
+		s.SetMaxDeletedID(o.maxDeleted)
+	}
+	s.Save()
+	tx.Event(keyevent.Stream, "xsetid", args[1])
+	return command.OKReply()
+}

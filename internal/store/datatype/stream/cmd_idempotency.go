@@ -1,0 +1,187 @@
+package stream
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math/bits"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var errIdempotentID = syntax.Invalidf("syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+
+// parseProducer parses IDMP or IDMPAUTO at a position, and returns the position of the option's last argument.
+func (o *streamAddOptions) parseProducer(args [][]byte, at int) (end int, err *katakv.Error) {
+	if o.producer != nil {
+		return at, syntax.Invalidf("syntax error, IDMP/IDMPAUTO specified multiple times")
+	}
+	name, end := "IDMPAUTO", at+1
+	if syntax.EqualFold(args[at], "idmp") {
+		name, end, o.iid = "IDMP", at+2, args[at+2]
+	}
+	switch o.producerAt, o.producer = at, args[at+1]; {
+	case len(o.producer) == 0:
+		err = syntax.Invalidf("syntax error, %s requires a non-empty producer ID", name)
+	case len(args[end]) == 0:
+		err = syntax.Invalidf("syntax error, IDMP requires a non-empty idempotent ID")
+	}
+	return end, err
+}
+
+// idempotencyID returns the id of the message; nil without IDMP and IDMPAUTO.
+func (o *streamAddOptions) idempotencyID() []byte {
+	if o.producer != nil && o.iid == nil {
+		return contentID(o.fields)
+	}
+	return o.iid
+}
+
+// contentID returns the idempotency id that IDMPAUTO derives from fields and values, whatever the order of the pairs.
+// It equals that of Redis 8.8, so that imported and exported ids stay valid.
+func contentID(fields [][]byte) []byte {
+	var sum, xor xxh3.Uint128
+	var pair []byte
+	for ; len(fields) > 1; fields = fields[2:] {
+		pair = binary.LittleEndian.AppendUint64(append(pair[:0], fields[0]...), uint64(len(fields[0])))
+		pair = append(pair, fields[1]...)
+		h := xxh3.Hash128(pair)
+		sum.Lo, sum.Hi, xor.Lo, xor.Hi = sum.Lo+h.Lo, sum.Hi+h.Hi, xor.Lo^h.Lo, xor.Hi^h.Hi
+	}
+	id := binary.LittleEndian.AppendUint64(nil, sum.Lo^bits.RotateLeft64(xor.Hi, 1))
+	return binary.LittleEndian.AppendUint64(id, sum.Hi^bits.RotateLeft64(xor.Lo, 1))
+}
+
+// Replayed returns the commands with which a client has the effect of a command from Redis's replication stream. They
+// differ for an idempotent XADD. Redis replicates it with the new entry's id, which clients must not combine with
+// IDMP, or with * if it was a duplicate and has added nothing.
+func Replayed(args [][]byte) [][][]byte {
+	if !syntax.EqualFold(args[0], "xadd") {
+		return [][][]byte{args}
+	}
+	o, err := parseStreamAdd(args)
+	switch {
+	case o.producer != nil && o.anyID: // also if Redis has rewritten ~ to =, which clients must not combine with LIMIT
+		return nil
+	case err != nil || o.producer == nil:
+		return [][][]byte{args}
+	}
+	next := o.producerAt + 2
+	if o.iid != nil {
+		next++
+	}
+	return [][][]byte{
+		slices.Concat(args[:o.producerAt], args[next:]),
+		{[]byte("XIDMPRECORD"), args[1], o.producer, o.idempotencyID(), args[o.idAt]},
+	}
+}
+
+// openExistingStream is openStream with an error for an absent key.
+func openExistingStream(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
+	s, err := OpenKey(tx, key)
+	if err == nil && !s.Exists() {
+		err = command.ErrNoKey
+	}
+	return s, err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xidmprecord", Syntax: "key pid iid id", Arity: 5,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.6.2", FeatureLevel: feature.Level11,
+	Complexity: "O(1)", Exec: recordIdempotencyID,
+	Summary: "Records the idempotency id of an existing entry, for tools that copy streams",
+})
+
+func recordIdempotencyID(tx command.Tx, args [][]byte) command.Reply {
+	producer, iid := args[2], args[3]
+	id, err := parseExactID(args[4], 0)
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case len(producer) == 0:
+		return command.ErrorReply(syntax.Invalidf("producer ID must be non-empty"))
+	case len(iid) == 0:
+		return command.ErrorReply(syntax.Invalidf("idempotent ID must be non-empty"))
+	}
+	s, err := openExistingStream(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	switch known, found := s.Idempotency().Find(producer, iid); {
+	case !s.Has(id):
+		return command.ErrorReply(syntax.Invalidf("No such message in stream"))
+	case !found:
+		s.Idempotency().Record(producer, iid, id)
+		s.Save()
+	case known != id:
+		return command.ErrorReply(syntax.Invalidf("IID already exists for this producer with a different stream ID"))
+	}
+	return command.OKReply()
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xcfgset", Syntax: "key [IDMP-DURATION duration] [IDMP-MAXSIZE maxsize]", Arity: -2,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.6.0", FeatureLevel: feature.Level11, Complexity: "O(1)",
+	Exec:    configureStream,
+	Summary: "Sets for how many seconds, and how many for each producer, idempotency ids are kept; a change drops all",
+})
+
+func configureStream(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openExistingStream(tx, args[1])
+	var w Window
+	for rest := args[2:]; len(rest) > 0 && err == nil; rest = rest[2:] {
+		switch {
+		case len(rest) > 1 && syntax.EqualFold(rest[0], "idmp-duration"):
+			err = parseWindowBound(&w.Duration, rest[1], "IDMP-DURATION", rdb.MaxIdempotencyDuration, "seconds")
+		case len(rest) > 1 && syntax.EqualFold(rest[0], "idmp-maxsize"):
+			err = parseWindowBound(&w.MaxSize, rest[1], "IDMP-MAXSIZE", rdb.MaxIdempotencySize, "entries")
+		default:
+			return command.ErrorReply(syntax.ErrSyntax)
+		}
+	}
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if len(args) == 2 {
+		return command.ErrorReply(syntax.Invalidf("At least one parameter must be specified"))
+	}
+	old := s.Idempotency().Window()
+	if w.Duration, w.MaxSize = cmp.Or(w.Duration, old.Duration), cmp.Or(w.MaxSize, old.MaxSize); w != old {
+		s.Idempotency().SetWindow(w)
+		s.Save()
+	}
+	return command.OKReply()
+}
+
+func parseWindowBound(bound *uint64, arg []byte, name string, most int64, unit string) *katakv.Error {
+	n, ok := syntax.ParseInt(arg)
+	switch {
+	case *bound != 0:
+		return syntax.Invalidf("%s specified multiple times", name)
+	case !ok:
+		return syntax.ErrNotInteger
+	case n < 1 || n > most:
+		return syntax.Invalidf("%s must be between 1 and %d %s", name, most, unit)
+	}
+	*bound = uint64(n)
+	return nil
+}
+
+// idempotencyFields returns the fields of XINFO STREAM about idempotency ids.
+func idempotencyFields(ids *Idempotency) [][]command.Reply {
+	producers, tracked := ids.Tracked()
+	return [][]command.Reply{
+		named("idmp-duration", command.IntReply(int64(ids.Window().Duration))),
+		named("idmp-maxsize", command.IntReply(int64(ids.Window().MaxSize))),
+		named("pids-tracked", command.IntReply(int64(producers))),
+		named("iids-tracked", command.IntReply(int64(tracked))),
+		named("iids-added", command.IntReply(int64(ids.Added))),
+		named("iids-duplicates", command.IntReply(int64(ids.Duplicates))),
+	}
+}

@@ -1,0 +1,153 @@
+package stream
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "xinfo", Syntax: "subcommand [argument ...]", Arity: -2, Since: "5.0.0",
+	Complexity: "depends on the subcommand", Subcommands: []*command.Spec{command.HelpSpec(command.GroupStream)},
+	Summary: "Groups the commands that describe streams",
+})
+
+// countReply returns a number of entries, or nil if it is not known.
+func countReply(n int64) command.Reply {
+	if n == UnknownCount {
+		return command.Reply{}
+	}
+	return command.IntReply(n)
+}
+
+// named returns a name, and the reply that belongs to it.
+func named(name string, reply command.Reply) []command.Reply {
+	return []command.Reply{command.BulkReply([]byte(name)), reply}
+}
+
+func mapReply(fields ...[]command.Reply) command.Reply {
+	reply := command.Reply{Kind: command.ReplyMap, Array: make([]command.Reply, 0, 2*len(fields))}
+	for _, field := range fields {
+		reply.Array = append(reply.Array, field...)
+	}
+	return reply
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xinfo|groups", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "5.0.0",
+	Complexity: "O(N) for N groups", Exec: describeGroups,
+	Summary: "Describes the consumer groups of a stream, and how many entries each has still to get",
+})
+
+func describeGroups(tx command.Tx, args [][]byte) command.Reply {
+	s, err := OpenKey(tx, args[2])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case !s.Exists():
+		return command.ErrorReply(command.ErrNoKey)
+	}
+	reply := command.Reply{Kind: command.ReplyArray}
+	for _, g := range s.Groups() {
+		reply.Array = append(reply.Array, mapReply(
+			named("name", command.BulkReply(bytes.Clone(g.Name))),
+			named("consumers", command.IntReply(int64(g.Consumers()))),
+			named("pending", command.IntReply(int64(g.PendingCount()))),
+			named("last-delivered-id", idReply(g.LastID)),
+			named("entries-read", countReply(g.EntriesRead)),
+			named("lag", countReply(g.Lag())),
+		))
+	}
+	return reply
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xinfo|consumers", Syntax: "key group", Arity: 4, Flags: command.SpecReadOnly, Since: "5.0.0",
+	Complexity: "O(N) for N consumers", Exec: describeConsumers,
+	Summary: "Describes the consumers of a group: how many entries each has not acknowledged, and how many " +
+		"milliseconds ago it asked for entries and got some",
+})
+
+func describeConsumers(tx command.Tx, args [][]byte) command.Reply {
+	s, err := OpenKey(tx, args[2])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case !s.Exists():
+		return command.ErrorReply(command.ErrNoKey)
+	}
+	g := s.Group(args[3])
+	if g == nil {
+		return command.ErrorReply(errNoGroupOf(args[2], args[3]))
+	}
+	now := tx.Now()
+	reply := command.Reply{Kind: command.ReplyArray}
+	g.EachConsumer(func(c *Consumer) bool {
+		inactive := int64(-1)
+		if c.ActiveAt != 0 {
+			inactive = max(now-c.ActiveAt, 0)
+		}
+		reply.Array = append(reply.Array, mapReply(
+			named("name", command.BulkReply(bytes.Clone(c.Name))),
+			named("pending", command.IntReply(int64(c.Pending()))),
+			named("idle", command.IntReply(max(now-c.SeenAt, 0))),
+			named("inactive", command.IntReply(inactive)),
+		))
+		return true
+	})
+	return reply
+}
+
+// groupsInFull returns what XINFO STREAM FULL tells of the groups, with up to count pending entries of each group and
+// consumer; 0 means all.
+func groupsInFull(s *Stream, count int64) command.Reply {
+	reply := command.Reply{Kind: command.ReplyArray}
+	for _, g := range s.Groups() {
+		measurePending(s, g, nil, ID{}, MaxID, count)
+		var released []command.Reply
+		if s.Extended() { // see describeStream
+			released = named("nacked-count", command.IntReply(int64(g.Released())))
+		}
+		consumers := command.Reply{Kind: command.ReplyArray}
+		g.EachConsumer(func(c *Consumer) bool {
+			active := c.ActiveAt
+			if active == 0 {
+				active = -1
+			}
+			consumers.Array = append(consumers.Array, mapReply(
+				named("name", command.BulkReply(bytes.Clone(c.Name))),
+				named("seen-time", command.IntReply(c.SeenAt)),
+				named("active-time", command.IntReply(active)),
+				named("pel-count", command.IntReply(int64(c.Pending()))),
+				named("pending", pendingInFull(g, c, count)),
+			))
+			return true
+		})
+		reply.Array = append(reply.Array, mapReply(
+			named("name", command.BulkReply(bytes.Clone(g.Name))),
+			named("last-delivered-id", idReply(g.LastID)),
+			named("entries-read", countReply(g.EntriesRead)),
+			named("lag", countReply(g.Lag())),
+			named("pel-count", command.IntReply(int64(g.PendingCount()))),
+			released,
+			named("pending", pendingInFull(g, nil, count)),
+			named("consumers", consumers),
+		))
+	}
+	return reply
+}
+
+// pendingInFull returns up to count pending entries; those of all consumers, with their names, if of is nil.
+func pendingInFull(g *Group, of *Consumer, count int64) command.Reply {
+	reply := command.Reply{Kind: command.ReplyArray}
+	g.EachPending(ID{}, of, func(p Pending) bool {
+		entry := []command.Reply{idReply(p.ID)}
+		if of == nil {
+			entry = append(entry, command.BulkReply(p.Owner()))
+		}
+		reply.Array = append(reply.Array, command.Reply{Kind: command.ReplyArray, Array: append(entry,
+			command.IntReply(p.DeliveredAt), command.IntReply(int64(p.Deliveries)))})
+		return int64(len(reply.Array)) != count
+	})
+	return reply
+}

@@ -1,0 +1,188 @@
+package stream
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// openGroupAt returns the stream and the group that args name at 1 and 2; a nil group if one of both is absent.
+func openGroupAt(tx command.Tx, args [][]byte) (*Stream, *Group, *katakv.Error) {
+	s, err := OpenKey(tx, args[1])
+	if err != nil {
+		return nil, nil, err
+	}
+	return s, s.Group(args[2]), nil
+}
+
+// parseExactIDs parses ids; one without a sequence number gets 0.
+func parseExactIDs(args [][]byte) ([]ID, *katakv.Error) {
+	ids := make([]ID, len(args))
+	for i, arg := range args {
+		var err *katakv.Error
+		if ids[i], err = parseExactID(arg, 0); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xack", Syntax: "key group id [id ...]", Arity: -4, Flags: command.SpecWrite | command.SpecFast,
+	Since: "5.0.0", Complexity: "O(1) for each id", Exec: acknowledge,
+	Summary: "Acknowledges entries, which are no longer pending then, and returns how many were",
+})
+
+func acknowledge(tx command.Tx, args [][]byte) command.Reply {
+	s, g, err := openGroupAt(tx, args)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if g == nil {
+		return command.IntReply(0)
+	}
+	ids, err := parseExactIDs(args[3:])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	n := int64(0)
+	for _, id := range ids {
+		if g.DeletePending(id) {
+			n++
+		}
+	}
+	if n > 0 {
+		s.Save()
+	}
+	return command.IntReply(n)
+}
+
+// pendingOptions are the arguments of XPENDING.
+type pendingOptions struct {
+	summary  bool // there is no range
+	minIdle  int64
+	from, to ID
+	count    int64
+	consumer []byte // nil means all
+}
+
+func checkShowPending(args [][]byte) *katakv.Error {
+	_, err := parsePending(args)
+	return err
+}
+
+func parsePending(args [][]byte) (o pendingOptions, err *katakv.Error) {
+	rest := args[3:]
+	if len(rest) == 0 {
+		o.summary = true
+		return o, nil
+	}
+	if len(rest) < 3 || len(rest) > 6 {
+		return o, syntax.ErrSyntax
+	}
+	var ok bool
+	if syntax.EqualFold(rest[0], "idle") {
+		if o.minIdle, ok = syntax.ParseInt(rest[1]); !ok {
+			return o, syntax.ErrNotInteger
+		}
+		if rest = rest[2:]; len(rest) < 3 {
+			return o, syntax.ErrSyntax
+		}
+	}
+	if o.count, ok = syntax.ParseInt(rest[2]); !ok {
+		return o, syntax.ErrNotInteger
+	}
+	if o.from, err = parseRangeStart(rest[0]); err != nil {
+		return o, err
+	}
+	if o.to, err = parseRangeEnd(rest[1]); err != nil {
+		return o, err
+	}
+	if len(rest) > 3 { // Redis ignores what follows
+		o.consumer = rest[3]
+	}
+	return o, nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xpending", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]", Arity: -3,
+	Flags: command.SpecReadOnly, Since: "5.0.0",
+	Complexity: "O(N) for N pending entries returned, or for N consumers", Exec: showPending, Options: checkShowPending,
+	Summary: "Returns how many entries of a group are pending, and for which consumers; or some of them, with " +
+		"consumer, milliseconds since the last delivery, and number of deliveries",
+})
+
+func showPending(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parsePending(args)
+	s, g, err := openGroupAt(tx, args)
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case g == nil:
+		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
+	case o.summary:
+		return summaryOfPending(g)
+	}
+	var owner *Consumer
+	reply := command.Reply{Kind: command.ReplyArray}
+	if o.consumer != nil {
+		if owner = g.Consumer(o.consumer); owner == nil {
+			return reply
+		}
+	}
+	if o.count <= 0 {
+		return reply
+	}
+	now := tx.Now()
+	if o.minIdle <= 0 {
+		measurePending(s, g, owner, o.from, o.to, o.count)
+	}
+	g.EachPending(o.from, owner, func(p Pending) bool {
+		if o.to.Less(p.ID) {
+			return false
+		}
+		if p.IdleFor(o.minIdle, now) {
+			idle := max(now-p.DeliveredAt, 0)
+			if p.Consumer == nil {
+				idle = -1
+			}
+			reply.Array = append(reply.Array, command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+				idReply(p.ID), command.BulkReply(p.Owner()), command.IntReply(idle),
+				command.IntReply(int64(p.Deliveries)),
+			}})
+		}
+		return int64(len(reply.Array)) < o.count
+	})
+	return reply
+}
+
+// summaryOfPending returns how many entries are pending, the lowest and the highest id, and how many each consumer has.
+func summaryOfPending(g *Group) command.Reply {
+	reply := command.Reply{
+		Kind:  command.ReplyArray,
+		Array: []command.Reply{command.IntReply(int64(g.PendingCount())), {}, {}, {Kind: command.ReplyNilArray}},
+	}
+	if g.PendingCount() == 0 {
+		return reply
+	}
+	g.EachPending(ID{}, nil, func(p Pending) bool {
+		reply.Array[1] = idReply(p.ID)
+		return false
+	})
+	reply.Array[2] = idReply(g.LastPending())
+	reply.Array[3].Kind = command.ReplyArray
+	g.EachConsumer(func(c *Consumer) bool {
+		if c.Pending() > 0 {
+			reply.Array[3].Array = append(reply.Array[3].Array,
+				command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+					command.BulkReply(bytes.Clone(c.Name)),
+					command.BulkReply(strconv.AppendInt(nil, int64(c.Pending()), 10)),
+				}})
+		}
+		return true
+	})
+	return reply
+}

@@ -1,0 +1,128 @@
+package stream
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// streamRangeOptions are the arguments of XRANGE and XREVRANGE.
+type streamRangeOptions struct {
+	from, to ID
+	count    int64 // -1 means all
+}
+
+func checkStreamRange(args [][]byte, down bool) *katakv.Error {
+	_, err := parseStreamRange(args, down)
+	return err
+}
+
+func parseStreamRange(args [][]byte, down bool) (o streamRangeOptions, err *katakv.Error) {
+	from, to := args[2], args[3]
+	if down {
+		from, to = to, from
+	}
+	if o.from, err = parseRangeStart(from); err != nil {
+		return o, err
+	}
+	if o.to, err = parseRangeEnd(to); err != nil {
+		return o, err
+	}
+	o.count = -1
+	for rest := args[4:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 || !syntax.EqualFold(rest[0], "count") {
+			return o, syntax.ErrSyntax
+		}
+		n, ok := syntax.ParseInt(rest[1])
+		if !ok {
+			return o, syntax.ErrNotInteger
+		}
+		o.count = max(n, 0)
+	}
+	return o, nil
+}
+
+var (
+	errRangeStart = katakv.Errorf(katakv.CodeInvalid, "invalid start ID for the interval")
+	errRangeEnd   = katakv.Errorf(katakv.CodeInvalid, "invalid end ID for the interval")
+)
+
+// parseRangeStart parses the lowest id of a range. A leading parenthesis excludes the id itself.
+func parseRangeStart(arg []byte) (ID, *katakv.Error) {
+	if len(arg) < 2 || arg[0] != '(' {
+		return parseStreamID(arg, 0)
+	}
+	id, err := parseExactID(arg[1:], 0)
+	if err != nil {
+		return id, err
+	}
+	next, ok := id.Next()
+	if !ok {
+		return id, errRangeStart
+	}
+	return next, nil
+}
+
+// parseRangeEnd parses the highest id of a range, like parseRangeStart.
+func parseRangeEnd(arg []byte) (ID, *katakv.Error) {
+	if len(arg) < 2 || arg[0] != '(' {
+		return parseStreamID(arg, math.MaxUint64)
+	}
+	id, err := parseExactID(arg[1:], math.MaxUint64)
+	if err != nil {
+		return id, err
+	}
+	prev, ok := id.Prev()
+	if !ok {
+		return id, errRangeEnd
+	}
+	return prev, nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xrange", Syntax: "key start end [COUNT count]", Arity: -4, Flags: command.SpecReadOnly,
+	Since: "5.0.0", Complexity: "O(log(N)+M) for M of N entries",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return streamRange(tx, args, false) },
+	Options: func(args [][]byte) *katakv.Error { return checkStreamRange(args, false) },
+	Summary: "Returns the entries from one id to another",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "xrevrange", Syntax: "key end start [COUNT count]", Arity: -4, Flags: command.SpecReadOnly,
+	Since: "5.0.0", Complexity: "O(log(N)+M) for M of N entries",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return streamRange(tx, args, true) },
+	Options: func(args [][]byte) *katakv.Error { return checkStreamRange(args, true) },
+	Summary: "Returns the entries from one id back to another",
+})
+
+func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
+	o, _ := parseStreamRange(args, down)
+	s, err := OpenKey(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case o.count == 0 && s.Exists():
+		return command.Reply{Kind: command.ReplyNilArray}
+	}
+	visit := s.Ascend
+	if down {
+		visit = s.Descend
+	}
+	return entriesReply(s, visit, o.from, o.to, o.count)
+}
+
+// entryWalk is [stream.Stream.Ascend] or [stream.Stream.Descend].
+type entryWalk func(from, to ID, visit func(Entry) bool)
+
+// entriesReply returns up to count of the entries that visit visits between two ids; a count below 1 means all.
+func entriesReply(s *Stream, visit entryWalk, from, to ID, count int64) command.Reply {
+	reply := command.Reply{Kind: command.ReplyArray}
+	visit(from, to, func(e Entry) bool {
+		reply.Array = append(reply.Array, entryReply(e))
+		return int64(len(reply.Array)) != count &&
+			(len(reply.Array) != manyEntries || entriesFit(s, visit, from, to, count))
+	})
+	return reply
+}

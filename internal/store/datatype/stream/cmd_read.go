@@ -1,0 +1,76 @@
+package stream
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+func checkStreamRead(args [][]byte) *katakv.Error {
+	_, err := syntax.ParseXRead(args)
+	return err
+}
+
+// streamReadKeys finds the keys of XREAD and XREADGROUP.
+func streamReadKeys(args [][]byte) command.KeyPositions {
+	o, err := syntax.ParseXRead(args)
+	if err != nil {
+		return command.KeyPositions{}
+	}
+	return command.KeyPositions{First: o.KeysAt, N: o.Keys, Step: 1}
+}
+
+var errNewForRead = katakv.Errorf(katakv.CodeInvalid,
+	"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+
+var _ = commands.Add(&command.Spec{
+	Name: "xread", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", Arity: -4,
+	Flags: command.SpecReadOnly, Since: "5.0.0", StreamsAt: 1, FindKeys: streamReadKeys, Wait: streamWait,
+	Complexity: "O(N) for N entries returned", Exec: streamRead, Options: checkStreamRead,
+	Summary: "Returns the entries of streams after the given ids; $ stands for the last one so far, and + for the " +
+		"one before the last entry",
+})
+
+func streamRead(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := syntax.ParseXRead(args)
+	after := make([]ID, o.Keys)
+	for i := range after {
+		s, err := OpenKey(tx, args[o.KeysAt+i])
+		if err == nil {
+			after[i], err = readAfter(s, args[o.KeysAt+o.Keys+i])
+		}
+		if err != nil {
+			return command.ErrorReply(err)
+		}
+	}
+	reply := command.Reply{Kind: command.ReplyPairMap}
+	for i, id := range after {
+		from, ok := id.Next()
+		if !ok {
+			continue
+		}
+		key := args[o.KeysAt+i]
+		s, _ := OpenKey(tx, key)
+		if entries := entriesReply(s, s.Ascend, from, MaxID, o.Count); len(entries.Array) > 0 {
+			reply.Array = append(reply.Array, command.BulkReply(key), entries)
+		}
+	}
+	if len(reply.Array) == 0 {
+		return command.Reply{Kind: command.ReplyNilArray}
+	}
+	return reply
+}
+
+// readAfter returns the id behind which XREAD reads a stream.
+func readAfter(s *Stream, arg []byte) (ID, *katakv.Error) {
+	switch string(arg) {
+	case "$":
+		return s.LastID(), nil
+	case "+":
+		id, _ := s.TopID().Prev() // 0-0 if there are no entries: the first one will do then
+		return id, nil
+	case ">":
+		return ID{}, errNewForRead
+	}
+	return parseExactID(arg, 0)
+}

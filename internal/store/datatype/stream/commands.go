@@ -1,0 +1,143 @@
+package stream
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+)
+
+var (
+	errStreamID = katakv.Errorf(katakv.CodeInvalid, "Invalid stream ID specified as stream command argument")
+	errNoID     = katakv.Errorf(katakv.CodeInvalid, "The ID specified in XADD must be greater than 0-0")
+	errLowID    = katakv.Errorf(katakv.CodeInvalid,
+		"The ID specified in XADD is equal or smaller than the target stream top item")
+	errLastID = katakv.Errorf(katakv.CodeInvalid,
+		"The stream has exhausted the last possible ID, unable to add more items")
+)
+
+// OpenKey returns the stream under the key. It does not exist if the key is absent.
+func OpenKey(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
+	elements, err := datatype.Open(tx, key, command.TypeStream)
+	if err != nil {
+		return nil, err
+	}
+	return Open(elements), nil
+}
+
+// parseStreamID parses an id, also - and +, which are the lowest and the highest one.
+func parseStreamID(arg []byte, missing uint64) (ID, *katakv.Error) {
+	switch string(arg) {
+	case "-":
+		return ID{}, nil
+	case "+":
+		return MaxID, nil
+	}
+	return parseExactID(arg, missing)
+}
+
+// parseExactID parses an id. One without a sequence number gets the number missing.
+func parseExactID(arg []byte, missing uint64) (ID, *katakv.Error) {
+	id, ok := ParseID(arg, missing)
+	if !ok {
+		return id, errStreamID
+	}
+	return id, nil
+}
+
+func idReply(id ID) command.Reply { return command.BulkReply(id.AppendText(nil)) }
+
+// entryReply returns an entry as an array of its id and its fields, which it copies.
+func entryReply(e Entry) command.Reply {
+	return command.Reply{
+		Kind: command.ReplyArray, Array: []command.Reply{idReply(e.ID), command.TextsReply(e.Clone().Fields)},
+	}
+}
+
+func checkStreamAdd(args [][]byte) *katakv.Error {
+	o, err := parseStreamAdd(args)
+	if o.producer != nil && o.idAt > 0 && !o.anyID {
+		return errIdempotentID
+	}
+	return err
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xadd", Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "5.0.0",
+	Syntax: "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] " +
+		"[KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] <* | id> field value [field value ...]",
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parseStreamAdd(args)
+		return command.LevelIf(o.producer != nil, feature.Level11)
+	},
+	Complexity: "O(1), and O(N) for N entries that are removed", Exec: streamAdd, Options: checkStreamAdd,
+	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",
+})
+
+func streamAdd(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseStreamAdd(args)
+	s, err := OpenKey(tx, args[1])
+	switch {
+	case err != nil:
+		return command.ErrorReply(err)
+	case !s.Exists() && o.keepAbsent:
+		return command.Reply{}
+	}
+	iid := o.idempotencyID()
+	if iid != nil {
+		if id, repeated := s.Idempotency().Find(o.producer, iid); repeated {
+			s.Idempotency().Duplicates++
+			s.Save()
+			return idReply(id)
+		}
+	}
+	if s.LastID() == MaxID {
+		return command.ErrorReply(errLastID)
+	}
+	id, ok := o.newID(s.LastID(), tx.Now())
+	if !ok {
+		return command.ErrorReply(errLowID)
+	}
+	s.Add(id, o.fields)
+	if iid != nil {
+		s.Idempotency().Record(o.producer, iid, id)
+	}
+	removed := 0
+	if o.trims {
+		removed = s.Trim(o.trimming)
+	}
+	s.Save()
+	tx.Event(keyevent.Stream, "xadd", args[1])
+	if removed > 0 {
+		tx.Event(keyevent.Stream, "xtrim", args[1])
+	}
+	return idReply(id)
+}
+
+// newID returns the id of a new entry in a stream with a last id, and false if that is not lower.
+func (o *streamAddOptions) newID(last ID, now int64) (id ID, ok bool) {
+	switch {
+	case o.anyID && uint64(now) > last.Ms:
+		return ID{Ms: uint64(now)}, true
+	case o.anyID:
+		return last.Next()
+	case o.anySeq && o.id.Ms == last.Ms:
+		id, ok = last.Next()
+		return id, ok && id.Ms == last.Ms
+	}
+	return o.id, last.Less(o.id)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "xlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "5.0.0",
+	Complexity: "O(1)", Exec: streamLength, Summary: "Returns how many entries a stream has",
+})
+
+func streamLength(tx command.Tx, args [][]byte) command.Reply {
+	v := tx.Find(args[1])
+	if v.Found() && v.Type != command.TypeStream {
+		return command.ErrorReply(command.ErrWrongType)
+	}
+	return command.IntReply(int64(v.Size))
+}

@@ -1,0 +1,101 @@
+package stream
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+func dumpStream(store collection.Store) *rdb.Encoder {
+	s := Open(store)
+	out := &rdb.Stream{
+		LastID: rdb.ID(s.LastID()), MaxDeletedID: rdb.ID(s.MaxDeletedID()), Added: s.EntriesAdded(),
+		Idempotency: dumpIdempotency(s.Idempotency()),
+	}
+	s.Ascend(ID{}, MaxID, func(e Entry) bool {
+		out.Entries = append(out.Entries, rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
+		return true
+	})
+	for _, g := range s.Groups() {
+		out.Groups = append(out.Groups, dumpGroup(g))
+	}
+	return rdb.NewStream(out)
+}
+
+func dumpGroup(g *Group) rdb.Group {
+	out := rdb.Group{Name: g.Name, LastID: rdb.ID(g.LastID), Read: g.EntriesRead}
+	g.EachConsumer(func(c *Consumer) bool {
+		consumer := rdb.Consumer{Name: c.Name, SeenAt: c.SeenAt, ActiveAt: c.ActiveAt}
+		if c.ActiveAt == 0 {
+			consumer.ActiveAt = rdb.NeverActive
+		}
+		g.EachPending(ID{}, c, func(p Pending) bool {
+			consumer.Pending = append(consumer.Pending, rdb.Pending{
+				ID: rdb.ID(p.ID), DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries,
+			})
+			return true
+		})
+		out.Consumers = append(out.Consumers, consumer)
+		return true
+	})
+	g.EachReleased(func(p Pending) {
+		out.Released = append(out.Released, rdb.Pending{ID: rdb.ID(p.ID), Deliveries: p.Deliveries})
+	})
+	return out
+}
+
+func dumpIdempotency(ids *Idempotency) *rdb.Idempotency {
+	w := ids.Window()
+	out := &rdb.Idempotency{Duration: w.Duration, MaxSize: w.MaxSize, Added: ids.Added, Duplicates: ids.Duplicates}
+	ids.Each(func(producer, iid []byte, entry ID) {
+		if n := len(out.Producers); n == 0 || !bytes.Equal(out.Producers[n-1].Name, producer) {
+			out.Producers = append(out.Producers, rdb.Producer{Name: producer})
+		}
+		last := &out.Producers[len(out.Producers)-1]
+		last.Messages = append(last.Messages, rdb.Message{IID: iid, Entry: rdb.ID(entry)})
+	})
+	return out.OrNil()
+}
+
+func restoreIdempotency(ids *Idempotency, from *rdb.Idempotency) {
+	ids.SetWindow(Window{Duration: from.Duration, MaxSize: from.MaxSize})
+	for _, p := range from.Producers {
+		for _, m := range p.Messages {
+			if _, known := ids.Find(p.Name, m.IID); !known {
+				ids.Record(p.Name, m.IID, ID(m.Entry))
+			}
+		}
+	}
+	ids.Added, ids.Duplicates = from.Added, from.Duplicates
+}
+
+func restoreStream(store collection.Store, v *rdb.Value) {
+	s := Open(store)
+	for i := range v.Stream.Entries {
+		s.Add(ID(v.Stream.Entries[i].ID), v.Stream.Entries[i].Fields)
+	}
+	s.SetLastID(ID(v.Stream.LastID))
+	s.SetMaxDeletedID(ID(v.Stream.MaxDeletedID))
+	s.SetEntriesAdded(v.Stream.Added)
+	for i := range v.Stream.Groups {
+		group := &v.Stream.Groups[i]
+		g := s.CreateGroup(group.Name, ID(group.LastID), group.Read)
+		for _, consumer := range group.Consumers {
+			c := g.CreateConsumer(consumer.Name, consumer.SeenAt)
+			c.ActiveAt = max(consumer.ActiveAt, 0)
+			for _, p := range consumer.Pending {
+				g.SetPending(Pending{
+					ID: ID(p.ID), Consumer: c, DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries,
+				})
+			}
+		}
+		for _, p := range group.Released {
+			g.Nack(ID(p.ID), p.Deliveries)
+		}
+	}
+	if v.Stream.Idempotency != nil {
+		restoreIdempotency(s.Idempotency(), v.Stream.Idempotency)
+	}
+	s.Save()
+}

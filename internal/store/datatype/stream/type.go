@@ -1,0 +1,39 @@
+package stream
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Type defines the data type.
+var Type = &command.DataType{
+	ID: command.TypeStream, Name: "stream", Noun: "a stream", ReadCommand: "XRANGE",
+	Commands: []*command.Family{&commands},
+	RDB:      rdb.StreamType, Dump: dumpStream, Restore: restoreStream,
+	Journaled: true, MayBeEmpty: true, SharesParts: true, AppendOnly: true,
+	Bytes:     func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
+	Encoding:  func(collection.Store) string { return "stream" },
+	HeadLevel: func(head []byte) katakv.FeatureLevel { return command.LevelIf(IsExtended(head), feature.Level11) },
+	Grew:      func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
+	Items: &command.Items{
+		SizeCommand: "xlen", ReadCommand: "xrevrange", Start: command.AtID, Parts: []string{"id", command.FieldsPart},
+		ValidID: func(text []byte) bool {
+			_, ok := ParseID(text, 0)
+			return ok
+		},
+	},
+}
+
+var commands = command.Family{Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Level8}
+
+// StartBehind returns where the page behind an entry of a stream starts; "" if no entry can be there.
+func StartBehind(id []byte) string {
+	at, _ := ParseID(id, 0)
+	if next, ok := at.Prev(); ok {
+		return next.String()
+	}
+	return ""
+}

@@ -1,0 +1,260 @@
+package zset
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// algebra is an operation that makes one sorted set of several.
+type algebra uint8
+
+const (
+	union algebra = iota
+	intersection
+	difference
+)
+
+const aggregateSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]"
+
+var (
+	_ = commands.Add(sortedAlgebraSpecs("zunion",
+		"the union of sorted sets",
+		"O(N*log(N)) for N members in all sets", aggregateSyntax, "2.0.0", union)...)
+	_ = commands.Add(sortedAlgebraSpecs("zinter",
+		"the intersection of sorted sets",
+		"O(N*M) for M sets, of which the smallest has N members", aggregateSyntax, "2.0.0", intersection)...)
+	_ = commands.Add(sortedAlgebraSpecs("zdiff", "the difference of sorted sets",
+		"O(N*M) for M sets, of which the first has N members", "", "6.2.0", difference)...)
+)
+
+// sortedAlgebraSpecs returns the rows of a command that combines sorted sets, such as ZINTER, and of the one that
+// stores the result, such as ZINTERSTORE, which is there since another release of Redis.
+func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algebra) []*command.Spec {
+	store := name + "store"
+	return []*command.Spec{
+		{
+			Name: name, Syntax: "numkeys key [key ...]" + options + " [WITHSCORES]", Arity: -3, CountAt: 1,
+			Flags: command.SpecReadOnly, Since: "6.2.0", Complexity: cost, Options: checkInputs(1),
+			Exec: func(tx command.Tx, args [][]byte) command.Reply {
+				c, err := openCombination(tx, args, 1, of)
+				if err != nil {
+					return command.ErrorReply(err)
+				}
+				reply := elementsReply{scores: c.scores}
+				for _, e := range c.combine() {
+					reply.add(e)
+				}
+				return reply.reply()
+			},
+			Summary: "Returns " + result,
+		},
+		{
+			Name: store, Syntax: "destination numkeys key [key ...]" + options, Arity: -4, CountAt: 2, FirstKey: 1,
+			LastKey: 1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: storeSince, Complexity: cost,
+			Options: checkInputs(2),
+			Exec: func(tx command.Tx, args [][]byte) command.Reply {
+				c, err := openCombination(tx, args, 2, of)
+				if err != nil {
+					return command.ErrorReply(err)
+				}
+				return storeScored(tx, args[1], c.combine(), store)
+			},
+			Summary: "Stores " + result + " in the destination, and returns its size",
+		},
+	}
+}
+
+// checkInputs checks the number of keys. The options after the keys are checked only after the types of the keys, as in
+// Redis.
+func checkInputs(at int) func(args [][]byte) *katakv.Error {
+	return func(args [][]byte) *katakv.Error {
+		switch n, ok := syntax.ParseInt(args[at]); {
+		case !ok:
+			return syntax.ErrNotInteger
+		case n < 1:
+			return katakv.Errorf(katakv.CodeInvalid, "at least 1 input key is needed for '%s' command",
+				syntax.Lower(nil, args[0]))
+		case n > int64(len(args)-at-1):
+			return syntax.ErrSyntax
+		}
+		return nil
+	}
+}
+
+// combination is a union, intersection or difference of several inputs.
+type combination struct {
+	algebra algebra
+	inputs  []input
+	scores  bool // WITHSCORES: return the scores, too
+	// aggregate combines the scores that a member has in two inputs.
+	aggregate func(a, b float64) float64
+	limit     int // stop counting an intersection at this size; zero means no limit
+}
+
+// openCombination opens the inputs and parses the options. at is the position of numkeys.
+func openCombination(tx command.Tx, args [][]byte, at int, of algebra) (*combination, *katakv.Error) {
+	n, _ := syntax.ParseInt(args[at])
+	c := &combination{algebra: of, aggregate: sum}
+	for _, key := range args[at+1 : at+1+int(n)] {
+		in, err := openInput(tx, key)
+		if err != nil {
+			return nil, err
+		}
+		c.inputs = append(c.inputs, in)
+	}
+	return c, c.parseOptions(args[at+1+int(n):], at > 1)
+}
+
+// parseOptions parses what follows the keys. A command that stores its result (stored) has no WITHSCORES, and one that
+// returns a difference only that.
+func (c *combination) parseOptions(options [][]byte, stored bool) *katakv.Error {
+	for len(options) > 0 {
+		switch {
+		case c.algebra != difference && syntax.EqualFold(options[0], "weights") && len(options) > len(c.inputs):
+			for i := range c.inputs {
+				weight, ok := syntax.ParseDouble(options[1+i])
+				if !ok {
+					return errWeight
+				}
+				c.inputs[i].weight = weight
+			}
+			options = options[1+len(c.inputs):]
+		case c.algebra != difference && syntax.EqualFold(options[0], "aggregate") && len(options) > 1:
+			counts := syntax.EqualFold(options[1], "count")
+			for i := range c.inputs {
+				c.inputs[i].counts = counts
+			}
+			switch {
+			case counts, syntax.EqualFold(options[1], "sum"):
+				c.aggregate = sum
+			case syntax.EqualFold(options[1], "min"):
+				c.aggregate = lesser
+			case syntax.EqualFold(options[1], "max"):
+				c.aggregate = greater
+			default:
+				return syntax.ErrSyntax
+			}
+			options = options[2:]
+		case !stored && syntax.EqualFold(options[0], "withscores"):
+			c.scores, options = true, options[1:]
+		default:
+			return syntax.ErrSyntax
+		}
+	}
+	return nil
+}
+
+var errWeight = katakv.Errorf(katakv.CodeInvalid, "weight value is not a float")
+
+// combine returns the elements of the result, ordered by score and member.
+func (c *combination) combine() []collection.Scored {
+	if c.algebra != difference { // sums depend on the order, which is Redis's
+		slices.SortStableFunc(c.inputs, func(a, b input) int { return cmp.Compare(a.size(), b.size()) })
+	}
+	var elements []collection.Scored
+	if c.algebra == union {
+		elements = c.unite()
+	} else {
+		first := c.inputs[0].all()
+		for i := range c.inputs[1:] {
+			if c.limit == 0 {
+				c.inputs[1+i].preloadScores(len(first))
+			}
+		}
+		for _, e := range first {
+			if c.keeps(&e) {
+				elements = append(elements, e)
+			}
+			if c.limit > 0 && len(elements) == c.limit {
+				break
+			}
+		}
+	}
+	slices.SortFunc(elements, func(a, b collection.Scored) int {
+		if a.Score != b.Score {
+			return cmp.Compare(a.Score, b.Score)
+		}
+		return bytes.Compare(a.Member, b.Member)
+	})
+	return elements
+}
+
+// unite returns the members of any input, with their scores combined by AGGREGATE. The inputs must be sorted by size.
+func (c *combination) unite() []collection.Scored {
+	last := len(c.inputs) - 1 // the largest; members that only it has need no entry in places
+	if last == 0 {
+		return c.inputs[0].all()
+	}
+	size := 0
+	for i := range c.inputs {
+		size += c.inputs[i].size()
+	}
+	if !c.inputs[last].canRead(size) {
+		return nil
+	}
+	elements, places := make([]collection.Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
+	var members clones
+	for i := range c.inputs {
+		c.inputs[i].each(func(member []byte, score float64) {
+			if at, ok := places[string(member)]; ok {
+				elements[at].Score = c.aggregate(elements[at].Score, score)
+				return
+			}
+			if i < last {
+				places[string(member)] = len(elements)
+			}
+			elements = append(elements, collection.Scored{Member: members.clone(member), Score: score})
+		})
+	}
+	return elements
+}
+
+// keeps reports whether an element of the first input belongs to the result of an intersection or difference. For an
+// intersection, it adds the scores of the other inputs to that of e.
+func (c *combination) keeps(e *collection.Scored) bool {
+	for i := range c.inputs[1:] {
+		score, found := c.inputs[1+i].score(e.Member)
+		if found == (c.algebra == difference) {
+			return false
+		}
+		if found {
+			e.Score = c.aggregate(e.Score, score)
+		}
+	}
+	return true
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zintercard", Syntax: "numkeys key [key ...] [LIMIT limit]", Arity: -3, CountAt: 1,
+	Flags: command.SpecReadOnly, Since: "7.0.0", Complexity: "O(N*M) for M sets, of which the smallest has N members",
+	Exec: countSortedIntersection, Options: checkInputs(1),
+	Summary: "Returns how many members all of the sorted sets have, or the limit if there are more",
+})
+
+func countSortedIntersection(tx command.Tx, args [][]byte) command.Reply {
+	n, _ := syntax.ParseInt(args[1])
+	c, err := openCombination(tx, args[:2+n], 1, intersection)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	for options := args[2+n:]; len(options) > 0; options = options[2:] {
+		if len(options) == 1 || !syntax.EqualFold(options[0], "limit") {
+			return command.ErrorReply(syntax.ErrSyntax)
+		}
+		limit, ok := syntax.ParseInt(options[1])
+		if !ok || limit < 0 {
+			return command.ErrorReply(errNegativeLimit)
+		}
+		c.limit = int(min(limit, math.MaxInt32))
+	}
+	return command.IntReply(int64(len(c.combine())))
+}
+
+var errNegativeLimit = katakv.Errorf(katakv.CodeInvalid, "LIMIT can't be negative")

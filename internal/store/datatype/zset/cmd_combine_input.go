@@ -1,0 +1,154 @@
+package zset
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// input is a set or sorted set that ZUNION and similar commands read. The members of a set have the score 1.
+type input struct {
+	sorted *collection.SortedSet
+	set    *collection.Map
+	weight float64
+	counts bool // AGGREGATE COUNT: every score counts as 1
+	// scores caches the scores of all members. It is nil if so few are needed that looking up each is faster.
+	scores map[string]float64
+}
+
+// lookupCost is how many elements can be read in sequence in the time of one lookup.
+const lookupCost = 8
+
+func openInput(tx command.Tx, key []byte) (input, *katakv.Error) {
+	if tx.Find(key).Type == command.TypeSet {
+		return input{set: collection.OpenSet(tx.Collection(key, command.TypeSet)), weight: 1}, nil
+	}
+	s, err := openSorted(tx, key)
+	return input{sorted: s, weight: 1}, err
+}
+
+func (in *input) size() int {
+	if in.set != nil {
+		return in.set.Len()
+	}
+	return in.sorted.Len()
+}
+
+// canRead is [collection.Meter.CanRead] for n elements.
+func (in *input) canRead(n int) bool {
+	if in.set != nil {
+		return in.set.CanRead(n)
+	}
+	return in.sorted.CanRead(n)
+}
+
+// score returns the weighted score of a member. It may be NaN, which an intersection adds up as it is, like Redis.
+func (in *input) score(member []byte) (score float64, found bool) {
+	if in.scores != nil {
+		score, found = in.scores[string(member)]
+		return in.times(score), found
+	}
+	if in.set != nil {
+		return in.weight, in.set.Has(member)
+	}
+	score, found = in.sorted.Score(member)
+	return in.times(score), found
+}
+
+// preloadScores reads all scores in advance if that is faster than to look up the given number of members.
+func (in *input) preloadScores(members int) {
+	if in.size() > lookupCost*members || !in.canRead(in.size()) {
+		return
+	}
+	in.scores = make(map[string]float64, in.size())
+	if in.set != nil {
+		in.set.All(func(name, _ []byte) bool {
+			in.scores[string(name)] = 1
+			return true
+		})
+		return
+	}
+	in.sorted.Visit(collection.Range{Limit: -1}, func(e collection.Scored) bool {
+		in.scores[string(e.Member)] = e.Score
+		return true
+	})
+}
+
+func (in *input) weighted(score float64) float64 { return orZero(in.times(score)) }
+
+func (in *input) times(score float64) float64 {
+	if in.counts {
+		return in.weight
+	}
+	return score * in.weight
+}
+
+// orZero returns 0 for NaN, as Redis does for sums and products of infinities that are undefined.
+func orZero(score float64) float64 {
+	if math.IsNaN(score) {
+		return 0
+	}
+	return score
+}
+
+func sum(a, b float64) float64 { return orZero(a + b) }
+
+// lesser and greater return the first argument if 0 and -0 are compared, unlike Go's min and max.
+func lesser(a, b float64) float64 {
+	if b < a {
+		return b
+	}
+	return a
+}
+
+func greater(a, b float64) float64 {
+	if b > a {
+		return b
+	}
+	return a
+}
+
+// all returns copies of all elements, with weighted scores.
+func (in *input) all() []collection.Scored {
+	if !in.canRead(in.size()) {
+		return nil
+	}
+	elements := make([]collection.Scored, 0, in.size())
+	var members clones
+	in.each(func(member []byte, score float64) {
+		elements = append(elements, collection.Scored{Member: members.clone(member), Score: score})
+	})
+	return elements
+}
+
+// each visits all elements, with weighted scores. A member is valid during the call of visit.
+func (in *input) each(visit func(member []byte, score float64)) {
+	if in.set != nil {
+		in.set.All(func(name, _ []byte) bool {
+			visit(name, in.weighted(1))
+			return true
+		})
+		return
+	}
+	in.sorted.Visit(collection.Range{Limit: -1}, func(e collection.Scored) bool {
+		visit(e.Member, in.weighted(e.Score))
+		return true
+	})
+}
+
+// clones copies many short texts into a few buffers.
+type clones []byte
+
+// maxClonesBytes bounds a buffer, which stays in memory as long as any of its texts.
+const maxClonesBytes = 64 << 10
+
+func (c *clones) clone(text []byte) []byte {
+	if cap(*c)-len(*c) < len(text) {
+		*c = make([]byte, 0, max(len(text), min(2*cap(*c), maxClonesBytes)))
+	}
+	from := len(*c)
+	*c = append(*c, text...)
+	return (*c)[from:len(*c):len(*c)]
+}

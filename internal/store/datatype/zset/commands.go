@@ -1,0 +1,314 @@
+package zset
+
+import (
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "zadd", Syntax: "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]", Arity: -4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.2.0",
+	Complexity: "O(N*log(M)) for N members in a set of M", Exec: sortedAdd, Options: checkSortedAdd,
+	Summary: "Gives members of a sorted set scores, and returns how many are new (CH: or changed; INCR: adds, and " +
+		"returns the score)",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "zincrby", Syntax: "key increment member", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.2.0",
+	Complexity: "O(log(N)) for N members", Exec: sortedIncrement, Options: checkSortedIncrement,
+	Summary: "Adds to the score of a member and returns it",
+})
+
+func openSorted(tx command.Tx, key []byte) (*collection.SortedSet, *katakv.Error) {
+	elements, err := datatype.Open(tx, key, command.TypeSortedSet)
+	if err != nil {
+		return nil, err
+	}
+	return collection.OpenSortedSet(elements), nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zrem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Since: "1.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: sortedRemove,
+	Summary: "Removes members from a sorted set and returns how many were there",
+})
+
+func sortedRemove(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	n := int64(0)
+	for _, member := range args[2:] {
+		if s.Remove(member) {
+			n++
+		}
+	}
+	s.Save()
+	if n > 0 {
+		command.NotifyRemoved(tx, keyevent.SortedSet, "zrem", args[1], s.Len())
+	}
+	return command.IntReply(n)
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zcard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.2.0",
+	Complexity: "O(1)", Exec: sortedSize,
+	Summary: "Returns how many members a sorted set has",
+})
+
+func sortedSize(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return command.IntReply(int64(s.Len()))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zscore", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "1.2.0", Complexity: "O(1)", Exec: sortedScore,
+	Summary: "Returns the score of a member",
+})
+
+func sortedScore(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return scoreOf(s, args[2])
+}
+
+// scoreOf returns the score of a member, or nil if it is absent.
+func scoreOf(s *collection.SortedSet, member []byte) command.Reply {
+	if score, found := s.Score(member); found {
+		return command.DoubleReply(score)
+	}
+	return command.Reply{}
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zmscore", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "6.2.0", Complexity: "O(N) for N members", Exec: sortedScores,
+	Summary: "Returns the scores of several members",
+})
+
+func sortedScores(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	array := make([]command.Reply, len(args)-2)
+	for i, member := range args[2:] {
+		array[i] = scoreOf(s, member)
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+func checkSortedRank(args [][]byte) *katakv.Error {
+	switch {
+	case len(args) > 4:
+		return syntax.ErrArguments(args[0])
+	case len(args) == 4 && !syntax.EqualFold(args[3], "withscore"):
+		return syntax.ErrSyntax
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zrank", Syntax: "key member [WITHSCORE]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "2.0.0", Complexity: "O(log(N)) for N members",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return sortedRank(tx, args, false) },
+	Options: checkSortedRank,
+	Summary: "Returns how many members have lower scores than one",
+})
+
+var _ = commands.Add(&command.Spec{
+	Name: "zrevrank", Syntax: "key member [WITHSCORE]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
+	Since: "2.0.0", Complexity: "O(log(N)) for N members",
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return sortedRank(tx, args, true) },
+	Options: checkSortedRank,
+	Summary: "Returns how many members have higher scores than one",
+})
+
+func sortedRank(tx command.Tx, args [][]byte, reverse bool) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	withScore := len(args) == 4
+	score, found := s.Score(args[2])
+	switch {
+	case !found && withScore:
+		return command.Reply{Kind: command.ReplyNilArray}
+	case !found:
+		return command.Reply{}
+	}
+	rank := s.Rank(collection.BeforeMember(score, args[2]))
+	if reverse {
+		rank = s.Len() - 1 - rank
+	}
+	if withScore {
+		return command.Reply{
+			Kind: command.ReplyArray, Array: []command.Reply{command.IntReply(int64(rank)), command.DoubleReply(score)},
+		}
+	}
+	return command.IntReply(int64(rank))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", Arity: -3,
+	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members",
+	Exec: sortedScan, Options: datatype.CheckCursor,
+	Summary: "Returns some members with their scores, and a cursor for the next call; 0: that was all",
+})
+
+func sortedScan(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if s.Len() == 0 {
+		return datatype.ScanReply(0, nil)
+	}
+	args, noScores := datatype.CutScanFlag(args, "noscores")
+	o, err := keyspace.ParseScan(args[1:])
+	if err == nil && o.Type != nil {
+		err = syntax.ErrSyntax
+	}
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	var array []command.Reply
+	next := s.Scan(o.Cursor, o.Count, func(e collection.Scored) {
+		if o.Pattern == nil || syntax.Matches(o.Pattern, e.Member) {
+			if array = append(array, command.BulkReply(slices.Clone(e.Member))); !noScores {
+				array = append(array, command.BulkReply(syntax.FormatScore(e.Score)))
+			}
+		}
+	})
+	return datatype.ScanReply(next, array)
+}
+
+func checkSortedRandom(args [][]byte) *katakv.Error {
+	if len(args) == 2 {
+		return nil
+	}
+	if err := datatype.CheckNegatable(args[2]); err != nil {
+		return err
+	}
+	if len(args) == 3 {
+		return nil
+	}
+	if len(args) > 4 || !syntax.EqualFold(args[3], "withscores") {
+		return syntax.ErrSyntax
+	}
+	if n, _ := syntax.ParseInt(args[2]); n < -math.MaxInt64/2 || n > math.MaxInt64/2 {
+		return datatype.ErrOutside
+	}
+	return nil
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "zrandmember", Syntax: "key [count [WITHSCORES]]", Arity: -2, Flags: command.SpecReadOnly,
+	Since: "6.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: sortedRandom, Options: checkSortedRandom,
+	Summary: "Returns a random member, or up to count that differ, or for a count below zero that many, perhaps " +
+		"repeatedly",
+})
+
+func sortedRandom(tx command.Tx, args [][]byte) command.Reply {
+	s, err := openSorted(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if len(args) == 2 {
+		if s.Len() > 0 {
+			if e, found := s.At(int(tx.Random() % uint64(s.Len()))); found {
+				return command.BulkReply(e.Member)
+			}
+		}
+		return command.Reply{}
+	}
+	n, _ := syntax.ParseInt(args[2])
+	if n < -datatype.MaxRandomElements {
+		return command.ErrorReply(datatype.ErrManyRandom)
+	}
+	if !s.CanRead(int(min(n, int64(s.Len())))) {
+		return command.Reply{}
+	}
+	reply := elementsReply{scores: len(args) > 3}
+	for _, e := range s.AtRanks(randomRanks(tx, s.Len(), n)) {
+		reply.add(e)
+	}
+	return reply.reply()
+}
+
+// randomRanks returns random numbers from 0 to size-1: up to n different ones in ascending order, or exactly -n that
+// may repeat if n is negative.
+func randomRanks(tx command.Tx, size int, n int64) []int {
+	if size == 0 {
+		return nil
+	}
+	if n < 0 {
+		ranks := make([]int, -n)
+		for i := range ranks {
+			ranks[i] = int(tx.Random() % uint64(size))
+		}
+		return ranks
+	}
+	// Robert Floyd's algorithm needs one random number for each result.
+	wanted := int(min(n, int64(size)))
+	drawn := make(map[int]bool, wanted)
+	ranks := make([]int, 0, wanted)
+	for top := size - wanted; top < size; top++ {
+		rank := int(tx.Random() % uint64(top+1))
+		if drawn[rank] {
+			rank = top
+		}
+		drawn[rank] = true
+		ranks = append(ranks, rank)
+	}
+	slices.Sort(ranks)
+	return ranks
+}
+
+// elementsReply collects members, and their scores if scores is set, for a reply. It copies them, because they are
+// valid only while the sorted set is read.
+type elementsReply struct {
+	scores bool
+	array  []command.Reply
+}
+
+// maxExpectedMembers is for how many members a reply has room before they are read: the command may yet be refused.
+const maxExpectedMembers = 1024
+
+// expect makes room for n members.
+func (r *elementsReply) expect(n int) {
+	if n = min(n, maxExpectedMembers); r.scores {
+		n *= 2
+	}
+	r.array = slices.Grow(r.array, n)
+}
+
+func (r *elementsReply) add(e collection.Scored) {
+	r.array = append(r.array, command.BulkReply(append([]byte{}, e.Member...)))
+	if r.scores {
+		r.array = append(r.array, command.DoubleReply(e.Score))
+	}
+}
+
+func (r *elementsReply) reply() command.Reply {
+	if r.scores {
+		return command.Reply{Kind: command.ReplyPairs, Array: r.array}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: r.array}
+}

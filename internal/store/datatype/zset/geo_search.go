@@ -1,0 +1,380 @@
+package zset
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/cast"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// geoCommand describes the differences between the commands that search.
+type geoCommand struct {
+	destinations int // how many keys stand before the one that is read
+	// circleArgs is the number of arguments after the key that describe a circle, around a position or a member; 0 if
+	// options describe the area.
+	circleArgs int
+	mayStore   bool // an option may name a key
+}
+
+// keys returns the positions of the keys. If several options name a destination, the last one counts.
+func (g geoCommand) keys(args [][]byte) command.KeyPositions {
+	places := command.KeyPositions{First: 1, N: 1, Step: 1}
+	for i := 2 + g.circleArgs; i+1 < len(args); i++ {
+		if syntax.EqualFold(args[i], "store") || syntax.EqualFold(args[i], "storedist") {
+			i++
+			places.Separate, places.First = 1, i
+		}
+	}
+	return places
+}
+
+// geoSearch holds the arguments of a search.
+type geoSearch struct {
+	area geo.Area
+	unit float64 // of what is answered, in metres
+	// set is where to look; nil: there is no such key.
+	set                                  *collection.SortedSet
+	hasCenter, hasShape                  bool // FROMMEMBER or FROMLONLAT was given, and BYRADIUS or BYBOX
+	member                               bool // FROMMEMBER
+	withDistance, withHash, withPosition bool // what is returned of each member
+	count                                int64
+	any                                  bool // COUNT ... ANY: stop at the first count members
+	order                                int  // 1: the nearest first, -1: last, 0: it does not matter
+	edgeTests                            int  // made so far; see maxEdgeTests
+	target                               []byte
+	byDistance                           bool // STOREDIST: store members with their distance, not their position
+}
+
+var (
+	errGeoMember = katakv.Errorf(katakv.CodeInvalid, "could not decode requested zset member")
+	errGeoCount  = katakv.Errorf(katakv.CodeInvalid, "COUNT must be > 0")
+	errGeoAny    = katakv.Errorf(katakv.CodeInvalid, "the ANY argument requires COUNT argument")
+)
+
+// Parts of the syntax of commands that search.
+const (
+	geoOrder     = "[COUNT count [ANY]] [ASC | DESC]"
+	geoWith      = "[WITHCOORD] [WITHDIST] [WITHHASH] "
+	geoArguments = " <<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | MI> | " +
+		"BYBOX width height <M | KM | FT | MI>> | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> "
+	geoStore       = " [STORE destination | STOREDIST destination]"
+	aroundPosition = " longitude latitude radius <M | KM | FT | MI> "
+	aroundMember   = " member radius <M | KM | FT | MI> "
+)
+
+var _ = geoCommands.Add(
+	geoSearchSpec("geosearch", -7, "key"+geoArguments+geoOrder+" "+geoWith, "6.2.0",
+		"Returns the members in a circle, a box or a polygon", command.SpecReadOnly, geoCommand{}),
+	geoSearchSpec("geosearchstore", -8, "destination source"+geoArguments+geoOrder+" [STOREDIST]", "6.2.0",
+		"Stores the members in a circle, a box or a polygon, and returns how many there are",
+		command.SpecWrite|command.SpecDenyOOM, geoCommand{destinations: 1}),
+	geoSearchSpec("georadius", -6, "key"+aroundPosition+geoWith+geoOrder+geoStore, "3.2.0",
+		"Like GEOSEARCH with a circle around a position, or GEOSEARCHSTORE",
+		command.SpecWrite|command.SpecDenyOOM, geoCommand{circleArgs: 4, mayStore: true}),
+	geoSearchSpec("georadius_ro", -6, "key"+aroundPosition+geoWith+geoOrder, "3.2.10",
+		"Like GEORADIUS without STORE", command.SpecReadOnly, geoCommand{circleArgs: 4}),
+	geoSearchSpec("georadiusbymember", -5, "key"+aroundMember+geoWith+geoOrder+geoStore, "3.2.0",
+		"Like GEOSEARCH with a circle around a member, or GEOSEARCHSTORE",
+		command.SpecWrite|command.SpecDenyOOM, geoCommand{circleArgs: 3, mayStore: true}),
+	geoSearchSpec("georadiusbymember_ro", -5, "key"+aroundMember+geoWith+geoOrder, "3.2.10",
+		"Like GEORADIUSBYMEMBER without STORE", command.SpecReadOnly, geoCommand{circleArgs: 3}),
+)
+
+func geoSearchSpec(
+	name string, arity int, syntax, since, summary string, flags command.SpecFlags, g geoCommand,
+) *command.Spec {
+	s := &command.Spec{
+		Name: name, Syntax: syntax, Arity: arity, FirstKey: 1, LastKey: 1 + g.destinations, Step: 1, Flags: flags,
+		Since: since, Complexity: "O(N+log(M)) for N of M members around the area", Exec: g.exec, Summary: summary,
+	}
+	if g.mayStore {
+		s.FindKeys, s.StoreAt = g.keys, 2+g.circleArgs
+	}
+	return s
+}
+
+// exec checks the arguments after the type of the key, as Redis does.
+func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
+	set, err := openSorted(tx, args[1+g.destinations])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	s := geoSearch{unit: 1}
+	if set.Len() > 0 {
+		s.set = set
+	}
+	if err := g.parse(&s, args); err != nil {
+		return command.ErrorReply(err)
+	}
+	found := s.search()
+	if s.edgeTests > maxEdgeTests {
+		return command.ErrorReply(errPolygonCost)
+	}
+	if s.target == nil {
+		return s.reply(found)
+	}
+	event, elements := "geosearchstore", make([]collection.Scored, len(found))
+	if g.circleArgs > 0 {
+		event = "georadiusstore"
+	}
+	for i, f := range found {
+		elements[i] = collection.Scored{Member: f.Member, Score: f.Score}
+		if s.byDistance {
+			elements[i].Score = f.metres / s.unit
+		}
+	}
+	return storeScored(tx, s.target, elements, event)
+}
+
+func (g geoCommand) parse(s *geoSearch, args [][]byte) (err *katakv.Error) {
+	rest := args[2+g.destinations:]
+	switch g.circleArgs {
+	case 4:
+		if err = s.parseCenter(rest); err == nil {
+			err = s.parseRadius(rest[2:])
+		}
+	case 3:
+		if s.set != nil {
+			if err = s.centerOnMember(rest[0]); err == nil {
+				err = s.parseRadius(rest[1:])
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if g.destinations > 0 {
+		s.target = args[1]
+	}
+	for rest = rest[g.circleArgs:]; len(rest) > 0; {
+		taken, err := s.option(g, rest)
+		if err != nil {
+			return err
+		}
+		rest = rest[taken:]
+	}
+	return s.check(g, args[0])
+}
+
+func (s *geoSearch) check(g geoCommand, name []byte) *katakv.Error {
+	storing := "STORE option in GEORADIUS"
+	if g.destinations > 0 {
+		storing = "GEOSEARCHSTORE"
+	}
+	switch {
+	case s.target != nil && (s.withDistance || s.withHash || s.withPosition):
+		return katakv.Errorf(katakv.CodeInvalid, "%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
+			storing)
+	case g.circleArgs == 0 && !s.hasCenter:
+		return katakv.Errorf(katakv.CodeInvalid, "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
+			name)
+	case g.circleArgs == 0 && !s.hasShape:
+		return katakv.Errorf(katakv.CodeInvalid, "exactly one of BYRADIUS and BYBOX can be specified for %s", name)
+	case s.any && s.count == 0:
+		return errGeoAny
+	}
+	if s.count > 0 && !s.any && s.order == 0 {
+		s.order = 1
+	}
+	return nil
+}
+
+// option parses one option from the start of args, and returns its number of arguments.
+func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.Error) {
+	optionsGiveArea, more := g.circleArgs == 0 && s.area.Vertices == nil, len(args)-1
+	switch word := args[0]; {
+	case syntax.EqualFold(word, "withdist"):
+		s.withDistance = true
+	case syntax.EqualFold(word, "withhash"):
+		s.withHash = true
+	case syntax.EqualFold(word, "withcoord"):
+		s.withPosition = true
+	case syntax.EqualFold(word, "any"):
+		s.any = true
+	case syntax.EqualFold(word, "asc"):
+		s.order = 1
+	case syntax.EqualFold(word, "desc"):
+		s.order = -1
+	case syntax.EqualFold(word, "count") && more >= 1:
+		return 2, s.parseCount(args[1])
+	case (syntax.EqualFold(word, "store") || syntax.EqualFold(word, "storedist")) && more >= 1 && g.mayStore:
+		s.target, s.byDistance = args[1], syntax.EqualFold(word, "storedist")
+		return 2, nil
+	case syntax.EqualFold(word, "storedist") && g.destinations > 0:
+		s.byDistance = true
+	case syntax.EqualFold(word, "frommember") && more >= 1 && optionsGiveArea && (s.member || !s.hasCenter):
+		s.hasCenter, s.member = true, true
+		if s.set != nil {
+			err = s.centerOnMember(args[1])
+		}
+		return 2, err
+	case syntax.EqualFold(word, "fromlonlat") && more >= 2 && optionsGiveArea && !s.member:
+		s.hasCenter = true
+		return 3, s.parseCenter(args[1:])
+	case syntax.EqualFold(word, "byradius") && more >= 2 && optionsGiveArea && !s.area.Box:
+		s.hasShape = true
+		return 3, s.parseRadius(args[1:])
+	case syntax.EqualFold(word, "bybox") && more >= 3 && optionsGiveArea && (s.area.Box || !s.hasShape):
+		s.hasShape = true
+		return 4, s.parseBox(args[1:])
+	case syntax.EqualFold(word, "bypolygon") && more >= 2 && optionsGiveArea && !s.hasCenter && !s.hasShape:
+		s.hasCenter, s.hasShape = true, true
+		err = s.parsePolygon(args[1:])
+		return 2 + 2*len(s.area.Vertices), err
+	default:
+		return 0, syntax.ErrSyntax
+	}
+	return 1, nil
+}
+
+func (s *geoSearch) parseCount(arg []byte) *katakv.Error {
+	n, ok := syntax.ParseInt(arg)
+	switch {
+	case !ok:
+		return syntax.ErrNotInteger
+	case n <= 0:
+		return errGeoCount
+	}
+	s.count = n
+	return nil
+}
+
+func (s *geoSearch) parseCenter(args [][]byte) (err *katakv.Error) {
+	s.area.Center, err = parsePosition(args)
+	return err
+}
+
+func (s *geoSearch) centerOnMember(member []byte) *katakv.Error {
+	score, found := s.set.Score(member)
+	if !found {
+		return errGeoMember
+	}
+	s.area.Center = geo.PositionOf(score)
+	return nil
+}
+
+// parseRadius parses a radius and its unit.
+func (s *geoSearch) parseRadius(args [][]byte) (err *katakv.Error) {
+	radius, ok := syntax.ParseDouble(args[0])
+	switch {
+	case !ok:
+		return katakv.Errorf(katakv.CodeInvalid, "need numeric radius")
+	case radius < 0:
+		return katakv.Errorf(katakv.CodeInvalid, "radius cannot be negative")
+	}
+	s.unit, err = parseUnitOfLength(args[1])
+	s.area.Radius = radius * s.unit
+	return err
+}
+
+// parseBox parses a width, a height and their unit.
+func (s *geoSearch) parseBox(args [][]byte) (err *katakv.Error) {
+	width, ok := syntax.ParseDouble(args[0])
+	if !ok {
+		return katakv.Errorf(katakv.CodeInvalid, "need numeric width")
+	}
+	height, ok := syntax.ParseDouble(args[1])
+	switch {
+	case !ok:
+		return katakv.Errorf(katakv.CodeInvalid, "need numeric height")
+	case height < 0 || width < 0:
+		return katakv.Errorf(katakv.CodeInvalid, "height or width cannot be negative")
+	}
+	s.unit, err = parseUnitOfLength(args[2])
+	s.area.Box, s.area.Width, s.area.Height = true, width*s.unit, height*s.unit
+	return err
+}
+
+// parsePolygon parses the number of vertices and their positions.
+func (s *geoSearch) parsePolygon(args [][]byte) (err *katakv.Error) {
+	n, ok := syntax.ParseInt(args[0])
+	switch {
+	case !ok:
+		return syntax.Invalidf("invalid number of vertices")
+	case n < 3 || n > int64(len(args)-1)/2:
+		return syntax.Invalidf("GEOSEARCH BYPOLYGON must have at least 3 vertices")
+	}
+	vertices := make([]geo.Position, n)
+	for i := range vertices {
+		if vertices[i], err = parsePosition(args[1+2*i:]); err != nil {
+			return err
+		}
+	}
+	s.area = geo.Polygon(vertices)
+	return nil
+}
+
+// maxEdgeTests bounds the vertices of a polygon times the members around it, to some tenths of a second of CPU time.
+const maxEdgeTests = 200_000_000
+
+var errPolygonCost = katakv.Errorf(katakv.CodeTooLarge,
+	"the vertices times the members around the polygon exceed %d: simplify or divide the polygon", maxEdgeTests)
+
+// geoMatch is a member in the area and its distance from the centre.
+type geoMatch struct {
+	collection.Scored
+	metres float64
+}
+
+// search returns the members within the area, sorted if ASC or DESC was given, and at most COUNT.
+func (s *geoSearch) search() []geoMatch {
+	var found []geoMatch
+	if s.set == nil {
+		return nil
+	}
+	enough := func() bool { return s.any && int64(len(found)) >= s.count || s.edgeTests > maxEdgeTests }
+	for _, scores := range s.area.ScoreRanges() {
+		if enough() {
+			break
+		}
+		from, to := collection.BeforeScore(scores.From), collection.BeforeScore(scores.To)
+		s.set.Visit(collection.Range{From: from, To: to, Limit: -1}, func(e collection.Scored) bool {
+			if metres, within := s.area.Contains(geo.PositionOf(e.Score)); within {
+				found = append(found, geoMatch{
+					collection.Scored{Member: append([]byte{}, e.Member...), Score: e.Score},
+					metres,
+				})
+			}
+			s.edgeTests += len(s.area.Vertices)
+			return !enough()
+		})
+	}
+	if !s.set.CanRead(0) {
+		return nil
+	}
+	if s.order != 0 {
+		slices.SortStableFunc(found, func(a, b geoMatch) int { return s.order * cmp.Compare(a.metres, b.metres) })
+	}
+	if s.count > 0 {
+		found = found[:min(s.count, int64(len(found)))]
+	}
+	return found
+}
+
+// reply returns the members, each with the values that the options ask for.
+func (s *geoSearch) reply(found []geoMatch) command.Reply {
+	array := make([]command.Reply, len(found))
+	for i, f := range found {
+		array[i] = command.BulkReply(f.Member)
+		if !s.withDistance && !s.withHash && !s.withPosition {
+			continue
+		}
+		parts := []command.Reply{array[i]}
+		if s.withDistance {
+			parts = append(parts, command.BulkReply(formatFixed(f.metres/s.unit, 4)))
+		}
+		if s.withHash {
+			parts = append(parts, command.IntReply(cast.Int64(f.Score)))
+		}
+		if s.withPosition {
+			parts = append(parts, positionReply(geo.PositionOf(f.Score)))
+		}
+		array[i] = command.Reply{Kind: command.ReplyArray, Array: parts}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}

@@ -1,0 +1,62 @@
+package syntax
+
+import (
+	"math"
+	"math/big"
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+)
+
+// Blocking is what the arguments of a blocking command say about its wait.
+type Blocking struct {
+	// Timeout is how long the command waits at most; zero means without limit.
+	Timeout time.Duration
+	// TimeoutAt is the position of the timeout in the arguments.
+	TimeoutAt int
+	// InMilliseconds is set if that argument is a whole number of milliseconds, not a number of seconds.
+	InMilliseconds bool
+	// AfterLastID is set if an id of XREAD is $: the command waits for what is added after it begins. Before it waits,
+	// the ids at that time must be put in place of $.
+	AfterLastID bool
+}
+
+// AppendTimeout appends the argument that makes the operation wait for so long, and at least for a millisecond, since
+// zero would mean without limit.
+func (b *Blocking) AppendTimeout(dst []byte, timeout time.Duration) []byte {
+	ms := max(Milliseconds(timeout), 1)
+	if b.InMilliseconds {
+		return strconv.AppendInt(dst, ms, 10)
+	}
+	return strconv.AppendFloat(dst, float64(ms)/1000, 'f', -1, 64)
+}
+
+// ParseTimeout parses a number of seconds and rounds it up to a millisecond.
+func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
+	seconds, ok := ParseLongDouble(text)
+	if !ok {
+		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is not a float or out of range")
+	}
+	if seconds.Sign() < 0 {
+		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is negative")
+	}
+	const most = math.MaxInt64 / 1_000_000_000
+	if seconds.Cmp(big.NewFloat(most)) >= 0 {
+		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is out of range")
+	}
+	ms, accuracy := seconds.Mul(seconds, big.NewFloat(1000)).Int64()
+	if accuracy == big.Below {
+		ms++
+	}
+	return time.Duration(ms) * time.Millisecond, nil
+}
+
+// Milliseconds converts d to milliseconds and rounds away from zero, so that a key with less than a millisecond to live
+// does not expire at once.
+func Milliseconds(d time.Duration) int64 {
+	if d > 0 {
+		return int64((d-1)/time.Millisecond) + 1
+	}
+	return int64((d+1)/time.Millisecond) - 1
+}

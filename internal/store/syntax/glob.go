@@ -1,0 +1,112 @@
+package syntax
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+// Matches reports whether text matches a glob pattern of Redis: * matches any bytes, ? one byte, [abc], [a-z] and [^a]
+// one byte of a class, and \ makes the next byte literal. It takes at most as many steps as the product of both
+// lengths.
+//
+// It also does what is unusual in Redis: a class without closing bracket extends to the end of the pattern, and ranges
+// compare bytes as signed numbers.
+func Matches(pattern, text []byte) bool {
+	if len(text) == 0 && len(pattern) > 0 {
+		return len(pattern) == 1 && pattern[0] == '*'
+	}
+	// Each star matches as few bytes as possible. After a mismatch only the last star needs to match one more byte.
+	var afterStar, starText []byte
+	hasStar := false
+	for len(text) > 0 {
+		if len(pattern) > 0 && pattern[0] == '*' {
+			pattern = pattern[1:]
+			afterStar, starText, hasStar = pattern, text, true
+			continue
+		}
+		if rest, ok := matchOne(pattern, text[0]); ok {
+			pattern, text = rest, text[1:]
+			continue
+		}
+		if !hasStar {
+			return false
+		}
+		starText = starText[1:]
+		pattern, text = afterStar, starText
+	}
+	for len(pattern) > 0 && pattern[0] == '*' {
+		pattern = pattern[1:]
+	}
+	return len(pattern) == 0
+}
+
+// matchOne matches one byte with the start of the pattern, which must not be a star, and returns the rest of the
+// pattern.
+func matchOne(pattern []byte, c byte) (rest []byte, ok bool) {
+	if len(pattern) == 0 {
+		return nil, false
+	}
+	switch pattern[0] {
+	case '?':
+		return pattern[1:], true
+	case '[':
+		return matchClass(pattern[1:], c)
+	case '\\':
+		if len(pattern) > 1 {
+			pattern = pattern[1:]
+		}
+	}
+	return pattern[1:], pattern[0] == c
+}
+
+// matchClass does what matchOne does, for a class whose opening bracket was removed.
+func matchClass(p []byte, c byte) (rest []byte, ok bool) {
+	not := len(p) > 0 && p[0] == '^'
+	if not {
+		p = p[1:]
+	}
+	found := false
+	for len(p) > 0 && p[0] != ']' {
+		switch {
+		case len(p) > 1 && p[0] == '\\':
+			found = found || p[1] == c
+			p = p[2:]
+		case len(p) > 2 && p[1] == '-':
+			low, high := min(int8(p[0]), int8(p[2])), max(int8(p[0]), int8(p[2]))
+			found = found || low <= int8(c) && int8(c) <= high
+			p = p[3:]
+		default:
+			found = found || p[0] == c
+			p = p[1:]
+		}
+	}
+	if len(p) > 0 {
+		p = p[1:]
+	}
+	return p, found != not
+}
+
+// LiteralPrefix returns the prefix that all texts have that match the pattern. whole means that only the prefix itself
+// matches.
+func LiteralPrefix(pattern []byte) (prefix []byte, whole bool) {
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '*', '?', '[':
+			return prefix, false
+		case '\\':
+			i = min(i+1, len(pattern)-1)
+		}
+		prefix = append(prefix, pattern[i])
+	}
+	return prefix, true
+}
+
+// SlotOfPattern returns the slot of all keys of database 0 that match the pattern. It returns false if they may be in
+// several slots, that is, unless the pattern begins with a complete hash tag or matches only one key.
+func SlotOfPattern(pattern []byte) (katakv.Slot, bool) {
+	prefix, whole := LiteralPrefix(pattern)
+	if whole {
+		return slot.Of(prefix), true
+	}
+	return slot.OfPrefix(prefix)
+}
