@@ -8,7 +8,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
@@ -80,5 +82,9 @@ func writeFailure(w http.ResponseWriter, err error) {
 	if !errors.As(err, &coded) {
 		coded = &katakv.Error{Code: katakv.CodeInternal, Message: err.Error()}
 	}
-	writeCode(w, coded.Code, coded.Message)
+	problem := httpapi.NewProblem(coded.Status(), coded.Code.String(), coded.Message)
+	if _, pending := errors.AsType[*affinity.HandOffError](err); pending {
+		problem.Detail = string(adminapi.DetailHandOffPending)
+	}
+	problem.Write(w)
 }
