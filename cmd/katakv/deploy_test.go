@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/katakv/katakv/cmd/katakv/clusterconfig"
 	"github.com/katakv/katakv/cmd/katakv/config"
 )
 
@@ -110,8 +111,8 @@ func TestChartKnowsAllSettings(t *testing.T) {
 	flags := &pflag.FlagSet{}
 	new(settingsFlags).add(flags)
 	flags.VisitAll(func(f *pflag.Flag) { initial = append(initial, f.Name) })
-	for _, s := range clusterSettings {
-		cluster = append(cluster, s.name)
+	for _, s := range clusterconfig.Settings {
+		cluster = append(cluster, s.Name)
 	}
 	for group, want := range map[string][]string{"nodeSettings": config.Names(), "initialSettings": initial, "clusterSettings": cluster} {
 		if got := schema.Properties[group].PropertyNames.Enum; !slices.Equal(got, want) {

@@ -51,6 +51,7 @@ func TestExitCodes(t *testing.T) {
 		{"wrong setting", []string{"serve", "--data", "x", "--memory", "1MiB"}, exitSettings, "1MiB is too little"},
 		{"no settings file", []string{"serve", "--config", "/nowhere/katakv.yaml"}, exitSettings, "no such file"},
 		{"too few arguments", []string{"put", "k"}, exitUsage, "katakv put --help"},
+		{"usage line", []string{"put", "k"}, exitUsage, "Usage: katakv put KEY VALUE"},
 		{"not there", []string{"get", "k", "--addr", "127.0.0.1:1"}, exitFailure, "refused"},
 		{"no node to look at", []string{"status", "--addr", "127.0.0.1:1"}, exitFailure, "refused: is this the HTTP port"},
 		{"write not applied", []string{"put", "k", "v", "--addr", "127.0.0.1:1"}, exitFailure, "was not applied"},

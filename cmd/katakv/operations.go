@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/clusterconfig"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -141,4 +142,24 @@ func parseShard(text string) (katakv.ShardID, error) {
 		return 0, fmt.Errorf("%q is no shard: write it like s4", text)
 	}
 	return katakv.ShardID(id), nil
+}
+
+func setOperation() *operation {
+	long := strings.Builder{}
+	long.WriteString("Change settings of the running cluster. Several settings are applied atomically;\n" +
+		"follow and read-only must be set alone.\n")
+	for _, s := range clusterconfig.Settings {
+		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.Name, s.Kind, s.Default, s.Usage)
+	}
+	return &operation{
+		use:   "set NAME=VALUE...",
+		short: "Change a setting of the running cluster",
+		long:  long.String(),
+		example: `  katakv set replicas=5 --wait
+  katakv set hold=true
+  katakv set max-bytes=10GiB maxmemory-policy=allkeys-lru
+  katakv set follow=none      # promote a standby
+  katakv set follow=resync    # let a standby that has stopped copy a replaced primary`,
+		parse: clusterconfig.Parse,
+	}
 }

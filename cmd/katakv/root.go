@@ -56,11 +56,10 @@ func showArguments(cmd *cobra.Command) {
 	}
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			err := check(cmd, args)
-			if err != nil && strings.Contains(err.Error(), "arg(s)") {
-				err = fmt.Errorf("%w: %s", err, cmd.UseLine())
+			if err := check(cmd, args); err != nil {
+				return fmt.Errorf("%w\nUsage: %s", err, cmd.UseLine())
 			}
-			return err
+			return nil
 		}
 	}
 }

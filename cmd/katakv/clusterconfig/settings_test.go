@@ -1,4 +1,4 @@
-package main
+package clusterconfig
 
 import (
 	"strings"

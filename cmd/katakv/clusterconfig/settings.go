@@ -1,4 +1,4 @@
-package main
+package clusterconfig
 
 import (
 	"errors"
@@ -15,15 +15,15 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
-// clusterSetting is a setting that can be changed while the cluster runs.
-type clusterSetting struct {
-	name, kind, initial string // initial is its value in a new cluster
-	usage               string
+// Setting is a setting that can be changed while the cluster runs.
+type Setting struct {
+	Name, Kind, Default string // Default is its value in a new cluster
+	Usage               string
 	parse               func(value string) (placement.Change, error)
 }
 
-// clusterSettings lists all settings that can be changed while the cluster runs. The manual has the same table.
-var clusterSettings = []clusterSetting{
+// Settings lists all settings that can be changed while the cluster runs. The manual has the same table.
+var Settings = []Setting{
 	{
 		"replicas", "N", "3, or the number of nodes if less",
 		"replication factor; replicas are added or removed to match", func(value string) (placement.Change, error) {
@@ -294,27 +294,8 @@ func notZero[N int | int64 | time.Duration](value N, err error, advice adviceErr
 	return err
 }
 
-func setOperation() *operation {
-	long := strings.Builder{}
-	long.WriteString("Change settings of the running cluster. Several settings are applied atomically;\n" +
-		"follow and read-only must be set alone.\n")
-	for _, s := range clusterSettings {
-		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.name, s.kind, s.initial, s.usage)
-	}
-	return &operation{
-		use:   "set NAME=VALUE...",
-		short: "Change a setting of the running cluster",
-		long:  long.String(),
-		example: `  katakv set replicas=5 --wait
-  katakv set hold=true
-  katakv set max-bytes=10GiB maxmemory-policy=allkeys-lru
-  katakv set follow=none      # promote a standby
-  katakv set follow=resync    # let a standby that has stopped copy a replaced primary`,
-		parse: parseSettings,
-	}
-}
-
-func parseSettings(args []string) (_ placement.Change, err error) {
+// Parse combines NAME=VALUE arguments into one atomic change.
+func Parse(args []string) (_ placement.Change, err error) {
 	steps := make([]placement.Change, len(args))
 	for i, arg := range args {
 		if steps[i], err = parseSetting(arg); err != nil {
@@ -329,9 +310,9 @@ func parseSetting(arg string) (placement.Change, error) {
 	if !ok {
 		return placement.Change{}, fmt.Errorf("%q is no setting: write NAME=VALUE", arg)
 	}
-	names := make([]string, len(clusterSettings))
-	for i, s := range clusterSettings {
-		if names[i] = s.name; s.name != name {
+	names := make([]string, len(Settings))
+	for i, s := range Settings {
+		if names[i] = s.Name; s.Name != name {
 			continue
 		}
 		change, err := s.parse(value)
@@ -343,7 +324,7 @@ func parseSetting(arg string) (placement.Change, error) {
 		}
 		if err != nil {
 			return placement.Change{},
-				fmt.Errorf("%s cannot be %q: write %s=%s: %s", name, value, name, s.kind, s.usage)
+				fmt.Errorf("%s cannot be %q: write %s=%s: %s", name, value, name, s.Kind, s.Usage)
 		}
 		return change, nil
 	}
