@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -89,19 +90,21 @@ func flags(page *bytes.Buffer, title string, set *pflag.FlagSet) {
 		if f.Hidden {
 			return
 		}
-		kind, usage := pflag.UnquoteUsage(f)
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		if kind != "" {
-			name += " " + kind
-		}
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" && f.DefValue != "0s" && f.DefValue != "[]" {
-			usage += " (default " + f.DefValue + ")"
-		}
+		name, usage := describeFlag(f)
 		fmt.Fprintf(page, ".TP\n.B %s\n%s\n", roff(name), roff(usage))
 	})
+}
+
+// describeFlag returns the syntax of a flag, and its help with the default.
+func describeFlag(f *pflag.Flag) (syntax, usage string) {
+	kind, usage := pflag.UnquoteUsage(f)
+	if syntax = strings.TrimSpace("--" + f.Name + " " + kind); f.Shorthand != "" {
+		syntax = "-" + f.Shorthand + ", " + syntax
+	}
+	if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+		usage += " (default " + f.DefValue + ")"
+	}
+	return syntax, usage
 }
 
 // roff escapes text for man(7): characters that would be typeset differently, and lines that begin like a request.
