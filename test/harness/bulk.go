@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/lab/failover"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
@@ -135,7 +137,7 @@ func ExchangeAll(addr string, numbers []int, exchange func(*client.Conn, []int) 
 				return fmt.Errorf("%d requests failed in the end: %w", len(failed), err)
 			}
 			if part = failed; err != nil {
-				pause(nil)
+				clock.SleepUnless(nil, failover.RetryPause)
 			}
 		}
 	}

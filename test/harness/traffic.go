@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/lab/bench"
+	"github.com/katakv/katakv/internal/lab/failover"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
@@ -100,7 +102,7 @@ func (c *trafficClient) run(stop <-chan struct{}) {
 			conn = nil
 		}
 		if err != nil {
-			pause(stop)
+			clock.SleepUnless(stop, failover.RetryPause)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 const (
@@ -201,8 +202,7 @@ func (c *workloadClient) transact(commands ...[]any) error {
 }
 
 func (w *Workload) transfer(c *workloadClient) error {
-	from, amount := c.random.IntN(bankAccounts), 1+c.random.IntN(100)
-	to := (from + 1 + c.random.IntN(bankAccounts-1)) % bankAccounts
+	from, to, amount := workload.DrawTransfer(c.random, bankAccounts, 100)
 	return c.transact([]any{"DECRBY", accountKey(from), amount}, []any{"INCRBY", accountKey(to), amount})
 }
 

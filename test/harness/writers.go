@@ -13,26 +13,24 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/failover"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 // writerCount is so many that each shard has several.
 const writerCount = 64
 
-// writes are the commands of writers in turn. Each proves something else about attempts that were acknowledged, refused or of unknown fate: which
-// came last, how many took effect, and which did and in what order.
+// writes are the commands of the writers, in turn.
 var writes = []check.Kind{check.Set, check.IncrBy, check.Append}
 
-// writer is a client that writes one key, one attempt after another through any node, and remembers what it was
-// told. Its fields belong to its goroutine while it runs, except Acked.
+// writer runs a [workload.Writer] through any node. Its fields belong to its goroutine while it runs, except Acked.
 type writer struct {
-	Key   string
+	workload.Writer
 	shard katakv.ShardID
-	kind  check.Kind
 
-	Acked    atomic.Int64 // acknowledged attempts
-	history  check.History
+	Acked    atomic.Int64      // acknowledged attempts
 	errors   map[string]int    // how often each kind of failure was met
 	examples map[string]string // one text of each
 }
@@ -60,9 +58,11 @@ func NewWriters(view *adminapi.ClusterView, prefix string) *Writers {
 	for i := range writerCount {
 		s := shards[i%len(shards)]
 		ws.All = append(ws.All, &writer{
-			Key: s.Slots.Key(fmt.Sprintf("%s:%d", prefix, i)), shard: s.ID,
-			kind:   writes[(i+i/len(shards))%len(writes)], // two writers of a shard differ
-			errors: map[string]int{}, examples: map[string]string{},
+			Writer: workload.Writer{
+				Key:  s.Slots.Key(fmt.Sprintf("%s:%d", prefix, i)),
+				Kind: writes[(i+i/len(shards))%len(writes)], // two writers of a shard differ
+			},
+			shard: s.ID, errors: map[string]int{}, examples: map[string]string{},
 		})
 	}
 	return ws
@@ -77,7 +77,7 @@ func (ws *Writers) Avoid(addr string) {
 func (ws *Writers) Failures() int {
 	n := 0
 	for _, w := range ws.All {
-		n += len(w.history) - int(w.Acked.Load())
+		n += len(w.History) - int(w.Acked.Load())
 	}
 	return n
 }
@@ -122,16 +122,6 @@ func (ws *Writers) WaitProgress(t *testing.T, count int64) {
 	})
 }
 
-// pause waits a moment, or until stop is closed.
-func pause(stop <-chan struct{}) {
-	timer := time.NewTimer(failover.RetryPause)
-	defer timer.Stop()
-	select {
-	case <-stop:
-	case <-timer.C:
-	}
-}
-
 // attempts are what a writer does through one connection.
 type attempts struct {
 	*writer
@@ -144,56 +134,27 @@ func (a *attempts) Broken() bool { return a.conn.Err() != nil }
 // Close implements [failover.Conn].
 func (a *attempts) Close() { _ = a.conn.Close() }
 
-// began is where the time of histories counts from.
-var began = time.Now()
-
 // Write writes once and notes the outcome. It is never cut off.
 func (a *attempts) Write(context.Context) error {
-	op := check.Operation{Kind: a.kind, Keys: []string{a.Key}, Call: time.Since(began)}
-	if number := fmt.Sprintf("%08d;", len(a.history)+1); a.kind == check.IncrBy {
-		op.Delta = 1
-	} else {
-		op.Values = []string{number}
-	}
+	op := a.Next()
+	op.Call = clock.Monotonic()
 	value, err := a.conn.Do(context.Background(), op.Command()...)
-	op.Return, op.Outcome = time.Since(began), client.OutcomeOf(err)
+	op.Return, op.Outcome = clock.Monotonic(), client.OutcomeOf(err)
 	switch {
 	case op.Outcome == katakv.OutcomeUnknown:
 		op.Return = check.Never
-	case err == nil && a.kind == check.Set:
+	case err == nil && a.Kind == check.Set:
 		op.Reply = check.Reply{Kind: check.OK}
 	case err == nil:
 		op.Reply = check.Reply{Kind: check.Int, Int: value.Int}
 	}
-	a.history = append(a.history, op)
+	a.History = append(a.History, op)
 	if err != nil {
 		a.note(err)
 		return err
 	}
 	a.Acked.Add(1)
 	return nil
-}
-
-// judge returns what is wrong with the value that the key holds in the end.
-func (w *writer) judge(value client.Value) error {
-	if w.kind != check.Set {
-		return check.ExactlyOnce(w.history, map[string]string{w.Key: value.Text()})
-	}
-	now := time.Since(began)
-	last := check.Operation{Kind: check.Get, Keys: []string{w.Key}, Call: now, Return: now, Outcome: katakv.OutcomeApplied}
-	if !value.IsNull() {
-		last.Reply = check.Reply{Kind: check.Bulk, Bulk: value.Text()}
-	}
-	// What was written over by an acknowledged write is not there any more. What is of unknown fate may come late.
-	relevant := check.History{last}
-	for i, acknowledged := len(w.history)-1, false; i >= 0; i-- {
-		op := w.history[i]
-		if op.Outcome == katakv.OutcomeUnknown || op.Outcome == katakv.OutcomeApplied && !acknowledged {
-			relevant = append(relevant, op)
-			acknowledged = acknowledged || op.Outcome == katakv.OutcomeApplied
-		}
-	}
-	return check.Linearizable(relevant, check.LinearizableOptions{}).Failed()
 }
 
 // note counts a failure by its kind.
@@ -212,7 +173,11 @@ func (ws *Writers) Check(t *testing.T) {
 	for _, addr := range ws.addrs {
 		conn := DialWith(t, addr, ws.Options)
 		for _, w := range ws.All {
-			if err := w.judge(Do(t, conn, "GET", w.Key)); err != nil {
+			var final check.Reply
+			if value := Do(t, conn, "GET", w.Key); !value.IsNull() {
+				final = check.Reply{Kind: check.Bulk, Bulk: value.Text()}
+			}
+			if err := w.Check(final); err != nil {
 				t.Errorf("read through %s: %v", addr, err)
 			}
 		}

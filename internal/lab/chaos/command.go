@@ -44,6 +44,9 @@ func reply(value client.Value) (check.Reply, error) {
 		array := check.Reply{Kind: check.Array}
 		for _, elem := range value.Elems {
 			r, err := reply(elem)
+			if elem.Kind == client.KindSimple { // any status in the reply of a transaction, such as that of TYPE
+				r, err = check.Reply{Kind: check.OK}, nil
+			}
 			if err != nil {
 				return check.Reply{}, err
 			}

@@ -28,11 +28,11 @@
 // [Run] and Trial.Stop return when everything that they started has ended.
 //
 //	goroutine    owner     receives                     ends
-//	client       workload  nothing; it asks the nodes   when the workload stops, after its last reply
-//	task client  workload  nothing; it asks the nodes   likewise
+//	client       clients   nothing; it asks the nodes   when the workload stops, after its last reply
+//	task client  clients   nothing; it asks the nodes   likewise
 //	nemesis      Run       nothing; it injects faults   with its context
 //	progress     Run       a ticker                     when the scenario is over
 //
-// Shared data is protected by the mutex of the type that holds it: the keys of a keySeries, the history of a bank, the
-// faults of an environment, the tally.
+// Shared data is protected by the mutex of the type that holds it: the keys of a keySeries, the workload of a
+// sharedData, the faults of an environment, the tally.
 package chaos

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 // readFinalState reads every key through every node, adds the reads to e, and compares the replicas.
@@ -22,7 +23,7 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 			e.finals = append(e.finals, read)
 		}
 		for _, s := range e.shared {
-			err = errors.Join(err, s.checkFinal(ctx, addr))
+			err = errors.Join(err, s.checkFinal(ctx, addr, st.tally))
 		}
 		return err
 	})
@@ -30,8 +31,8 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 		st.faults.logf("%d keys are read through every node", len(keys)+len(ofStreams))
 	}
 	for _, s := range e.shared {
-		if b, ok := s.(*bank); ok && b.spread {
-			st.faults.logf("%d transfers between all shards", b.transfers())
+		if b, ok := s.workload.(*workload.Bank); ok && b.AuditOneIn == crossShardAuditOneIn {
+			st.faults.logf("%d transfers between all shards", b.Transfers)
 		}
 	}
 	st.awaitEqual(ctx)
@@ -82,7 +83,7 @@ func keysOf(h check.History) []string {
 func keysOfStreams(streams []*stream) []string {
 	var keys []string
 	for _, s := range streams {
-		keys = append(keys, s.key)
+		keys = append(keys, s.Key)
 	}
 	return keys
 }

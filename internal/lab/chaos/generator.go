@@ -3,129 +3,78 @@ package chaos
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
-// generator generates the operations of one client. Every word that it writes is unique in the run, so a read shows
-// which write it saw.
-type generator struct {
-	client int
-	rng    *rand.Rand
-	wrote  int
-}
+var ifAbsent = []check.SetOptions{check.IfAbsent}
 
-// choice is one kind of operation with its weight.
-type choice struct {
-	weight int
-	make   func(g *generator, keys []string) check.Operation
-}
-
-// choices are the operations for each kind of keys.
-var choices = [keyKinds][]choice{
+// mixes are the operations for each kind of keys. The first of each reads all keys.
+var mixes = [keyKinds]workload.Mix{
 	words: {
-		{34, func(_ *generator, keys []string) check.Operation { return operation(check.Get, keys[:1]) }},
-		{18, func(g *generator, keys []string) check.Operation { return g.set(keys[:1], 0) }},
-		{5, func(g *generator, keys []string) check.Operation { return g.set(keys[:1], check.IfAbsent) }},
-		{6, func(g *generator, keys []string) check.Operation { return g.set(keys[:1], check.IfPresent) }},
-		{6, func(g *generator, keys []string) check.Operation { return g.set(keys[:1], check.WithGet) }},
-		{4, func(g *generator, keys []string) check.Operation { return operation(check.SetNX, keys[:1], g.word()) }},
-		{10, func(g *generator, keys []string) check.Operation {
-			return operation(check.Append, keys[:1], g.word()+";")
-		}},
-		{5, func(_ *generator, keys []string) check.Operation { return operation(check.Strlen, keys[:1]) }},
-		{4, func(_ *generator, keys []string) check.Operation { return operation(check.Exists, keys[:1]) }},
-		{8, func(_ *generator, keys []string) check.Operation { return operation(check.Del, keys[:1]) }},
+		{Weight: 34, Kind: check.Get},
+		{Weight: 18, Kind: check.Set},
+		{Weight: 17, Kind: check.Set, Options: []check.SetOptions{check.IfAbsent, check.IfPresent, check.WithGet}},
+		{Weight: 4, Kind: check.SetNX},
+		{Weight: 10, Kind: check.Append},
+		{Weight: 5, Kind: check.Strlen},
+		{Weight: 4, Kind: check.Exists},
+		{Weight: 8, Kind: check.Del},
 	},
 	numbers: {
-		{35, func(_ *generator, keys []string) check.Operation { return operation(check.Get, keys[:1]) }},
-		{45, func(_ *generator, keys []string) check.Operation { return add(keys[:1], 1) }},
-		{10, func(g *generator, keys []string) check.Operation { return add(keys[:1], g.rng.Int64N(2001)-1000) }},
-		{6, func(g *generator, keys []string) check.Operation { return g.setNumber(keys[:1]) }},
-		{4, func(_ *generator, keys []string) check.Operation { return operation(check.Del, keys[:1]) }},
+		{Weight: 35, Kind: check.Get},
+		{Weight: 45, Kind: check.IncrBy, Delta: 1},
+		{Weight: 10, Kind: check.IncrBy, Delta: -1000, DeltaRange: 2001},
+		{Weight: 6, Kind: check.Set},
+		{Weight: 4, Kind: check.Del},
 	},
 	groups: {
-		{32, func(_ *generator, keys []string) check.Operation { return operation(check.MGet, keys) }},
-		{22, func(g *generator, keys []string) check.Operation {
-			return operation(check.MSet, keys, g.word(), g.word(), g.word())
-		}},
-		{14, func(g *generator, keys []string) check.Operation { return operation(check.Get, g.one(keys)) }},
-		{10, func(g *generator, keys []string) check.Operation { return g.set(g.one(keys), 0) }},
-		{6, func(g *generator, keys []string) check.Operation {
-			return operation(check.Append, g.one(keys), g.word()+";")
-		}},
-		{6, func(g *generator, keys []string) check.Operation {
-			return operation(check.Del, keys[:1+g.rng.IntN(len(keys))])
-		}},
-		{5, func(_ *generator, keys []string) check.Operation { return operation(check.Exists, keys) }},
-		{5, func(g *generator, keys []string) check.Operation { return g.set(g.one(keys), check.IfAbsent) }},
+		{Weight: 32, Kind: check.MGet},
+		{Weight: 22, Kind: check.MSet},
+		{Weight: 14, Kind: check.Get, OneKey: true},
+		{Weight: 10, Kind: check.Set, OneKey: true},
+		{Weight: 6, Kind: check.Append, OneKey: true},
+		{Weight: 6, Kind: check.Del, SomeKeys: true},
+		{Weight: 5, Kind: check.Exists},
+		{Weight: 5, Kind: check.Set, OneKey: true, Options: ifAbsent},
 	},
 	texts: {
-		{60, func(_ *generator, keys []string) check.Operation { return operation(check.Get, keys) }},
-		{30, func(g *generator, keys []string) check.Operation { return g.set(keys, 0) }},
-		{5, func(g *generator, keys []string) check.Operation { return g.set(keys, check.IfAbsent) }},
-		{5, func(_ *generator, keys []string) check.Operation { return operation(check.Del, keys) }},
+		{Weight: 60, Kind: check.Get},
+		{Weight: 30, Kind: check.Set},
+		{Weight: 5, Kind: check.Set, Options: ifAbsent},
+		{Weight: 5, Kind: check.Del},
 	},
-	counts: {
-		{60, func(_ *generator, keys []string) check.Operation { return operation(check.Get, keys) }},
-		{40, func(_ *generator, keys []string) check.Operation { return add(keys, 1) }},
-	},
+	counts: {{Weight: 60, Kind: check.Get}, {Weight: 40, Kind: check.IncrBy, Delta: 1}},
+}
+
+// generator generates the operations of one client.
+type generator struct {
+	workload.Generator
+	client int
+}
+
+func newGenerator(client int, rng *rand.Rand) *generator {
+	return &generator{workload.Generator{Rand: rng, Prefix: strconv.Itoa(client)}, client}
 }
 
 // next returns a random operation on keys of a kind, without times and result.
 func (g *generator) next(kind keyKind, keys []string) check.Operation {
-	table := choices[kind]
-	total := 0
-	for _, c := range table {
-		total += c.weight
+	value := g.Word
+	if kind == numbers {
+		value = func() string { return fmt.Sprint(g.Rand.Int64N(1e12)) } // practically unique
 	}
-	at := g.rng.IntN(total)
-	for _, c := range table {
-		if at -= c.weight; at < 0 {
-			op := c.make(g, keys)
-			op.Client = g.client
-			return op
-		}
-	}
-	return check.Operation{} // not reached: the weights add up to total
-}
-
-// read returns a read of all keys.
-func (g *generator) read(kind keyKind, keys []string) check.Operation {
-	op := operation(check.Get, keys[:1])
-	if kind == groups {
-		op = operation(check.MGet, keys)
-	}
+	op := g.Draw(mixes[kind], value, keys...)
 	op.Client = g.client
 	return op
 }
 
-// word returns a text that no other operation writes.
-func (g *generator) word() string {
-	g.wrote++
-	return fmt.Sprintf("%d.%d", g.client, g.wrote)
-}
-
-func (g *generator) one(keys []string) []string {
-	at := g.rng.IntN(len(keys))
-	return keys[at : at+1]
-}
-
-func (g *generator) set(keys []string, options check.SetOptions) check.Operation {
-	op := operation(check.Set, keys, g.word())
-	op.Options = options
-	return op
-}
-
-// setNumber sets a key to a number that is practically unique.
-func (g *generator) setNumber(keys []string) check.Operation {
-	return operation(check.Set, keys, fmt.Sprint(g.rng.Int64N(1_000_000_000_000)))
+// read returns a read of all keys.
+func (g *generator) read(kind keyKind, keys []string) check.Operation {
+	return check.Operation{Client: g.client, Kind: mixes[kind][0].Kind, Keys: keys}
 }
 
 func operation(kind check.Kind, keys []string, values ...string) check.Operation {
 	return check.Operation{Kind: kind, Keys: keys, Values: values}
-}
-
-func add(keys []string, delta int64) check.Operation {
-	return check.Operation{Kind: check.IncrBy, Keys: keys, Delta: delta}
 }

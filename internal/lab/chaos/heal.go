@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,13 +109,8 @@ func (st *environment) writeUntilTaken(
 		if d.exchange(ctx, []*call{c}) && c.err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			if c.err != nil {
-				return c.err
-			}
-			return ctx.Err()
-		case <-clock.After(retryPause):
+		if err := clock.Sleep(ctx, retryPause); err != nil {
+			return cmp.Or(c.err, err)
 		}
 	}
 }
@@ -143,14 +139,12 @@ func (st *environment) awaitUnlocked(ctx context.Context) {
 		if err == nil && locks == "" {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(limit, pollPause) != nil {
+			if ctx.Err() == nil {
+				st.tally.violate("%v after everything was healed, transactions still lock keys of %s (%v)",
+					LivenessLimit, locks, err)
+			}
 			return
-		case <-limit.Done():
-			st.tally.violate("%v after everything was healed, transactions still lock keys of %s (%v)",
-				LivenessLimit, locks, err)
-			return
-		case <-clock.After(pollPause):
 		}
 	}
 }
@@ -176,14 +170,12 @@ func (st *environment) awaitEqual(ctx context.Context) {
 			st.faults.logf("all replicas are equal, %.1f s after the last write", (clock.Monotonic() - began).Seconds())
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(limit, pollPause) != nil {
+			if ctx.Err() == nil {
+				st.tally.violate("%v after the last write, replicas are not equal (%v): %s",
+					convergeLimit, err, strings.Join(behind, ", "))
+			}
 			return
-		case <-limit.Done():
-			st.tally.violate("%v after the last write, replicas are not equal (%v): %s",
-				convergeLimit, err, strings.Join(behind, ", "))
-			return
-		case <-clock.After(pollPause):
 		}
 	}
 }

@@ -26,7 +26,7 @@ type observations struct {
 	finals  []check.History
 	// shared is checked by its final contents. taskSteps is the number of steps of task clients, which check their
 	// replies at once.
-	shared    []sharedData
+	shared    []*sharedData
 	taskSteps int
 }
 
@@ -43,7 +43,7 @@ func checkObservations(r *Result, e *observations, t *tally) {
 		t.violate("%v", err)
 	}
 	for _, s := range e.streams {
-		r.Checked += len(s.history)
+		r.Checked += len(s.History)
 	}
 	checkStreams(e.streams, e.finals, t)
 	r.Relaxed = checkLevels(e, t)
@@ -96,18 +96,13 @@ func alarmIn(log string) string {
 func checkStreams(streams []*stream, finals []check.History, t *tally) {
 	var written check.History
 	for _, s := range streams {
-		written = append(written, s.history...)
+		written = append(written, s.History...)
 	}
 	for _, read := range finals {
-		held := map[string]string{}
-		for _, s := range streams {
-			held[s.key] = ""
-		}
-		for _, op := range read {
-			held[op.Keys[0]] = op.Reply.Bulk
-		}
-		if err := check.ExactlyOnce(written, held); err != nil {
-			t.violate("what clients wrote one by one: %v", err)
+		for i, s := range streams {
+			if err := s.Check(read[i].Reply); err != nil {
+				t.violate("what clients wrote one by one: %v", err)
+			}
 		}
 		written = append(written, read...)
 	}

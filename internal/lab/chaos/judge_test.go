@@ -57,7 +57,7 @@ func TestJudgeSees(t *testing.T) {
 func workOn(t *testing.T, f *fake, s sickness) (violations []string, checked int) {
 	t.Helper()
 	tally := newTally()
-	w := newWorkload(&workloadConfig{
+	w := newClients(&clientsConfig{
 		addresses: []placement.Addresses{f.addresses()}, shards: fourShards(), clients: 24, rate: 4000, seed: 5, tally: tally,
 	})
 	w.start()

@@ -62,7 +62,7 @@ func TestLanesCoverEveryShardInEveryKind(t *testing.T) {
 // TestGeneratorRepeats makes the same operations twice from one seed, in every form that a command takes.
 func TestGeneratorRepeats(t *testing.T) {
 	generate := func() (commands []string) {
-		g := &generator{client: 7, rng: rand.New(rand.NewPCG(1, 2))}
+		g := newGenerator(7, rand.New(rand.NewPCG(1, 2)))
 		for i := range 3000 {
 			keys := []string{"k"}
 			kind := keyKind(i % int(keyKinds))
@@ -92,9 +92,9 @@ func TestGeneratorRepeats(t *testing.T) {
 func TestWordsAreUnique(t *testing.T) {
 	seen := map[string]bool{}
 	for client := range 3 {
-		g := &generator{client: client, rng: rand.New(rand.NewPCG(1, uint64(client)))}
+		g := newGenerator(client, rand.New(rand.NewPCG(1, uint64(client))))
 		for i := range 1000 {
-			op := g.next([]keyKind{words, groups}[i%2], []string{"a", "b", "c"})
+			op := g.next([]keyKind{words, groups}[i%2], []string{"a", "b", "c"}[:1+i%2*2])
 			for _, value := range op.Values {
 				if value = strings.TrimSuffix(value, ";"); seen[value] {
 					t.Fatalf("%v writes %q again", op.Kind, value)

@@ -66,14 +66,7 @@ func mixed(ctx context.Context, h *injector) error {
 // sleep waits for least to most seconds; it returns false if ctx has ended.
 func (h *injector) sleep(ctx context.Context, least, most float64) bool {
 	d := time.Duration((least + h.rng.Float64()*(most-least)) * float64(time.Second))
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
+	return clock.SleepUnless(ctx.Done(), d)
 }
 
 // chance returns true with a probability of percent.

@@ -197,7 +197,7 @@ func (st *environment) runWorkload(
 		addresses = append(addresses, n.Addresses)
 	}
 	seed := o.Seed ^ hash(st.scenario.Name)
-	w := newWorkload(&workloadConfig{
+	w := newClients(&clientsConfig{
 		addresses: addresses, shards: shards, clients: o.Clients, rate: o.Rate, seed: seed, tally: st.tally,
 		tasks: true, tellers: st.scenario.tellers,
 	})
@@ -239,7 +239,7 @@ func (st *environment) runWorkload(
 }
 
 // report prints the progress until stop is called.
-func (st *environment) report(w *workload) (stop func()) {
+func (st *environment) report(w *clients) (stop func()) {
 	done := make(chan struct{})
 	ended := make(chan struct{})
 	go func() {

@@ -37,7 +37,7 @@ type Scenario struct {
 	nodes    int // the least number; Options may ask for more
 	replicas int // zero means the cluster's default
 	joins    int // nodes that join at the beginning
-	tellers  int // see workloadConfig
+	tellers  int // see clientsConfig
 	network  networkKind
 	disk     diskKind
 	nemesis  nemesis

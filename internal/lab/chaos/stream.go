@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 const (
@@ -19,23 +21,17 @@ const (
 	// streamPause is the mean time between two writes of a stream. It keeps the key small, which lives as long as the
 	// run.
 	streamPause = 60 * time.Millisecond
-
-	// streamTokenBytes is the length of the token that an APPEND adds: a number and a semicolon.
-	streamTokenBytes = 8
 )
 
-// stream is a client that alone writes one key for the whole run: a counter that it increments, or a log to which it
-// appends tokens. At the end each acknowledged write must be there once, and no refused one.
+// stream runs a [workload.Writer] of a counter or a log for the whole scenario.
 type stream struct {
-	key        string
-	kind       check.Kind // IncrBy or Append
-	connection connection
-	rng        *rand.Rand
-	history    check.History // used by the stream's goroutine while it runs
+	workload.Writer // used by the stream's goroutine while it runs
+	connection      connection
+	rng             *rand.Rand
 }
 
 // newStreams returns the streams: counters and logs in turn, half of each with request ids.
-func newStreams(c *workloadConfig, plain []string) []*stream {
+func newStreams(c *clientsConfig, plain []string) []*stream {
 	var streams []*stream
 	for i := range 2 * streamsPerKind {
 		kind, name := check.IncrBy, "counter"
@@ -44,7 +40,7 @@ func newStreams(c *workloadConfig, plain []string) []*stream {
 		}
 		shard := c.shards[i%len(c.shards)]
 		s := &stream{
-			key: shard.slots.Key(fmt.Sprintf("%s:%d", name, i)), kind: kind,
+			Writer: workload.Writer{Key: shard.slots.Key(fmt.Sprintf("%s:%d", name, i)), Kind: kind},
 			connection: &plainConnection{
 				addrs: plain, turn: i, options: client.Options{Timeout: clientTimeouts[1]},
 				tally: c.tally,
@@ -63,16 +59,12 @@ func newStreams(c *workloadConfig, plain []string) []*stream {
 }
 
 // run writes until the workload stops.
-func (s *stream) run(w *workload) {
+func (s *stream) run(w *clients) {
 	ctx := context.Background() // as in worker.run
 	defer s.connection.close()
-	for number := 1; w.wait(time.Duration(s.rng.Int64N(int64(2 * streamPause)))); {
-		op := operation(s.kind, []string{s.key}, fmt.Sprintf("%0*d;", streamTokenBytes-1, number))
-		if s.kind == check.IncrBy {
-			op = add([]string{s.key}, 1)
-		}
-		op.Client = streamClient
-		c := &call{op: op}
+	for w.wait(time.Duration(s.rng.Int64N(int64(2 * streamPause)))) {
+		c := &call{op: s.Next()}
+		c.op.Client = streamClient
 		if !s.connection.exchange(ctx, []*call{c}) {
 			if !w.wait(retryPause) {
 				return
@@ -80,8 +72,7 @@ func (s *stream) run(w *workload) {
 			continue
 		}
 		settle(c, w.tally)
-		s.history = append(s.history, c.op)
-		number++
+		s.History = append(s.History, c.op)
 	}
 }
 
@@ -132,18 +123,9 @@ func readAll(ctx context.Context, d connection, keys []string, clientNumber int)
 		if sent && failed == nil {
 			continue
 		}
-		select {
-		case <-ctx.Done():
-			return read, fmt.Errorf("read %s: %w", keys[0], firstError(failed, ctx.Err()))
-		case <-clock.After(retryPause):
+		if err := clock.Sleep(ctx, retryPause); err != nil {
+			return read, fmt.Errorf("read %s: %w", keys[0], cmp.Or(failed, err))
 		}
 	}
 	return read, nil
-}
-
-func firstError(err, otherwise error) error {
-	if err != nil {
-		return err
-	}
-	return otherwise
 }

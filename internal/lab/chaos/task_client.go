@@ -3,113 +3,138 @@ package chaos
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
+	"slices"
+	"strconv"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
-// taskClient is a client that repeats one task for the whole run, and checks the replies at once. It uses one database,
+// taskClient is the [workload.Driver] for real connections. It repeats one action for the whole run, in one database,
 // through the plain port of one node at a time. After an error it continues with the next node.
 type taskClient struct {
-	addrs    []string
-	turn     int
-	database int
-	rng      *rand.Rand
-	tally    *tally
+	addrs  []string
+	turn   int
+	tally  *tally
+	shared *sharedData
+	action workload.Action
+	client workload.Client
+	// retryPercent is the percentage of retryable writes that get a request id.
+	retryPercent int
+
 	conn     *client.Conn
-	task     task
-	steps    int // number of successful steps
+	requests int  // number of request ids so far
+	failed   bool // a request of the current step has failed
+	steps    int  // number of successful steps
 }
 
-// task is what a taskClient does. After an error of step the connection is closed.
-type task interface {
-	step(ctx context.Context, e *taskClient) error
-}
-
-const (
-	// taskPause is the mean time between two steps of a task client.
-	taskPause = 15 * time.Millisecond
-	// transferTasksPerBank is the number of clients that use the same accounts, unless a scenario wants more for those
-	// in all shards.
-	transferTasksPerBank = 3
-	// workersPerQueue is the number of workers for each queue. Together they are faster than the producer.
-	workersPerQueue = 3
-)
-
-// taskDatabases are the databases of task clients: database 0, which is spread over all shards, and one that lies in a
-// single slot.
-var taskDatabases = []int{0, 1}
-
-// sharedData is data that several task clients use. It is checked by its final contents.
-type sharedData interface {
-	// checkFinal reads the data through one node, until that answers or ctx ends, and checks it.
-	checkFinal(ctx context.Context, addr string) error
-}
-
-// newTaskClients returns the task clients and the data that some of them share.
-func newTaskClients(c *workloadConfig, plain []string) (errands []*taskClient, all []sharedData) {
-	add := func(database int, t task) {
-		n := len(errands)
-		errands = append(errands, &taskClient{
-			addrs: plain, turn: n, database: database, tally: c.tally, task: t,
-			rng: rand.New(rand.NewPCG(c.seed, 2<<32+uint64(n))),
-		})
-	}
-	for _, database := range taskDatabases {
-		b := newBank(database)
-		s := newJobQueue(database)
-		all = append(all, b, s)
-		for i := range transferTasksPerBank {
-			add(database, &transferTask{bank: b, log: b.logs[0], name: fmt.Sprintf("%d.%d", database, i)})
-		}
-		add(database, &producerTask{queue: s})
-		for i := range workersPerQueue {
-			add(database, newWorkerTask(s, i))
-		}
-		add(database, &expiringKeysTask{name: fmt.Sprintf("mortal:%d", database)})
-	}
-	b := newSpreadBank(c.shards, max(c.tellers, transferTasksPerBank))
-	all = append(all, b)
-	for i, log := range b.logs {
-		add(b.database, &transferTask{bank: b, log: log, name: fmt.Sprintf("spread.%d", i)})
-	}
-	return errands, all
-}
-
-// run repeats the task until the workload stops.
-func (e *taskClient) run(w *workload) {
-	ctx := context.Background() // as in worker.run
+// run repeats the action until the clients stop.
+func (e *taskClient) run(w *clients) {
 	defer e.disconnect()
-	for w.wait(time.Duration(e.rng.Int64N(int64(2 * taskPause)))) {
-		err := e.connect(ctx)
-		if err == nil {
-			err = e.task.step(ctx, e)
+	for w.wait(time.Duration(e.client.Rand.Int64N(int64(2 * taskPause)))) {
+		e.step()
+	}
+}
+
+// step runs the action once. Send is synchronous, so the action is complete when it returns.
+func (e *taskClient) step() {
+	e.shared.mu.Lock()
+	defer e.shared.mu.Unlock()
+	e.failed = false
+	if e.action(&e.client, func() {}); !e.failed {
+		e.steps++
+	}
+}
+
+// Send implements [workload.Driver]. Other clients may use the workload while this one waits for its reply.
+func (e *taskClient) Send(r workload.Request, done func(workload.Result)) {
+	e.shared.mu.Unlock()
+	result := e.execute(r)
+	e.shared.mu.Lock()
+	e.failed = e.failed || !result.Applied()
+	done(result)
+}
+
+// Fail implements [workload.Driver].
+func (e *taskClient) Fail(err error) { e.tally.violate("database %d: %v", e.shared.database, err) }
+
+// Logf implements [workload.Driver]. A chaos run has no event log.
+func (*taskClient) Logf(string, ...any) {}
+
+// execute sends a request. If that gets a request id, it is retried until there is a reply.
+func (e *taskClient) execute(r workload.Request) workload.Result {
+	var once workload.Command
+	if r.Retryable && e.client.Rand.IntN(100) < e.retryPercent {
+		e.requests++
+		once = workload.Command{"KATA", "ONCE", fmt.Sprintf("task-%d-%d", e.client.Number, e.requests)}
+	}
+	result := workload.Result{Call: clock.Monotonic(), Outcome: katakv.OutcomeNotApplied}
+	for {
+		value, outcome, err := e.attempt(once, r.Commands)
+		if err == nil || r.Fails && isFinal(err) {
+			result.Outcome, result.Return = katakv.OutcomeApplied, clock.Monotonic()
+			if result.Reply, err = reply(value); err != nil {
+				e.Fail(fmt.Errorf("%q: %w", r.Commands, err))
+			}
+			return result
 		}
-		if err == nil {
-			e.steps++
-			continue
+		// Even if this attempt was rejected, an earlier one may still take effect.
+		result.Return = clock.Monotonic()
+		if outcome == katakv.OutcomeUnknown || result.Outcome == katakv.OutcomeUnknown {
+			result.Outcome, result.Return = katakv.OutcomeUnknown, check.Never
 		}
 		e.tally.countError(err)
 		e.disconnect()
-		if !w.wait(retryPause) {
-			return
+		<-clock.After(retryPause)
+		if once == nil || clock.Monotonic() > result.Call+retryTimeout {
+			return result
 		}
+		e.tally.countRetry()
 	}
 }
 
-// connect connects to a node, if there is no connection, and selects the database.
-func (e *taskClient) connect(ctx context.Context) error {
+// attempt sends a command, or several between MULTI and EXEC. once is the prefix with the request id, if any.
+func (e *taskClient) attempt(
+	once workload.Command, commands []workload.Command,
+) (value client.Value, outcome katakv.Outcome, err error) {
+	if len(commands) > 1 {
+		commands = slices.Concat([]workload.Command{{"MULTI"}}, commands, []workload.Command{{"EXEC"}})
+	}
+	last := len(commands) - 1
+	err = e.connect()
+	for i := 0; i < last && err == nil; i++ {
+		_, err = e.do(commands[i]...)
+	}
+	if err != nil { // only the last command has an effect
+		return value, katakv.OutcomeNotApplied, err
+	}
+	value, err = e.do(slices.Concat(once, commands[last])...)
+	return value, client.OutcomeOf(err), err
+}
+
+// do sends a command. It is never cancelled; the connection's timeout ends it.
+func (e *taskClient) do(command ...string) (client.Value, error) {
+	args := make([]any, len(command))
+	for i, word := range command {
+		args[i] = word
+	}
+	return e.conn.Do(context.Background(), args...)
+}
+
+// connect connects to the next node, if there is no connection, and selects the database.
+func (e *taskClient) connect() (err error) {
 	if e.conn != nil {
 		return nil
 	}
-	conn, err := client.Dial(ctx, e.addrs[e.turn%len(e.addrs)], client.Options{Timeout: clientTimeouts[1]})
-	if err != nil {
-		e.turn++
-		return err
+	addr := e.addrs[e.turn%len(e.addrs)]
+	e.turn++
+	if e.conn, err = client.Dial(context.Background(), addr, client.Options{Timeout: clientTimeouts[1]}); err == nil {
+		_, err = e.do("SELECT", strconv.Itoa(e.shared.database))
 	}
-	e.conn = conn
-	_, err = e.conn.Do(ctx, "SELECT", e.database)
 	return err
 }
 
@@ -117,6 +142,5 @@ func (e *taskClient) disconnect() {
 	if e.conn != nil {
 		_ = e.conn.Close()
 		e.conn = nil
-		e.turn++
 	}
 }

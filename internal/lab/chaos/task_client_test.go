@@ -1,111 +1,174 @@
 package chaos
 
 import (
-	"strconv"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
-// values are replies to an MGET; "-" stands for an absent key.
-func values(texts ...string) []client.Value {
-	all := make([]client.Value, len(texts))
-	for i, text := range texts {
-		all[i] = client.Value{Kind: client.KindBulk, Bytes: []byte(text)}
-		if text == "-" {
-			all[i] = client.Value{Kind: client.KindNull}
+// fakeShop is a store of lists for one client at a time. It loses, or gives twice, one element in fifty if it is sick.
+type fakeShop struct {
+	sync.Mutex
+	lists               map[string][]string
+	queued              [][]string // not nil after MULTI
+	moves               int
+	losesJobs, twoTimes bool
+}
+
+func (f *fakeShop) answer(w *resp.Writer, args [][]byte) bool {
+	f.Lock()
+	defer f.Unlock()
+	text := make([]string, len(args))
+	for i := range args {
+		text[i] = string(args[i])
+	}
+	if text[0] == "KATA" { // no answer is lost here
+		text = text[3:]
+	}
+	switch {
+	case text[0] == "MULTI":
+		f.queued = [][]string{}
+		w.SimpleString("OK")
+	case text[0] == "EXEC":
+		w.ArrayHeader(len(f.queued))
+		for _, command := range f.queued {
+			f.execute(w, command)
+		}
+		f.queued = nil
+	case f.queued != nil:
+		f.queued = append(f.queued, text)
+		w.SimpleString("QUEUED")
+	default:
+		f.execute(w, text)
+	}
+	return true
+}
+
+func (f *fakeShop) execute(w *resp.Writer, text []string) {
+	switch key := text[1]; strings.ToUpper(text[0]) {
+	case "EVAL":
+		if strings.Contains(text[1], "error(") {
+			w.Error("ERR no")
+			break
+		}
+		f.execute(w, append([]string{"LPUSH"}, text[3:]...))
+	case "TYPE":
+		w.SimpleString("list")
+	case "SELECT":
+		w.SimpleString("OK")
+	case "LPUSH":
+		f.lists[key] = slices.Insert(f.lists[key], 0, text[2])
+		w.Int(int64(len(f.lists[key])))
+	case "LLEN":
+		w.Int(int64(len(f.lists[key])))
+	case "BLMOVE", "BRPOPLPUSH":
+		last := len(f.lists[key]) - 1
+		if last < 0 {
+			w.Null()
+			break
+		}
+		job := f.lists[key][last]
+		if f.moves++; f.moves%50 != 0 || !f.twoTimes {
+			f.lists[key] = f.lists[key][:last]
+		}
+		if f.moves%50 == 0 && f.losesJobs {
+			w.Null()
+			break
+		}
+		f.lists[text[2]] = append(f.lists[text[2]], job)
+		w.BulkString(job)
+	case "LREM":
+		at := slices.Index(f.lists[key], text[3])
+		f.lists[key] = slices.Delete(f.lists[key], at, at+1)
+		w.Int(1)
+	case "LRANGE":
+		w.ArrayHeader(len(f.lists[key]))
+		for _, job := range f.lists[key] {
+			w.BulkString(job)
 		}
 	}
-	return all
 }
 
-func wantViolation(t *testing.T, err error, want string) {
-	t.Helper()
-	if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want %q", err, want)
-	}
-}
-
-func TestBankSeesPartsOfTransactions(t *testing.T) {
-	for _, test := range []struct{ name, before, now, want string }{
-		{"not open yet", "", "- - - - -", ""},
-		{"moved", "", "900 1100 1000 1000 1000", ""},
-		{"opened in part", "", "1000 1000 - - -", "in part"},
-		{"taken, and not given", "", "900 1000 1000 1000 1000", "4900 together, not 5000"},
-		{"all gone", "1000 1000 1000 1000 1000", "- - - - -", "in part"},
-		{"no number", "", "x 1000 1000 1000 1000", `holds bulk "x"`},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			b := newBank(1)
-			if test.before != "" {
-				wantViolation(t, b.checkBalances(b.isOpen(), values(strings.Fields(test.before)...)), "")
-			}
-			wantViolation(t, b.checkBalances(b.isOpen(), values(strings.Fields(test.now)...)), test.want)
-		})
-	}
-}
-
-// A read that began before the bank was open may be judged after others have seen money there.
-func TestBankJudgesByWhenAReadBegan(t *testing.T) {
-	b := newBank(1)
-	opened := b.isOpen()
-	wantViolation(t, b.checkBalances(b.isOpen(), values("1000", "1000", "1000", "1000", "1000")), "")
-	wantViolation(t, b.checkBalances(opened, values("-", "-", "-", "-", "-")), "")
-}
-
-func TestBankCountsTransactions(t *testing.T) {
-	for _, test := range []struct{ name, log, want string }{
-		{"each once", "1;2;", ""},
-		{"one of unknown outcome", "1;2;3;", ""},
-		{"acknowledged and lost", "1;", "acknowledged, but"},
-		{"executed twice", "1;2;2;", "appended twice"},
-		{"executed though a watched key had changed", "1;2;4;", "refused, but"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			b := newBank(0)
-			for i, outcome := range []katakv.Outcome{katakv.OutcomeApplied, katakv.OutcomeApplied, katakv.OutcomeUnknown, katakv.OutcomeNotApplied} {
-				at := time.Duration(i) * time.Second
-				op := check.Operation{
-					Kind: check.Append, Keys: b.logs, Values: []string{strconv.Itoa(i+1) + ";"}, Call: at, Return: at, Outcome: outcome,
-				}
-				if outcome == katakv.OutcomeUnknown {
-					op.Return = check.Never
-				}
-				if outcome == katakv.OutcomeApplied {
-					op.Reply = check.Reply{Kind: check.Int, Int: int64(2 * (i + 1))}
-				}
-				b.record(&op)
-			}
-			wantViolation(t, b.checkFinalValues(values("1000", "1000", "1000", "1000", "1000", test.log)), test.want)
-		})
-	}
-}
-
-func TestMortals(t *testing.T) {
-	const s = time.Second
-	k := func(gone bool) *expiringKey {
-		return &expiringKey{key: "k", life: 10 * s, called: s, written: 2 * s, gone: gone}
-	}
+func TestWorkshopSeesWhatBecomesOfJobs(t *testing.T) {
 	for _, test := range []struct {
-		name             string
-		key              *expiringKey
-		there            bool
-		called, returned time.Duration
-		want             string
+		name string
+		shop *fakeShop
+		want string
 	}{
-		{"alive", k(false), true, 5 * s, 6 * s, ""},
-		{"gone in time", k(false), false, 11 * s, 12 * s, ""},
-		{"gone too early", k(false), false, 5 * s, 6 * s, "gone after 5s"},
-		{"there too long", k(false), true, 15 * s, 16 * s, "there after 13s"},
-		{"read for a long time", k(false), true, 11 * s, 30 * s, ""},
-		{"back", k(true), true, 11 * s, 12 * s, "is back"},
+		{"sound", &fakeShop{}, ""},
+		{"loses jobs", &fakeShop{losesJobs: true}, "is lost"},
+		{"gives jobs twice", &fakeShop{twoTimes: true}, "given twice"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			wantViolation(t, test.key.check(test.there, test.called, test.returned), test.want)
+			f := test.shop
+			f.lists = map[string][]string{}
+			addr := resptest.Serve(t, func() resptest.Answer { return f.answer }).Addr().String()
+			queue, actions := newJobQueue()
+			s, tally := &sharedData{workload: queue}, newTally()
+			var tasks []*taskClient
+			for i, action := range actions {
+				e := s.newClient([]string{addr}, i, 1, tally)
+				e.action, e.retryPercent = action, 50
+				tasks = append(tasks, e)
+				defer e.disconnect()
+			}
+			for range 200 {
+				for _, e := range tasks {
+					if e.step(); e.failed {
+						t.Fatal(tally.failures())
+					}
+				}
+			}
+			if err := s.checkFinal(t.Context(), addr, tally); err != nil {
+				t.Fatal(err)
+			}
+			if found := strings.Join(tally.violations(), "\n"); (found == "") != (test.want == "") || !strings.Contains(found, test.want) {
+				t.Errorf("got %q, want %q", found, test.want)
+			}
+			f.Lock()
+			defer f.Unlock()
+			if f.moves < 150 {
+				t.Errorf("%d jobs were done", f.moves)
+			}
 		})
+	}
+}
+
+// TestTaskOutcome checks the outcome of a transaction whose connection breaks once, at some command.
+func TestTaskOutcome(t *testing.T) {
+	for _, test := range []struct {
+		breaksAt  string
+		retryable bool
+		want      katakv.Outcome
+	}{
+		{"second", false, katakv.OutcomeNotApplied},
+		{"EXEC", false, katakv.OutcomeUnknown},
+		{"EXEC", true, katakv.OutcomeApplied},
+	} {
+		var broken atomic.Bool
+		addr := resptest.Serve(t, func() resptest.Answer {
+			return func(w *resp.Writer, args [][]byte) bool {
+				if string(args[len(args)-1]) == test.breaksAt && !broken.Swap(true) {
+					return false
+				}
+				w.SimpleString("OK")
+				return true
+			}
+		}).Addr().String()
+		e := new(sharedData).newClient([]string{addr}, 0, 1, newTally())
+		e.retryPercent = 100
+		got := e.execute(workload.Request{Commands: []workload.Command{{"first"}, {"second"}}, Retryable: test.retryable})
+		e.disconnect()
+		if got.Outcome != test.want || (got.Return == check.Never) != (test.want == katakv.OutcomeUnknown) {
+			t.Errorf("%+v: got %+v", test, got)
+		}
 	}
 }

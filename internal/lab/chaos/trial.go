@@ -19,7 +19,7 @@ const trialShards = 4
 // that. The methods are called from one goroutine.
 type Trial struct {
 	addr     string
-	workload *workload
+	workload *clients
 }
 
 // Judgement is the result of a trial.
@@ -43,7 +43,7 @@ func StartTrial(addr string, o Options) *Trial {
 	for i, slots := range slot.Split(trialShards) {
 		shards = append(shards, shardSlots{id: katakv.ShardID(i + 1), slots: slots})
 	}
-	w := newWorkload(&workloadConfig{
+	w := newClients(&clientsConfig{
 		addresses: []placement.Addresses{{Plain: addr}}, shards: shards, clients: o.Clients, rate: o.Rate, seed: o.Seed,
 		tally: newTally(), otherStore: true,
 	})
@@ -93,11 +93,11 @@ func (t *Trial) Judge(ctx context.Context) (*Judgement, error) {
 // reply contains the count, or the length, that the key had reached.
 func (s *stream) countLost(value string) (acknowledged, lost int) {
 	left := int64(len(value))
-	if s.kind == check.IncrBy {
+	if s.Kind == check.IncrBy {
 		left, _ = strconv.ParseInt(value, 10, 64) // zero if the value is no number
 	}
-	for i := range s.history {
-		op := &s.history[i]
+	for i := range s.History {
+		op := &s.History[i]
 		if op.Outcome != katakv.OutcomeApplied {
 			continue
 		}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 const (
@@ -211,21 +213,21 @@ func (w *writer) run() {
 		if conn == nil {
 			if conn = w.connect(w.writers.addrs[turn%len(w.writers.addrs)]); conn == nil {
 				turn += next
-				w.pause(RetryPause)
+				clock.SleepUnless(w.writers.stop, RetryPause)
 				continue
 			}
 		}
 		switch {
 		case w.attempt(conn):
 			if rest := w.writers.pace.Rest; rest > 0 {
-				w.pause(rest)
+				clock.SleepUnless(w.writers.stop, rest)
 			}
 		case conn.Broken():
 			conn.Close()
 			conn = nil
 			turn += next
 		default:
-			w.pause(RetryPause)
+			clock.SleepUnless(w.writers.stop, RetryPause)
 		}
 	}
 }
@@ -252,14 +254,4 @@ func (w *writer) attempt(conn Conn) bool {
 	w.writers.pulses[w.key.Group].Beat(time.Now())
 	w.acked.Add(1)
 	return true
-}
-
-// pause waits for d, or until Halt.
-func (w *writer) pause(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-w.writers.stop:
-	case <-timer.C:
-	}
 }

@@ -79,7 +79,7 @@ func (t *tour) awaitMoves(
 			t.screen.progress("n%d  %-30s %d of %d replicas moved",
 				n.ID, bar(float64(most-left)/float64(most), 30), most-left, most)
 		}
-		if err := pause(ctx, movesPause); err != nil {
+		if err := clock.Sleep(ctx, movesPause); err != nil {
 			return nil, err
 		}
 	}

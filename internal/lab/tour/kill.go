@@ -89,7 +89,7 @@ func (t *tour) awaitNewLeader(ctx context.Context, n *localcluster.Node, before 
 				return newLeader{now.leader, clock.Monotonic()}
 			}
 		}
-		if pause(ctx, pollPause) != nil {
+		if clock.Sleep(ctx, pollPause) != nil {
 			return newLeader{}
 		}
 	}

@@ -115,7 +115,7 @@ func awaitValue(ctx context.Context, n *localcluster.Node, level, token, key, wa
 		if got.refused == "" && got.value == want && int(got.node) == n.ID {
 			return nil
 		}
-		if err := pause(ctx, pollPause); err != nil {
+		if err := clock.Sleep(ctx, pollPause); err != nil {
 			return fmt.Errorf("n%d reads %q of %s (%v), want %q: %w", n.ID, got.value, key, got.refused, want, err)
 		}
 	}

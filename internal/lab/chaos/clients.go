@@ -62,22 +62,22 @@ var roles = []role{
 	{cluster: true, retries: true},
 }
 
-// workload is a set of clients that work until they are stopped.
-type workload struct {
+// clients are all clients of a scenario. They work until they are stopped.
+type clients struct {
 	series      []*keySeries
 	relaxed     []*keySeries // for clients that read at lower levels
 	workers     []*worker
 	streams     []*stream
 	taskClients []*taskClient
-	shared      []sharedData
+	shared      []*sharedData
 	tally       *tally
 	stopped     atomic.Bool
 	stop        chan struct{}
 	group       sync.WaitGroup
 }
 
-// workloadConfig configures a workload.
-type workloadConfig struct {
+// clientsConfig configures the clients.
+type clientsConfig struct {
 	addresses  []placement.Addresses // of all nodes
 	otherStore bool                  // not KataKV: clients use plain ports and no KATA commands
 	tasks      bool                  // adds task clients, which use transactions, databases and keys that expire
@@ -89,9 +89,9 @@ type workloadConfig struct {
 	tally      *tally
 }
 
-// newWorkload creates all clients; start starts them.
-func newWorkload(c *workloadConfig) *workload {
-	w := &workload{
+// newClients creates all clients; start starts them.
+func newClients(c *clientsConfig) *clients {
+	w := &clients{
 		series: newKeySeries(seriesPerShard, c.shards, strongKinds), tally: c.tally,
 		stop: make(chan struct{}),
 	}
@@ -106,13 +106,13 @@ func newWorkload(c *workloadConfig) *workload {
 	w.addReaders(c, plain)
 	w.streams = newStreams(c, plain)
 	if c.tasks {
-		w.taskClients, w.shared = newTaskClients(c, plain)
+		w.addTasks(c, plain)
 	}
 	return w
 }
 
 // addClient adds client number i, with its role.
-func (w *workload) addClient(c *workloadConfig, i int, plain, cluster []string) {
+func (w *clients) addClient(c *clientsConfig, i int, plain, cluster []string) {
 	role := roles[i%len(roles)]
 	if c.otherStore {
 		role = roles[0]
@@ -120,7 +120,7 @@ func (w *workload) addClient(c *workloadConfig, i int, plain, cluster []string) 
 	rng := rand.New(rand.NewPCG(c.seed, uint64(i)))
 	options := client.Options{Timeout: clientTimeouts[i%len(clientTimeouts)]}
 	k := &worker{
-		workload: w, rng: rng, generator: &generator{client: i, rng: rng}, series: w.series,
+		workload: w, rng: rng, generator: newGenerator(i, rng), series: w.series,
 		pause: time.Duration(float64(time.Second) * float64(c.clients) / float64(c.rate)),
 	}
 	w.workers = append(w.workers, k)
@@ -151,21 +151,21 @@ func (w *workload) addClient(c *workloadConfig, i int, plain, cluster []string) 
 // addReaders adds clients that only read, each from one node that it never leaves. Other clients soon wait for a write,
 // or leave a node that has problems; only these would notice a deposed leader that still answers reads. They have short
 // timeouts, since a read that was sent before others wrote proves nothing.
-func (w *workload) addReaders(c *workloadConfig, plain []string) {
+func (w *clients) addReaders(c *clientsConfig, plain []string) {
 	for i := range readersPerNode * len(plain) {
 		number := c.clients + i
 		rng := rand.New(rand.NewPCG(c.seed, uint64(number)))
 		options := client.Options{Timeout: readerTimeouts[i/len(plain)]}
 		w.workers = append(w.workers, &worker{
 			workload: w, rng: rng, pause: readerPause, readOnly: true, series: w.series,
-			generator:  &generator{client: number, rng: rng},
+			generator:  newGenerator(number, rng),
 			connection: &plainConnection{addrs: []string{plain[i%len(plain)]}, options: options, tally: c.tally},
 		})
 	}
 }
 
 // start starts all clients.
-func (w *workload) start() {
+func (w *clients) start() {
 	for _, worker := range w.workers {
 		w.group.Go(worker.run)
 	}
@@ -178,7 +178,7 @@ func (w *workload) start() {
 }
 
 // halt lets every client finish its current operation, and waits for all. It may be called more than once.
-func (w *workload) halt() {
+func (w *clients) halt() {
 	if !w.stopped.Swap(true) {
 		close(w.stop)
 	}
@@ -186,24 +186,12 @@ func (w *workload) halt() {
 }
 
 // wait waits for a duration; it returns false if the workload ends first.
-func (w *workload) wait(d time.Duration) bool {
-	select {
-	case <-w.stop:
-		return false
-	default:
-	}
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-w.stop:
-		return false
-	case <-timer.C:
-		return true
-	}
+func (w *clients) wait(d time.Duration) bool {
+	return !w.stopped.Load() && clock.SleepUnless(w.stop, d)
 }
 
 // observations returns the histories of all clients, which must have been halted.
-func (w *workload) observations() *observations {
+func (w *clients) observations() *observations {
 	e := &observations{streams: w.streams, shared: w.shared}
 	for _, errand := range w.taskClients {
 		e.taskSteps += errand.steps
@@ -220,7 +208,7 @@ func (w *workload) observations() *observations {
 
 // worker is one client. While it runs, its fields belong to its goroutine.
 type worker struct {
-	workload   *workload
+	workload   *clients
 	rng        *rand.Rand
 	generator  *generator
 	series     []*keySeries

@@ -1,4 +1,4 @@
-package harness
+package workload
 
 import (
 	"fmt"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/check"
 )
 
@@ -48,7 +47,7 @@ func TestWritersAreJudged(t *testing.T) {
 		{"torn", check.Append, []katakv.Outcome{applied}, []int64{1}, "0", "begins no token"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			w, replies := &writer{Key: "k", kind: test.kind}, test.replies
+			w, replies := &Writer{Key: "k", Kind: test.kind}, test.replies
 			for i, outcome := range test.outcomes {
 				op := check.Operation{Kind: test.kind, Keys: []string{"k"}, Call: time.Duration(2 * i), Return: time.Duration(2*i + 1), Outcome: outcome}
 				if test.kind == check.IncrBy {
@@ -64,13 +63,13 @@ func TestWritersAreJudged(t *testing.T) {
 				case outcome == applied:
 					op.Reply, replies = check.Reply{Kind: check.Int, Int: replies[0]}, replies[1:]
 				}
-				w.history = append(w.history, op)
+				w.History = append(w.History, op)
 			}
-			value := client.Value{}
+			value := check.Reply{}
 			if test.value != "" {
-				value = client.Value{Kind: client.KindBulk, Bytes: []byte(test.value)}
+				value = check.Reply{Kind: check.Bulk, Bulk: test.value}
 			}
-			if err := w.judge(value); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			if err := w.Check(value); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q", err, test.want)
 			}
 		})
