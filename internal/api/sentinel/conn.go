@@ -130,14 +130,3 @@ func (c *conn) abort() { _ = c.net.SetDeadline(time.Unix(1, 0)) }
 func (c *conn) ok() { c.w.SimpleString("OK") }
 
 func (c *conn) fail(format string, args ...any) { c.w.Error("ERR " + fmt.Sprintf(format, args...)) }
-
-func (c *conn) writeStrings(texts ...string) {
-	for _, text := range texts {
-		c.w.BulkString(text)
-	}
-}
-
-func (c *conn) writeArray(texts ...string) {
-	c.w.ArrayHeader(len(texts))
-	c.writeStrings(texts...)
-}

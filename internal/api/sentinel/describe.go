@@ -22,7 +22,7 @@ func (c *conn) describe(i instance, name, flags string, more ...string) {
 		"down-after-milliseconds", fmt.Sprint(liveness.DefaultTimeout.Milliseconds()),
 	}, more...)
 	c.w.MapHeader(len(fields) / 2)
-	c.writeStrings(fields...)
+	c.w.Strings(fields...)
 }
 
 func (c *conn) describeMaster(v *view) {
@@ -57,8 +57,8 @@ func (c *conn) describeReplica(i, master instance) {
 
 func (c *conn) role([]string) {
 	c.w.ArrayHeader(2)
-	c.writeStrings("sentinel")
-	c.writeArray(c.server.config.MasterName)
+	c.w.Strings("sentinel")
+	c.w.StringArray(c.server.config.MasterName)
 }
 
 // info is INFO [section ...].
@@ -85,5 +85,5 @@ func (c *conn) info(args []string) {
 		"sentinel_running_scripts:0", "sentinel_scripts_queue_length:0", "sentinel_simulate_failure_flags:0",
 		fmt.Sprintf("master0:name=%s,status=%s,address=%s,slaves=0,sentinels=%d",
 			s.config.MasterName, status, v.master.address(), len(v.others)+1))
-	c.writeStrings(strings.Join(sections, "\r\n")) // not a verbatim string, unlike that of a Redis server
+	c.w.Strings(strings.Join(sections, "\r\n")) // not a verbatim string, unlike that of a Redis server
 }

@@ -41,7 +41,7 @@ func (c *conn) remove(list *[]string, kind string, names []string) {
 	}
 	if len(names) == 0 {
 		c.w.PushHeader(3)
-		c.writeStrings(kind)
+		c.w.Strings(kind)
 		c.w.Null()
 		c.w.Int(int64(c.subscriptions()))
 	}
@@ -54,7 +54,7 @@ func (c *conn) remove(list *[]string, kind string, names []string) {
 func (c *conn) confirm(kind, name string) {
 	c.subscribed.Store(c.subscriptions() > 0)
 	c.w.PushHeader(3)
-	c.writeStrings(kind, name)
+	c.w.Strings(kind, name)
 	c.w.Int(int64(c.subscriptions()))
 }
 
@@ -77,12 +77,12 @@ func (c *conn) deliver(events []event) {
 	for _, e := range events {
 		if slices.Contains(c.channels, e.channel) {
 			c.w.PushHeader(3)
-			c.writeStrings("message", e.channel, e.message)
+			c.w.Strings("message", e.channel, e.message)
 		}
 		for _, pattern := range c.patterns {
 			if syntax.Matches([]byte(pattern), []byte(e.channel)) {
 				c.w.PushHeader(4)
-				c.writeStrings("pmessage", pattern, e.channel, e.message)
+				c.w.Strings("pmessage", pattern, e.channel, e.message)
 			}
 		}
 	}

@@ -98,30 +98,30 @@ func (c *conn) hello(args []string) {
 	c.name = name
 	c.w.SetProtocol(protocol)
 	c.w.MapHeader(6)
-	c.writeStrings("server", "redis", "version", c.server.config.RedisVersion, "proto")
+	c.w.Strings("server", "redis", "version", c.server.config.RedisVersion, "proto")
 	c.w.Int(int64(protocol))
-	c.writeStrings("id")
+	c.w.Strings("id")
 	c.w.Int(c.id)
-	c.writeStrings("mode", "sentinel", "modules")
-	c.writeArray()
+	c.w.Strings("mode", "sentinel", "modules")
+	c.w.StringArray()
 }
 
 func (c *conn) whoAmI([]string) {
 	if c.user == nil {
-		c.writeStrings(katakv.DefaultUser)
+		c.w.Strings(katakv.DefaultUser)
 	} else {
-		c.writeStrings(c.user.Name())
+		c.w.Strings(c.user.Name())
 	}
 }
 
 func (c *conn) ping(args []string) {
 	switch {
 	case c.onlySubscribes():
-		c.writeArray("pong", strings.Join(args, ""))
+		c.w.StringArray("pong", strings.Join(args, ""))
 	case len(args) == 0:
 		c.w.SimpleString("PONG")
 	default:
-		c.writeStrings(args[0])
+		c.w.Strings(args[0])
 	}
 }
 
@@ -138,7 +138,7 @@ func (c *conn) command(args []string) {
 	case len(args) > 0 && strings.EqualFold(args[0], "docs"):
 		c.w.MapHeader(0)
 	default:
-		c.writeArray()
+		c.w.StringArray()
 	}
 }
 
@@ -150,7 +150,7 @@ func (c *conn) getName([]string) {
 	if c.name == "" {
 		c.w.Null()
 	} else {
-		c.writeStrings(c.name)
+		c.w.Strings(c.name)
 	}
 }
 

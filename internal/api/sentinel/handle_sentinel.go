@@ -48,7 +48,7 @@ func (c *conn) masterAddress(args []string) {
 	switch v := c.currentView(); {
 	case v == nil:
 	case args[0] == c.server.config.MasterName:
-		c.writeArray(v.master.host, v.master.port)
+		c.w.StringArray(v.master.host, v.master.port)
 	case c.w.Protocol() == resp.Protocol2:
 		c.w.Raw([]byte("*-1\r\n"))
 	default:
@@ -78,7 +78,7 @@ func (c *conn) sentinels(args []string) {
 	}
 }
 
-func (c *conn) myID([]string) { c.writeStrings(c.server.view().id) }
+func (c *conn) myID([]string) { c.w.Strings(c.server.view().id) }
 
 // checkQuorum counts nodes, because those without a Sentinel port take part in a failover too.
 func (c *conn) checkQuorum(args []string) {
@@ -147,7 +147,7 @@ func (c *conn) refuseConfiguration([]string) {
 }
 
 func (c *conn) help([]string) {
-	c.writeArray(
+	c.w.StringArray(
 		"SENTINEL GET-MASTER-ADDR-BY-NAME <name>: host and port of the master",
 		"SENTINEL MASTER <name>, SENTINEL MASTERS: state of the master",
 		"SENTINEL SENTINELS <name>: the sentinels of the other nodes",

@@ -41,6 +41,6 @@ func (c *conn) replicas(args []string) {
 			c.describeReplica(candidate, v.master)
 		}
 	default:
-		c.writeArray()
+		c.w.StringArray()
 	}
 }

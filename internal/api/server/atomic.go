@@ -26,29 +26,26 @@ func (c *conn) writesAnywhere(topology *router.Topology) bool {
 
 // kataCrossSlot is KATA CROSSSLOT ON | OFF.
 func (r *request) kataCrossSlot() {
-	switch word := strings.ToLower(string(r.args[2])); {
+	switch word := strings.ToLower(string(r.Args[2])); {
 	case word != "on" && word != "off":
-		r.fail("syntax error")
-	case word == "on" && r.topology.Map.FeatureLevel < feature.Level10:
-		r.failed(command.FeatureLevelError("KATA CROSSSLOT", feature.Level10, r.topology.Map.FeatureLevel))
+		r.Fail("syntax error")
+	case word == "on" && r.Topology.Map.FeatureLevel < feature.Level10:
+		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.Level10, r.Topology.Map.FeatureLevel))
 	default:
 		r.anySlots = word == "on"
-		r.ok()
+		r.OK()
 	}
 }
 
 // kataConflicts is KATA CONFLICTS: a map for each key.
 func (r *request) kataConflicts() {
 	conflicts := r.server.config.Backend.Conflicts()
-	r.w.ArrayHeader(len(conflicts))
+	r.W.ArrayHeader(len(conflicts))
 	for _, c := range conflicts {
-		r.w.MapHeader(3)
-		r.w.BulkString("key")
-		r.w.BulkString(c.Key)
-		r.w.BulkString("database")
-		r.w.Int(int64(c.DB % slot.Single))
-		r.w.BulkString("conflicts")
-		r.w.Int(int64(c.Count))
+		r.W.MapHeader(3)
+		r.W.Strings("key", c.Key)
+		r.W.IntField("database", int64(c.DB%slot.Single))
+		r.W.IntField("conflicts", int64(c.Count))
 	}
 }
 
@@ -152,7 +149,7 @@ func (r *request) runSpread(
 	for i := range batch.Calls {
 		batch.Calls[i].Operation.ScriptRules = r.scriptRules(&batch.Calls[i].Operation)
 	}
-	r.runInOrder(batch, r.topology)
+	r.runInOrder(batch, r.Topology)
 	call := router.Call{}
 	if len(batch.Calls) > 0 {
 		call.Parts = batch.Calls[0].Parts

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -16,13 +17,13 @@ import (
 // runBlocking executes a command that waits for elements, such as BLPOP. It first sends the replies to earlier
 // commands.
 func (r *request) runBlocking(op command.Operation, e envelope) {
-	if !r.awaitPause(true) || r.deliver(r.outgoing(r.w.Bytes())) != nil {
+	if !r.awaitPause(true) || r.deliver(r.outgoing(r.W.Bytes())) != nil {
 		r.closing = true
 		return
 	}
-	r.w.Reset()
+	r.W.Reset()
 	r.worker, r.recorded = true, true
-	r.recordAlone(&op, r.args, 0, 0) // now, since the wait may never end
+	r.recordAlone(&op, r.Args, 0, 0) // now, since the wait may never end
 	if op.Wait != nil {
 		defer r.lap() // as in Redis, waiting does not make a command slow
 	}
@@ -42,7 +43,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		return
 	}
 	if withError && calls[0].Reply.NoElements() {
-		r.w.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+		r.W.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
 	}
 	e.write(r, &calls[0])
@@ -72,7 +73,7 @@ func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool
 		}
 	})
 	batch := router.Batch{
-		Mode: r.mode(&calls[0].Operation, e.options, r.topology), Calls: calls, Read: r.consistency(r.topology),
+		Mode: r.mode(&calls[0].Operation, e.options, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
 		Session: &r.reads.session, Client: r.conn, Journey: e.trace,
 	}
 	e.options.applyTo(&batch)
@@ -107,7 +108,7 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 	}()
 	reply := &batch.Calls[0].Reply
 	if r.server.stillPermits(w.user, &w.op) {
-		if r.runTracked(ctx, batch, r.topology); !w.revoked.Load() || !tookNothing(reply) {
+		if r.runTracked(ctx, batch, r.Topology); !w.revoked.Load() || !tookNothing(reply) {
 			return
 		}
 	}
@@ -140,19 +141,19 @@ func (s *Server) blockingKeys() int {
 // clientUnblock is CLIENT UNBLOCK id [TIMEOUT | ERROR].
 func (r *request) clientUnblock() {
 	how := "timeout"
-	if len(r.args) == 4 {
-		how = strings.ToLower(string(r.args[3]))
+	if len(r.Args) == 4 {
+		how = strings.ToLower(string(r.Args[3]))
 	}
-	id, ok := syntax.ParseInt(r.args[2])
+	id, ok := syntax.ParseInt(r.Args[2])
 	switch {
-	case len(r.args) > 4:
-		r.fail("syntax error")
+	case len(r.Args) > 4:
+		r.Fail("syntax error")
 		return
 	case how != "timeout" && how != "error":
-		r.fail("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+		r.Fail("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		return
 	case !ok:
-		r.fail(notInteger)
+		r.Fail(control.NotInteger)
 		return
 	}
 	unblocked := int64(0)
@@ -163,7 +164,7 @@ func (r *request) clientUnblock() {
 			unblocked = 1
 		}
 	}
-	r.w.Int(unblocked)
+	r.W.Int(unblocked)
 }
 
 // awaitDisconnect returns true once the client has disconnected, or false when wake is called. It reads nothing, so

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
@@ -110,7 +111,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch
 				return err
 			}
-			if tooLarge := asTooLarge(err); tooLarge != nil {
+			if tooLarge, ok := errors.AsType[*resp.TooLargeError](err); ok {
 				c.rejectCommand(w, nil, c.tooLarge(tooLarge))
 				continue
 			}
@@ -252,7 +253,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	early := w.errors
 	for i := range w.calls {
 		for len(early) > 0 && early[0].before == i {
-			writeError(w.writer, topology, early[0].err)
+			control.WriteError(w.writer, topology, early[0].err)
 			early = early[1:]
 		}
 		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
@@ -269,7 +270,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		}
 	}
 	for _, e := range early {
-		writeError(w.writer, topology, e.err)
+		control.WriteError(w.writer, topology, e.err)
 	}
 	if len(w.errors) > 0 {
 		c.failTransaction()
@@ -377,16 +378,6 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	c.estimateFrequencies(calls[:n])
 	c.holdReplies(calls, callOptions, topology)
 	return true
-}
-
-// asTooLarge returns err as a TooLargeError, or nil. It is a function of its own because errors.As allocates its
-// target, which collect would do for every command.
-func asTooLarge(err error) *resp.TooLargeError {
-	var tooLarge *resp.TooLargeError
-	if errors.As(err, &tooLarge) {
-		return tooLarge
-	}
-	return nil
 }
 
 // tooLarge turns a size error of the parser into one about keys and values.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 )
 
 // Peer is another node, as seen from this one.
@@ -23,8 +24,8 @@ type Peer struct {
 // that of the node.
 func (r *request) clusterMyShardID() {
 	sum := sha1.Sum(fmt.Appendf(nil, "katakv shards of node %d of cluster %d",
-		uint64(r.topology.Self), uint64(r.topology.Map.Cluster)))
-	r.w.BulkString(hex.EncodeToString(sum[:]))
+		uint64(r.Topology.Self), uint64(r.Topology.Map.Cluster)))
+	r.W.BulkString(hex.EncodeToString(sum[:]))
 }
 
 // named returns the node with an id in Redis's form. If there is none, it writes an error and returns nil.
@@ -34,15 +35,15 @@ func (r *request) named(v *view, id []byte) *viewNode {
 			return &v.nodes[i]
 		}
 	}
-	r.fail("Unknown node " + printable(id))
+	r.Fail("Unknown node " + control.Printable(id))
 	return nil
 }
 
 // clusterReplicas is CLUSTER REPLICAS node-id: one line, as in CLUSTER NODES, for each replica that CLUSTER SHARDS
 // names for the node.
 func (r *request) clusterReplicas() {
-	v := r.server.view(r.topology)
-	master := r.named(v, r.args[2])
+	v := r.server.view(r.Topology)
+	master := r.named(v, r.Args[2])
 	if master == nil {
 		return
 	}
@@ -50,23 +51,20 @@ func (r *request) clusterReplicas() {
 	for _, id := range master.followers {
 		if n := v.find(id); n != nil {
 			role := "slave"
-			if id == r.topology.Self {
+			if id == r.Topology.Self {
 				role = "myself,slave"
 			}
-			lines = append(lines, n.line(role, master.id, uint64(r.topology.Map.Epoch)))
+			lines = append(lines, n.line(role, master.id, uint64(r.Topology.Map.Epoch)))
 		}
 	}
-	r.w.ArrayHeader(len(lines))
-	for _, line := range lines {
-		r.w.BulkString(line)
-	}
+	r.W.StringArray(lines...)
 }
 
 // line returns the line of CLUSTER NODES for a node, without its slots. An unreachable node has the flag "fail?": only
 // this node suspects it.
 func (n *viewNode) line(flags, master string, epoch uint64) string {
 	var b strings.Builder
-	_, peerPort := hostPort(n.node.Addresses.Peer)
+	_, peerPort := control.HostPort(n.node.Addresses.Peer)
 	fmt.Fprintf(&b, "%s %s:%d@%d", n.id, n.host, n.port, peerPort)
 	if name := n.hostname(); name != "" {
 		b.WriteString("," + name)
@@ -81,29 +79,26 @@ func (n *viewNode) line(flags, master string, epoch uint64) string {
 
 // clusterLinks is CLUSTER LINKS, with the fields that are known here.
 func (r *request) clusterLinks() {
-	v := r.server.view(r.topology)
+	v := r.server.view(r.Topology)
 	var links []Peer
 	for _, p := range r.server.config.Backend.Peers() {
 		if p.Connected && v.find(p.Node) != nil {
 			links = append(links, p)
 		}
 	}
-	r.w.ArrayHeader(len(links))
+	r.W.ArrayHeader(len(links))
 	for _, p := range links {
-		r.w.MapHeader(3)
-		r.w.BulkString("direction")
-		r.w.BulkString("to")
-		r.w.BulkString("node")
-		r.w.BulkString(v.find(p.Node).id)
-		r.w.BulkString("send-buffer-used")
-		r.w.Int(int64(p.QueuedBytes))
+		r.W.MapHeader(3)
+		r.W.Strings("direction", "to")
+		r.W.Strings("node", v.find(p.Node).id)
+		r.W.IntField("send-buffer-used", int64(p.QueuedBytes))
 	}
 }
 
 // clusterFailureReports is CLUSTER COUNT-FAILURE-REPORTS node-id. Nodes do not exchange such reports, so only this
 // node's own counts.
 func (r *request) clusterFailureReports() {
-	n := r.named(r.server.view(r.topology), r.args[2])
+	n := r.named(r.server.view(r.Topology), r.Args[2])
 	if n == nil {
 		return
 	}
@@ -111,5 +106,5 @@ func (r *request) clusterFailureReports() {
 	if n.unreachable {
 		reports = 1
 	}
-	r.w.Int(reports)
+	r.W.Int(reports)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
@@ -268,7 +269,7 @@ func (c *conn) answer() bool {
 		if w.topology == nil {
 			topology := c.server.config.Backend.Topology()
 			if !c.identityCurrent(topology) && !c.refreshIdentity(topology.Map) {
-				writeError(w.writer, topology, errGone)
+				control.WriteError(w.writer, topology, errGone)
 				c.flush(w)
 				return false
 			}
@@ -364,11 +365,8 @@ func (c *conn) wake() { _ = c.net.SetReadDeadline(time.Unix(1, 0)) }
 func (c *conn) abort() bool { return !errors.Is(c.net.Close(), net.ErrClosed) }
 
 func isTimeout(err error) bool {
-	if err == nil {
-		return false // the usual case, which should not allocate
-	}
-	var netErr net.Error
-	return errors.As(err, &netErr) && netErr.Timeout()
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
 }
 
 // deadline returns the wall-clock time after a duration. Socket deadlines need the real clock.

@@ -49,12 +49,12 @@ func (c *conn) internalDatabase(selected uint8) uint8 {
 
 // selectDatabase is SELECT index.
 func (r *request) selectDatabase() {
-	selected, err := r.selection(r.args)
-	if r.failed(err) {
+	selected, err := r.selection(r.Args)
+	if r.Failed(err) {
 		return
 	}
 	r.setDatabase(selected)
-	r.ok()
+	r.OK()
 }
 
 // selection returns the database that SELECT chooses, or the error.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -89,21 +90,21 @@ func (d *denials) add(c *conn, reason, object, user string) {
 // aclLog is ACL LOG [count | RESET].
 func (r *request) aclLog() {
 	d, count := &r.server.denials, int64(10)
-	if len(r.args) > 3 {
-		r.fail("wrong number of arguments for 'acl|log' command")
+	if len(r.Args) > 3 {
+		r.Fail("wrong number of arguments for 'acl|log' command")
 		return
 	}
-	if len(r.args) == 3 {
-		if equalFold(r.args[2], "reset") {
+	if len(r.Args) == 3 {
+		if control.EqualFold(r.Args[2], "reset") {
 			d.Lock()
 			d.entries = nil
 			d.Unlock()
-			r.ok()
+			r.OK()
 			return
 		}
-		n, ok := syntax.ParseInt(r.args[2])
+		n, ok := syntax.ParseInt(r.Args[2])
 		if !ok {
-			r.fail(notInteger)
+			r.Fail(control.NotInteger)
 			return
 		}
 		count = max(n, 0)
@@ -111,7 +112,7 @@ func (r *request) aclLog() {
 	d.Lock()
 	defer d.Unlock()
 	count = min(count, int64(len(d.entries)))
-	r.w.ArrayHeader(int(count))
+	r.W.ArrayHeader(int(count))
 	now := r.server.config.Now()
 	for i := range int(count) {
 		d.entries[len(d.entries)-1-i].write(r, now)
@@ -120,27 +121,17 @@ func (r *request) aclLog() {
 
 // write writes the entry in ACL LOG's reply.
 func (d *denial) write(r *request, now time.Time) {
-	r.w.MapHeader(10)
-	r.w.BulkString("count")
-	r.w.Int(d.count)
-	for _, pair := range [][2]string{
-		{"reason", d.reason}, {"context", d.context}, {"object", d.object}, {"username", d.user},
-	} {
-		r.w.BulkString(pair[0])
-		r.w.BulkString(pair[1])
-	}
-	r.w.BulkString("age-seconds")
+	r.W.MapHeader(10)
+	r.W.IntField("count", d.count)
+	r.W.Strings("reason", d.reason, "context", d.context, "object", d.object, "username", d.user)
+	r.W.BulkString("age-seconds")
 	if age := now.Sub(d.updated).Seconds(); r.protocol == 2 {
-		r.w.BulkString(fmt.Sprintf("%.3f", age))
+		r.W.BulkString(fmt.Sprintf("%.3f", age))
 	} else {
-		r.w.Double(age)
+		r.W.Double(age)
 	}
-	r.w.BulkString("client-info")
-	r.w.BulkString(d.client)
-	r.w.BulkString("entry-id")
-	r.w.Int(d.id)
-	r.w.BulkString("timestamp-created")
-	r.w.Int(d.created.UnixMilli())
-	r.w.BulkString("timestamp-last-updated")
-	r.w.Int(d.updated.UnixMilli())
+	r.W.Strings("client-info", d.client)
+	r.W.IntField("entry-id", d.id)
+	r.W.IntField("timestamp-created", d.created.UnixMilli())
+	r.W.IntField("timestamp-last-updated", d.updated.UnixMilli())
 }

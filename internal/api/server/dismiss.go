@@ -39,7 +39,7 @@ func (s *Server) Dismiss() {
 		if !slices.ContainsFunc(s.connections(), (*conn).dismissed) {
 			return
 		}
-		s.sleep(dismissGrace)
+		clock.SleepUnless(s.ctx.Done(), dismissGrace)
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *Server) Suspend() (resume func()) {
 	start := clock.Monotonic()
 	for _, c := range s.connections() {
 		for c.answering.Load() && c.blockingCall.Load() == nil && clock.Monotonic()-start < suspendTimeout {
-			s.sleep(suspendPoll)
+			clock.SleepUnless(s.ctx.Done(), suspendPoll)
 		}
 	}
 	return func() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -31,18 +32,18 @@ var errStopping = katakv.Errorf(katakv.CodeClusterDown,
 
 // exec is EXEC outside a transaction, or with too many arguments.
 func (r *request) exec() {
-	if refusal := r.spec.CheckArity(r.args); refusal != nil {
+	if refusal := r.Spec.CheckArity(r.Args); refusal != nil {
 		r.endTransaction()
-		r.w.Error("EXECABORT Transaction discarded because of: " + refusal.Message)
+		r.W.Error("EXECABORT Transaction discarded because of: " + refusal.Message)
 		return
 	}
-	r.fail("EXEC without MULTI")
+	r.Fail("EXEC without MULTI")
 }
 
 // parseExec reports whether the command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY. It returns what those ask
 // for.
 func (r *request) parseExec() (once *command.Once, traced *journey.Journey, ok bool) {
-	spec, args := r.spec, r.args
+	spec, args := r.Spec, r.Args
 	for spec.CommandAt > 0 {
 		switch spec.FullName() {
 		case "kata|journey":
@@ -73,13 +74,13 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
 		r.endTransaction()
-		r.w.Error("EXECABORT Transaction discarded because of previous errors.")
+		r.W.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
 	for _, q := range commands {
 		if err := r.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
 			r.endTransaction()
-			r.w.Error("EXECABORT Transaction discarded because of: " + err.Error())
+			r.W.Error("EXECABORT Transaction discarded because of: " + err.Error())
 			return
 		}
 	}
@@ -90,7 +91,7 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 		err = call.Reply.Err
 	}
 	if err != nil {
-		writeError(r.w, topology, err)
+		control.WriteError(r.W, topology, err)
 		return
 	}
 	r.recordTransaction(commands, &call)
@@ -112,11 +113,11 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
-	case flushes && r.topology.Map.FeatureLevel < feature.Level11:
+	case flushes && r.Topology.Map.FeatureLevel < feature.Level11:
 		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.Level11,
-			r.topology.Map.FeatureLevel)
+			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
-	case oneDatabase && oneSlot, r.writesAnywhere(r.topology):
+	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):
 		return r.runSpread(all, once, traced)
 	case !oneDatabase:
 		return call, errDatabases
@@ -133,13 +134,13 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return call, err
 	}
-	op.ScriptRules, op.Untraced = r.scriptRules(&op), r.leavesNoTraces(r.topology)
+	op.ScriptRules, op.Untraced = r.scriptRules(&op), r.leavesNoTraces(r.Topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if traced != nil {
 		r.runTraced(calls, traced)
 	} else {
-		r.run(calls, []*withOptions{nil}, r.topology)
-		r.holdReplies(calls, []*withOptions{nil}, r.topology)
+		r.run(calls, []*withOptions{nil}, r.Topology)
+		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
 	}
 	r.reads.noteServed(&calls[0])
 	return calls[0], nil
@@ -180,17 +181,17 @@ func (r *request) collectTransaction() *spreadTransaction {
 // are executed only now.
 func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, topology *router.Topology) {
 	if reply.Kind == command.ReplyNil {
-		writeNilArray(r.w)
+		control.WriteNilArray(r.W)
 		return
 	}
-	r.w.ArrayHeader(len(commands))
+	r.W.ArrayHeader(len(commands))
 	answers, tracking := reply.Array, r.tracking
 	for _, q := range commands {
 		if q.runsOnShards() {
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
-			writeReply(r.w, topology, &answers[0])
+			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]
 			if r.tracking != tracking {
 				r.invalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
@@ -198,7 +199,7 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 			continue
 		}
 		next := *r
-		next.spec, next.args, next.executesQueued = q.spec, q.args, true
+		next.Spec, next.Args, next.InExec = q.spec, q.args, true
 		handlers[q.spec](&next)
 	}
 }

@@ -3,34 +3,18 @@ package server
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
-
-// aclHandlers are the [handlerNames] of ACL.
-var aclHandlers = map[string]func(*request){
-	"acl|setuser": (*request).aclSetUser,
-	"acl|getuser": (*request).aclGetUser,
-	"acl|deluser": (*request).aclDelUser,
-	"acl|list":    (*request).aclList,
-	"acl|users":   (*request).aclUsers,
-	"acl|whoami":  (*request).aclWhoAmI,
-	"acl|cat":     (*request).aclCat,
-	"acl|genpass": (*request).aclGenPass,
-	"acl|log":     (*request).aclLog,
-	"acl|dryrun":  (*request).aclDryRun,
-	"acl|help":    (*request).help,
-}
 
 // changeUsers changes the cluster's users: plan gets the present ones and returns the changes. It returns once every
 // reachable node enforces them.
@@ -52,31 +36,21 @@ func (r *request) refreshMap() *placement.Map {
 // latestUsers returns the users for a command that reports them.
 func (r *request) latestUsers() *auth.Users { return r.server.auth.Users(r.refreshMap()) }
 
-// failWith writes an error, with its own code if it comes from the cluster.
-func (r *request) failWith(err error) {
-	var coded *katakv.Error
-	if errors.As(err, &coded) {
-		writeError(r.w, r.topology, coded)
-		return
-	}
-	r.fail(err.Error())
-}
-
 // aclSetUser is ACL SETUSER username [rule ...].
 func (r *request) aclSetUser() {
-	if err := r.changeUsers(auth.SetUser(string(r.args[2]), r.args[3:])); err != nil {
-		r.failWith(err)
+	if err := r.changeUsers(auth.SetUser(string(r.Args[2]), r.Args[3:])); err != nil {
+		r.Error(err)
 		return
 	}
-	r.ok()
+	r.OK()
 }
 
 // aclDelUser is ACL DELUSER username ....
 func (r *request) aclDelUser() {
 	names, deleted := make(map[string]bool), 0
-	for _, name := range r.args[2:] {
+	for _, name := range r.Args[2:] {
 		if string(name) == katakv.DefaultUser {
-			r.fail("The 'default' user cannot be removed")
+			r.Fail("The 'default' user cannot be removed")
 			return
 		}
 		names[string(name)] = true
@@ -94,66 +68,57 @@ func (r *request) aclDelUser() {
 		return changes, nil
 	})
 	if err != nil {
-		r.failWith(err)
+		r.Error(err)
 		return
 	}
 	r.kill(&killFilter{users: names}) // connections to other nodes end with their next command
-	r.w.Int(int64(deleted))
+	r.W.Int(int64(deleted))
 }
 
 // aclGetUser is ACL GETUSER username.
 func (r *request) aclGetUser() {
-	user := r.latestUsers().Find(string(r.args[2]))
+	user := r.latestUsers().Find(string(r.Args[2]))
 	if user == nil {
-		r.w.Null()
+		r.W.Null()
 		return
 	}
 	own, selectors := user.Rules()
-	r.w.MapHeader(6)
-	r.w.BulkString("flags")
-	r.w.SetHeader(len(user.Flags()))
-	for _, flag := range user.Flags() {
-		r.w.BulkString(flag)
-	}
-	r.w.BulkString("passwords")
-	r.w.ArrayHeader(len(user.Passwords()))
-	for _, hash := range user.Passwords() {
-		r.w.BulkString(hash)
-	}
+	r.W.MapHeader(6)
+	r.W.BulkString("flags")
+	r.W.StringSet(user.Flags()...)
+	r.W.BulkString("passwords")
+	r.W.StringArray(user.Passwords()...)
 	r.writeRules(&own)
-	r.w.BulkString("selectors")
-	r.w.ArrayHeader(len(selectors))
+	r.W.BulkString("selectors")
+	r.W.ArrayHeader(len(selectors))
 	for i := range selectors {
-		r.w.MapHeader(3)
+		r.W.MapHeader(3)
 		r.writeRules(&selectors[i])
 	}
 }
 
 func (r *request) writeRules(rules *access.Rules) {
-	for _, pair := range [][2]string{{"commands", rules.Commands}, {"keys", rules.Keys}, {"channels", rules.Channels}} {
-		r.w.BulkString(pair[0])
-		r.w.BulkString(pair[1])
-	}
+	r.W.Strings("commands", rules.Commands, "keys", rules.Keys, "channels", rules.Channels)
 }
 
 func (r *request) aclList() {
 	all := r.latestUsers().All()
-	r.w.ArrayHeader(len(all))
+	r.W.ArrayHeader(len(all))
 	for _, user := range all {
-		r.w.BulkString(user.String())
+		r.W.BulkString(user.String())
 	}
 }
 
 func (r *request) aclUsers() {
 	all := r.latestUsers().All()
-	r.w.ArrayHeader(len(all))
+	r.W.ArrayHeader(len(all))
 	for _, user := range all {
-		r.w.BulkString(user.Name())
+		r.W.BulkString(user.Name())
 	}
 }
 
 func (r *request) aclWhoAmI() {
-	r.w.BulkString(r.userName())
+	r.W.BulkString(r.userName())
 }
 
 // userName returns the name of the connection's user. Any goroutine may call it.
@@ -164,16 +129,13 @@ func (c *conn) userName() (name string) {
 
 // aclCat is ACL CAT [category].
 func (r *request) aclCat() {
-	if len(r.args) == 2 {
-		r.w.ArrayHeader(len(access.Categories))
-		for _, name := range access.Categories {
-			r.w.BulkString(name)
-		}
+	if len(r.Args) == 2 {
+		r.W.StringArray(access.Categories...)
 		return
 	}
-	specs, ok := access.CategoryCommands(string(r.args[2]))
-	if !ok || len(r.args) > 3 {
-		r.fail("Unknown category '" + printable(r.args[2]) + "'")
+	specs, ok := access.CategoryCommands(string(r.Args[2]))
+	if !ok || len(r.Args) > 3 {
+		r.Fail("Unknown category '" + control.Printable(r.Args[2]) + "'")
 		return
 	}
 	names := make([]string, 0, len(specs))
@@ -182,55 +144,51 @@ func (r *request) aclCat() {
 			names = append(names, spec.FullName())
 		}
 	}
-	r.w.ArrayHeader(len(names))
-	for _, name := range names {
-		r.w.BulkString(name)
-	}
+	r.W.StringArray(names...)
 }
 
 // aclGenPass is ACL GENPASS [bits].
 func (r *request) aclGenPass() {
 	const most = 4096
 	bits := int64(256)
-	if len(r.args) > 2 {
-		n, ok := syntax.ParseInt(r.args[2])
-		if !ok || len(r.args) > 3 {
-			r.fail(notInteger)
+	if len(r.Args) > 2 {
+		n, ok := syntax.ParseInt(r.Args[2])
+		if !ok || len(r.Args) > 3 {
+			r.Fail(control.NotInteger)
 			return
 		}
 		bits = n
 	}
 	if bits <= 0 || bits > most {
-		r.fail("ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
+		r.Fail("ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}
 	random := make([]byte, (bits+7)/8)
 	_, _ = rand.Read(random) // never fails
-	r.w.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
+	r.W.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
 }
 
 // aclDryRun is ACL DRYRUN username command [argument ...].
 func (r *request) aclDryRun() {
-	user := r.latestUsers().Find(string(r.args[2]))
+	user := r.latestUsers().Find(string(r.Args[2]))
 	if user == nil {
-		r.fail("User '" + printable(r.args[2]) + "' not found")
+		r.Fail("User '" + control.Printable(r.Args[2]) + "' not found")
 		return
 	}
-	args := r.args[3:]
+	args := r.Args[3:]
 	if _, ok := command.Lookup(args[0]); !ok {
-		r.fail("Command '" + printable(args[0]) + "' not found")
+		r.Fail("Command '" + control.Printable(args[0]) + "' not found")
 		return
 	}
 	spec, refusal := command.Resolve(args)
-	if refusal != nil {
-		writeError(r.w, r.topology, refusal)
+	if r.Failed(refusal) {
 		return
 	}
 	if v := user.Check(spec, args); v.Reason != access.Allowed {
-		r.w.BulkString(v.Explain(user))
+		r.W.BulkString(v.Explain(user))
 		return
 	}
-	r.ok()
+	r.OK()
 }
 
 // setPassword is CONFIG SET requirepass: it replaces the default user's passwords. An empty one means that none is
@@ -242,6 +200,3 @@ func setPassword(c *clusterChange, password string) {
 	}
 	c.users = auth.SetUser(katakv.DefaultUser, modifiers)
 }
-
-// equalFold compares an argument with a word.
-func equalFold(arg []byte, word string) bool { return strings.EqualFold(string(arg), word) }

@@ -7,7 +7,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -22,49 +21,36 @@ func kindOf(name string) channels.Kind {
 	return channels.Channel
 }
 
-// checkLevel refuses commands about channels until all nodes of the cluster support them.
-func (r *request) checkLevel() bool {
-	if r.topology.Map == nil {
-		r.failed(router.ErrNoCluster)
-		return false
-	}
-	if level := r.topology.Map.FeatureLevel; level < r.spec.FeatureLevel {
-		writeError(r.w, r.topology, command.FeatureLevelError(r.spec.FullName(), r.spec.FeatureLevel, level))
-		return false
-	}
-	return true
-}
-
 // subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It writes one reply for each name.
 func (r *request) subscribe() {
-	if !r.checkLevel() {
+	if !r.CheckLevel() {
 		return
 	}
-	defer r.sendDespiteReplyOff(r.w.Len())
-	s, kind := r.ensureSubscriber(), kindOf(r.spec.Name)
+	defer r.sendDespiteReplyOff(r.W.Len())
+	s, kind := r.ensureSubscriber(), kindOf(r.Spec.Name)
 	s.hold()
 	s.unannounced = true
-	for _, name := range r.args[1:] {
+	for _, name := range r.Args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
-			r.fail("the name of a channel is over the limit of 64 KiB")
+			r.Fail("the name of a channel is over the limit of 64 KiB")
 			continue
 		}
 		if _, had := s.names[kind][string(name)]; !had {
 			if !r.server.config.Backend.Channels().Subscribe(kind, string(name), s) {
-				r.fail("this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
+				r.Fail("this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
 				continue
 			}
 			s.names[kind][string(name)] = struct{}{}
 			s.count[kind].Add(1)
 		}
-		r.confirm(r.spec.Name, kind, name)
+		r.confirm(r.Spec.Name, kind, name)
 	}
 }
 
 // unsubscribe is UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all subscriptions of the kind.
 func (r *request) unsubscribe() {
-	defer r.sendDespiteReplyOff(r.w.Len())
-	s, kind, names := r.subscriber, kindOf(r.spec.Name), r.args[1:]
+	defer r.sendDespiteReplyOff(r.W.Len())
+	s, kind, names := r.subscriber, kindOf(r.Spec.Name), r.Args[1:]
 	if len(names) == 0 && s != nil {
 		for _, name := range slices.Sorted(maps.Keys(s.names[kind])) {
 			names = append(names, []byte(name))
@@ -82,7 +68,7 @@ func (r *request) unsubscribe() {
 				s.unannounced = true
 			}
 		}
-		r.confirm(r.spec.Name, kind, name)
+		r.confirm(r.Spec.Name, kind, name)
 	}
 }
 
@@ -90,40 +76,39 @@ func (r *request) unsubscribe() {
 // subscriptions.
 func (r *request) sendDespiteReplyOff(from int) {
 	if r.replyMode.off {
-		written := slices.Clone(r.w.Bytes()[from:])
-		r.w.Reset()
+		written := slices.Clone(r.W.Bytes()[from:])
+		r.W.Reset()
 		_ = r.deliver(written) // if it fails, so does the next read or write
 	}
 }
 
 // confirm writes the reply for one name, with the number of subscriptions left.
 func (r *request) confirm(what string, kind channels.Kind, name []byte) {
-	r.w.PushHeader(3)
-	r.w.BulkString(what)
+	r.W.PushHeader(3)
+	r.W.BulkString(what)
 	if name == nil {
-		r.w.Null()
+		r.W.Null()
 	} else {
-		r.w.Bulk(name)
+		r.W.Bulk(name)
 	}
 	if r.subscriber == nil {
-		r.w.Int(0)
+		r.W.Int(0)
 		return
 	}
-	r.w.Int(int64(r.subscriber.total(kind)))
+	r.W.Int(int64(r.subscriber.total(kind)))
 }
 
 // publish is PUBLISH and SPUBLISH.
 func (r *request) publish() {
-	if !r.checkLevel() {
+	if !r.CheckLevel() {
 		return
 	}
-	if err := r.limits.CheckKey(r.args[1]); err != nil {
-		writeError(r.w, r.topology, err)
+	if r.Failed(r.limits.CheckKey(r.Args[1])) {
 		return
 	}
-	backend, kind := r.server.config.Backend, kindOf(r.spec.Name)
-	remote := backend.Channels().Counts().Remote(kind, r.args[1]) // first, since a receiver may unsubscribe at once
-	r.w.Int(int64(remote + backend.Publish(kind, r.args[1], r.args[2])))
+	backend, kind := r.server.config.Backend, kindOf(r.Spec.Name)
+	remote := backend.Channels().Counts().Remote(kind, r.Args[1]) // first, since a receiver may unsubscribe at once
+	r.W.Int(int64(remote + backend.Publish(kind, r.Args[1], r.Args[2])))
 }
 
 // subscriptions asks all nodes what their clients subscribe to.
@@ -133,7 +118,7 @@ func (r *request) subscriptions(kind channels.Kind, pattern []byte, names [][]by
 
 // pubsubKind returns whether a subcommand of PUBSUB is about channels or shard channels.
 func (r *request) pubsubKind() channels.Kind {
-	if r.spec.Name[0] == 's' {
+	if r.Spec.Name[0] == 's' {
 		return channels.ShardChannel
 	}
 	return channels.Channel
@@ -141,44 +126,41 @@ func (r *request) pubsubKind() channels.Kind {
 
 // pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS.
 func (r *request) pubsubChannels() {
-	if !r.checkLevel() {
+	if !r.CheckLevel() {
 		return
 	}
-	if len(r.args) > 3 {
-		r.fail("wrong number of arguments for '" + r.spec.FullName() + "' command")
+	if len(r.Args) > 3 {
+		r.Fail("wrong number of arguments for '" + r.Spec.FullName() + "' command")
 		return
 	}
 	pattern := []byte("*")
-	if len(r.args) == 3 {
-		pattern = r.args[2]
+	if len(r.Args) == 3 {
+		pattern = r.Args[2]
 	}
 	names := channels.Sorted(r.subscriptions(r.pubsubKind(), pattern, nil))
-	r.w.ArrayHeader(len(names))
-	for _, name := range names {
-		r.w.BulkString(name)
-	}
+	r.W.StringArray(names...)
 }
 
 // pubsubNumSub is PUBSUB NUMSUB and SHARDNUMSUB.
 func (r *request) pubsubNumSub() {
-	if !r.checkLevel() {
+	if !r.CheckLevel() {
 		return
 	}
 	counts := map[string]int{}
-	if len(r.args) > 2 {
-		counts = r.subscriptions(r.pubsubKind(), nil, r.args[2:])
+	if len(r.Args) > 2 {
+		counts = r.subscriptions(r.pubsubKind(), nil, r.Args[2:])
 	}
-	r.w.ArrayHeader(2 * len(r.args[2:]))
-	for _, name := range r.args[2:] {
-		r.w.Bulk(name)
-		r.w.Int(int64(counts[string(name)]))
+	r.W.ArrayHeader(2 * len(r.Args[2:]))
+	for _, name := range r.Args[2:] {
+		r.W.Bulk(name)
+		r.W.Int(int64(counts[string(name)]))
 	}
 }
 
 // pubsubNumPat is PUBSUB NUMPAT.
 func (r *request) pubsubNumPat() {
-	if r.checkLevel() {
-		r.w.Int(int64(len(r.subscriptions(channels.Pattern, []byte("*"), nil))))
+	if r.CheckLevel() {
+		r.W.Int(int64(len(r.subscriptions(channels.Pattern, []byte("*"), nil))))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -20,55 +21,55 @@ func validClientName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return c < '!' || c > '~' })
 }
 
-func (r *request) clientID() { r.w.Int(int64(r.id)) }
+func (r *request) clientID() { r.W.Int(int64(r.id)) }
 
 func (r *request) clientGetName() {
 	name := ""
 	r.withInfo(func(s *connInfo) { name = s.name })
 	if name == "" {
-		r.w.Null()
+		r.W.Null()
 		return
 	}
-	r.w.BulkString(name)
+	r.W.BulkString(name)
 }
 
 func (r *request) clientSetName() {
-	name := string(r.args[2])
+	name := string(r.Args[2])
 	if !validClientName(name) {
-		r.fail(badClientName)
+		r.Fail(badClientName)
 		return
 	}
 	r.withInfo(func(s *connInfo) { s.name = name })
-	r.ok()
+	r.OK()
 }
 
 func (r *request) clientSetInfo() {
-	value := string(r.args[3])
+	value := string(r.Args[3])
 	if !validClientName(value) {
-		r.fail(string(r.args[2][:min(len(r.args[2]), 16)]) + " cannot contain spaces, newlines or special characters.")
+		r.Fail(string(r.Args[2][:min(len(r.Args[2]), 16)]) + " cannot contain spaces, newlines or special characters.")
 		return
 	}
-	switch strings.ToLower(string(r.args[2])) {
+	switch strings.ToLower(string(r.Args[2])) {
 	case "lib-name":
 		r.withInfo(func(s *connInfo) { s.libName = value })
 	case "lib-ver":
 		r.withInfo(func(s *connInfo) { s.libVersion = value })
 	default:
-		r.fail("Unrecognized option '" + printable(r.args[2]) + "'")
+		r.Fail("Unrecognized option '" + control.Printable(r.Args[2]) + "'")
 		return
 	}
-	r.ok()
+	r.OK()
 }
 
 func (r *request) clientInfo() {
-	r.w.Verbatim("txt", r.describeClient(r.server.config.Now())+"\n")
+	r.W.Verbatim("txt", r.describeClient(r.server.config.Now())+"\n")
 }
 
 // clientList is CLIENT LIST [TYPE type | ID id ...].
 func (r *request) clientList() {
-	keep, refusal := clientFilter(r.args[2:])
+	keep, refusal := clientFilter(r.Args[2:])
 	if refusal != "" {
-		r.fail(refusal)
+		r.Fail(refusal)
 		return
 	}
 	now := r.server.config.Now()
@@ -79,7 +80,7 @@ func (r *request) clientList() {
 			text.WriteByte('\n')
 		}
 	}
-	r.w.Verbatim("txt", text.String())
+	r.W.Verbatim("txt", text.String())
 }
 
 // clientFilter reads the options of CLIENT LIST. If they are wrong, refusal is the error.
@@ -98,7 +99,7 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 			return nil, usage
 		}
 		if !slices.Contains(clientTypes, kind) {
-			return nil, "Unknown client type '" + printable(args[1]) + "'"
+			return nil, "Unknown client type '" + control.Printable(args[1]) + "'"
 		}
 		return func(c *conn) bool { return c.kind() == kind }, ""
 	case "id":

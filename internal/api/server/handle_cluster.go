@@ -19,27 +19,26 @@ func onClusterPort(answer func(*request)) func(*request) {
 			return
 		}
 		message := "This instance has cluster support disabled"
-		if self := r.topology.Node(r.topology.Self); self != nil {
+		if self := r.Topology.Node(r.Topology.Self); self != nil {
 			message += ": this is the plain port, the cluster port is " + self.Addresses.Cluster
 		}
-		r.fail(message)
+		r.Fail(message)
 	}
 }
 
 func (r *request) clusterMyID() {
-	r.w.BulkString(redisID(r.topology.Map.Cluster, r.topology.Self))
+	r.W.BulkString(redisID(r.Topology.Map.Cluster, r.Topology.Self))
 }
 
-func (r *request) clusterKeySlot() { r.w.Int(int64(slot.Of(r.args[2]))) }
+func (r *request) clusterKeySlot() { r.W.Int(int64(slot.Of(r.Args[2]))) }
 
 // clusterCountKeysInSlot asks the leader of the slot, so every node returns the right number.
 func (r *request) clusterCountKeysInSlot() {
-	op, err := r.spec.Operation(r.args)
-	if err != nil {
-		writeError(r.w, r.topology, err)
+	op, err := r.Spec.Operation(r.Args)
+	if r.Failed(err) {
 		return
 	}
-	writeReply(r.w, r.topology, &r.forward(op)[0].Reply)
+	r.Reply(&r.forward(op)[0].Reply)
 }
 
 // clusterInfoByClient is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of
@@ -56,9 +55,9 @@ func (r *request) clusterInfoByClient() {
 func (r *request) clusterInfo() {
 	state, nodes, size, assigned, ok := "fail", 0, 0, 0, 0
 	epoch := katakv.Epoch(0)
-	if r.topology.Map != nil {
-		v := r.server.view(r.topology)
-		nodes, epoch = len(v.nodes), r.topology.Map.Epoch
+	if r.Topology.Map != nil {
+		v := r.server.view(r.Topology)
+		nodes, epoch = len(v.nodes), r.Topology.Map.Epoch
 		health := r.server.config.Backend.Health()
 		assigned, ok = katakv.SlotCount, health.SlotsServed()
 		for i := range v.nodes {
@@ -70,26 +69,11 @@ func (r *request) clusterInfo() {
 	if ok == katakv.SlotCount {
 		state = "ok"
 	}
-	var b strings.Builder
-	for _, field := range []struct {
-		name  string
-		value any
-	}{
-		{"cluster_state", state},
-		{"cluster_slots_assigned", assigned},
-		{"cluster_slots_ok", ok},
-		{"cluster_slots_pfail", 0},
-		{"cluster_slots_fail", assigned - ok},
-		{"cluster_known_nodes", nodes},
-		{"cluster_size", size},
-		{"cluster_current_epoch", uint64(epoch)},
-		{"cluster_my_epoch", uint64(epoch)},
-		{"cluster_stats_messages_sent", 0},
-		{"cluster_stats_messages_received", 0},
-	} {
-		fmt.Fprintf(&b, "%s:%v\r\n", field.name, field.value)
-	}
-	r.w.Verbatim("txt", b.String())
+	r.W.Verbatim("txt", fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"+
+		"cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%d\r\ncluster_size:%d\r\n"+
+		"cluster_current_epoch:%d\r\ncluster_my_epoch:%[7]d\r\n"+
+		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n",
+		state, assigned, ok, assigned-ok, nodes, size, uint64(epoch)))
 }
 
 // clusterNodes writes one line a node:
@@ -98,21 +82,21 @@ func (r *request) clusterInfo() {
 //
 // Source: https://redis.io/docs/latest/commands/cluster-nodes/
 func (r *request) clusterNodes() {
-	v := r.server.view(r.topology)
+	v := r.server.view(r.Topology)
 	var b strings.Builder
 	for i := range v.nodes {
 		n := &v.nodes[i]
 		flags := "master"
-		if n.node.ID == r.topology.Self {
+		if n.node.ID == r.Topology.Self {
 			flags = "myself,master"
 		}
-		b.WriteString(n.line(flags, "-", uint64(r.topology.Map.Epoch)))
+		b.WriteString(n.line(flags, "-", uint64(r.Topology.Map.Epoch)))
 		for _, slots := range n.slots {
 			b.WriteString(" " + slots.String())
 		}
 		b.WriteByte('\n')
 	}
-	r.w.Verbatim("txt", b.String())
+	r.W.Verbatim("txt", b.String())
 }
 
 // slotsEntry is an entry of CLUSTER SLOTS: a range and its nodes, the leader first.
@@ -124,18 +108,18 @@ type slotsEntry struct {
 // clusterSlots writes an entry for each shard. Adjacent ranges are not joined, because they may have different
 // followers.
 func (r *request) clusterSlots() {
-	entries := r.server.view(r.topology).slotsEntries()
+	entries := r.server.view(r.Topology).slotsEntries()
 	oneRole := r.knowsOneRole()
-	r.w.ArrayHeader(len(entries))
+	r.W.ArrayHeader(len(entries))
 	for _, e := range entries {
 		if oneRole {
 			e.nodes = e.nodes[:1]
 		}
-		r.w.ArrayHeader(2 + len(e.nodes))
-		r.w.Int(int64(e.slots.First))
-		r.w.Int(int64(e.slots.Last))
+		r.W.ArrayHeader(2 + len(e.nodes))
+		r.W.Int(int64(e.slots.First))
+		r.W.Int(int64(e.slots.Last))
 		for _, n := range e.nodes {
-			writeSlotsNode(r.w, n)
+			writeSlotsNode(r.W, n)
 		}
 	}
 }
@@ -195,8 +179,7 @@ func writeSlotsNode(w *resp.Writer, n *viewNode) {
 	w.BulkString(n.id)
 	if name := n.hostname(); name != "" {
 		w.MapHeader(1)
-		w.BulkString("hostname")
-		w.BulkString(name)
+		w.Strings("hostname", name)
 		return
 	}
 	w.MapHeader(0)
@@ -205,16 +188,16 @@ func writeSlotsNode(w *resp.Writer, n *viewNode) {
 // clusterShards writes one entry for each node that leads: all its ranges, the node itself, and its followers in any of
 // them. An entry for each shard of the map would be more exact, but clients identify a shard by its master.
 func (r *request) clusterShards() {
-	v := r.server.view(r.topology)
-	r.w.ArrayHeader(len(v.nodes))
+	v := r.server.view(r.Topology)
+	r.W.ArrayHeader(len(v.nodes))
 	for i := range v.nodes {
 		n := &v.nodes[i]
-		r.w.MapHeader(2)
-		r.w.BulkString("slots")
-		r.w.ArrayHeader(2 * len(n.slots))
+		r.W.MapHeader(2)
+		r.W.BulkString("slots")
+		r.W.ArrayHeader(2 * len(n.slots))
 		for _, slots := range n.slots {
-			r.w.Int(int64(slots.First))
-			r.w.Int(int64(slots.Last))
+			r.W.Int(int64(slots.First))
+			r.W.Int(int64(slots.Last))
 		}
 		nodes := []*viewNode{n}
 		for _, id := range n.followers {
@@ -222,14 +205,14 @@ func (r *request) clusterShards() {
 				nodes = append(nodes, follower)
 			}
 		}
-		r.w.BulkString("nodes")
-		r.w.ArrayHeader(len(nodes))
+		r.W.BulkString("nodes")
+		r.W.ArrayHeader(len(nodes))
 		for j, member := range nodes {
 			role := "replica"
 			if j == 0 {
 				role = "master"
 			}
-			writeShardNode(r.w, member, role)
+			writeShardNode(r.W, member, role)
 		}
 	}
 }
@@ -242,23 +225,17 @@ func writeShardNode(w *resp.Writer, n *viewNode, role string) {
 		fields++
 	}
 	w.MapHeader(fields)
-	w.BulkString("id")
-	w.BulkString(n.id)
-	w.BulkString("port")
-	w.Int(int64(n.port))
-	for _, pair := range [][2]string{{"ip", n.host}, {"endpoint", n.host}, {"hostname", name}, {"role", role}} {
-		if pair[0] == "hostname" && name == "" {
-			continue
-		}
-		w.BulkString(pair[0])
-		w.BulkString(pair[1])
+	w.Strings("id", n.id)
+	w.IntField("port", int64(n.port))
+	w.Strings("ip", n.host, "endpoint", n.host)
+	if name != "" {
+		w.Strings("hostname", name)
 	}
-	w.BulkString("replication-offset")
-	w.Int(0)
+	w.Strings("role", role)
+	w.IntField("replication-offset", 0)
 	health := "online"
 	if n.unreachable {
 		health = "fail"
 	}
-	w.BulkString("health")
-	w.BulkString(health)
+	w.Strings("health", health)
 }

@@ -11,19 +11,19 @@ import (
 
 func (r *request) commandAll() {
 	all := command.All()
-	r.w.ArrayHeader(len(all))
+	r.W.ArrayHeader(len(all))
 	for _, s := range all {
-		writeSpec(r.w, s)
+		writeSpec(r.W, s)
 	}
 }
 
-func (r *request) commandCount() { r.w.Int(int64(len(command.All()))) }
+func (r *request) commandCount() { r.W.Int(int64(len(command.All()))) }
 
 // commandList is COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]. Subcommands are listed too.
 func (r *request) commandList() {
-	keep, ok := commandFilter(r.args[2:])
+	keep, ok := commandFilter(r.Args[2:])
 	if !ok {
-		r.fail("syntax error")
+		r.Fail("syntax error")
 		return
 	}
 	var names []string
@@ -34,10 +34,7 @@ func (r *request) commandList() {
 			}
 		}
 	}
-	r.w.SetHeader(len(names))
-	for _, name := range names {
-		r.w.BulkString(name)
-	}
+	r.W.StringSet(names...)
 }
 
 // commandFilter reads the options of COMMAND LIST.
@@ -75,16 +72,16 @@ func lookup(name []byte) (*command.Spec, bool) {
 
 // commandInfo is COMMAND INFO. It writes null for unknown names.
 func (r *request) commandInfo() {
-	if len(r.args) == 2 {
+	if len(r.Args) == 2 {
 		r.commandAll()
 		return
 	}
-	r.w.ArrayHeader(len(r.args) - 2)
-	for _, name := range r.args[2:] {
+	r.W.ArrayHeader(len(r.Args) - 2)
+	for _, name := range r.Args[2:] {
 		if s, ok := lookup(name); ok {
-			writeSpec(r.w, s)
+			writeSpec(r.W, s)
 		} else {
-			r.w.Null()
+			r.W.Null()
 		}
 	}
 }
@@ -92,29 +89,29 @@ func (r *request) commandInfo() {
 // commandDocs is COMMAND DOCS. It leaves out unknown names.
 func (r *request) commandDocs() {
 	specs := command.All()
-	if len(r.args) > 2 {
+	if len(r.Args) > 2 {
 		specs = nil
-		for _, name := range r.args[2:] {
+		for _, name := range r.Args[2:] {
 			if s, ok := lookup(name); ok {
 				specs = append(specs, s)
 			}
 		}
 	}
-	r.w.MapHeader(len(specs))
+	r.W.MapHeader(len(specs))
 	for _, s := range specs {
-		writeDocs(r.w, s)
+		writeDocs(r.W, s)
 	}
 }
 
 func (r *request) commandGetKeys() {
-	_, keys, refusal := keysOf(r.args[2:])
+	_, keys, refusal := keysOf(r.Args[2:])
 	if refusal != "" {
-		r.fail(refusal)
+		r.Fail(refusal)
 		return
 	}
-	r.w.ArrayHeader(len(keys))
+	r.W.ArrayHeader(len(keys))
 	for _, key := range keys {
-		r.w.Bulk(key)
+		r.W.Bulk(key)
 	}
 }
 
@@ -149,12 +146,8 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 	w.Int(int64(last))
 	w.Int(int64(step))
 	writeSimpleSet(w, s.Categories())
-	tips := s.Tips()
-	w.SetHeader(len(tips))
-	for _, tip := range tips {
-		w.BulkString(tip)
-	}
-	writeKeySpecs(w, s)
+	w.StringSet(s.Tips()...)
+	writeKeySpecs(w, keySpecs(s))
 	subcommands := offered(s)
 	w.SetHeader(len(subcommands))
 	for _, sub := range subcommands {
@@ -174,12 +167,7 @@ func writeDocs(w *resp.Writer, s *command.Spec) {
 	}
 	w.BulkString(s.FullName())
 	w.MapHeader(fields)
-	for _, pair := range [][2]string{
-		{"summary", s.Summary + "."}, {"since", s.Since}, {"group", string(s.Group)}, {"complexity", s.Complexity},
-	} {
-		w.BulkString(pair[0])
-		w.BulkString(pair[1])
-	}
+	w.Strings("summary", s.Summary+".", "since", s.Since, "group", string(s.Group), "complexity", s.Complexity)
 	if len(arguments) > 0 {
 		w.BulkString("arguments")
 		w.ArrayHeader(len(arguments))
@@ -205,10 +193,8 @@ func writeArgument(w *resp.Writer, argument string) {
 		fields++
 	}
 	w.MapHeader(fields)
-	w.BulkString("name")
-	w.BulkString(name)
-	w.BulkString("type")
-	w.BulkString("string")
+	w.Strings("name", name)
+	w.Strings("type", "string")
 	if optional {
 		w.BulkString("flags")
 		writeSimpleSet(w, []string{"optional"})

@@ -5,53 +5,52 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-const notInteger = "value is not an integer or out of range"
-
 func (r *request) ping() {
 	switch {
-	case len(r.args) <= 2 && r.protocol == resp.Protocol2 && r.subscriber.subscribed():
-		r.w.ArrayHeader(2)
-		r.w.BulkString("pong")
-		r.w.Bulk(slices.Concat(r.args[1:]...))
-	case len(r.args) == 1:
-		r.w.SimpleString("PONG")
-	case len(r.args) == 2:
-		r.w.Bulk(r.args[1])
+	case len(r.Args) <= 2 && r.protocol == resp.Protocol2 && r.subscriber.subscribed():
+		r.W.ArrayHeader(2)
+		r.W.BulkString("pong")
+		r.W.Bulk(slices.Concat(r.Args[1:]...))
+	case len(r.Args) == 1:
+		r.W.SimpleString("PONG")
+	case len(r.Args) == 2:
+		r.W.Bulk(r.Args[1])
 	default:
-		r.fail("wrong number of arguments for 'ping' command")
+		r.Fail("wrong number of arguments for 'ping' command")
 	}
 }
 
-func (r *request) echo() { r.w.Bulk(r.args[1]) }
+func (r *request) echo() { r.W.Bulk(r.Args[1]) }
 
 // auth is AUTH [username] password.
 func (r *request) auth() {
-	name, password := []byte(katakv.DefaultUser), r.args[len(r.args)-1]
-	switch len(r.args) {
+	name, password := []byte(katakv.DefaultUser), r.Args[len(r.Args)-1]
+	switch len(r.Args) {
 	case 2:
 		if r.users().Default().AnyPassword() && !r.remote && r.identity.epoch != 0 {
-			r.fail("AUTH <password> called without any password configured for the default user. " +
+			r.Fail("AUTH <password> called without any password configured for the default user. " +
 				"Are you sure your configuration is correct?")
 			return
 		}
 	case 3:
-		name = r.args[1]
+		name = r.Args[1]
 	default:
-		r.fail("syntax error")
+		r.Fail("syntax error")
 		return
 	}
 	if r.signIn(string(name), password) {
-		r.ok()
+		r.OK()
 	}
 }
 
 func (r *request) quit() {
 	r.closing = true
-	r.ok()
+	r.OK()
 }
 
 func (r *request) reset() {
@@ -66,18 +65,18 @@ func (r *request) reset() {
 	r.reads = readState{}
 	r.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()
-	r.w.SimpleString("RESET")
+	r.W.SimpleString("RESET")
 }
 
 // markReadOnly is READONLY: the connection may then read slots of which this node has a replica, see [conn.mode].
 func (r *request) markReadOnly() {
 	r.setReadOnly(true)
-	r.ok()
+	r.OK()
 }
 
 func (r *request) markReadWrite() {
 	r.setReadOnly(false)
-	r.ok()
+	r.OK()
 }
 
 func (r *request) setReadOnly(on bool) {
@@ -88,21 +87,21 @@ func (r *request) setReadOnly(on bool) {
 // hello is HELLO [protover [AUTH user password] [SETNAME name]].
 func (r *request) hello() {
 	protocol := r.protocol
-	if len(r.args) > 1 {
-		n, ok := syntax.ParseInt(r.args[1])
+	if len(r.Args) > 1 {
+		n, ok := syntax.ParseInt(r.Args[1])
 		if !ok {
-			r.fail("Protocol version is not an integer or out of range")
+			r.Fail("Protocol version is not an integer or out of range")
 			return
 		}
 		if n != resp.Protocol2 && n != resp.Protocol3 {
-			r.w.Error("NOPROTO unsupported protocol version")
+			r.W.Error("NOPROTO unsupported protocol version")
 			return
 		}
 		protocol = int(n)
 	}
-	o, message := readHello(r.args)
+	o, message := readHello(r.Args)
 	if message != "" {
-		r.fail(message)
+		r.Fail(message)
 		return
 	}
 	if o.signIn && !r.signIn(string(o.user), o.password) {
@@ -110,10 +109,10 @@ func (r *request) hello() {
 	}
 	if r.identity.signedOut() {
 		if err := r.notSignedInError(); err.Code != katakv.CodeAuth {
-			writeError(r.w, r.topology, err)
+			r.Error(err)
 			return
 		}
-		r.w.Error("NOAUTH HELLO must be called with the client already authenticated, " +
+		r.W.Error("NOAUTH HELLO must be called with the client already authenticated, " +
 			"otherwise the HELLO <proto> AUTH <user> <pass> option " +
 			"can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
@@ -147,7 +146,7 @@ func readHello(args [][]byte) (o helloOptions, message string) {
 				return o, badClientName
 			}
 		default:
-			return o, "Syntax error in HELLO option '" + printable(args[i]) + "'"
+			return o, "Syntax error in HELLO option '" + control.Printable(args[i]) + "'"
 		}
 	}
 	return o, ""
@@ -155,27 +154,21 @@ func readHello(args [][]byte) (o helloOptions, message string) {
 
 // writeHello writes HELLO's reply in the protocol chosen.
 func (r *request) writeHello() {
-	r.w.MapHeader(7)
-	r.w.BulkString("server")
-	r.w.BulkString("redis")
-	r.w.BulkString("version")
-	r.w.BulkString(RedisVersion)
-	r.w.BulkString("proto")
-	r.w.Int(int64(r.protocol))
-	r.w.BulkString("id")
-	r.w.Int(int64(r.id))
-	r.w.BulkString("mode")
-	r.w.BulkString(r.server.modeName())
-	r.w.BulkString("role")
-	r.w.BulkString(r.server.roleName())
-	r.w.BulkString("modules")
-	r.w.ArrayHeader(0)
+	r.W.MapHeader(7)
+	r.W.Strings("server", "redis")
+	r.W.Strings("version", RedisVersion)
+	r.W.IntField("proto", int64(r.protocol))
+	r.W.IntField("id", int64(r.id))
+	r.W.Strings("mode", r.server.modeName())
+	r.W.Strings("role", r.server.roleName())
+	r.W.BulkString("modules")
+	r.W.ArrayHeader(0)
 }
 
 // setProtocol changes the protocol for this reply and all that follow.
 func (r *request) setProtocol(protocol int) {
 	r.protocol = protocol
-	r.w.SetProtocol(protocol)
+	r.W.SetProtocol(protocol)
 	if r.subscriber != nil {
 		r.subscriber.update(r.identity.user, protocol)
 	}
@@ -187,10 +180,4 @@ func (c *conn) withInfo(change func(*connInfo)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.mu.info)
-}
-
-// printable shortens an argument and replaces invalid UTF-8, for use in an error. The writer removes line breaks.
-func printable(word []byte) string {
-	const most = 128
-	return strings.ToValidUTF8(string(word[:min(len(word), most)]), "?")
 }

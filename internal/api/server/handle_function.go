@@ -1,10 +1,8 @@
 package server
 
 import (
-	"context"
-	"time"
-
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -16,23 +14,22 @@ var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
 // function runs a subcommand of FUNCTION on the internal database of functions. Changes are acknowledged once no node
 // calls the old functions any more.
 func (r *request) function() {
-	op, err := r.spec.Operation(r.args)
-	if err != nil {
-		writeError(r.w, r.topology, err)
+	op, err := r.Spec.Operation(r.Args)
+	if r.Failed(err) {
 		return
 	}
-	if r.topology.Map.FeatureLevel < feature.Level9 { // nodes of an earlier release have none
-		switch r.spec.Name {
+	if r.Topology.Map.FeatureLevel < feature.Level9 { // nodes of an earlier release have none
+		switch r.Spec.Name {
 		case "flush":
-			r.ok()
+			r.OK()
 			return
 		case "list":
-			r.emptyList()
+			r.W.ArrayHeader(0)
 			return
 		}
 	}
-	if op.Writes() && r.topology.Map.Settings.ReadOnly {
-		writeError(r.w, r.topology, errFunctionsReadOnly)
+	if op.Writes() && r.Topology.Map.Settings.ReadOnly {
+		r.Error(errFunctionsReadOnly)
 		return
 	}
 	op.DB = slot.Functions
@@ -41,14 +38,8 @@ func (r *request) function() {
 		return
 	}
 	if op.Writes() {
-		r.server.pause(scripting.FunctionsLease + scripting.FunctionsLease/4) // clocks may run at different speeds
+		// The extra quarter allows for clocks that run at different speeds.
+		clock.SleepUnless(r.server.ctx.Done(), scripting.FunctionsLease+scripting.FunctionsLease/4)
 	}
-	writeReply(r.w, r.topology, &calls[0].Reply)
-}
-
-// pause returns after some time, or when the server stops.
-func (s *Server) pause(d time.Duration) {
-	ctx, cancel := context.WithTimeout(s.ctx, d)
-	defer cancel()
-	<-ctx.Done()
+	r.Reply(&calls[0].Reply)
 }

@@ -19,20 +19,20 @@ const (
 )
 
 func (r *request) hotKeysStart() {
-	p := hotKeysParser{r: r, rest: r.args[2:], options: activity.SessionOptions{Count: defaultHotKeys, Sample: 1}}
+	p := hotKeysParser{r: r, rest: r.Args[2:], options: activity.SessionOptions{Count: defaultHotKeys, Sample: 1}}
 	for p.metrics(); p.err == nil && len(p.rest) > 0; {
 		p.option()
 	}
-	if !r.failed(p.err) {
+	if !r.Failed(p.err) {
 		r.okUnless(r.server.config.Activity.StartSession(r.server.ctx, r.server.scope(), p.options))
 	}
 }
 
 func (r *request) hotKeysStop() {
 	if r.server.config.Activity.StopSession(r.server.ctx, r.server.scope()) {
-		r.ok()
+		r.OK()
 	} else {
-		r.w.Null()
+		r.W.Null()
 	}
 }
 
@@ -42,16 +42,16 @@ func (r *request) hotKeysReset() {
 
 func (r *request) okUnless(err error) {
 	if err != nil {
-		r.fail(err.Error())
+		r.Fail(err.Error())
 	} else {
-		r.ok()
+		r.OK()
 	}
 }
 
 func (r *request) hotKeysGet() {
 	s := r.server.config.Activity.Session(r.server.ctx, r.server.scope(), r.identity.user)
 	if s == nil {
-		r.w.Null()
+		r.W.Null()
 		return
 	}
 	o, active := s.Options, int64(0)
@@ -82,8 +82,8 @@ func (r *request) hotKeysGet() {
 	add(o.Net, "total-net-bytes", number(s.KeyBytes))
 	add(o.CPU, "by-cpu-time-us", keyAmounts(s.ByTime, int64(time.Microsecond)))
 	add(o.Net, "by-net-bytes", keyAmounts(s.ByBytes, 1))
-	r.w.ArrayHeader(1)
-	writeReply(r.w, r.topology, &command.Reply{Kind: command.ReplyMap, Array: fields})
+	r.W.ArrayHeader(1)
+	r.Reply(&command.Reply{Kind: command.ReplyMap, Array: fields})
 }
 
 func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
@@ -97,7 +97,7 @@ func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 // selectedSlots returns slots as ranges, or without any, those that the port serves. A single slot stands alone.
 func (r *request) selectedSlots(slots []katakv.Slot) command.Reply {
 	if len(slots) == 0 {
-		for _, part := range activity.Parts(r.topology, 0, r.server.clustered()) {
+		for _, part := range activity.Parts(r.Topology, 0, r.server.clustered()) {
 			for s := part.Slots.First; s <= part.Slots.Last; s++ {
 				slots = append(slots, s)
 			}
@@ -179,7 +179,7 @@ func (p *hotKeysParser) option() {
 }
 
 func (p *hotKeysParser) slots() {
-	o, topology := &p.options, p.r.topology
+	o, topology := &p.options, p.r.Topology
 	p.require(p.r.server.clustered(), "SLOTS parameter cannot be used in non-cluster mode")
 	p.require(o.Slots == nil, "SLOTS parameter already specified")
 	count := p.number(1, katakv.SlotCount, "SLOTS count must be between 1 and 16384")

@@ -10,7 +10,7 @@ import (
 // runTraced executes one call and records its steps.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	if !r.awaitRoom(calls) {
-		r.noteFailures(calls, r.topology)
+		r.noteFailures(calls, r.Topology)
 		return
 	}
 	if len(r.permittedCalls(calls)) == 0 {
@@ -18,25 +18,24 @@ func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 		return
 	}
 	r.runInOrder(router.Batch{
-		Mode: r.mode(&calls[0].Operation, nil, r.topology), Calls: calls, Read: r.consistency(r.topology),
+		Mode: r.mode(&calls[0].Operation, nil, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
 		Session: &r.reads.session, Client: r.conn, Journey: trace,
-	}, r.topology)
+	}, r.Topology)
 	r.holdReply(&calls[0].Reply)
 }
 
 // writeJourney writes a map of a reply and the steps of its command.
 func (r *request) writeJourney(trace *journey.Journey, reply func()) {
 	report := trace.Report()
-	r.w.MapHeader(3)
-	r.w.BulkString("reply")
+	r.W.MapHeader(3)
+	r.W.BulkString("reply")
 	reply()
-	r.w.BulkString("steps")
-	r.w.ArrayHeader(len(report.Steps))
+	r.W.BulkString("steps")
+	r.W.ArrayHeader(len(report.Steps))
 	for i := range report.Steps {
-		writeStep(r.w, &report.Steps[i])
+		writeStep(r.W, &report.Steps[i])
 	}
-	r.w.BulkString("dropped")
-	r.w.Int(int64(report.Dropped))
+	r.W.IntField("dropped", int64(report.Dropped))
 }
 
 // writeStep writes a step as a map.

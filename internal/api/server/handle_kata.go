@@ -6,54 +6,54 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 )
 
 // kataConsistency is KATA CONSISTENCY [level ...].
 func (r *request) kataConsistency() {
-	args := r.args[2:]
+	args := r.Args[2:]
 	if len(args) == 0 {
-		r.w.BulkString(r.consistency(r.topology).String())
+		r.W.BulkString(r.consistency(r.Topology).String())
 		return
 	}
 	if len(args) == 1 && strings.EqualFold(string(args[0]), "default") {
 		r.reads.explicit = false
-		r.ok()
+		r.OK()
 		return
 	}
-	chosen, err := katakv.ParseConsistency(printable(bytes.Join(args, []byte{' '})))
+	chosen, err := katakv.ParseConsistency(control.Printable(bytes.Join(args, []byte{' '})))
 	if err != nil {
-		r.fail("KATA CONSISTENCY: " + err.Error())
+		r.Fail("KATA CONSISTENCY: " + err.Error())
 		return
 	}
 	r.reads.consistency, r.reads.explicit = chosen, true
-	r.ok()
+	r.OK()
 }
 
 // kataSession is KATA SESSION [token].
 func (r *request) kataSession() {
 	r.reads.usesSessions = true
-	cluster := r.topology.Map.Cluster
-	switch len(r.args) {
+	cluster := r.Topology.Map.Cluster
+	switch len(r.Args) {
 	case 2:
-		r.reads.session.SeeEpoch(r.topology.Map.Epoch)
-		r.w.BulkString(r.reads.session.Token(cluster))
+		r.reads.session.SeeEpoch(r.Topology.Map.Epoch)
+		r.W.BulkString(r.reads.session.Token(cluster))
 	case 3:
-		other, err := session.Parse(r.args[2], cluster)
-		if err != nil {
-			writeError(r.w, r.topology, err)
+		other, err := session.Parse(r.Args[2], cluster)
+		if r.Failed(err) {
 			return
 		}
 		r.reads.session.Merge(other)
-		r.ok()
+		r.OK()
 	default:
-		r.fail("wrong number of arguments for 'kata|session' command")
+		r.Fail("wrong number of arguments for 'kata|session' command")
 	}
 }
 
 // kataLast is KATA LAST: a map for each shard that took part in the previous reply.
-func (r *request) kataLast() { writeServed(r.w, r.reads.lastServed) }
+func (r *request) kataLast() { writeServed(r.W, r.reads.lastServed) }
 
 // writeServed writes a map for each shard that took part in a reply.
 func writeServed(w *resp.Writer, parts []katakv.Served) {
@@ -61,16 +61,11 @@ func writeServed(w *resp.Writer, parts []katakv.Served) {
 	for i := range parts {
 		a := &parts[i]
 		w.MapHeader(5)
-		w.BulkString("shard")
-		w.Int(int64(a.Shard))
-		w.BulkString("index")
-		w.Int(int64(a.Index))
-		w.BulkString("node")
-		w.Int(int64(a.Node))
-		w.BulkString("level")
-		w.BulkString(a.Level.String())
-		w.BulkString("age-ms")
-		w.Int(ageMilliseconds(a.Age))
+		w.IntField("shard", int64(a.Shard))
+		w.IntField("index", int64(a.Index))
+		w.IntField("node", int64(a.Node))
+		w.Strings("level", a.Level.String())
+		w.IntField("age-ms", ageMilliseconds(a.Age))
 	}
 }
 

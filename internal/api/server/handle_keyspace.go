@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -44,9 +45,9 @@ func (r *request) slotsOf(pattern []byte) slot.Range {
 // shardRanges divides slots by shard. On the cluster port, led leaves out the shards that this node does not lead.
 func (r *request) shardRanges(slots slot.Range, led bool) (parts []slot.Range) {
 	for first := int(slots.First); first <= int(slots.Last); {
-		shard, leader := r.topology.ShardAt(katakv.Slot(first))
+		shard, leader := r.Topology.ShardAt(katakv.Slot(first))
 		part := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
-		if !led || !r.server.clustered() || r.override.set || leader == r.topology.Self {
+		if !led || !r.server.clustered() || r.override.set || leader == r.Topology.Self {
 			parts = append(parts, part)
 		}
 		first = int(part.Last) + 1
@@ -117,20 +118,12 @@ func (r *request) forwardAll(
 	return answers, failed
 }
 
-// failed writes the error if there is one, and reports whether there was.
-func (r *request) failed(err *katakv.Error) bool {
-	if err != nil {
-		writeError(r.w, r.topology, err)
-	}
-	return err != nil
-}
-
 func (r *request) dbSize() {
 	total := int64(0)
 	_, err := r.forwardAll(r.shardRanges(r.slotsOf(nil), true), partsAtOnce, keyspace.CountRange,
 		func(p keyspace.KeyPage) { total += p.Count })
-	if !r.failed(err) {
-		r.w.Int(total)
+	if !r.Failed(err) {
+		r.W.Int(total)
 	}
 }
 
@@ -139,32 +132,32 @@ func (r *request) keys() {
 	case listings <- struct{}{}:
 		defer func() { <-listings }()
 	case <-r.server.ctx.Done():
-		r.fail("this node is stopping: ask another")
+		r.Fail("this node is stopping: ask another")
 		return
 	}
 	var lists []keyspace.KeyList
 	total, left := int64(0), keyspace.MaxListedBytes
 	operationFor := func(part slot.Range) command.Operation {
-		return keyspace.ListRange(part, r.args[1], left, math.MaxInt)
+		return keyspace.ListRange(part, r.Args[1], left, math.MaxInt)
 	}
-	_, err := r.forwardAll(r.shardRanges(r.slotsOf(r.args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
+	_, err := r.forwardAll(r.shardRanges(r.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
-	if !r.failed(err) {
+	if !r.Failed(err) {
 		r.writeKeys(total, lists...)
 	}
 }
 
 // writeKeys writes an array of keys. It sends full buffers on the way, so that a long list is not in memory twice.
 func (r *request) writeKeys(total int64, lists ...keyspace.KeyList) {
-	r.w.ArrayHeader(int(total))
+	r.W.ArrayHeader(int(total))
 	for _, list := range lists {
 		for key := range list.All() {
-			r.w.Bulk(key)
-			if r.w.Len() < flushBytes {
+			r.W.Bulk(key)
+			if r.W.Len() < flushBytes {
 				continue
 			}
-			if r.flushed += r.w.Len(); !r.flush(&workspace{writer: r.w}) {
+			if r.flushed += r.W.Len(); !r.flush(&workspace{writer: r.W}) {
 				r.closing = true
 				return
 			}
@@ -173,8 +166,8 @@ func (r *request) writeKeys(total int64, lists ...keyspace.KeyList) {
 }
 
 func (r *request) scan() {
-	o, err := keyspace.ParseScan(r.args)
-	if r.failed(err) {
+	o, err := keyspace.ParseScan(r.Args)
+	if r.Failed(err) {
 		return
 	}
 	if home := r.slotsOf(nil).First; home != 0 { // the database has one slot, and its cursors leave out the slot number
@@ -185,9 +178,9 @@ func (r *request) scan() {
 		}
 	}
 	page, err := r.scanPage(o)
-	if !r.failed(err) {
-		r.w.ArrayHeader(2)
-		r.w.Bulk(keyspace.ClientCursor(r.database(), page.Next))
+	if !r.Failed(err) {
+		r.W.ArrayHeader(2)
+		r.W.Bulk(keyspace.ClientCursor(r.database(), page.Next))
 		r.writeKeys(page.Count, page.Keys)
 	}
 }
@@ -228,13 +221,13 @@ func (r *request) randomKey() {
 	for _, cursor := range []uint64{from, keyspace.ScanCursor(int(slots.First), 0)} {
 		for cursor < keyspace.ScanEnd {
 			page, err := r.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
-			if r.failed(err) {
+			if r.Failed(err) {
 				return
 			}
 			chosen := random.Int64N(max(page.Count, 1))
 			for key := range page.Keys.All() {
 				if chosen == 0 {
-					r.w.Bulk(key)
+					r.W.Bulk(key)
 					return
 				}
 				chosen--
@@ -242,7 +235,7 @@ func (r *request) randomKey() {
 			cursor = page.Next
 		}
 	}
-	r.w.Null()
+	r.W.Null()
 }
 
 func (r *request) flushDatabase() { r.flushSlots(r.slotsOf(nil), false) }
@@ -250,7 +243,7 @@ func (r *request) flushDatabase() { r.flushSlots(r.slotsOf(nil), false) }
 func (r *request) flushAll() { r.flushSlots(slot.All, true) }
 
 func (r *request) flushSlots(slots slot.Range, all bool) {
-	if r.failed(keyspace.CheckFlush(r.args)) {
+	if r.Failed(keyspace.CheckFlush(r.Args)) {
 		return
 	}
 	operationFor := func(part slot.Range) command.Operation { return keyspace.FlushRange(part, all) }
@@ -259,25 +252,25 @@ func (r *request) flushSlots(slots slot.Range, all bool) {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"some shards have deleted their keys and others have not (%s): send it again", err.Message)
 	}
-	if !r.failed(err) {
-		r.ok()
+	if !r.Failed(err) {
+		r.OK()
 	}
 }
 
 func (r *request) clusterGetKeysInSlot() {
-	at, ok1 := syntax.ParseInt(r.args[2])
-	most, ok2 := syntax.ParseInt(r.args[3])
+	at, ok1 := syntax.ParseInt(r.Args[2])
+	most, ok2 := syntax.ParseInt(r.Args[3])
 	switch {
 	case !ok1 || !ok2:
-		r.fail(notInteger)
+		r.Fail(control.NotInteger)
 		return
 	case at < 0 || at >= katakv.SlotCount || most < 0:
-		r.fail("Invalid slot or number of keys")
+		r.Fail("Invalid slot or number of keys")
 		return
 	}
 	only := slot.Range{First: katakv.Slot(at), Last: katakv.Slot(at)}
 	page, err := r.forwardPage(keyspace.ListRange(only, []byte("*"), keyspace.MaxListedBytes, int(most)))
-	if !r.failed(err) {
+	if !r.Failed(err) {
 		r.writeKeys(page.Count, page.Keys)
 	}
 }

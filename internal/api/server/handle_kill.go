@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -45,28 +46,28 @@ func (f *killFilter) matches(c *conn) bool {
 // clientKill is CLIENT KILL ip:port, or CLIENT KILL filter value .... Only the first form returns an error if no client
 // matches.
 func (r *request) clientKill() {
-	args := r.args[2:]
+	args := r.Args[2:]
 	if len(args) == 1 {
 		f := killFilter{address: string(args[0])}
 		if r.kill(&f) == 0 {
-			r.fail("No such client")
+			r.Fail("No such client")
 			return
 		}
-		r.ok()
+		r.OK()
 		return
 	}
 	f := killFilter{skipMe: true}
 	if len(args)%2 != 0 {
-		r.fail("syntax error")
+		r.Fail("syntax error")
 		return
 	}
 	for i := 0; i < len(args); i += 2 {
 		if refusal := f.parse(args[i], args[i+1], r.users()); refusal != "" {
-			r.fail(refusal)
+			r.Fail(refusal)
 			return
 		}
 	}
-	r.w.Int(int64(r.kill(&f)))
+	r.W.Int(int64(r.kill(&f)))
 }
 
 // parse adds one filter and its value. If it is wrong, refusal is the error.
@@ -81,12 +82,12 @@ func (f *killFilter) parse(name, value []byte, users *auth.Users) (refusal strin
 	case "type":
 		kind := strings.ToLower(string(value))
 		if !slices.Contains(clientTypes, kind) {
-			return "Unknown client type '" + printable(value) + "'"
+			return "Unknown client type '" + control.Printable(value) + "'"
 		}
 		f.kind = kind
 	case "user":
 		if f.users = map[string]bool{string(value): true}; users.Find(string(value)) == nil {
-			return "No such user '" + printable(value) + "'"
+			return "No such user '" + control.Printable(value) + "'"
 		}
 	case "addr":
 		f.address = string(value)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
@@ -42,11 +43,11 @@ type leaving struct {
 // migrate is MIGRATE. Other clients may use the keys meanwhile. So a key is deleted here only if it has not changed
 // since it was read; else it is copied again.
 func (r *request) migrate() {
-	parsed, refusal := keyspace.ParseMigration(r.args)
+	parsed, refusal := keyspace.ParseMigration(r.Args)
 	if refusal == nil {
 		refusal = r.checkPlace()
 	}
-	if r.failed(refusal) {
+	if r.Failed(refusal) {
 		return
 	}
 	if !r.awaitPause(true) {
@@ -64,30 +65,30 @@ func (r *request) migrate() {
 	var local *katakv.Error
 	switch {
 	case errors.As(err, &local):
-		writeError(r.w, r.server.config.Backend.Topology(), local)
+		control.WriteError(r.W, r.server.config.Backend.Topology(), local)
 	case err != nil:
-		r.w.Error("IOERR " + err.Error())
+		r.W.Error("IOERR " + err.Error())
 	case m.refusal != nil:
-		r.fail("Target instance replied with error: " + m.refusal.Text)
+		r.Fail("Target instance replied with error: " + m.refusal.Text)
 	case !found:
-		r.w.SimpleString("NOKEY")
+		r.W.SimpleString("NOKEY")
 	default:
-		r.ok()
+		r.OK()
 	}
 }
 
 // checkPlace returns the error with which the cluster port answers a command on keys that are in several slots, or that
 // another node leads.
 func (r *request) checkPlace() *katakv.Error {
-	op := command.Operation{Spec: r.spec, Args: r.args, DB: r.database()}
-	err := r.checkOperation(&op, r.topology)
+	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.database()}
+	err := r.checkOperation(&op, r.Topology)
 	if err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
 	}
 	if !op.OneSlot() {
 		return r.crossSlot()
 	}
-	if _, leader := r.topology.ShardAt(op.Slot()); leader != r.topology.Self {
+	if _, leader := r.Topology.ShardAt(op.Slot()); leader != r.Topology.Self {
 		return &katakv.Error{Code: katakv.CodeMoved, Slot: op.Slot(), Leader: leader}
 	}
 	return nil

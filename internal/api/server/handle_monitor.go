@@ -20,8 +20,8 @@ type monitor struct {
 // startMonitor is MONITOR. As in Redis, a repeated MONITOR has no reply.
 func (r *request) startMonitor() {
 	switch {
-	case r.executesQueued:
-		r.fail("MONITOR isn't allowed for DENY BLOCKING client")
+	case r.InExec:
+		r.Fail("MONITOR isn't allowed for DENY BLOCKING client")
 		return
 	case r.monitor != nil:
 		return
@@ -30,12 +30,12 @@ func (r *request) startMonitor() {
 	m.out.hold()
 	var err error
 	if m.stop, err = r.server.config.Activity.Monitor(r.server.ctx, r.server.scope(), m); err != nil {
-		r.fail(err.Error())
+		r.Fail(err.Error())
 		return
 	}
 	r.monitor = m
 	r.withInfo(func(s *connInfo) { s.monitoring = true })
-	r.ok()
+	r.OK()
 }
 
 func (c *conn) stopMonitor() {

@@ -13,18 +13,18 @@ var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
 
 // move is MOVE key db.
 func (r *request) move() {
-	selected, err := r.selection(r.args[1:])
+	selected, err := r.selection(r.Args[1:])
 	target := r.internalDatabase(selected)
 	switch {
-	case !r.writesAnywhere(r.topology):
+	case !r.writesAnywhere(r.Topology):
 		err = errOneDatabase
 	case err == nil && target == r.database():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
 	case err == nil:
-		err = r.limits.CheckKey(r.args[1])
+		err = r.limits.CheckKey(r.Args[1])
 	}
-	if !r.failed(err) {
-		r.runAcrossDatabases(keyspace.Transfer(r.database(), r.args[1], target, r.args[1], true, false))
+	if !r.Failed(err) {
+		r.runAcrossDatabases(keyspace.Transfer(r.database(), r.Args[1], target, r.Args[1], true, false))
 	}
 }
 
@@ -53,7 +53,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 // runAcrossDatabases executes a write on two databases, and answers with its reply.
 func (r *request) runAcrossDatabases(op command.Operation) {
 	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{op}}, nil, nil)
-	if !r.failed(err) {
-		writeReply(r.w, r.topology, &call.Reply.Array[0])
+	if !r.Failed(err) {
+		r.Reply(&call.Reply.Array[0])
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -25,8 +26,7 @@ func (c *conn) scriptRules(op *command.Operation) (rules []byte) {
 
 // forwardScripts runs operations on the database of loaded scripts. If one fails it writes the error and returns false.
 func (r *request) forwardScripts(operations ...command.Operation) ([]router.Call, bool) {
-	if level := r.topology.Map.FeatureLevel; level < r.spec.FeatureLevel {
-		writeError(r.w, r.topology, command.FeatureLevelError(r.spec.FullName(), r.spec.FeatureLevel, level))
+	if !r.CheckLevel() {
 		return nil, false
 	}
 	calls := make([]router.Call, len(operations))
@@ -38,7 +38,7 @@ func (r *request) forwardScripts(operations ...command.Operation) ([]router.Call
 	})
 	for i := range calls {
 		if reply := &calls[i].Reply; reply.Kind == command.ReplyError {
-			writeError(r.w, r.topology, reply.Err)
+			r.Error(reply.Err)
 			return nil, false
 		}
 	}
@@ -47,21 +47,20 @@ func (r *request) forwardScripts(operations ...command.Operation) ([]router.Call
 
 // scriptLoad is SCRIPT LOAD source.
 func (r *request) scriptLoad() {
-	source := r.args[2]
-	if err := scripting.CheckSource(source); err != nil {
-		writeError(r.w, r.topology, err)
+	source := r.Args[2]
+	if r.Failed(scripting.CheckSource(source)) {
 		return
 	}
 	hash := script.Hash(source)
 	if _, ok := r.forwardScripts(scripting.StoredScripts("set", []byte(hash), source)); ok {
-		r.w.BulkString(hash)
+		r.W.BulkString(hash)
 	}
 }
 
 // scriptExists is SCRIPT EXISTS sha1 [sha1 ...].
 func (r *request) scriptExists() {
 	var operations []command.Operation
-	for _, hash := range r.args[2:] {
+	for _, hash := range r.Args[2:] {
 		if len(hash) > katakv.MaxKeyBytes {
 			hash = nil // no script has an empty hash
 		}
@@ -71,15 +70,15 @@ func (r *request) scriptExists() {
 	if !ok {
 		return
 	}
-	r.w.ArrayHeader(len(calls))
+	r.W.ArrayHeader(len(calls))
 	for i := range calls {
-		r.w.Int(calls[i].Reply.Int)
+		r.W.Int(calls[i].Reply.Int)
 	}
 }
 
 // scriptShow is SCRIPT SHOW sha1.
 func (r *request) scriptShow() {
-	hash := r.args[2]
+	hash := r.Args[2]
 	if len(hash) > katakv.MaxKeyBytes {
 		hash = nil
 	}
@@ -87,23 +86,23 @@ func (r *request) scriptShow() {
 	switch {
 	case !ok:
 	case calls[0].Reply.Kind == command.ReplyBulk:
-		r.w.Bulk(calls[0].Reply.Bulk)
+		r.W.Bulk(calls[0].Reply.Bulk)
 	default:
-		r.w.Error("NOSCRIPT No matching script.")
+		r.W.Error("NOSCRIPT No matching script.")
 	}
 }
 
 // scriptFlush is SCRIPT FLUSH [ASYNC | SYNC].
 func (r *request) scriptFlush() {
-	if len(r.args) > 3 || len(r.args) == 3 && !equalFold(r.args[2], "async") && !equalFold(r.args[2], "sync") {
-		r.fail("SCRIPT FLUSH only support SYNC|ASYNC option")
+	if len(r.Args) > 3 || len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
+		r.Fail("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
 	if _, ok := r.forwardScripts(scripting.StoredScripts("flushdb")); ok {
-		r.ok()
+		r.OK()
 	}
 }
 
 // scriptKill is SCRIPT KILL. It never finds a script to end: a script blocks the core of its shard until its own limits
 // end it.
-func (r *request) scriptKill() { r.w.Error("NOTBUSY No scripts in execution right now.") }
+func (r *request) scriptKill() { r.W.Error("NOTBUSY No scripts in execution right now.") }

@@ -3,30 +3,31 @@ package server
 import (
 	"strconv"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 func (r *request) time() {
 	now := r.server.config.Now()
-	r.w.ArrayHeader(2)
-	r.w.BulkString(strconv.FormatInt(now.Unix(), 10))
-	r.w.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
+	r.W.ArrayHeader(2)
+	r.W.BulkString(strconv.FormatInt(now.Unix(), 10))
+	r.W.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
 }
 
 // wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
 // Replicas / 2 replicas besides the leader.
 func (r *request) wait() {
-	_, ok1 := syntax.ParseInt(r.args[1])
-	timeout, ok2 := syntax.ParseInt(r.args[2])
+	_, ok1 := syntax.ParseInt(r.Args[1])
+	timeout, ok2 := syntax.ParseInt(r.Args[2])
 	switch {
 	case !ok1:
-		r.fail(notInteger)
+		r.Fail(control.NotInteger)
 	case !ok2:
-		r.fail("timeout is not an integer or out of range")
+		r.Fail("timeout is not an integer or out of range")
 	case timeout < 0:
-		r.fail("timeout is negative")
+		r.Fail("timeout is negative")
 	default:
-		r.w.Int(int64(r.topology.Map.Settings.Replicas / 2))
+		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
 	}
 }
 
@@ -35,6 +36,6 @@ func matches(pattern, name string) bool { return syntax.Matches([]byte(pattern),
 
 // port returns the port that the server listens on.
 func (s *Server) port() int {
-	_, port := hostPort(s.Addr().String())
+	_, port := control.HostPort(s.Addr().String())
 	return port
 }

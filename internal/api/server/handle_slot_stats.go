@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -22,13 +22,12 @@ type slotQuery struct {
 
 // clusterSlotStats is CLUSTER SLOT-STATS. Its only metric is key-count, as with Redis's default configuration.
 func (r *request) clusterSlotStats() {
-	if level := r.topology.Map.FeatureLevel; level < r.spec.FeatureLevel {
-		r.failed(command.FeatureLevelError(r.spec.FullName(), r.spec.FeatureLevel, level))
+	if !r.CheckLevel() {
 		return
 	}
 	q := slotQuery{slots: slot.All, limit: katakv.SlotCount}
-	if refusal := q.parse(r.args[2:]); refusal != "" {
-		r.fail(refusal)
+	if refusal := q.parse(r.Args[2:]); refusal != "" {
+		r.Fail(refusal)
 		return
 	}
 	parts, keys := r.shardRanges(q.slots, true), map[katakv.Slot]int64{}
@@ -41,26 +40,25 @@ func (r *request) clusterSlotStats() {
 	_, err := r.forwardAll(parts, partsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
 		maps.Insert(keys, p.SlotCounts())
 	})
-	if r.failed(err) {
+	if r.Failed(err) {
 		return
 	}
 	slices.SortStableFunc(slots, func(a, b katakv.Slot) int { return q.order * cmp.Compare(keys[a], keys[b]) })
 	slots = slots[:min(len(slots), int(q.limit))]
-	r.w.ArrayHeader(len(slots))
+	r.W.ArrayHeader(len(slots))
 	for _, s := range slots {
-		r.w.ArrayHeader(2)
-		r.w.Int(int64(s))
-		r.w.MapHeader(1)
-		r.w.BulkString("key-count")
-		r.w.Int(keys[s])
+		r.W.ArrayHeader(2)
+		r.W.Int(int64(s))
+		r.W.MapHeader(1)
+		r.W.IntField("key-count", keys[s])
 	}
 }
 
 func (q *slotQuery) parse(args [][]byte) (refusal string) {
-	if equalFold(args[0], "orderby") {
+	if control.EqualFold(args[0], "orderby") {
 		return q.parseOrder(args[1], args[2:])
 	}
-	if len(args) != 3 || !equalFold(args[0], "slotsrange") {
+	if len(args) != 3 || !control.EqualFold(args[0], "slotsrange") {
 		return "unknown subcommand or wrong number of arguments for 'SLOT-STATS'. Try CLUSTER HELP."
 	}
 	first, ok1 := syntax.ParseInt(args[1])
@@ -76,21 +74,21 @@ func (q *slotQuery) parse(args [][]byte) (refusal string) {
 }
 
 func (q *slotQuery) parseOrder(metric []byte, options [][]byte) (refusal string) {
-	if !equalFold(metric, "key-count") {
+	if !control.EqualFold(metric, "key-count") {
 		return "Unrecognized sort metric for ORDERBY."
 	}
 	q.order = -1
 	for limits, orders := 0, 0; len(options) > 0; options = options[1:] {
 		switch {
-		case len(options) > 1 && equalFold(options[0], "limit"):
+		case len(options) > 1 && control.EqualFold(options[0], "limit"):
 			options, limits = options[1:], limits+1
 			var ok bool
 			if q.limit, ok = syntax.ParseInt(options[0]); !ok || q.limit < 1 || q.limit > katakv.SlotCount {
 				return "Limit has to lie in between 1 and 16384 (maximum number of slots)."
 			}
-		case equalFold(options[0], "asc"):
+		case control.EqualFold(options[0], "asc"):
 			q.order, orders = 1, orders+1
-		case equalFold(options[0], "desc"):
+		case control.EqualFold(options[0], "desc"):
 			orders++
 		default:
 			return "syntax error"

@@ -12,9 +12,9 @@ var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB takes the data
 // swapDatabases is SWAPDB index1 index2.
 func (r *request) swapDatabases() {
 	switch first, second, err := r.parseSwap(); {
-	case r.failed(err):
+	case r.Failed(err):
 	case first == second:
-		r.ok()
+		r.OK()
 	default:
 		r.runAcrossDatabases(keyspace.SwapDatabases(first, second))
 	}
@@ -22,8 +22,8 @@ func (r *request) swapDatabases() {
 
 // parseSwap returns the numbers that operations use for the two databases.
 func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
-	a, errFirst := command.ParseDatabase(r.args[1])
-	b, errSecond := command.ParseDatabase(r.args[2])
+	a, errFirst := command.ParseDatabase(r.Args[1])
+	b, errSecond := command.ParseDatabase(r.Args[2])
 	first, second = r.internalDatabase(uint8(a)), r.internalDatabase(uint8(b))
 	switch {
 	case r.server.clustered():
@@ -34,7 +34,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
 	case !command.DatabaseExists(a) || !command.DatabaseExists(b):
 		err = command.ErrNoDatabase
-	case !r.writesAnywhere(r.topology):
+	case !r.writesAnywhere(r.Topology):
 		err = errOneDatabase
 	case first != second && min(first, second) == 0:
 		err = errSwapSpread

@@ -11,16 +11,16 @@ import (
 
 // acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.
 func (r *request) acceptOnOff() {
-	if choice := strings.ToLower(string(r.args[2])); choice != "on" && choice != "off" {
-		r.fail("syntax error")
+	if choice := strings.ToLower(string(r.Args[2])); choice != "on" && choice != "off" {
+		r.Fail("syntax error")
 		return
 	}
-	r.ok()
+	r.OK()
 }
 
 // clientNoTouch is CLIENT NO-TOUCH <ON | OFF>.
 func (r *request) clientNoTouch() {
-	switch strings.ToLower(string(r.args[2])) {
+	switch strings.ToLower(string(r.Args[2])) {
 	case "on":
 		r.noTouch = true
 	case "off":
@@ -37,33 +37,33 @@ func (c *conn) leavesNoTraces(topology *router.Topology) bool {
 // clientTracking is CLIENT TRACKING <ON | OFF> [option ...].
 func (r *request) clientTracking() {
 	t, problem := r.parseTracking()
-	choice := strings.ToLower(string(r.args[2]))
+	choice := strings.ToLower(string(r.Args[2]))
 	switch {
 	case problem != "":
 	case choice == "off":
 		r.stopTracking()
-		r.ok()
+		r.OK()
 		return
 	case choice != "on":
 		problem = "syntax error"
-	case r.topology.Map == nil || r.topology.Map.FeatureLevel < feature.Level9:
+	case r.Topology.Map == nil || r.Topology.Map.FeatureLevel < feature.Level9:
 		problem = "CLIENT TRACKING is not supported before all nodes run a release that knows it; " +
 			"disable the cache in the client"
 	default:
 		problem = r.checkTracking(t)
 	}
 	if problem != "" {
-		r.fail(problem)
+		r.Fail(problem)
 		return
 	}
 	r.startTracking(t)
-	r.ok()
+	r.OK()
 }
 
 // parseTracking parses the options. Problems are in Redis's words.
 func (r *request) parseTracking() (t *tracker, problem string) {
 	t = &tracker{}
-	for rest := r.args[3:]; len(rest) > 0; rest = rest[1:] {
+	for rest := r.Args[3:]; len(rest) > 0; rest = rest[1:] {
 		switch option := strings.ToLower(string(rest[0])); {
 		case option == "redirect" && len(rest) > 1:
 			rest = rest[1:]
@@ -135,29 +135,29 @@ func (r *request) checkTracking(t *tracker) (problem string) {
 
 // clientCaching is CLIENT CACHING <YES | NO>.
 func (r *request) clientCaching() {
-	choice, t := strings.ToLower(string(r.args[2])), r.tracking
+	choice, t := strings.ToLower(string(r.Args[2])), r.tracking
 	switch {
 	case t == nil:
-		r.fail("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode " +
+		r.Fail("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode " +
 			"enabled")
 	case choice == "yes" && !t.optIn:
-		r.fail("CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
+		r.Fail("CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
 	case choice == "no" && !t.optOut:
-		r.fail("CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
+		r.Fail("CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
 	case choice != "yes" && choice != "no":
-		r.fail("syntax error")
+		r.Fail("syntax error")
 	default:
 		t.choice = true
-		r.ok()
+		r.OK()
 	}
 }
 
 func (r *request) clientGetRedir() {
 	if r.tracking == nil {
-		r.w.Int(-1)
+		r.W.Int(-1)
 		return
 	}
-	r.w.Int(int64(r.tracking.redirect))
+	r.W.Int(int64(r.tracking.redirect))
 }
 
 func (r *request) clientTrackingInfo() {
@@ -165,19 +165,12 @@ func (r *request) clientTrackingInfo() {
 	if t := r.tracking; t != nil {
 		flags, redirect, prefixes = t.flags(), int64(t.redirect), t.prefixes
 	}
-	r.w.MapHeader(3)
-	r.w.BulkString("flags")
-	r.w.SetHeader(len(flags))
-	for _, flag := range flags {
-		r.w.BulkString(flag)
-	}
-	r.w.BulkString("redirect")
-	r.w.Int(redirect)
-	r.w.BulkString("prefixes")
-	r.w.ArrayHeader(len(prefixes))
-	for _, prefix := range prefixes {
-		r.w.BulkString(prefix)
-	}
+	r.W.MapHeader(3)
+	r.W.BulkString("flags")
+	r.W.StringSet(flags...)
+	r.W.IntField("redirect", redirect)
+	r.W.BulkString("prefixes")
+	r.W.StringArray(prefixes...)
 }
 
 // flags returns the options as CLIENT TRACKINGINFO names them.

@@ -1,28 +1,21 @@
 package server
 
 import (
-	"maps"
-
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/invariant"
-	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// request is a control command while its handler answers it. Each handler writes exactly one reply, unless its comment
-// says otherwise.
+// request is a control command together with its connection, for the handlers that read or change the connection's
+// state. The other handlers belong to components: see init.
 type request struct {
 	*conn
-	spec     *command.Spec
-	args     [][]byte
-	w        *resp.Writer
-	topology *router.Topology
-	flushed  int // bytes that the handler has sent and removed from w
+	control.Request
+	flushed int // bytes that the handler has sent and removed from W
 	// recorded is set by a handler that has passed the command to the activity hub itself.
 	recorded bool
-	// executesQueued is set if EXEC runs the handler.
-	executesQueued bool
 }
 
 // handlerNames has a handler for each command that the server answers itself, by full name.
@@ -34,7 +27,7 @@ var handlerNames = map[string]func(*request){
 	"select":   (*request).selectDatabase,
 	"quit":     (*request).quit,
 	"reset":    (*request).reset,
-	"readonly": (*request).markReadOnly, "readwrite": (*request).markReadWrite, "asking": (*request).ok,
+	"readonly": (*request).markReadOnly, "readwrite": (*request).markReadWrite, "asking": (*request).OK,
 
 	"multi":      (*request).multi,
 	"exec":       (*request).exec,
@@ -114,6 +107,104 @@ var handlerNames = map[string]func(*request){
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
 	"kata|help":        (*request).help,
+
+	"client|capa":         (*request).OK,
+	"client|kill":         (*request).clientKill,
+	"client|pause":        (*request).clientPause,
+	"client|unpause":      (*request).clientUnpause,
+	"client|unblock":      (*request).clientUnblock,
+	"client|reply":        (*request).clientReply,
+	"client|no-evict":     (*request).acceptOnOff,
+	"client|no-touch":     (*request).clientNoTouch,
+	"client|getredir":     (*request).clientGetRedir,
+	"client|trackinginfo": (*request).clientTrackingInfo,
+	"client|tracking":     (*request).clientTracking,
+	"client|caching":      (*request).clientCaching,
+
+	"command|getkeysandflags": (*request).commandGetKeysAndFlags,
+
+	"migrate": (*request).migrate,
+	"move":    (*request).move,
+	"swapdb":  (*request).swapDatabases,
+
+	"lolwut":   (*request).lolwut,
+	"save":     (*request).OK,
+	"lastsave": (*request).lastSave,
+	"waitaof":  (*request).waitAOF,
+
+	"config|set":       (*request).configSet,
+	"config|resetstat": (*request).configResetStat,
+
+	"commandlog|get":   onNamedLog((*request).logGet),
+	"commandlog|len":   onNamedLog((*request).logLen),
+	"commandlog|reset": onNamedLog((*request).logReset),
+	"commandlog|help":  (*request).help,
+
+	"monitor":       (*request).startMonitor,
+	"hotkeys|start": (*request).hotKeysStart,
+	"hotkeys|stop":  (*request).hotKeysStop,
+	"hotkeys|get":   (*request).hotKeysGet,
+	"hotkeys|reset": (*request).hotKeysReset,
+	"hotkeys|help":  (*request).help,
+
+	"slowlog|get":   onSlowLog((*request).logGet),
+	"slowlog|len":   onSlowLog((*request).logLen),
+	"slowlog|reset": onSlowLog((*request).logReset),
+	"slowlog|help":  (*request).help,
+
+	"latency|histogram": (*request).latencyHistogram,
+	"latency|latest":    (*request).latencyLatest,
+	"latency|history":   (*request).latencyHistory,
+	"latency|reset":     (*request).latencyReset,
+	"latency|doctor":    (*request).latencyDoctor,
+	"latency|help":      (*request).help,
+
+	"memory|stats":  (*request).memoryStats,
+	"memory|doctor": (*request).memoryDoctor,
+	"memory|purge":  (*request).memoryPurge,
+	"memory|help":   (*request).help,
+
+	"debug|sleep":             (*request).debugSleep,
+	"debug|error":             (*request).debugError,
+	"debug|protocol":          (*request).debugProtocol,
+	"debug|set-active-expire": (*request).OK,
+
+	"debug|quicklist-packed-threshold": (*request).OK,
+	"debug|help":                       (*request).help,
+
+	"script|show": (*request).scriptShow,
+
+	"module|list": func(r *request) { r.W.ArrayHeader(0) },
+	"module|help": (*request).help,
+
+	"function|delete":  (*request).function,
+	"function|dump":    (*request).function,
+	"function|flush":   (*request).function,
+	"function|list":    (*request).function,
+	"function|load":    (*request).function,
+	"function|restore": (*request).function,
+	"function|stats":   (*request).function,
+	"function|kill":    (*request).scriptKill,
+	"function|help":    (*request).help,
+
+	"cluster|myshardid":             onClusterPort((*request).clusterMyShardID),
+	"cluster|replicas":              onClusterPort((*request).clusterReplicas),
+	"cluster|slaves":                onClusterPort((*request).clusterReplicas),
+	"cluster|slot-stats":            onClusterPort((*request).clusterSlotStats),
+	"cluster|links":                 onClusterPort((*request).clusterLinks),
+	"cluster|count-failure-reports": onClusterPort((*request).clusterFailureReports),
+
+	"acl|setuser": (*request).aclSetUser,
+	"acl|getuser": (*request).aclGetUser,
+	"acl|deluser": (*request).aclDelUser,
+	"acl|list":    (*request).aclList,
+	"acl|users":   (*request).aclUsers,
+	"acl|whoami":  (*request).aclWhoAmI,
+	"acl|cat":     (*request).aclCat,
+	"acl|genpass": (*request).aclGenPass,
+	"acl|log":     (*request).aclLog,
+	"acl|dryrun":  (*request).aclDryRun,
+	"acl|help":    (*request).help,
 }
 
 // handlers is handlerNames by spec. Commands without a handler are data commands.
@@ -121,8 +212,6 @@ var handlers map[*command.Spec]func(*request)
 
 // init fills handlers. A plain initialiser would be a cycle, since the handlers of COMMAND and HELP read the table.
 func init() {
-	maps.Copy(handlerNames, toolHandlers)
-	maps.Copy(handlerNames, aclHandlers)
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		handler := handlerNames[s.FullName()]
@@ -149,13 +238,15 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	}
 	c.lastCommand.Store(w.control)
 	written := w.writer.Len()
-	r := request{conn: c, spec: w.control, args: w.controlArgs, w: w.writer, topology: topology}
+	r := request{conn: c, Request: control.Request{
+		Spec: w.control, Args: w.controlArgs, W: w.writer, Topology: topology,
+	}}
 	handler := handlers[w.control]
 	switch {
 	case c.transaction.open:
 		handler = (*request).inTransaction
 	case c.skipsControl(w.control):
-		handler = func(r *request) { r.failed(pipeline.ErrSkipped) }
+		handler = func(r *request) { r.Error(pipeline.ErrSkipped) }
 	case handler == nil:
 		handler = (*request).runUnbatched
 	}
@@ -169,22 +260,17 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	c.countControl(&r, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 
-func (r *request) ok() { r.w.SimpleString("OK") }
-
-// fail writes an error with Redis's general prefix, ERR.
-func (r *request) fail(message string) { r.w.Error("ERR " + message) }
-
 // help is the HELP subcommand: it lists the other ones.
 func (r *request) help() {
-	container, _ := command.Lookup(r.args[0])
+	container, _ := command.Lookup(r.Args[0])
 	lines := []string{container.Name + " <subcommand> [<arg> ...]. Subcommands are:"}
 	for _, sub := range container.Subcommands {
 		if sub.Refusal == "" {
 			lines = append(lines, sub.Name+" "+sub.Syntax, "    "+sub.Summary+".")
 		}
 	}
-	r.w.ArrayHeader(len(lines))
+	r.W.ArrayHeader(len(lines))
 	for _, line := range lines {
-		r.w.SimpleString(line)
+		r.W.SimpleString(line)
 	}
 }

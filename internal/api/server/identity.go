@@ -150,17 +150,17 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 // several.
 func (r *request) signIn(name string, password []byte) bool {
 	if r.identity.epoch == 0 { // any password would do, and stay valid in a cluster that is created with one
-		writeError(r.w, r.topology, router.ErrNoCluster)
+		r.Error(router.ErrNoCluster)
 		return false
 	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
-		r.server.denials.add(r.conn, deniedAuth, r.spec.FullName(), name)
-		r.w.Error("WRONGPASS " + err.Error())
+		r.server.denials.add(r.conn, deniedAuth, r.Spec.FullName(), name)
+		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}
 	if r.deniedRemote(user) {
-		writeError(r.w, r.topology, r.remoteDeniedError())
+		r.Error(r.remoteDeniedError())
 		return false
 	}
 	r.switchUser(user)

@@ -13,11 +13,11 @@ var beyondDefault = []string{"commandstats", "latencystats"}
 
 // info is INFO [section ...].
 func (r *request) info() {
-	if len(r.args) == 1 {
-		r.args = append(r.args, []byte("default"))
+	if len(r.Args) == 1 {
+		r.Args = append(r.Args, []byte("default"))
 	}
-	wanted := make(map[string]bool, len(r.args))
-	for _, arg := range r.args[1:] {
+	wanted := make(map[string]bool, len(r.Args))
+	for _, arg := range r.Args[1:] {
 		wanted[strings.ToLower(string(arg))] = true
 	}
 	shown := func(name string) bool {
@@ -31,7 +31,7 @@ func (r *request) info() {
 			parts = append(parts, section.text())
 		}
 	}
-	r.w.Verbatim("txt", strings.Join(parts, "\r\n"))
+	r.W.Verbatim("txt", strings.Join(parts, "\r\n"))
 }
 
 // infoSections returns the server's own sections together with the node's. Sections with the same name are merged; of

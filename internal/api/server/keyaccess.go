@@ -2,7 +2,6 @@ package server
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
@@ -10,179 +9,128 @@ import (
 
 // commandGetKeysAndFlags is COMMAND GETKEYSANDFLAGS command [argument ...].
 func (r *request) commandGetKeysAndFlags() {
-	spec, keys, refusal := keysOf(r.args[2:])
+	spec, keys, refusal := keysOf(r.Args[2:])
 	if refusal != "" {
-		r.fail(refusal)
+		r.Fail(refusal)
 		return
 	}
-	access, others := spec.KeyAccessOf(r.args[2:])
-	r.w.ArrayHeader(len(keys))
+	access, others := spec.KeyAccessOf(r.Args[2:])
+	r.W.ArrayHeader(len(keys))
 	for _, key := range keys {
-		r.w.ArrayHeader(2)
-		r.w.Bulk(key)
-		writeSimpleSet(r.w, access)
+		r.W.ArrayHeader(2)
+		r.W.Bulk(key)
+		writeSimpleSet(r.W, access)
 		access = others
 	}
 }
 
-// writeKeySpecs writes the key specifications of a command, as Redis 7 does: where its keys are, and how it uses them.
-func writeKeySpecs(w *resp.Writer, s *command.Spec) {
+// keySpec is a key specification of Redis 7: how a command uses some keys, where the search for them begins, and how
+// they are found from there.
+type keySpec struct {
+	access      []string
+	begin, find keySearch
+}
+
+// keySearch is the begin_search or find_keys of a key specification.
+type keySearch struct {
+	kind, keyword string
+	fields        []searchField
+}
+
+type searchField struct {
+	name  string
+	value int
+}
+
+func atIndex(at int) keySearch { return keySearch{kind: "index", fields: []searchField{{"index", at}}} }
+
+func afterKeyword(word string, from int) keySearch {
+	return keySearch{kind: "keyword", keyword: word, fields: []searchField{{"startfrom", from}}}
+}
+
+// keyRange finds keys at fixed positions. last counts from the first key, or from the end if it is negative. If limit
+// is not 0, only that fraction of the arguments are keys.
+func keyRange(last, step, limit int) keySearch {
+	return keySearch{kind: "range", fields: []searchField{{"lastkey", last}, {"keystep", step}, {"limit", limit}}}
+}
+
+// keyCount finds the keys that follow their number.
+func keyCount(step int) keySearch {
+	return keySearch{kind: "keynum", fields: []searchField{{"keynumidx", 0}, {"firstkey", 1}, {"keystep", step}}}
+}
+
+func keySpecs(s *command.Spec) []keySpec {
 	first, others := s.KeyAccess()
 	switch from, to, step := s.RoutingRange(); {
 	case from != s.FirstKey: // shard channels: one, or all arguments
-		w.SetHeader(1)
-		writeKeySpec(w, []string{"not_key"}, from, min(to, 0), step)
-		return
+		return []keySpec{{[]string{"not_key"}, atIndex(from), keyRange(min(to, 0), step, 0)}}
 	case !s.HasKeys():
-		w.SetHeader(0)
-		return
+		return nil
 	case s.Movable():
-		writeMovableKeySpecs(w, s, first, others)
-		return
+		return movableKeySpecs(s, first, others)
 	}
 	last := s.LastKey
 	if last > 0 {
 		last -= s.FirstKey
 	}
-	if last == 0 || strings.Join(first, " ") == strings.Join(others, " ") {
-		w.SetHeader(1)
-		writeKeySpec(w, first, s.FirstKey, last, s.Step)
-		return
+	if last == 0 || slices.Equal(first, others) {
+		return []keySpec{{first, atIndex(s.FirstKey), keyRange(last, s.Step, 0)}}
 	}
-	w.SetHeader(2)
-	writeKeySpec(w, first, s.FirstKey, 0, s.Step)
 	if last > 0 {
 		last -= s.Step
 	}
-	writeKeySpec(w, others, s.FirstKey+s.Step, last, s.Step)
+	return []keySpec{
+		{first, atIndex(s.FirstKey), keyRange(0, s.Step, 0)},
+		{others, atIndex(s.FirstKey + s.Step), keyRange(last, s.Step, 0)},
+	}
 }
 
-// writeMovableKeySpecs is writeKeySpecs for commands whose keys have no fixed positions: an argument says how many
-// there are, a keyword precedes them, or they depend on what the command reads.
-func writeMovableKeySpecs(w *resp.Writer, s *command.Spec, first, others []string) {
-	if s.StreamsAt > 0 { // keys are the first half of what follows
-		w.SetHeader(1)
-		writeKeywordSpec(w, first, "STREAMS", s.StreamsAt)
-		writeRange(w, -1, 1, 2)
-		return
-	}
-	if s.Name == "migrate" {
-		w.SetHeader(2)
-		writeKeySpec(w, first, s.FirstKey, 0, 1)
-		writeKeywordSpec(w, append(slices.Clone(others), "incomplete"), "KEYS", -2)
-		writeRange(w, -1, 1, 0)
-		return
-	}
-	if s.FirstKey == 0 {
-		w.SetHeader(1)
-		writeCountedKeySpec(w, first, s.CountAt, s.CountStep())
-		return
-	}
-	if s.CountAt > 0 {
-		w.SetHeader(2)
-		writeKeySpec(w, first, s.FirstKey, 0, 1)
-		writeCountedKeySpec(w, others, s.CountAt, s.CountStep())
-		return
-	}
-	if s.StoreAt > 0 {
-		w.SetHeader(3)
-		writeKeySpec(w, first, s.FirstKey, 0, 1)
-		for _, word := range []string{"STORE", "STOREDIST"} {
-			writeKeywordSpec(w, others, word, s.StoreAt)
-			writeRange(w, 0, 1, 0)
+// movableKeySpecs is keySpecs for commands whose keys have no fixed positions.
+func movableKeySpecs(s *command.Spec, first, others []string) []keySpec {
+	one, unknown := keyRange(0, 1, 0), keySearch{kind: "unknown"}
+	fixed := keySpec{first, atIndex(s.FirstKey), one}
+	switch {
+	case s.StreamsAt > 0: // keys are the first half of what follows
+		return []keySpec{{first, afterKeyword("STREAMS", s.StreamsAt), keyRange(-1, 1, 2)}}
+	case s.Name == "migrate":
+		access := append(slices.Clone(others), "incomplete")
+		return []keySpec{fixed, {access, afterKeyword("KEYS", -2), keyRange(-1, 1, 0)}}
+	case s.FirstKey == 0:
+		return []keySpec{{first, atIndex(s.CountAt), keyCount(s.CountStep())}}
+	case s.CountAt > 0:
+		return []keySpec{fixed, {others, atIndex(s.CountAt), keyCount(s.CountStep())}}
+	case s.StoreAt > 0:
+		return []keySpec{
+			fixed, {others, afterKeyword("STORE", s.StoreAt), one}, {others, afterKeyword("STOREDIST", s.StoreAt), one},
 		}
-		return
+	case s.Flags.Has(command.SpecWrite): // the other keys depend on what the command reads
+		return []keySpec{fixed, {first, unknown, unknown}, {others, unknown, unknown}}
 	}
-	unknown := [][]string{first}
-	if s.Flags.Has(command.SpecWrite) {
-		unknown = append(unknown, others)
-	}
-	w.SetHeader(1 + len(unknown))
-	writeKeySpec(w, first, s.FirstKey, 0, 1)
-	for _, access := range unknown {
-		beginKeySpec(w, access)
-		w.BulkString("unknown")
-		w.BulkString("spec")
-		w.MapHeader(0)
-		w.BulkString("find_keys")
-		w.MapHeader(2)
-		w.BulkString("type")
-		w.BulkString("unknown")
-		w.BulkString("spec")
-		w.MapHeader(0)
+	return []keySpec{fixed, {first, unknown, unknown}}
+}
+
+func writeKeySpecs(w *resp.Writer, specs []keySpec) {
+	w.SetHeader(len(specs))
+	for _, s := range specs {
+		w.MapHeader(3)
+		w.BulkString("flags")
+		writeSimpleSet(w, s.access)
+		s.begin.write(w, "begin_search")
+		s.find.write(w, "find_keys")
 	}
 }
 
-// writeCountedKeySpec writes that the argument at this position is the number of keys, which follow it.
-func writeCountedKeySpec(w *resp.Writer, access []string, at, step int) {
-	beginKeySpec(w, access)
-	writeIndex(w, at)
-	w.BulkString("keynum")
-	w.BulkString("spec")
-	w.MapHeader(3)
-	w.BulkString("keynumidx")
-	w.Int(0)
-	w.BulkString("firstkey")
-	w.Int(1)
-	w.BulkString("keystep")
-	w.Int(int64(step))
-}
-
-// writeKeywordSpec writes that keys follow the given word, which is searched from an argument on. The range of the keys
-// must follow.
-func writeKeywordSpec(w *resp.Writer, access []string, word string, from int) {
-	beginKeySpec(w, access)
-	w.BulkString("keyword")
-	w.BulkString("spec")
+func (s *keySearch) write(w *resp.Writer, name string) {
+	w.BulkString(name)
 	w.MapHeader(2)
-	w.BulkString("keyword")
-	w.BulkString(word)
-	w.BulkString("startfrom")
-	w.Int(int64(from))
-	w.BulkString("find_keys")
-	w.MapHeader(2)
-	w.BulkString("type")
-}
-
-// writeKeySpec writes a specification for keys at fixed positions. last counts from the first key, or from the end if
-// it is negative.
-func writeKeySpec(w *resp.Writer, access []string, first, last, step int) {
-	beginKeySpec(w, access)
-	writeIndex(w, first)
-	writeRange(w, last, step, 0)
-}
-
-// writeRange writes how further keys follow the first one. If limit is not 0, only that part of the arguments are keys.
-func writeRange(w *resp.Writer, last, step, limit int) {
-	w.BulkString("range")
-	w.BulkString("spec")
-	w.MapHeader(3)
-	w.BulkString("lastkey")
-	w.Int(int64(last))
-	w.BulkString("keystep")
-	w.Int(int64(step))
-	w.BulkString("limit")
-	w.Int(int64(limit))
-}
-
-// beginKeySpec writes the beginning of a key specification, up to the type of its search.
-func beginKeySpec(w *resp.Writer, access []string) {
-	w.MapHeader(3)
-	w.BulkString("flags")
-	writeSimpleSet(w, access)
-	w.BulkString("begin_search")
-	w.MapHeader(2)
-	w.BulkString("type")
-}
-
-// writeIndex writes that the search begins at a fixed argument, up to the type of finding keys from there.
-func writeIndex(w *resp.Writer, at int) {
-	w.BulkString("index")
-	w.BulkString("spec")
-	w.MapHeader(1)
-	w.BulkString("index")
-	w.Int(int64(at))
-	w.BulkString("find_keys")
-	w.MapHeader(2)
-	w.BulkString("type")
+	w.Strings("type", s.kind, "spec")
+	if s.keyword == "" {
+		w.MapHeader(len(s.fields))
+	} else {
+		w.MapHeader(1 + len(s.fields))
+		w.Strings("keyword", s.keyword)
+	}
+	for _, f := range s.fields {
+		w.IntField(f.name, int64(f.value))
+	}
 }

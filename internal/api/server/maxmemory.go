@@ -43,8 +43,8 @@ var limitParameters = []parameter{
 
 // limit returns the limit of the database that the client has selected.
 func (r *request) limit() (limit placement.DatabaseLimit) {
-	if r.topology.Map != nil {
-		limit = r.topology.Map.Settings.Limits[r.database()]
+	if r.Topology.Map != nil {
+		limit = r.Topology.Map.Settings.Limits[r.database()]
 	}
 	return limit
 }

@@ -97,10 +97,9 @@ func (r *request) memoryStats() {
 	if m.resident > 0 {
 		rows = append(rows, row{"allocator.resident", m.resident})
 	}
-	r.w.MapHeader(len(rows))
+	r.W.MapHeader(len(rows))
 	for _, row := range rows {
-		r.w.BulkString(row.name)
-		r.w.Int(row.bytes)
+		r.W.IntField(row.name, row.bytes)
 	}
 }
 
@@ -114,10 +113,10 @@ func (r *request) memoryDoctor() {
 		text += fmt.Sprintf("That is within the %s that it is to stay below. "+
 			"Data is on disk: its size is no matter of memory.", human(m.limit))
 	}
-	r.w.Verbatim("txt", text)
+	r.W.Verbatim("txt", text)
 }
 
 func (r *request) memoryPurge() {
 	debug.FreeOSMemory()
-	r.ok()
+	r.OK()
 }

@@ -63,18 +63,18 @@ func (c *conn) outgoing(written []byte) []byte {
 
 // clientReply is CLIENT REPLY ON | OFF | SKIP. Only ON is answered.
 func (r *request) clientReply() {
-	choice := strings.ToLower(string(r.args[2]))
+	choice := strings.ToLower(string(r.Args[2]))
 	if choice != "on" && choice != "off" && choice != "skip" {
-		r.fail("syntax error")
+		r.Fail("syntax error")
 		return
 	}
 	// Replies written so far still follow the old mode.
-	_ = r.deliver(r.outgoing(r.w.Bytes())) // if it fails, so does the next read or write
-	r.w.Reset()
+	_ = r.deliver(r.outgoing(r.W.Bytes())) // if it fails, so does the next read or write
+	r.W.Reset()
 	switch choice {
 	case "on":
 		r.replyMode = replyMode{}
-		r.ok()
+		r.OK()
 	case "off":
 		r.replyMode = replyMode{off: true}
 	case "skip":

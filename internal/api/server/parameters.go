@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -289,7 +290,7 @@ func (r *request) configGet() {
 	var answers []answer
 	for i := range parameters {
 		p := &parameters[i]
-		for _, pattern := range r.args[2:] {
+		for _, pattern := range r.Args[2:] {
 			lower := strings.ToLower(string(pattern))
 			if lower == p.name {
 				answers = append(answers, answer{string(pattern), p})
@@ -303,15 +304,15 @@ func (r *request) configGet() {
 	}
 	if slices.ContainsFunc(answers, func(a answer) bool { return a.change != nil || a.inMap }) {
 		r.refreshMap()
-		r.topology = r.server.config.Backend.Topology()
+		r.Topology = r.server.config.Backend.Topology()
 	}
-	r.w.MapHeader(len(answers))
+	r.W.MapHeader(len(answers))
 	for _, a := range answers {
-		r.w.BulkString(a.name)
+		r.W.BulkString(a.name)
 		if a.of != nil {
-			r.w.BulkString(a.of(r))
+			r.W.BulkString(a.of(r))
 		} else {
-			r.w.BulkString(a.get(r.server, r.topology))
+			r.W.BulkString(a.get(r.server, r.Topology))
 		}
 	}
 }
@@ -319,9 +320,9 @@ func (r *request) configGet() {
 // configSet is CONFIG SET parameter value .... If one value is wrong, nothing changes. Every parameter accepts its
 // present value, because many clients set what they need without looking.
 func (r *request) configSet() {
-	args := r.args[2:]
+	args := r.Args[2:]
 	if len(args)%2 != 0 {
-		r.fail("wrong number of arguments for 'config|set' command")
+		r.Fail("wrong number of arguments for 'config|set' command")
 		return
 	}
 	var changes []func()
@@ -332,7 +333,7 @@ func (r *request) configSet() {
 		at, known := slices.BinarySearchFunc(parameters, name,
 			func(p parameter, name string) int { return strings.Compare(p.name, name) })
 		if !known {
-			r.fail("Unknown option or number of arguments for CONFIG SET - '" + printable(args[i]) + "'")
+			r.Fail("Unknown option or number of arguments for CONFIG SET - '" + control.Printable(args[i]) + "'")
 			return
 		}
 		p, apply, wrong := &parameters[at], func() {}, ""
@@ -341,11 +342,11 @@ func (r *request) configSet() {
 			wrong = "duplicate parameter"
 		case p.parse != nil:
 			apply, wrong = p.parse(r.server, value)
-		case p.change == nil && !strings.EqualFold(value, p.get(r.server, r.topology)):
+		case p.change == nil && !strings.EqualFold(value, p.get(r.server, r.Topology)):
 			wrong = "can't set it here: " + p.howToChange
 		}
 		if wrong != "" {
-			r.fail("CONFIG SET failed (possibly related to argument '" + printable(args[i]) + "') - " + wrong)
+			r.Fail("CONFIG SET failed (possibly related to argument '" + control.Printable(args[i]) + "') - " + wrong)
 			return
 		}
 		set[name] = true
@@ -355,7 +356,7 @@ func (r *request) configSet() {
 		}
 	}
 	if err := inCluster.commit(r); err != nil {
-		r.failWith(err)
+		r.Error(err)
 		return
 	}
 	for _, apply := range changes {
@@ -364,12 +365,12 @@ func (r *request) configSet() {
 	for kind := range logKinds {
 		r.server.logs[kind].trim(r.server.tuning.logs[kind].entries.Load())
 	}
-	r.ok()
+	r.OK()
 }
 
 func (r *request) configResetStat() {
 	r.server.stats.Store(newStatistics())
-	r.ok()
+	r.OK()
 }
 
 // limits returns the port's limits, with the limit for values from the cluster map.

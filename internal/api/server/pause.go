@@ -89,23 +89,23 @@ func anyWrites(calls []router.Call) bool {
 
 // clientPause is CLIENT PAUSE timeout [WRITE | ALL].
 func (r *request) clientPause() {
-	millis, ok := syntax.ParseInt(r.args[2])
+	millis, ok := syntax.ParseInt(r.Args[2])
 	all := true
-	if len(r.args) > 3 {
-		all = strings.EqualFold(string(r.args[3]), "all")
+	if len(r.Args) > 3 {
+		all = strings.EqualFold(string(r.Args[3]), "all")
 	}
 	switch {
-	case len(r.args) > 4 || len(r.args) == 4 && !all && !strings.EqualFold(string(r.args[3]), "write"):
-		r.fail("syntax error")
+	case len(r.Args) > 4 || len(r.Args) == 4 && !all && !strings.EqualFold(string(r.Args[3]), "write"):
+		r.Fail("syntax error")
 		return
 	case !ok:
-		r.fail("timeout is not an integer or out of range")
+		r.Fail("timeout is not an integer or out of range")
 		return
 	case millis < 0:
-		r.fail("timeout is negative")
+		r.Fail("timeout is negative")
 		return
 	case millis > maxPause.Milliseconds():
-		r.fail("timeout is out of range: a pause lasts a day at most")
+		r.Fail("timeout is out of range: a pause lasts a day at most")
 		return
 	}
 	now := clock.Monotonic()
@@ -116,7 +116,7 @@ func (r *request) clientPause() {
 		}
 		return next
 	})
-	r.ok()
+	r.OK()
 }
 
 // maxPause prevents overflows in sums of times.
@@ -124,5 +124,5 @@ const maxPause = 24 * time.Hour
 
 func (r *request) clientUnpause() {
 	r.server.pauses.set(func(*pause) *pause { return nil })
-	r.ok()
+	r.OK()
 }

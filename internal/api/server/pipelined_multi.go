@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -93,16 +94,16 @@ func (c *conn) permits(spec *command.Spec, args [][]byte) bool {
 func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
 	queued, stats := w.multis[0], c.server.stats.Load()
 	w.multis = w.multis[1:]
-	r := request{conn: c, spec: execSpec, w: w.writer, topology: topology}
-	r.ok()
+	r := request{conn: c, Request: control.Request{Spec: execSpec, W: w.writer, Topology: topology}}
+	r.OK()
 	stats.rate.add(c.lapStart, 1+len(queued)) // countBatch has counted EXEC
 	stats.commands[multiSpec].calls.Add(1)
 	for _, q := range queued {
-		r.w.SimpleString("QUEUED")
+		r.W.SimpleString("QUEUED")
 		stats.commands[q.spec].calls.Add(1)
 	}
 	if reply.Kind == command.ReplyError {
-		writeError(r.w, topology, reply.Err)
+		control.WriteError(r.W, topology, reply.Err)
 		return
 	}
 	r.writeExecuted(queued, reply, topology)

@@ -94,7 +94,7 @@ func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 		r.closing = true
 		return errGone
 	}
-	err = r.checkAccess(r.spec, r.args)
+	err = r.checkAccess(r.Spec, r.Args)
 	for i := 0; i < len(queued) && err == nil; i++ {
 		err = r.checkAccess(queued[i].spec, queued[i].args)
 	}
@@ -104,10 +104,10 @@ func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 // rejectedAfterWait answers a control command whose permission was revoked since it was parsed, and reports whether
 // it did.
 func (r *request) rejectedAfterWait() bool {
-	if !r.failed(r.recheckAccess(nil)) {
+	if !r.Failed(r.recheckAccess(nil)) {
 		return false
 	}
-	if r.failTransaction(); r.spec == execSpec {
+	if r.failTransaction(); r.Spec == execSpec {
 		r.endTransaction()
 	}
 	return true

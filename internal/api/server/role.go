@@ -3,6 +3,7 @@ package server
 import (
 	"strconv"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -30,25 +31,22 @@ func (s *Server) roleName() string {
 // role is ROLE.
 func (r *request) role() {
 	if primary, standby := r.server.primary(); standby {
-		host, port := hostPort(primary)
-		r.w.ArrayHeader(5)
-		r.w.BulkString("slave")
-		r.w.BulkString(host)
-		r.w.Int(int64(port))
-		r.w.BulkString(linkState(r.server.config.Backend.Info()))
-		r.w.Int(0)
+		host, port := control.HostPort(primary)
+		r.W.ArrayHeader(5)
+		r.W.BulkString("slave")
+		r.W.BulkString(host)
+		r.W.Int(int64(port))
+		r.W.BulkString(linkState(r.server.config.Backend.Info()))
+		r.W.Int(0)
 		return
 	}
 	replicas := r.server.replicas()
-	r.w.ArrayHeader(3)
-	r.w.BulkString("master")
-	r.w.Int(0)
-	r.w.ArrayHeader(len(replicas))
+	r.W.ArrayHeader(3)
+	r.W.BulkString("master")
+	r.W.Int(0)
+	r.W.ArrayHeader(len(replicas))
 	for _, n := range replicas {
-		r.w.ArrayHeader(3)
-		r.w.BulkString(n.host)
-		r.w.BulkString(strconv.Itoa(n.port))
-		r.w.BulkString("0")
+		r.W.StringArray(n.host, strconv.Itoa(n.port), "0")
 	}
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
@@ -42,7 +43,7 @@ func secretsIn(args [][]byte) (from, to int) {
 		return 1, len(args)
 	case spec.Name == "hello":
 		return secretsInHello(args)
-	case len(args) > 2 && (spec.Name == "acl" || spec.Name == "config" && equalFold(args[1], "set")):
+	case len(args) > 2 && (spec.Name == "acl" || spec.Name == "config" && control.EqualFold(args[1], "set")):
 		return 2, len(args)
 	}
 	return 0, 0
@@ -51,7 +52,7 @@ func secretsIn(args [][]byte) (from, to int) {
 // secretsAfterPrefix is secretsIn for the command after a prefix such as KATA JOURNEY.
 func secretsAfterPrefix(kata *command.Spec, args [][]byte) (from, to int) {
 	at := 0
-	for at+1 < len(args) && equalFold(args[at], kata.Name) {
+	for at+1 < len(args) && control.EqualFold(args[at], kata.Name) {
 		prefix, found := kata.Subcommand(args[at+1])
 		if !found || prefix.CommandAt == 0 || at+prefix.CommandAt >= len(args) {
 			return 0, 0
@@ -66,10 +67,10 @@ func secretsAfterPrefix(kata *command.Spec, args [][]byte) (from, to int) {
 // another order or malformed, it returns all of them.
 func secretsInHello(args [][]byte) (from, to int) {
 	from, to = 2, len(args)
-	if (to == 4 || to == 7) && equalFold(args[to-2], "setname") && !equalFold(args[to-3], "auth") {
+	if (to == 4 || to == 7) && control.EqualFold(args[to-2], "setname") && !control.EqualFold(args[to-3], "auth") {
 		to -= 2
 	}
-	if from < to && equalFold(args[from], "auth") {
+	if from < to && control.EqualFold(args[from], "auth") {
 		from++
 	}
 	return from, to

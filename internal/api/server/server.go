@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -159,16 +160,9 @@ func (s *Server) acceptLoop() {
 				logged = text
 				s.config.Logger.Warn("accept connection", "error", err)
 			}
-			s.sleep(acceptRetry)
+			clock.SleepUnless(s.ctx.Done(), acceptRetry)
 		}
 	}
-}
-
-// sleep waits for d, or until running batches must stop.
-func (s *Server) sleep(d time.Duration) {
-	ctx, cancel := context.WithTimeout(s.ctx, d)
-	defer cancel()
-	<-ctx.Done()
 }
 
 // tooManyText is the error for a refused connection, in Redis's words.
@@ -233,10 +227,7 @@ func (s *Server) logFull() {
 func (s *Server) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*conn, 0, len(s.mu.conns))
-	for _, c := range s.mu.conns {
-		all = append(all, c)
-	}
+	all := slices.AppendSeq(make([]*conn, 0, len(s.mu.conns)), maps.Values(s.mu.conns))
 	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
 	return all
 }

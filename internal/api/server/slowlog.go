@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -141,30 +142,30 @@ func onSlowLog(handle func(*request, *commandLog)) func(*request) {
 // onNamedLog returns the handler of a subcommand of COMMANDLOG, whose last argument names the log.
 func onNamedLog(handle func(*request, *commandLog)) func(*request) {
 	return func(r *request) {
-		last := len(r.args) - 1
+		last := len(r.Args) - 1
 		for kind, name := range logNames {
-			if equalFold(r.args[last], name) {
+			if control.EqualFold(r.Args[last], name) {
 				unnamed := *r
-				unnamed.args = r.args[:last]
+				unnamed.Args = r.Args[:last]
 				handle(&unnamed, &r.server.logs[kind])
 				return
 			}
 		}
-		r.fail("type should be one of the following: slow, large-request, large-reply")
+		r.Fail("type should be one of the following: slow, large-request, large-reply")
 	}
 }
 
 // logGet is the subcommand GET [count].
 func (r *request) logGet(log *commandLog) {
 	count := int64(10)
-	if len(r.args) > 3 {
-		r.fail("wrong number of arguments for 'slowlog|get' command")
+	if len(r.Args) > 3 {
+		r.Fail("wrong number of arguments for 'slowlog|get' command")
 		return
 	}
-	if len(r.args) == 3 {
-		n, ok := syntax.ParseInt(r.args[2])
+	if len(r.Args) == 3 {
+		n, ok := syntax.ParseInt(r.Args[2])
 		if !ok || n < -1 {
-			r.fail("count should be greater than or equal to -1")
+			r.Fail("count should be greater than or equal to -1")
 			return
 		}
 		count = n
@@ -174,7 +175,7 @@ func (r *request) logGet(log *commandLog) {
 	if count < 0 || count > int64(len(log.requests)) {
 		count = int64(len(log.requests))
 	}
-	r.w.ArrayHeader(int(count))
+	r.W.ArrayHeader(int(count))
 	for i := range int(count) {
 		log.requests[len(log.requests)-1-i].write(r)
 	}
@@ -182,25 +183,22 @@ func (r *request) logGet(log *commandLog) {
 
 // write writes the entry in SLOWLOG GET's reply.
 func (s *loggedRequest) write(r *request) {
-	r.w.ArrayHeader(6)
-	r.w.Int(s.id)
-	r.w.Int(s.at.Unix())
-	r.w.Int(s.amount)
-	r.w.ArrayHeader(len(s.args))
-	for _, arg := range s.args {
-		r.w.BulkString(arg)
-	}
-	r.w.BulkString(s.address)
-	r.w.BulkString(s.name)
+	r.W.ArrayHeader(6)
+	r.W.Int(s.id)
+	r.W.Int(s.at.Unix())
+	r.W.Int(s.amount)
+	r.W.StringArray(s.args...)
+	r.W.BulkString(s.address)
+	r.W.BulkString(s.name)
 }
 
 func (r *request) logLen(log *commandLog) {
 	log.Lock()
 	defer log.Unlock()
-	r.w.Int(int64(len(log.requests)))
+	r.W.Int(int64(len(log.requests)))
 }
 
 func (r *request) logReset(log *commandLog) {
 	log.trim(0)
-	r.ok()
+	r.OK()
 }

@@ -55,16 +55,16 @@ func (r *request) latencyLatest() {
 	l.Lock()
 	defer l.Unlock()
 	if len(l.list) == 0 {
-		r.w.ArrayHeader(0)
+		r.W.ArrayHeader(0)
 		return
 	}
 	last := l.list[len(l.list)-1]
-	r.w.ArrayHeader(1)
-	r.w.ArrayHeader(4)
-	r.w.BulkString(spikeEvent)
-	r.w.Int(last.second)
-	r.w.Int(last.took.Milliseconds())
-	r.w.Int(l.longest.Milliseconds())
+	r.W.ArrayHeader(1)
+	r.W.ArrayHeader(4)
+	r.W.BulkString(spikeEvent)
+	r.W.Int(last.second)
+	r.W.Int(last.took.Milliseconds())
+	r.W.Int(l.longest.Milliseconds())
 }
 
 // latencyHistory is LATENCY HISTORY event.
@@ -72,33 +72,33 @@ func (r *request) latencyHistory() {
 	l := &r.server.spikes
 	l.Lock()
 	defer l.Unlock()
-	if !strings.EqualFold(string(r.args[2]), spikeEvent) {
-		r.w.ArrayHeader(0)
+	if !strings.EqualFold(string(r.Args[2]), spikeEvent) {
+		r.W.ArrayHeader(0)
 		return
 	}
-	r.w.ArrayHeader(len(l.list))
+	r.W.ArrayHeader(len(l.list))
 	for _, s := range l.list {
-		r.w.ArrayHeader(2)
-		r.w.Int(s.second)
-		r.w.Int(s.took.Milliseconds())
+		r.W.ArrayHeader(2)
+		r.W.Int(s.second)
+		r.W.Int(s.took.Milliseconds())
 	}
 }
 
 // latencyReset is LATENCY RESET [event ...]. It returns the number of event kinds that were deleted.
 func (r *request) latencyReset() {
-	wanted := len(r.args) == 2
-	for _, event := range r.args[2:] {
+	wanted := len(r.Args) == 2
+	for _, event := range r.Args[2:] {
 		wanted = wanted || strings.EqualFold(string(event), spikeEvent)
 	}
 	l := &r.server.spikes
 	l.Lock()
 	defer l.Unlock()
 	if !wanted || len(l.list) == 0 {
-		r.w.Int(0)
+		r.W.Int(0)
 		return
 	}
 	l.list, l.longest = nil, 0
-	r.w.Int(1)
+	r.W.Int(1)
 }
 
 func (r *request) latencyDoctor() {
@@ -119,7 +119,7 @@ func (r *request) latencyDoctor() {
 			"SLOWLOG GET shows which requests those were, KATA JOURNEY where one spends its time.",
 			len(l.list), threshold, l.longest.Milliseconds(), time.Unix(last.second, 0).UTC().Format(time.RFC3339))
 	}
-	r.w.Verbatim("txt", text)
+	r.W.Verbatim("txt", text)
 }
 
 // latencyHistogram is LATENCY HISTOGRAM [command ...]. Commands that do not exist or were never called are left out.
@@ -128,9 +128,9 @@ func (r *request) latencyHistogram() {
 	for _, s := range command.All() {
 		specs = append(append(specs, s), s.Subcommands...)
 	}
-	if len(r.args) > 2 {
+	if len(r.Args) > 2 {
 		specs = nil
-		for _, name := range r.args[2:] {
+		for _, name := range r.Args[2:] {
 			if s, ok := lookup(name); ok {
 				specs = append(append(specs, s), s.Subcommands...)
 			}
@@ -148,17 +148,16 @@ func (r *request) latencyHistogram() {
 			commands = append(commands, row{s.FullName(), l.total(), l.doublings()})
 		}
 	}
-	r.w.MapHeader(len(commands))
+	r.W.MapHeader(len(commands))
 	for _, t := range commands {
-		r.w.BulkString(t.name)
-		r.w.MapHeader(2)
-		r.w.BulkString("calls")
-		r.w.Int(int64(t.count))
-		r.w.BulkString("histogram_usec")
-		r.w.MapHeader(len(t.rows))
+		r.W.BulkString(t.name)
+		r.W.MapHeader(2)
+		r.W.IntField("calls", int64(t.count))
+		r.W.BulkString("histogram_usec")
+		r.W.MapHeader(len(t.rows))
 		for _, d := range t.rows {
-			r.w.Int(int64(d.limit))
-			r.w.Int(int64(d.count))
+			r.W.Int(int64(d.limit))
+			r.W.Int(int64(d.count))
 		}
 	}
 }

@@ -203,7 +203,7 @@ func countHits(reply *command.Reply) (hits, misses int) {
 
 // countControl records a command that the server answered itself. reply is without the bytes that were flushed.
 func (c *conn) countControl(r *request, args [][]byte, reply []byte) {
-	op := c.withoutPrefixes(r.spec, args)
+	op := c.withoutPrefixes(r.Spec, args)
 	now, took := c.lap()
 	stats, failed := c.server.stats.Load(), 0
 	stats.rate.add(now, 1)
@@ -212,10 +212,10 @@ func (c *conn) countControl(r *request, args [][]byte, reply []byte) {
 		word, _, _ := bytes.Cut(bytes.TrimSpace(reply[1:]), []byte{' '})
 		stats.countError(string(word))
 	}
-	stats.commands[r.spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
+	stats.commands[r.Spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
 	c.noteSlow(&op, args, 0, took)
 	c.noteSizes(args, r.flushed+len(reply))
-	if queued := c.transaction.open && waitsForExec(r.spec); !queued && !r.recorded {
+	if queued := c.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {
 		c.recordAlone(&op, args, r.flushed+len(reply), took)
 	}
 }

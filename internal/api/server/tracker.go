@@ -83,10 +83,7 @@ func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	if keys == nil {
 		w.Null()
 	} else {
-		w.ArrayHeader(len(keys))
-		for _, key := range keys {
-			w.BulkString(key)
-		}
+		w.StringArray(keys...)
 	}
 	return s.pushLocked(w.Bytes())
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -90,16 +91,16 @@ func (r *request) inTransaction() {
 		r.executeTransaction(once, traced)
 		return
 	}
-	if !waitsForExec(r.spec) {
-		handlers[r.spec](r)
+	if !waitsForExec(r.Spec) {
+		handlers[r.Spec](r)
 		return
 	}
 	if err := r.enqueue(); err != nil {
 		r.failTransaction()
-		writeError(r.w, r.topology, err)
+		r.Error(err)
 		return
 	}
-	r.w.SimpleString("QUEUED")
+	r.W.SimpleString("QUEUED")
 }
 
 // failTransaction makes EXEC refuse the open transaction, if there is one, because a command was refused.
@@ -115,32 +116,32 @@ func (r *request) enqueue() *katakv.Error {
 	if err := r.checkQueued(); err != nil || t.broken {
 		return err
 	}
-	t.args += 1 + len(r.args)
-	for _, arg := range r.args {
+	t.args += 1 + len(r.Args)
+	for _, arg := range r.Args {
 		t.bytes += argBytes + len(arg)
 	}
 	if t.args > maxTransactionArgs || t.bytes > katakv.MaxCommandBytes {
 		return errLargeTransaction
 	}
-	t.commands = append(t.commands, queuedCommand{r.spec, r.args})
+	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})
 	return nil
 }
 
 // checkQueued returns an error for a command that cannot be in a transaction. On the cluster port it also redirects
 // commands on keys that another node leads, as Redis Cluster does. Options are checked by EXEC only, as in Redis.
 func (r *request) checkQueued() *katakv.Error {
-	if isFlush(r.spec) {
+	if isFlush(r.Spec) {
 		return nil
 	}
-	if !r.spec.AllowedInTransaction() {
-		if r.spec.Flags.Has(command.SpecNoMulti) || r.spec.RunsOnShards() ||
-			r.spec.Flags.Has(command.SpecReadOnly) || r.spec.Flags.Has(command.SpecWrite) {
+	if !r.Spec.AllowedInTransaction() {
+		if r.Spec.Flags.Has(command.SpecNoMulti) || r.Spec.RunsOnShards() ||
+			r.Spec.Flags.Has(command.SpecReadOnly) || r.Spec.Flags.Has(command.SpecWrite) {
 			return errInTransaction
 		}
 		return nil
 	}
-	op := command.Operation{Spec: r.spec, Args: r.args}
-	if err := r.checkOperation(&op, r.topology); err != nil || !r.server.clustered() || op.NumKeys() == 0 {
+	op := command.Operation{Spec: r.Spec, Args: r.Args}
+	if err := r.checkOperation(&op, r.Topology); err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
 	}
 	if r.anySlots {
@@ -149,8 +150,8 @@ func (r *request) checkQueued() *katakv.Error {
 	if !op.OneSlot() {
 		return errCrossSlot
 	}
-	_, leader := r.topology.ShardAt(op.Slot())
-	if leader != r.topology.Self && r.mode(&op, nil, r.topology) == router.Redirect {
+	_, leader := r.Topology.ShardAt(op.Slot())
+	if leader != r.Topology.Self && r.mode(&op, nil, r.Topology) == router.Redirect {
 		return &katakv.Error{Code: katakv.CodeMoved, Slot: op.Slot(), Leader: leader}
 	}
 	return nil
@@ -159,48 +160,47 @@ func (r *request) checkQueued() *katakv.Error {
 // multi is MULTI.
 func (r *request) multi() {
 	if r.transaction.open {
-		r.fail("MULTI calls can not be nested")
+		r.Fail("MULTI calls can not be nested")
 		return
 	}
 	r.transaction.open = true
-	r.ok()
+	r.OK()
 }
 
 // discard is DISCARD.
 func (r *request) discard() {
 	if !r.transaction.open {
-		r.fail("DISCARD without MULTI")
+		r.Fail("DISCARD without MULTI")
 		return
 	}
 	r.endTransaction()
-	r.ok()
+	r.OK()
 }
 
 // unwatch is UNWATCH. Within a transaction it comes too late to change anything, as in Redis.
 func (r *request) unwatch() {
 	r.endTransaction()
-	r.ok()
+	r.OK()
 }
 
 // watch is WATCH key [key ...].
 func (r *request) watch() {
 	if r.transaction.open {
-		r.fail("WATCH inside MULTI is not allowed")
+		r.Fail("WATCH inside MULTI is not allowed")
 		return
 	}
 	op := r.watchOperation()
-	err := r.checkOperation(&op, r.topology)
+	err := r.checkOperation(&op, r.Topology)
 	if err == nil && len(op.Args) > katakv.MaxCommandArgs {
 		err = errManyWatched
 	}
 	calls := []router.Call{{Operation: op}}
 	if err == nil && !op.OneSlot() {
-		if calls = revisionsBySlot(&op); !r.writesAnywhere(r.topology) {
+		if calls = revisionsBySlot(&op); !r.writesAnywhere(r.Topology) {
 			err = r.crossSlot()
 		}
 	}
-	if err != nil {
-		writeError(r.w, r.topology, err)
+	if r.Failed(err) {
 		return
 	}
 	t := &r.transaction
@@ -208,16 +208,16 @@ func (r *request) watch() {
 		t.watched = make(map[watchedKey]katakv.Revision) // set before the read, which makes it a strong one
 	}
 	if options := make([]*withOptions, len(calls)); len(calls) == 1 {
-		r.run(calls, options, r.topology)
+		r.run(calls, options, r.Topology)
 	} else { // EXEC validates the revisions, so these reads need no order
-		r.runTracked(r.server.ctx, r.nextBatch(calls, options, r.topology), r.topology)
+		r.runTracked(r.server.ctx, r.nextBatch(calls, options, r.Topology), r.Topology)
 	}
 	for i := range calls {
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
 			if len(t.watched) == 0 {
 				t.watched = nil
 			}
-			writeReply(r.w, r.server.config.Backend.Topology(), reply)
+			control.WriteReply(r.W, r.server.config.Backend.Topology(), reply)
 			return
 		}
 	}
@@ -231,12 +231,12 @@ func (r *request) watch() {
 
 // watchOperation returns the read of the keys of WATCH.
 func (r *request) watchOperation() (op command.Operation) {
-	if r.topology.Map.FeatureLevel < feature.Level11 {
-		op = txn.Revisions(r.args[1:])
+	if r.Topology.Map.FeatureLevel < feature.Level11 {
+		op = txn.Revisions(r.Args[1:])
 	} else {
-		keys := make([]txn.Watched, len(r.args)-1)
+		keys := make([]txn.Watched, len(r.Args)-1)
 		for i := range keys {
-			keys[i].Key = r.args[1+i]
+			keys[i].Key = r.Args[1+i]
 		}
 		op = txn.Watch(keys)
 	}
@@ -258,18 +258,17 @@ func revisionsBySlot(op *command.Operation) []router.Call {
 // kataWatch is KATA WATCH key revision: like WATCH, for a revision that was read before.
 func (r *request) kataWatch() {
 	if r.transaction.open {
-		r.fail("WATCH inside MULTI is not allowed")
+		r.Fail("WATCH inside MULTI is not allowed")
 		return
 	}
-	seen, err := txn.ParseWatchRevision(r.args[3])
+	seen, err := txn.ParseWatchRevision(r.Args[3])
 	if err == nil {
-		err = r.limits.CheckKey(r.args[2])
+		err = r.limits.CheckKey(r.Args[2])
 	}
-	if err != nil {
-		writeError(r.w, r.topology, err)
+	if r.Failed(err) {
 		return
 	}
-	r.watchKey(txn.Watched{Key: r.args[2], Revision: seen})
+	r.watchKey(txn.Watched{Key: r.Args[2], Revision: seen})
 	r.answerWatch()
 }
 
@@ -297,8 +296,8 @@ func (c *conn) watchKey(w txn.Watched) {
 func (r *request) answerWatch() {
 	if r.transaction.watchedBytes > maxWatchedBytes {
 		r.endTransaction()
-		writeError(r.w, r.topology, errManyWatched)
+		r.Error(errManyWatched)
 		return
 	}
-	r.ok()
+	r.OK()
 }

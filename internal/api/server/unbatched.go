@@ -23,18 +23,18 @@ func mayBlock(op *command.Operation) bool {
 // runUnbatched executes a data command that cannot be part of a batch. It decides by the operation, and not by the
 // command's name, which may be that of a prefix.
 func (r *request) runUnbatched() {
-	op, err := r.parse(r.spec, r.args, r.topology)
+	op, err := r.parse(r.Spec, r.Args, r.Topology)
 	var e envelope
 	switch {
 	case err != nil:
-	case r.spec == withSpec:
-		e.options, err = (&workspace{}).parseWith(r.args, r.topology)
-	case r.spec == journeySpec:
+	case r.Spec == withSpec:
+		e.options, err = (&workspace{}).parseWith(r.Args, r.Topology)
+	case r.Spec == journeySpec:
 		e.trace = journey.New()
 	}
 	switch {
-	case r.failed(err):
-	case r.copiesElsewhere(&op, r.topology):
+	case r.Failed(err):
+	case r.copiesElsewhere(&op, r.Topology):
 		r.copyElsewhere(&op, e)
 	case mayBlock(&op):
 		r.runBlocking(op, e)
@@ -52,7 +52,7 @@ func (r *request) runUnbatched() {
 // write answers the request with the reply of a call. A redirect is not wrapped, so that cluster clients follow it.
 func (e envelope) write(r *request, call *router.Call) {
 	topology := r.server.config.Backend.Topology()
-	reply := func() { writeAnswer(r.w, topology, call, e.options) }
+	reply := func() { writeAnswer(r.W, topology, call, e.options) }
 	if e.trace == nil || call.Reply.Kind == command.ReplyError && call.Reply.Err.Code == katakv.CodeMoved {
 		reply()
 		return

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -39,7 +40,7 @@ func (s *Server) view(topology *router.Topology) *view {
 	v := &view{topology: topology, nodes: make([]viewNode, len(topology.Map.Nodes))}
 	for i := range topology.Map.Nodes {
 		n := &topology.Map.Nodes[i]
-		host, port := hostPort(n.Addresses.Cluster)
+		host, port := control.HostPort(n.Addresses.Cluster)
 		v.nodes[i] = viewNode{node: n, id: redisID(topology.Map.Cluster, n.ID), host: host, port: port}
 	}
 	for _, p := range s.config.Backend.Peers() {

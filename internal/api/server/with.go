@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
@@ -67,11 +68,11 @@ func (options *withOptions) applyTo(batch *router.Batch) {
 // shards answered it and how, and the epoch of the cluster map. Errors are written as they are.
 func writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, options *withOptions) {
 	if options == nil || call.Reply.Kind == command.ReplyError {
-		writeReply(w, topology, &call.Reply)
+		control.WriteReply(w, topology, &call.Reply)
 		return
 	}
 	w.ArrayHeader(3)
-	writeReply(w, topology, &call.Reply)
+	control.WriteReply(w, topology, &call.Reply)
 	parts := call.Parts
 	if call.Served.Index != 0 {
 		parts = []katakv.Served{call.Served}

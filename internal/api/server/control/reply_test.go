@@ -1,4 +1,4 @@
-package server
+package control
 
 import (
 	"testing"
@@ -20,7 +20,7 @@ func TestShapesOfReplies(t *testing.T) {
 	} {
 		for protocol, want := range map[int]string{resp.Protocol2: tt.resp2, resp.Protocol3: tt.resp3} {
 			w := resp.NewWriter(nil, protocol)
-			writeReply(w, nil, &command.Reply{Kind: tt.kind, Array: elements})
+			WriteReply(w, nil, &command.Reply{Kind: tt.kind, Array: elements})
 			if got := string(w.Bytes()); got != want {
 				t.Errorf("kind %d in RESP%d: got %q, want %q", tt.kind, protocol, got, want)
 			}
