@@ -31,9 +31,6 @@ func (r *request) wait() {
 	}
 }
 
-// matches reports whether a name matches a pattern, as in KEYS. Both must be in lower case.
-func matches(pattern, name string) bool { return syntax.Matches([]byte(pattern), []byte(name)) }
-
 // port returns the port that the server listens on.
 func (s *Server) port() int {
 	_, port := control.HostPort(s.Addr().String())

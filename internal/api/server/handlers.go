@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/pipeline"
@@ -42,28 +43,18 @@ var handlerNames = map[string]func(*request){
 	"client|setinfo": (*request).clientSetInfo,
 	"client|info":    (*request).clientInfo,
 	"client|list":    (*request).clientList,
-	"client|help":    (*request).help,
 
-	"command":         (*request).commandAll,
-	"command|count":   (*request).commandCount,
-	"command|docs":    (*request).commandDocs,
-	"command|info":    (*request).commandInfo,
-	"command|list":    (*request).commandList,
-	"command|getkeys": (*request).commandGetKeys,
-	"command|help":    (*request).help,
-
-	"info":        (*request).info,
-	"config|get":  (*request).configGet,
-	"config|help": (*request).help,
-	"role":        (*request).role,
-	"time":        (*request).time,
-	"dbsize":      (*request).dbSize,
-	"keys":        (*request).keys,
-	"scan":        (*request).scan,
-	"randomkey":   (*request).randomKey,
-	"flushdb":     (*request).flushDatabase,
-	"flushall":    (*request).flushAll,
-	"wait":        (*request).wait,
+	"info":       (*request).info,
+	"config|get": (*request).configGet,
+	"role":       (*request).role,
+	"time":       (*request).time,
+	"dbsize":     (*request).dbSize,
+	"keys":       (*request).keys,
+	"scan":       (*request).scan,
+	"randomkey":  (*request).randomKey,
+	"flushdb":    (*request).flushDatabase,
+	"flushall":   (*request).flushAll,
+	"wait":       (*request).wait,
 
 	"cluster|info":            (*request).clusterInfoByClient,
 	"cluster|myid":            onClusterPort((*request).clusterMyID),
@@ -74,10 +65,6 @@ var handlerNames = map[string]func(*request){
 	"cluster|countkeysinslot": (*request).clusterCountKeysInSlot,
 	"cluster|getkeysinslot":   (*request).clusterGetKeysInSlot,
 	"cluster|help":            onClusterPort((*request).help),
-
-	"object|help": (*request).help,
-	"xgroup|help": (*request).help,
-	"xinfo|help":  (*request).help,
 
 	"publish":              (*request).publish,
 	"spublish":             (*request).publish,
@@ -92,13 +79,11 @@ var handlerNames = map[string]func(*request){
 	"pubsub|numsub":        (*request).pubsubNumSub,
 	"pubsub|shardnumsub":   (*request).pubsubNumSub,
 	"pubsub|numpat":        (*request).pubsubNumPat,
-	"pubsub|help":          (*request).help,
 
 	"script|load":   (*request).scriptLoad,
 	"script|exists": (*request).scriptExists,
 	"script|flush":  (*request).scriptFlush,
 	"script|kill":   (*request).scriptKill,
-	"script|help":   (*request).help,
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
@@ -106,7 +91,6 @@ var handlerNames = map[string]func(*request){
 	"kata|crossslot":   (*request).kataCrossSlot,
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
-	"kata|help":        (*request).help,
 
 	"client|capa":         (*request).OK,
 	"client|kill":         (*request).clientKill,
@@ -120,8 +104,6 @@ var handlerNames = map[string]func(*request){
 	"client|trackinginfo": (*request).clientTrackingInfo,
 	"client|tracking":     (*request).clientTracking,
 	"client|caching":      (*request).clientCaching,
-
-	"command|getkeysandflags": (*request).commandGetKeysAndFlags,
 
 	"migrate": (*request).migrate,
 	"move":    (*request).move,
@@ -138,31 +120,26 @@ var handlerNames = map[string]func(*request){
 	"commandlog|get":   onNamedLog((*request).logGet),
 	"commandlog|len":   onNamedLog((*request).logLen),
 	"commandlog|reset": onNamedLog((*request).logReset),
-	"commandlog|help":  (*request).help,
 
 	"monitor":       (*request).startMonitor,
 	"hotkeys|start": (*request).hotKeysStart,
 	"hotkeys|stop":  (*request).hotKeysStop,
 	"hotkeys|get":   (*request).hotKeysGet,
 	"hotkeys|reset": (*request).hotKeysReset,
-	"hotkeys|help":  (*request).help,
 
 	"slowlog|get":   onSlowLog((*request).logGet),
 	"slowlog|len":   onSlowLog((*request).logLen),
 	"slowlog|reset": onSlowLog((*request).logReset),
-	"slowlog|help":  (*request).help,
 
 	"latency|histogram": (*request).latencyHistogram,
 	"latency|latest":    (*request).latencyLatest,
 	"latency|history":   (*request).latencyHistory,
 	"latency|reset":     (*request).latencyReset,
 	"latency|doctor":    (*request).latencyDoctor,
-	"latency|help":      (*request).help,
 
 	"memory|stats":  (*request).memoryStats,
 	"memory|doctor": (*request).memoryDoctor,
 	"memory|purge":  (*request).memoryPurge,
-	"memory|help":   (*request).help,
 
 	"debug|sleep":             (*request).debugSleep,
 	"debug|error":             (*request).debugError,
@@ -170,12 +147,10 @@ var handlerNames = map[string]func(*request){
 	"debug|set-active-expire": (*request).OK,
 
 	"debug|quicklist-packed-threshold": (*request).OK,
-	"debug|help":                       (*request).help,
 
 	"script|show": (*request).scriptShow,
 
 	"module|list": func(r *request) { r.W.ArrayHeader(0) },
-	"module|help": (*request).help,
 
 	"function|delete":  (*request).function,
 	"function|dump":    (*request).function,
@@ -185,7 +160,6 @@ var handlerNames = map[string]func(*request){
 	"function|restore": (*request).function,
 	"function|stats":   (*request).function,
 	"function|kill":    (*request).scriptKill,
-	"function|help":    (*request).help,
 
 	"cluster|myshardid":             onClusterPort((*request).clusterMyShardID),
 	"cluster|replicas":              onClusterPort((*request).clusterReplicas),
@@ -204,16 +178,22 @@ var handlerNames = map[string]func(*request){
 	"acl|genpass": (*request).aclGenPass,
 	"acl|log":     (*request).aclLog,
 	"acl|dryrun":  (*request).aclDryRun,
-	"acl|help":    (*request).help,
 }
 
 // handlers is handlerNames by spec. Commands without a handler are data commands.
 var handlers map[*command.Spec]func(*request)
 
-// init fills handlers. A plain initialiser would be a cycle, since the handlers of COMMAND and HELP read the table.
+// init adds the commands of the components, and fills handlers. A plain initializer would be a cycle, because EXEC
+// calls other handlers.
 func init() {
+	for name, handle := range commandinfo.Handlers {
+		handlerNames[name] = func(r *request) { handle(&r.Request) }
+	}
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
+		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {
+			handlerNames[s.FullName()] = (*request).help
+		}
 		handler := handlerNames[s.FullName()]
 		if handler != nil {
 			handlers[s] = handler
@@ -260,17 +240,4 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	c.countControl(&r, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 
-// help is the HELP subcommand: it lists the other ones.
-func (r *request) help() {
-	container, _ := command.Lookup(r.Args[0])
-	lines := []string{container.Name + " <subcommand> [<arg> ...]. Subcommands are:"}
-	for _, sub := range container.Subcommands {
-		if sub.Refusal == "" {
-			lines = append(lines, sub.Name+" "+sub.Syntax, "    "+sub.Summary+".")
-		}
-	}
-	r.W.ArrayHeader(len(lines))
-	for _, line := range lines {
-		r.W.SimpleString(line)
-	}
-}
+func (r *request) help() { commandinfo.Help(&r.Request) }

@@ -296,7 +296,7 @@ func (r *request) configGet() {
 				answers = append(answers, answer{string(pattern), p})
 				break
 			}
-			if matches(lower, p.name) {
+			if syntax.Matches([]byte(lower), []byte(p.name)) {
 				answers = append(answers, answer{p.name, p})
 				break
 			}

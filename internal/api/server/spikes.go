@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -131,7 +132,7 @@ func (r *request) latencyHistogram() {
 	if len(r.Args) > 2 {
 		specs = nil
 		for _, name := range r.Args[2:] {
-			if s, ok := lookup(name); ok {
+			if s, ok := commandinfo.Lookup(name); ok {
 				specs = append(append(specs, s), s.Subcommands...)
 			}
 		}

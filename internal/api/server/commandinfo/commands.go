@@ -1,15 +1,28 @@
-package server
+package commandinfo
 
 import (
 	"bytes"
 	"slices"
 	"strings"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-func (r *request) commandAll() {
+// Handlers has COMMAND and its subcommands, by full name.
+var Handlers = map[string]func(*control.Request){
+	"command":                 commandAll,
+	"command|count":           commandCount,
+	"command|docs":            commandDocs,
+	"command|info":            commandInfo,
+	"command|list":            commandList,
+	"command|getkeys":         commandGetKeys,
+	"command|getkeysandflags": commandGetKeysAndFlags,
+}
+
+func commandAll(r *control.Request) {
 	all := command.All()
 	r.W.ArrayHeader(len(all))
 	for _, s := range all {
@@ -17,10 +30,10 @@ func (r *request) commandAll() {
 	}
 }
 
-func (r *request) commandCount() { r.W.Int(int64(len(command.All()))) }
+func commandCount(r *control.Request) { r.W.Int(int64(len(command.All()))) }
 
 // commandList is COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]. Subcommands are listed too.
-func (r *request) commandList() {
+func commandList(r *control.Request) {
 	keep, ok := commandFilter(r.Args[2:])
 	if !ok {
 		r.Fail("syntax error")
@@ -52,13 +65,13 @@ func commandFilter(args [][]byte) (keep func(*command.Spec) bool, ok bool) {
 	case "aclcat":
 		return func(s *command.Spec) bool { return slices.Contains(s.Categories(), "@"+value) }, true
 	case "pattern":
-		return func(s *command.Spec) bool { return matches(value, s.FullName()) }, true
+		return func(s *command.Spec) bool { return syntax.Matches([]byte(value), []byte(s.FullName())) }, true
 	}
 	return nil, false
 }
 
-// lookup finds a command by its full name, "get" or "config|get".
-func lookup(name []byte) (*command.Spec, bool) {
+// Lookup finds a command by its full name, "get" or "config|get".
+func Lookup(name []byte) (*command.Spec, bool) {
 	container, sub, divided := bytes.Cut(name, []byte("|"))
 	s, ok := command.Lookup(container)
 	if !ok || !divided {
@@ -71,14 +84,14 @@ func lookup(name []byte) (*command.Spec, bool) {
 }
 
 // commandInfo is COMMAND INFO. It writes null for unknown names.
-func (r *request) commandInfo() {
+func commandInfo(r *control.Request) {
 	if len(r.Args) == 2 {
-		r.commandAll()
+		commandAll(r)
 		return
 	}
 	r.W.ArrayHeader(len(r.Args) - 2)
 	for _, name := range r.Args[2:] {
-		if s, ok := lookup(name); ok {
+		if s, ok := Lookup(name); ok {
 			writeSpec(r.W, s)
 		} else {
 			r.W.Null()
@@ -87,12 +100,12 @@ func (r *request) commandInfo() {
 }
 
 // commandDocs is COMMAND DOCS. It leaves out unknown names.
-func (r *request) commandDocs() {
+func commandDocs(r *control.Request) {
 	specs := command.All()
 	if len(r.Args) > 2 {
 		specs = nil
 		for _, name := range r.Args[2:] {
-			if s, ok := lookup(name); ok {
+			if s, ok := Lookup(name); ok {
 				specs = append(specs, s)
 			}
 		}
@@ -103,7 +116,7 @@ func (r *request) commandDocs() {
 	}
 }
 
-func (r *request) commandGetKeys() {
+func commandGetKeys(r *control.Request) {
 	_, keys, refusal := keysOf(r.Args[2:])
 	if refusal != "" {
 		r.Fail(refusal)
@@ -236,5 +249,35 @@ func writeSimpleSet(w *resp.Writer, words []string) {
 	w.SetHeader(len(words))
 	for _, word := range words {
 		w.SimpleString(word)
+	}
+}
+
+// commandGetKeysAndFlags is COMMAND GETKEYSANDFLAGS command [argument ...].
+func commandGetKeysAndFlags(r *control.Request) {
+	spec, keys, refusal := keysOf(r.Args[2:])
+	if refusal != "" {
+		r.Fail(refusal)
+		return
+	}
+	access, others := spec.KeyAccessOf(r.Args[2:])
+	r.W.ArrayHeader(len(keys))
+	for _, key := range keys {
+		r.W.ArrayHeader(2)
+		r.W.Bulk(key)
+		writeSimpleSet(r.W, access)
+		access = others
+	}
+}
+
+// Help is the HELP subcommand: it lists the other ones.
+func Help(r *control.Request) {
+	container, _ := command.Lookup(r.Args[0])
+	lines := []string{container.Name + " <subcommand> [<arg> ...]. Subcommands are:"}
+	for _, sub := range offered(container) {
+		lines = append(lines, sub.Name+" "+sub.Syntax, "    "+sub.Summary+".")
+	}
+	r.W.ArrayHeader(len(lines))
+	for _, line := range lines {
+		r.W.SimpleString(line)
 	}
 }

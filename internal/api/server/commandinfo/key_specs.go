@@ -1,4 +1,4 @@
-package server
+package commandinfo
 
 import (
 	"slices"
@@ -6,23 +6,6 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
 )
-
-// commandGetKeysAndFlags is COMMAND GETKEYSANDFLAGS command [argument ...].
-func (r *request) commandGetKeysAndFlags() {
-	spec, keys, refusal := keysOf(r.Args[2:])
-	if refusal != "" {
-		r.Fail(refusal)
-		return
-	}
-	access, others := spec.KeyAccessOf(r.Args[2:])
-	r.W.ArrayHeader(len(keys))
-	for _, key := range keys {
-		r.W.ArrayHeader(2)
-		r.W.Bulk(key)
-		writeSimpleSet(r.W, access)
-		access = others
-	}
-}
 
 // keySpec is a key specification of Redis 7: how a command uses some keys, where the search for them begins, and how
 // they are found from there.
