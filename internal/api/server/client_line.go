@@ -148,3 +148,10 @@ func (s *subscriber) waiting() (number int, bytes int64) {
 	defer s.mu.Unlock()
 	return len(s.queue) + len(s.held), int64(s.queued)
 }
+
+// profile returns a copy of the connection's connInfo.
+func (c *conn) profile() connInfo {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.info
+}

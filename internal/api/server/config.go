@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
@@ -179,6 +179,8 @@ func (c Config) withDefaults() Config {
 
 // Backend is the node as the server uses it. All methods may be called from any goroutine.
 type Backend interface {
+	clusterinfo.Backend
+
 	// Execute runs the calls and fills their replies; errors are replies too. It blocks until every call has one. When
 	// ctx ends it returns early, with replies that tell the outcome. Calls on the same shard run in order. The caller
 	// owns the slices of the calls. Execute may read those of the operations until it returns, and copies what it
@@ -221,12 +223,6 @@ type Backend interface {
 
 	// Info returns the node's own sections of INFO, in order.
 	Info() []InfoSection
-
-	// Health returns which shards and nodes do not answer, as far as this node knows.
-	Health() machine.Health
-
-	// Peers returns the other nodes of the cluster, as seen from this one.
-	Peers() []Peer
 }
 
 // InfoSection is one section of INFO, such as "Replication".

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -56,12 +57,8 @@ var handlerNames = map[string]func(*request){
 	"flushall":   (*request).flushAll,
 	"wait":       (*request).wait,
 
-	"cluster|info":            (*request).clusterInfoByClient,
-	"cluster|myid":            onClusterPort((*request).clusterMyID),
-	"cluster|nodes":           onClusterPort((*request).clusterNodes),
+	"cluster|info":            (*request).clusterInfo,
 	"cluster|slots":           onClusterPort((*request).clusterSlots),
-	"cluster|shards":          onClusterPort((*request).clusterShards),
-	"cluster|keyslot":         onClusterPort((*request).clusterKeySlot),
 	"cluster|countkeysinslot": (*request).clusterCountKeysInSlot,
 	"cluster|getkeysinslot":   (*request).clusterGetKeysInSlot,
 	"cluster|help":            onClusterPort((*request).help),
@@ -161,12 +158,7 @@ var handlerNames = map[string]func(*request){
 	"function|stats":   (*request).function,
 	"function|kill":    (*request).scriptKill,
 
-	"cluster|myshardid":             onClusterPort((*request).clusterMyShardID),
-	"cluster|replicas":              onClusterPort((*request).clusterReplicas),
-	"cluster|slaves":                onClusterPort((*request).clusterReplicas),
-	"cluster|slot-stats":            onClusterPort((*request).clusterSlotStats),
-	"cluster|links":                 onClusterPort((*request).clusterLinks),
-	"cluster|count-failure-reports": onClusterPort((*request).clusterFailureReports),
+	"cluster|slot-stats": onClusterPort((*request).clusterSlotStats),
 
 	"acl|setuser": (*request).aclSetUser,
 	"acl|getuser": (*request).aclGetUser,
@@ -188,6 +180,9 @@ var handlers map[*command.Spec]func(*request)
 func init() {
 	for name, handle := range commandinfo.Handlers {
 		handlerNames[name] = func(r *request) { handle(&r.Request) }
+	}
+	for name, handle := range clusterinfo.Handlers {
+		handlerNames[name] = onClusterPort(func(r *request) { handle(r.server.cluster, &r.Request) })
 	}
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {

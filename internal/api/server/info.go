@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/katakv/katakv/internal/api/server/control"
 )
 
 // beyondDefault are the sections that INFO shows only if it is asked for them by name, or for all or everything, as in
@@ -89,18 +91,13 @@ func (s *Server) ownInfo(shown func(name string) bool, recount bool, offset stri
 	return sections
 }
 
-// replicas returns the replicas of this node that CLUSTER SHARDS names: the nodes that follow it in any shard and can
-// be reached. The plain port looks like a single server and has none.
-func (s *Server) replicas() []*viewNode {
+// replicas returns the addresses of this node's replicas. The plain port looks like a single server and has none.
+func (s *Server) replicas() []string {
 	topology := s.config.Backend.Topology()
 	if !s.clustered() || topology.Map == nil {
 		return nil
 	}
-	v := s.view(topology)
-	if self := v.find(topology.Self); self != nil {
-		return v.reachable(self.followers)
-	}
-	return nil
+	return s.cluster.Replicas(topology)
 }
 
 // replicationOffset returns the master_repl_offset in the node's sections.
@@ -120,10 +117,11 @@ func replicationOffset(sections []InfoSection) string {
 func (s *Server) replicationInfo(offset string) []InfoField {
 	replicas := s.replicas()
 	fields := []InfoField{{"role", "master"}, {"connected_slaves", strconv.Itoa(len(replicas))}}
-	for i, n := range replicas {
+	for i, address := range replicas {
+		host, port := control.HostPort(address)
 		fields = append(fields, InfoField{
 			Name:  fmt.Sprintf("slave%d", i),
-			Value: fmt.Sprintf("ip=%s,port=%d,state=online,offset=%s,lag=0", n.host, n.port, offset),
+			Value: fmt.Sprintf("ip=%s,port=%d,state=online,offset=%s,lag=0", host, port, offset),
 		})
 	}
 	return fields

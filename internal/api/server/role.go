@@ -45,8 +45,9 @@ func (r *request) role() {
 	r.W.BulkString("master")
 	r.W.Int(0)
 	r.W.ArrayHeader(len(replicas))
-	for _, n := range replicas {
-		r.W.StringArray(n.host, strconv.Itoa(n.port), "0")
+	for _, address := range replicas {
+		host, port := control.HostPort(address)
+		r.W.StringArray(host, strconv.Itoa(port), "0")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
@@ -63,6 +64,7 @@ type Server struct {
 	// differ.
 	randomKeys atomic.Uint64
 
+	cluster clusterinfo.Cluster
 	auth    *auth.Authenticator
 	denials denials
 }
@@ -81,6 +83,7 @@ func New(config Config) *Server {
 	s.stats.Store(newStatistics())
 	s.tuning.setDefaults()
 	s.auth = auth.New(config.Logger)
+	s.cluster.Backend = config.Backend
 	return s
 }
 

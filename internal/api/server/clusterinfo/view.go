@@ -1,4 +1,4 @@
-package server
+package clusterinfo
 
 import (
 	"crypto/sha1"
@@ -10,9 +10,42 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 )
+
+// Cluster describes the cluster as one node sees it.
+type Cluster struct{ Backend Backend }
+
+// Backend is the node's failure detection.
+type Backend interface {
+	// Health returns which shards and nodes do not answer, as far as this node knows.
+	Health() machine.Health
+	// Peers returns the other nodes of the cluster.
+	Peers() []Peer
+}
+
+// Peer is another node, as seen from this one.
+type Peer struct {
+	Node katakv.NodeID
+	// Suspected says that this node receives no messages from it.
+	Suspected bool
+	// Connected says that this node has an open connection for sending to it. QueuedBytes wait to be sent.
+	Connected   bool
+	QueuedBytes int
+}
+
+// Replicas returns the cluster ports of the reachable nodes that follow this one in any shard.
+func (c Cluster) Replicas(topology *router.Topology) (addresses []string) {
+	v := c.view(topology)
+	if self := v.find(topology.Self); self != nil {
+		for _, n := range v.reachable(self.followers) {
+			addresses = append(addresses, n.node.Addresses.Cluster)
+		}
+	}
+	return addresses
+}
 
 // view describes the cluster in Redis's terms: each node is a master that owns the slots it leads. While the leader of
 // a shard is not known, its slots belong to the node that should lead it, so every slot has an owner.
@@ -36,14 +69,14 @@ type viewNode struct {
 }
 
 // view describes the topology, which must have a cluster map.
-func (s *Server) view(topology *router.Topology) *view {
+func (c Cluster) view(topology *router.Topology) *view {
 	v := &view{topology: topology, nodes: make([]viewNode, len(topology.Map.Nodes))}
 	for i := range topology.Map.Nodes {
 		n := &topology.Map.Nodes[i]
 		host, port := control.HostPort(n.Addresses.Cluster)
 		v.nodes[i] = viewNode{node: n, id: redisID(topology.Map.Cluster, n.ID), host: host, port: port}
 	}
-	for _, p := range s.config.Backend.Peers() {
+	for _, p := range c.Backend.Peers() {
 		if n := v.find(p.Node); n != nil {
 			n.unreachable = p.Suspected
 		}

@@ -1,0 +1,8 @@
+package server
+
+import (
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+)
+
+// Peer is [clusterinfo.Peer].
+type Peer = clusterinfo.Peer
