@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -166,7 +167,7 @@ func (r *request) runSpread(
 // holdReply takes the memory of a reply from the budget for replies, see [conn.holdReplies]. The transaction cannot be
 // executed again if there is no room.
 func (c *conn) holdReply(reply *command.Reply) {
-	if c.unwritten = reply.Bytes(); c.unwritten > flushBytes {
+	if c.unwritten = reply.Bytes(); c.unwritten > control.FlushBytes {
 		share := min(c.unwritten, largestShare(c.server.unread))
 		c.server.unread.take(share)
 		c.unreadShare += share

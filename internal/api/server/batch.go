@@ -262,7 +262,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		c.unwritten -= w.calls[i].Reply.Bytes()
 		c.writeCall(w, topology, i)
 		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
-		if w.writer.Len() >= flushBytes {
+		if w.writer.Len() >= control.FlushBytes {
 			if !c.flush(w) {
 				return false
 			}

@@ -84,10 +84,6 @@ const (
 	// limit, unfinished commands could wait for each other for ever.
 	DefaultInputWait = 5 * time.Second
 
-	// flushBytes is how many bytes of replies are collected before they are written although more commands
-	// wait: a larger buffer saves no time.
-	flushBytes = 256 << 10
-
 	// lingerTimeout and lingerBytes bound how long a closing connection goes on reading. Without that the kernel
 	// answers unread input with a reset, and the client may lose the last reply.
 	lingerTimeout = time.Second

@@ -293,7 +293,7 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		if w.writer.Len() >= flushBytes && !c.flush(w) {
+		if w.writer.Len() >= control.FlushBytes && !c.flush(w) {
 			return false
 		}
 		c.releaseReplies()

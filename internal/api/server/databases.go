@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -76,4 +77,14 @@ var errSelectClustered = katakv.Errorf(katakv.CodeInvalid, "SELECT is not allowe
 func (c *conn) setDatabase(selected uint8) {
 	c.selected = selected
 	c.withInfo(func(s *connInfo) { s.database = selected })
+}
+
+// keyspace returns the database of the request. Clients of a Redis Cluster ask every node, so the cluster port lists
+// only the slots that this node leads, except after KATA IN.
+func (r *request) keyspace() fanout.Database {
+	return fanout.Database{
+		Port: r.server.keyspace, Number: r.database(), Topology: r.Topology,
+		LocalOnly: r.server.clustered() && !r.override.set,
+		Session:   &r.reads.session, Client: r.conn, Output: r,
+	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -71,7 +72,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	}
 	c.countBatch(w)
 	w.executed = true
-	if replyMemory(w.calls) > flushBytes || !c.writeSmall(w) {
+	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false
 	}
 	written := w.writer.Bytes()
@@ -83,7 +84,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 // writeSmall writes the replies while they fit into one send. It returns false if calls are left.
 func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
-		if w.calls[i].Postponed() || w.writer.Len() >= flushBytes {
+		if w.calls[i].Postponed() || w.writer.Len() >= control.FlushBytes {
 			clear(w.calls[:i])
 			w.calls, w.callOptions = w.calls[i:], w.callOptions[i:]
 			return false

@@ -17,15 +17,6 @@ func onClusterPort(answer func(*request)) func(*request) {
 	}
 }
 
-// clusterCountKeysInSlot asks the leader of the slot, so every node returns the right number.
-func (r *request) clusterCountKeysInSlot() {
-	op, err := r.Spec.Operation(r.Args)
-	if r.Failed(err) {
-		return
-	}
-	r.Reply(&r.forward(op)[0].Reply)
-}
-
 // clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of
 // earlier releases asks for both, and gives up if one is refused.
 func (r *request) clusterInfo() {

@@ -149,9 +149,9 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 	for i, key := range keys {
 		reads[i] = kata.DumpRecord(m.database(), key)
 	}
-	calls := m.forward(reads...)
+	calls := m.keyspace().Forward(reads...)
 	if m.reserve(calls) {
-		calls = m.forward(reads...)
+		calls = m.keyspace().Forward(reads...)
 	}
 	for i := range calls {
 		if i > 0 && noRoom(&calls[i].Reply) {
@@ -241,7 +241,7 @@ func (m *migration) remove(keys []leaving) (changed []leaving, err error) {
 		}
 		deletions[i], _ = unlessChanged.Operation()
 	}
-	for i, call := range m.forward(deletions...) {
+	for i, call := range m.keyspace().Forward(deletions...) {
 		switch call.Reply.Kind {
 		case command.ReplyNil:
 			changed = append(changed, keys[i])

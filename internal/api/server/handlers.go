@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -49,19 +50,12 @@ var handlerNames = map[string]func(*request){
 	"config|get": (*request).configGet,
 	"role":       (*request).role,
 	"time":       (*request).time,
-	"dbsize":     (*request).dbSize,
-	"keys":       (*request).keys,
-	"scan":       (*request).scan,
-	"randomkey":  (*request).randomKey,
-	"flushdb":    (*request).flushDatabase,
-	"flushall":   (*request).flushAll,
 	"wait":       (*request).wait,
 
-	"cluster|info":            (*request).clusterInfo,
-	"cluster|slots":           onClusterPort((*request).clusterSlots),
-	"cluster|countkeysinslot": (*request).clusterCountKeysInSlot,
-	"cluster|getkeysinslot":   (*request).clusterGetKeysInSlot,
-	"cluster|help":            onClusterPort((*request).help),
+	"cluster|info":       (*request).clusterInfo,
+	"cluster|slots":      onClusterPort((*request).clusterSlots),
+	"cluster|slot-stats": onClusterPort(func(r *request) { r.keyspace().SlotStats(&r.Request) }),
+	"cluster|help":       onClusterPort((*request).help),
 
 	"publish":              (*request).publish,
 	"spublish":             (*request).publish,
@@ -76,11 +70,6 @@ var handlerNames = map[string]func(*request){
 	"pubsub|numsub":        (*request).pubsubNumSub,
 	"pubsub|shardnumsub":   (*request).pubsubNumSub,
 	"pubsub|numpat":        (*request).pubsubNumPat,
-
-	"script|load":   (*request).scriptLoad,
-	"script|exists": (*request).scriptExists,
-	"script|flush":  (*request).scriptFlush,
-	"script|kill":   (*request).scriptKill,
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
@@ -145,20 +134,7 @@ var handlerNames = map[string]func(*request){
 
 	"debug|quicklist-packed-threshold": (*request).OK,
 
-	"script|show": (*request).scriptShow,
-
 	"module|list": func(r *request) { r.W.ArrayHeader(0) },
-
-	"function|delete":  (*request).function,
-	"function|dump":    (*request).function,
-	"function|flush":   (*request).function,
-	"function|list":    (*request).function,
-	"function|load":    (*request).function,
-	"function|restore": (*request).function,
-	"function|stats":   (*request).function,
-	"function|kill":    (*request).scriptKill,
-
-	"cluster|slot-stats": onClusterPort((*request).clusterSlotStats),
 
 	"acl|setuser": (*request).aclSetUser,
 	"acl|getuser": (*request).aclGetUser,
@@ -184,6 +160,7 @@ func init() {
 	for name, handle := range clusterinfo.Handlers {
 		handlerNames[name] = onClusterPort(func(r *request) { handle(r.server.cluster, &r.Request) })
 	}
+	register(fanout.Handlers, (*request).keyspace)
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {
@@ -203,6 +180,13 @@ func init() {
 		}
 	}
 	invariant.Check(len(handlers) == len(handlerNames), "a handler has no command in the table")
+}
+
+// register adds the commands of a component. of returns the instance that answers a request.
+func register[C any](commands control.Handlers[C], of func(*request) C) {
+	for name, handle := range commands {
+		handlerNames[name] = func(r *request) { handle(of(r), &r.Request) }
+	}
 }
 
 // handleControl answers a command that the server answers itself, or that a transaction queues.

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // identity is the user of a connection, and what the user may do.
@@ -172,4 +173,14 @@ func (c *conn) signOut() {
 	if c.identity.epoch != 0 { // without a cluster, a connection has no user
 		c.switchUser(c.anonymousUser(c.users()))
 	}
+}
+
+// scriptRules returns the user's access rules for the scripts of an operation. It returns nil if there are no scripts,
+// or if the user may do everything.
+func (c *conn) scriptRules(op *command.Operation) (rules []byte) {
+	if c.identity.restricted && c.identity.user != nil && op.Spec != nil {
+		asked := *op // copied, so that only operations with scripts are allocated on the heap
+		txn.EachScript(&asked, func(*command.Operation) { rules = c.identity.user.ScriptRules() })
+	}
+	return rules
 }

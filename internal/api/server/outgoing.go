@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -31,7 +32,7 @@ type progress struct {
 func (c *conn) flush(w *workspace) bool {
 	unread := c.server.unread
 	size := min(w.writer.Len(), largestShare(unread))
-	if more := size - c.unreadShare; more > flushBytes { // not from holdReplies, such as the reply to KEYS
+	if more := size - c.unreadShare; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS
 		unread.take(more)
 		defer unread.tryResize(more, 0)
 	}
@@ -106,4 +107,12 @@ func replyBytes(written []byte) int {
 func lineNumber(line []byte) int {
 	n, _ := syntax.ParseInt(line[1 : len(line)-len("\r\n")])
 	return int(n)
+}
+
+// SendPartial sends what the handler has written so far. It returns false if the connection must end.
+func (r *request) SendPartial() bool {
+	r.flushed += r.W.Len()
+	sent := r.flush(&workspace{writer: r.W})
+	r.closing = r.closing || !sent
+	return sent
 }

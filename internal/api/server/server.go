@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
@@ -60,13 +61,11 @@ type Server struct {
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
 	keys    *activity.Keyspace
-	// randomKeys counts RANDOMKEY commands. The count seeds the random choice, so that commands in the same moment
-	// differ.
-	randomKeys atomic.Uint64
 
-	cluster clusterinfo.Cluster
-	auth    *auth.Authenticator
-	denials denials
+	keyspace *fanout.Port
+	cluster  clusterinfo.Cluster
+	auth     *auth.Authenticator
+	denials  denials
 }
 
 // New builds a server; it does nothing before [Server.Start].
@@ -84,6 +83,7 @@ func New(config Config) *Server {
 	s.tuning.setDefaults()
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
+	s.keyspace = &fanout.Port{Context: s.ctx, Backend: config.Backend, Now: config.Now}
 	return s
 }
 

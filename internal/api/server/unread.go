@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Replies stay in memory until their client has taken them. Those of a batch that take more than flushBytes have a
+// Replies stay in memory until their client has taken them. Those of a batch above control.FlushBytes have a
 // share of a budget, which all connections of a port have in common. If it is used up, a batch that only reads drops
 // its replies, waits for room, and reads again. The replies to writes cannot be dropped, and may exceed the budget.
 // Until what is missing was returned, no further writes begin that return values. So clients that ask for large values
@@ -52,7 +53,7 @@ func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topo
 		c.run(calls, callOptions, topology)
 		c.unwritten = replyMemory(calls)
 	}
-	if c.unwritten > flushBytes {
+	if c.unwritten > control.FlushBytes {
 		detachValues(calls)
 	}
 }
@@ -91,7 +92,7 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 // replies and returns true: the caller must execute the calls again.
 func (c *conn) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
-	if c.unwritten = size; size <= flushBytes {
+	if c.unwritten = size; size <= control.FlushBytes {
 		return false
 	}
 	budget := c.server.unread

@@ -10,6 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
+// FlushBytes is how many bytes of replies are collected before they are sent although more are to follow: a larger
+// buffer saves no time.
+const FlushBytes = 256 << 10
+
 // NotInteger is Redis's error for an invalid integer argument.
 const NotInteger = "value is not an integer or out of range"
 

@@ -1,4 +1,4 @@
-package server
+package fanout
 
 import (
 	"cmp"
@@ -20,8 +20,8 @@ type slotQuery struct {
 	limit int64
 }
 
-// clusterSlotStats is CLUSTER SLOT-STATS. Its only metric is key-count, as with Redis's default configuration.
-func (r *request) clusterSlotStats() {
+// SlotStats is CLUSTER SLOT-STATS. Its only metric is key-count, as with Redis's default configuration.
+func (d Database) SlotStats(r *control.Request) {
 	if !r.CheckLevel() {
 		return
 	}
@@ -30,14 +30,14 @@ func (r *request) clusterSlotStats() {
 		r.Fail(refusal)
 		return
 	}
-	parts, keys := r.shardRanges(q.slots, true), map[katakv.Slot]int64{}
+	parts, keys := d.shardRanges(q.slots, true), map[katakv.Slot]int64{}
 	var slots []katakv.Slot
 	for _, part := range parts {
 		for s := part.First; s <= part.Last; s++ {
 			slots = append(slots, s)
 		}
 	}
-	_, err := r.forwardAll(parts, partsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
+	_, err := d.forwardAll(parts, partsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
 		maps.Insert(keys, p.SlotCounts())
 	})
 	if r.Failed(err) {

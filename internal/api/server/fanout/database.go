@@ -1,11 +1,15 @@
-package server
+package fanout
 
 import (
+	"context"
 	"math"
 	"math/rand/v2"
+	"sync/atomic"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -13,9 +17,54 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Commands about whole databases. They ask the shards and combine the answers. On the cluster port KEYS, SCAN, DBSIZE
-// and the like cover only the slots that this node leads: clients of a Redis Cluster ask every node. FLUSHDB and
-// FLUSHALL cover all slots, since a node's share may change at any moment, and so do commands behind KATA IN.
+// Port is what the connections of one port share.
+type Port struct {
+	Context context.Context // ends when the port stops
+	Backend interface {
+		Run(context.Context, router.Batch)
+	}
+	Now func() time.Time
+	// randomKeys counts RANDOMKEY commands. It seeds the random choice, so that simultaneous commands differ.
+	randomKeys atomic.Uint64
+}
+
+// Database is a database as one command sees it.
+type Database struct {
+	Port     *Port
+	Number   uint8
+	Topology *router.Topology
+	// LocalOnly restricts listings and counts to the slots that this node leads.
+	LocalOnly bool
+	Session   *session.Session
+	Client    router.Client
+	// Output sends what has been written of a long reply. SendPartial returns false if the connection has failed.
+	Output interface{ SendPartial() bool }
+}
+
+// Handlers has the commands on whole databases.
+var Handlers = control.Handlers[Database]{
+	"dbsize":                  Database.dbSize,
+	"keys":                    Database.keys,
+	"scan":                    Database.scan,
+	"randomkey":               Database.randomKey,
+	"flushdb":                 Database.flushDatabase,
+	"flushall":                Database.flushAll,
+	"cluster|countkeysinslot": Database.clusterCountKeysInSlot,
+	"cluster|getkeysinslot":   Database.clusterGetKeysInSlot,
+	"script|load":             Database.scriptLoad,
+	"script|exists":           Database.scriptExists,
+	"script|flush":            Database.scriptFlush,
+	"script|kill":             Database.scriptKill,
+	"script|show":             Database.scriptShow,
+	"function|delete":         Database.function,
+	"function|dump":           Database.function,
+	"function|flush":          Database.function,
+	"function|list":           Database.function,
+	"function|load":           Database.function,
+	"function|restore":        Database.function,
+	"function|stats":          Database.function,
+	"function|kill":           Database.scriptKill,
+}
 
 const (
 	// partsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
@@ -31,8 +80,8 @@ const (
 var listings = make(chan struct{}, maxListings)
 
 // slotsOf returns the slots that may hold keys of the present database that match the pattern; nil matches all keys.
-func (r *request) slotsOf(pattern []byte) slot.Range {
-	if db := r.database(); db != 0 {
+func (d Database) slotsOf(pattern []byte) slot.Range {
+	if db := d.Number; db != 0 {
 		home := slot.In(db, nil)
 		return slot.Range{First: home, Last: home}
 	}
@@ -42,12 +91,12 @@ func (r *request) slotsOf(pattern []byte) slot.Range {
 	return slot.All
 }
 
-// shardRanges divides slots by shard. On the cluster port, led leaves out the shards that this node does not lead.
-func (r *request) shardRanges(slots slot.Range, led bool) (parts []slot.Range) {
+// shardRanges divides slots by shard. With LocalOnly, led leaves out the shards that this node does not lead.
+func (d Database) shardRanges(slots slot.Range, led bool) (parts []slot.Range) {
 	for first := int(slots.First); first <= int(slots.Last); {
-		shard, leader := r.Topology.ShardAt(katakv.Slot(first))
+		shard, leader := d.Topology.ShardAt(katakv.Slot(first))
 		part := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
-		if !led || !r.server.clustered() || r.override.set || leader == r.Topology.Self {
+		if !led || !d.LocalOnly || leader == d.Topology.Self {
 			parts = append(parts, part)
 		}
 		first = int(part.Last) + 1
@@ -55,27 +104,22 @@ func (r *request) shardRanges(slots slot.Range, led bool) (parts []slot.Range) {
 	return parts
 }
 
-// forward runs operations on the present database. They are sent to the shards' leaders, also on the cluster port.
-func (r *request) forward(operations ...command.Operation) []router.Call {
-	return r.forwardIn(r.database(), operations...)
-}
-
-// forwardIn is forward for any database.
-func (r *request) forwardIn(database uint8, operations ...command.Operation) []router.Call {
+// Forward runs operations on the database. They are sent to the shards' leaders, also on the cluster port.
+func (d Database) Forward(operations ...command.Operation) []router.Call {
 	calls := make([]router.Call, len(operations))
 	for i, op := range operations {
-		op.DB = database
+		op.DB = d.Number
 		calls[i].Operation = op
 	}
-	r.server.config.Backend.Run(r.server.ctx, router.Batch{
-		Mode: router.Forward, Calls: calls, Session: &r.reads.session, Client: r.conn,
+	d.Port.Backend.Run(d.Port.Context, router.Batch{
+		Mode: router.Forward, Calls: calls, Session: d.Session, Client: d.Client,
 	})
 	return calls
 }
 
-// forwardPage is forward for one operation that returns a page of keys.
-func (r *request) forwardPage(op command.Operation) (keyspace.KeyPage, *katakv.Error) {
-	return pageOf(&r.forward(op)[0].Reply)
+// forwardPage is Forward for one operation that returns a page of keys.
+func (d Database) forwardPage(op command.Operation) (keyspace.KeyPage, *katakv.Error) {
+	return pageOf(&d.Forward(op)[0].Reply)
 }
 
 func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
@@ -92,7 +136,7 @@ func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 // forwardAll runs an operation for each part, atOnce at a time, and passes the resulting pages to take. A shard may be
 // split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error, and
 // returns the number of answers.
-func (r *request) forwardAll(
+func (d Database) forwardAll(
 	parts []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
 ) (answers int, failed *katakv.Error) {
 	for len(parts) > 0 && failed == nil {
@@ -102,7 +146,7 @@ func (r *request) forwardAll(
 		for i, part := range now {
 			operations[i] = operationFor(part)
 		}
-		for i, call := range r.forward(operations...) {
+		for i, call := range d.Forward(operations...) {
 			page, err := pageOf(&call.Reply)
 			if err != nil {
 				failed = err
@@ -118,20 +162,20 @@ func (r *request) forwardAll(
 	return answers, failed
 }
 
-func (r *request) dbSize() {
+func (d Database) dbSize(r *control.Request) {
 	total := int64(0)
-	_, err := r.forwardAll(r.shardRanges(r.slotsOf(nil), true), partsAtOnce, keyspace.CountRange,
+	_, err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), partsAtOnce, keyspace.CountRange,
 		func(p keyspace.KeyPage) { total += p.Count })
 	if !r.Failed(err) {
 		r.W.Int(total)
 	}
 }
 
-func (r *request) keys() {
+func (d Database) keys(r *control.Request) {
 	select {
 	case listings <- struct{}{}:
 		defer func() { <-listings }()
-	case <-r.server.ctx.Done():
+	case <-d.Port.Context.Done():
 		r.Fail("this node is stopping: ask another")
 		return
 	}
@@ -140,67 +184,63 @@ func (r *request) keys() {
 	operationFor := func(part slot.Range) command.Operation {
 		return keyspace.ListRange(part, r.Args[1], left, math.MaxInt)
 	}
-	_, err := r.forwardAll(r.shardRanges(r.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
+	_, err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
 	if !r.Failed(err) {
-		r.writeKeys(total, lists...)
+		d.writeKeys(r, total, lists...)
 	}
 }
 
 // writeKeys writes an array of keys. It sends full buffers on the way, so that a long list is not in memory twice.
-func (r *request) writeKeys(total int64, lists ...keyspace.KeyList) {
+func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.KeyList) {
 	r.W.ArrayHeader(int(total))
 	for _, list := range lists {
 		for key := range list.All() {
 			r.W.Bulk(key)
-			if r.W.Len() < flushBytes {
-				continue
-			}
-			if r.flushed += r.W.Len(); !r.flush(&workspace{writer: r.W}) {
-				r.closing = true
+			if r.W.Len() >= control.FlushBytes && !d.Output.SendPartial() {
 				return
 			}
 		}
 	}
 }
 
-func (r *request) scan() {
+func (d Database) scan(r *control.Request) {
 	o, err := keyspace.ParseScan(r.Args)
 	if r.Failed(err) {
 		return
 	}
-	if home := r.slotsOf(nil).First; home != 0 { // the database has one slot, and its cursors leave out the slot number
+	if home := d.slotsOf(nil).First; home != 0 { // the database has one slot, and its cursors leave out the slot number
 		if o.Cursor >= keyspace.ScanCursor(1, 0) {
 			o.Cursor = keyspace.ScanEnd
 		} else {
 			o.Cursor |= keyspace.ScanCursor(int(home), 0)
 		}
 	}
-	page, err := r.scanPage(o)
+	page, err := d.scanPage(o)
 	if !r.Failed(err) {
 		r.W.ArrayHeader(2)
-		r.W.Bulk(keyspace.ClientCursor(r.database(), page.Next))
-		r.writeKeys(page.Count, page.Keys)
+		r.W.Bulk(keyspace.ClientCursor(d.Number, page.Next))
+		d.writeKeys(r, page.Count, page.Keys)
 	}
 }
 
 // scanPage collects a page of keys from one shard after the other.
-func (r *request) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
-	slots, wanted := r.slotsOf(o.Pattern), o.Count
+func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
+	slots, wanted := d.slotsOf(o.Pattern), o.Count
 	o.Cursor = max(o.Cursor, keyspace.ScanCursor(int(slots.First), 0))
 	end := keyspace.ScanCursor(int(slots.Last)+1, 0)
 	for asked := 0; o.Cursor < end && asked < maxScanParts &&
-		int(page.Count) < wanted && len(page.Keys) < flushBytes; asked++ {
-		parts := r.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
+		int(page.Count) < wanted && len(page.Keys) < control.FlushBytes; asked++ {
+		parts := d.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
 		if len(parts) == 0 {
 			o.Cursor = end
 			break
 		}
 		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(parts[0].First), 0)), wanted-int(page.Count)
-		part, err := r.forwardPage(o.ScanRange(parts[0].Last, true))
+		part, err := d.forwardPage(o.ScanRange(parts[0].Last, true))
 		if err == nil && part.Next == o.Cursor {
-			part, err = r.forwardPage(o.ScanRange(parts[0].Last, false))
+			part, err = d.forwardPage(o.ScanRange(parts[0].Last, false))
 		}
 		if err != nil {
 			return page, err
@@ -214,13 +254,13 @@ func (r *request) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 }
 
 // randomKey is RANDOMKEY. It returns one of the keys that follow a random position.
-func (r *request) randomKey() {
-	random := rand.New(rand.NewPCG(r.server.randomKeys.Add(1), uint64(r.server.config.Now().UnixNano())))
-	slots := r.slotsOf(nil)
+func (d Database) randomKey(r *control.Request) {
+	random := rand.New(rand.NewPCG(d.Port.randomKeys.Add(1), uint64(d.Port.Now().UnixNano())))
+	slots := d.slotsOf(nil)
 	from := keyspace.ScanCursor(int(slots.First)+random.IntN(slots.Len()), random.Uint32())
 	for _, cursor := range []uint64{from, keyspace.ScanCursor(int(slots.First), 0)} {
 		for cursor < keyspace.ScanEnd {
-			page, err := r.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
+			page, err := d.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
 			if r.Failed(err) {
 				return
 			}
@@ -238,16 +278,17 @@ func (r *request) randomKey() {
 	r.W.Null()
 }
 
-func (r *request) flushDatabase() { r.flushSlots(r.slotsOf(nil), false) }
+func (d Database) flushDatabase(r *control.Request) { d.flushSlots(r, d.slotsOf(nil), false) }
 
-func (r *request) flushAll() { r.flushSlots(slot.All, true) }
+func (d Database) flushAll(r *control.Request) { d.flushSlots(r, slot.All, true) }
 
-func (r *request) flushSlots(slots slot.Range, all bool) {
+func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	if r.Failed(keyspace.CheckFlush(r.Args)) {
 		return
 	}
 	operationFor := func(part slot.Range) command.Operation { return keyspace.FlushRange(part, all) }
-	answers, err := r.forwardAll(r.shardRanges(slots, false), partsAtOnce, operationFor, func(keyspace.KeyPage) {})
+	// A flush ignores LocalOnly: a leader could move between the commands that a cluster client sends to each node.
+	answers, err := d.forwardAll(d.shardRanges(slots, false), partsAtOnce, operationFor, func(keyspace.KeyPage) {})
 	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"some shards have deleted their keys and others have not (%s): send it again", err.Message)
@@ -257,7 +298,7 @@ func (r *request) flushSlots(slots slot.Range, all bool) {
 	}
 }
 
-func (r *request) clusterGetKeysInSlot() {
+func (d Database) clusterGetKeysInSlot(r *control.Request) {
 	at, ok1 := syntax.ParseInt(r.Args[2])
 	most, ok2 := syntax.ParseInt(r.Args[3])
 	switch {
@@ -269,8 +310,17 @@ func (r *request) clusterGetKeysInSlot() {
 		return
 	}
 	only := slot.Range{First: katakv.Slot(at), Last: katakv.Slot(at)}
-	page, err := r.forwardPage(keyspace.ListRange(only, []byte("*"), keyspace.MaxListedBytes, int(most)))
+	page, err := d.forwardPage(keyspace.ListRange(only, []byte("*"), keyspace.MaxListedBytes, int(most)))
 	if !r.Failed(err) {
-		r.writeKeys(page.Count, page.Keys)
+		d.writeKeys(r, page.Count, page.Keys)
 	}
+}
+
+// clusterCountKeysInSlot asks the leader of the slot, so every node returns the right number.
+func (d Database) clusterCountKeysInSlot(r *control.Request) {
+	op, err := r.Spec.Operation(r.Args)
+	if r.Failed(err) {
+		return
+	}
+	r.Reply(&d.Forward(op)[0].Reply)
 }

@@ -1,0 +1,133 @@
+package fanout
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/script"
+)
+
+// Loaded scripts are stored in a database of their own. Nodes look there for scripts that they do not know.
+
+// forwardScripts runs operations on one internal database. If one fails it writes the error and returns false.
+func (d Database) forwardScripts(r *control.Request, operations ...command.Operation) ([]router.Call, bool) {
+	if !r.CheckLevel() {
+		return nil, false
+	}
+	d.Number = operations[0].DB
+	calls := d.Forward(operations...)
+	for i := range calls {
+		if reply := &calls[i].Reply; reply.Kind == command.ReplyError {
+			r.Error(reply.Err)
+			return nil, false
+		}
+	}
+	return calls, true
+}
+
+// scriptLoad is SCRIPT LOAD source.
+func (d Database) scriptLoad(r *control.Request) {
+	source := r.Args[2]
+	if r.Failed(scripting.CheckSource(source)) {
+		return
+	}
+	hash := script.Hash(source)
+	if _, ok := d.forwardScripts(r, scripting.StoredScripts("set", []byte(hash), source)); ok {
+		r.W.BulkString(hash)
+	}
+}
+
+// scriptExists is SCRIPT EXISTS sha1 [sha1 ...].
+func (d Database) scriptExists(r *control.Request) {
+	var operations []command.Operation
+	for _, hash := range r.Args[2:] {
+		if len(hash) > katakv.MaxKeyBytes {
+			hash = nil // no script has an empty hash
+		}
+		operations = append(operations, scripting.StoredScripts("exists", hash))
+	}
+	calls, ok := d.forwardScripts(r, operations...)
+	if !ok {
+		return
+	}
+	r.W.ArrayHeader(len(calls))
+	for i := range calls {
+		r.W.Int(calls[i].Reply.Int)
+	}
+}
+
+// scriptShow is SCRIPT SHOW sha1.
+func (d Database) scriptShow(r *control.Request) {
+	hash := r.Args[2]
+	if len(hash) > katakv.MaxKeyBytes {
+		hash = nil
+	}
+	calls, ok := d.forwardScripts(r, scripting.StoredScripts("get", bytes.ToLower(hash)))
+	switch {
+	case !ok:
+	case calls[0].Reply.Kind == command.ReplyBulk:
+		r.W.Bulk(calls[0].Reply.Bulk)
+	default:
+		r.W.Error("NOSCRIPT No matching script.")
+	}
+}
+
+// scriptFlush is SCRIPT FLUSH [ASYNC | SYNC].
+func (d Database) scriptFlush(r *control.Request) {
+	if len(r.Args) > 3 || len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
+		r.Fail("SCRIPT FLUSH only support SYNC|ASYNC option")
+		return
+	}
+	if _, ok := d.forwardScripts(r, scripting.StoredScripts("flushdb")); ok {
+		r.OK()
+	}
+}
+
+// scriptKill is SCRIPT KILL. It never finds a script to end: a script blocks the core of its shard until its own limits
+// end it.
+func (d Database) scriptKill(r *control.Request) {
+	r.W.Error("NOTBUSY No scripts in execution right now.")
+}
+
+var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
+	"the cluster takes no writes until 'katakv set read-only=false'")
+
+// function runs a subcommand of FUNCTION on the internal database of functions. Changes are acknowledged once no node
+// calls the old functions any more.
+func (d Database) function(r *control.Request) {
+	op, err := r.Spec.Operation(r.Args)
+	if r.Failed(err) {
+		return
+	}
+	if r.Topology.Map.FeatureLevel < feature.Level9 { // nodes of an earlier release have none
+		switch r.Spec.Name {
+		case "flush":
+			r.OK()
+			return
+		case "list":
+			r.W.ArrayHeader(0)
+			return
+		}
+	}
+	if op.Writes() && r.Topology.Map.Settings.ReadOnly {
+		r.Error(errFunctionsReadOnly)
+		return
+	}
+	op.DB = slot.Functions
+	calls, ok := d.forwardScripts(r, op)
+	if !ok {
+		return
+	}
+	if op.Writes() {
+		// The extra quarter allows for clocks that run at different speeds.
+		clock.SleepUnless(d.Port.Context.Done(), scripting.FunctionsLease+scripting.FunctionsLease/4)
+	}
+	r.Reply(&calls[0].Reply)
+}
