@@ -95,7 +95,7 @@ func (w *workspace) full() bool {
 }
 
 func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
-	c.server.stats.Load().countRejected(args, err)
+	c.server.recorder.CountRejected(args, err)
 	c.endCachingChoice()
 	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
 }
@@ -399,4 +399,15 @@ func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 	default:
 		return command.ValueTooLarge(err.Bytes, c.limits.MaxValueBytes)
 	}
+}
+
+// writeCall writes the reply to the i-th call of the batch.
+func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
+	before := w.writer.Len()
+	if call := &w.calls[i]; call.Multi != router.NoMulti {
+		c.writeMulti(w, &call.Reply, topology)
+	} else {
+		writeAnswer(w.writer, topology, call, w.callOptions[i])
+	}
+	c.server.recorder.LogSizes(c, clientArgs(&w.calls[i]), w.writer.Len()-before)
 }

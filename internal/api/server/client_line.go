@@ -50,9 +50,9 @@ func (c *conn) showTransaction() {
 	setIfChanged(&c.held.transactionBytes, t.heldBytes())
 }
 
-// describeClient returns the connection's line of CLIENT LIST, with the fields of Redis 7.2 and watch, which is newer.
+// Describe returns the connection's line of CLIENT LIST, with the fields of Redis 7.2 and watch, which is newer.
 // Any goroutine may call it.
-func (c *conn) describeClient(now time.Time) string {
+func (c *conn) Describe(now time.Time) string {
 	c.mu.Lock()
 	s := c.mu.info
 	c.mu.Unlock()
@@ -154,4 +154,9 @@ func (c *conn) profile() connInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.info
+}
+
+// Identify implements [monitoring.Client].
+func (c *conn) Identify() (address, name string) {
+	return c.net.RemoteAddr().String(), c.profile().name
 }

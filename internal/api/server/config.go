@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -18,7 +18,6 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -175,7 +174,8 @@ func (c Config) withDefaults() Config {
 
 // Backend is the node as the server uses it. All methods may be called from any goroutine.
 type Backend interface {
-	clusterinfo.Backend
+	monitoring.Backend
+	parameters.Backend
 
 	// Execute runs the calls and fills their replies; errors are replies too. It blocks until every call has one. When
 	// ctx ends it returns early, with replies that tell the outcome. Calls on the same shard run in order. The caller
@@ -189,12 +189,6 @@ type Backend interface {
 
 	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.
 	TryRead(batch router.Batch) bool
-
-	// Change changes the cluster map, and waits until reachable nodes enforce it. An error is a [*katakv.Error].
-	Change(ctx context.Context, change placement.Change) error
-
-	// AwaitEpoch waits until every reachable node has the cluster map of an epoch. An error is a [*katakv.Error].
-	AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 
 	// Topology returns the node's present view of the cluster. It is never nil.
 	Topology() *router.Topology
@@ -216,18 +210,4 @@ type Backend interface {
 
 	// Conflicts returns the keys for which this node's transactions over several slots have competed most.
 	Conflicts() []coordinator.Conflict
-
-	// Info returns the node's own sections of INFO, in order.
-	Info() []InfoSection
-}
-
-// InfoSection is one section of INFO, such as "Replication".
-type InfoSection struct {
-	Name   string
-	Fields []InfoField
-}
-
-// InfoField is one line of INFO.
-type InfoField struct {
-	Name, Value string
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -316,7 +317,7 @@ func (c *conn) collectBatch(w *workspace, topology *router.Topology) {
 func (c *conn) useSettings(topology *router.Topology) {
 	limits := c.server.config.Limits
 	if topology.Map != nil {
-		c.singleSlot = c.server.database0InOneSlot(topology.Map)
+		c.singleSlot = c.server.DefaultDatabase(topology.Map) == slot.Single
 		limits.MaxValueBytes = cmp.Or(topology.Map.Settings.MaxValueBytes, limits.MaxValueBytes)
 	}
 	if limits != c.limits {

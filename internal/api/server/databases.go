@@ -4,6 +4,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
@@ -35,9 +37,12 @@ func (c *conn) parseIn(args [][]byte) (*command.Spec, [][]byte, *katakv.Error) {
 	return spec, args, err
 }
 
-// database0InOneSlot reports whether database 0 of this port lies in a single slot.
-func (s *Server) database0InOneSlot(m *placement.Map) bool {
-	return !s.clustered() && m.Settings.PlainDatabase0 == placement.DatabaseSingle
+// DefaultDatabase returns the number that operations use for database 0 of this port.
+func (s *Server) DefaultDatabase(m *placement.Map) uint8 {
+	if !s.clustered() && m.Settings.PlainDatabase0 == placement.DatabaseSingle {
+		return slot.Single
+	}
+	return 0
 }
 
 // internalDatabase returns the number that operations use for a database that the client selected.
@@ -87,4 +92,23 @@ func (r *request) keyspace() fanout.Database {
 		LocalOnly: r.server.clustered() && !r.override.set,
 		Session:   &r.reads.session, Client: r.conn, Output: r,
 	}
+}
+
+// countedParts returns what DBSIZE covers on this port, for all databases.
+func (s *Server) countedParts(t *router.Topology) (parts []activity.Part) {
+	for db := range uint8(s.databases()) {
+		if db == 0 {
+			db = s.DefaultDatabase(t.Map)
+		}
+		parts = append(parts, activity.Parts(t, db, s.clustered())...)
+	}
+	return parts
+}
+
+// databases returns the number of databases: one on the cluster port, as in Redis Cluster.
+func (s *Server) databases() int {
+	if s.clustered() {
+		return 1
+	}
+	return slot.Single
 }

@@ -77,7 +77,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	}
 	written := w.writer.Bytes()
 	w.sent = c.net.WriteNow(written)
-	c.server.stats.Load().sent.Add(int64(w.sent))
+	c.server.recorder.CountSent(w.sent)
 	return w.sent == len(written)
 }
 

@@ -27,14 +27,11 @@ func (r *request) changedBy() []any {
 	return []any{"by", r.userName(), "client", r.net.RemoteAddr().String()}
 }
 
-// refreshMap brings the node's cluster map up to date, for a command that reports users or settings.
-func (r *request) refreshMap() *placement.Map {
-	backend := r.server.config.Backend
-	return mapchange.Latest(r.server.ctx, backend, backend.Health())
+// latestUsers brings the node's cluster map up to date, and returns its users.
+func (r *request) latestUsers() *auth.Users {
+	s := r.server
+	return s.auth.Users(mapchange.Latest(s.ctx, s.config.Backend, s.config.Backend.Health()))
 }
-
-// latestUsers returns the users for a command that reports them.
-func (r *request) latestUsers() *auth.Users { return r.server.auth.Users(r.refreshMap()) }
 
 // aclSetUser is ACL SETUSER username [rule ...].
 func (r *request) aclSetUser() {
@@ -189,14 +186,4 @@ func (r *request) aclDryRun() {
 		return
 	}
 	r.OK()
-}
-
-// setPassword is CONFIG SET requirepass: it replaces the default user's passwords. An empty one means that none is
-// needed.
-func setPassword(c *clusterChange, password string) {
-	modifiers := [][]byte{[]byte("resetpass"), []byte(">" + password)}
-	if password == "" {
-		modifiers = [][]byte{[]byte("nopass")}
-	}
-	c.users = auth.SetUser(katakv.DefaultUser, modifiers)
 }

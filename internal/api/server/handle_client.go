@@ -62,7 +62,7 @@ func (r *request) clientSetInfo() {
 }
 
 func (r *request) clientInfo() {
-	r.W.Verbatim("txt", r.describeClient(r.server.config.Now())+"\n")
+	r.W.Verbatim("txt", r.Describe(r.server.config.Now())+"\n")
 }
 
 // clientList is CLIENT LIST [TYPE type | ID id ...].
@@ -76,7 +76,7 @@ func (r *request) clientList() {
 	var text strings.Builder
 	for _, c := range r.server.connections() {
 		if keep(c) {
-			text.WriteString(c.describeClient(now))
+			text.WriteString(c.Describe(now))
 			text.WriteByte('\n')
 		}
 	}

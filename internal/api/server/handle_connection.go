@@ -160,7 +160,7 @@ func (r *request) writeHello() {
 	r.W.IntField("proto", int64(r.protocol))
 	r.W.IntField("id", int64(r.id))
 	r.W.Strings("mode", r.server.modeName())
-	r.W.Strings("role", r.server.roleName())
+	r.W.Strings("role", r.server.info.RoleName())
 	r.W.BulkString("modules")
 	r.W.ArrayHeader(0)
 }

@@ -30,9 +30,3 @@ func (r *request) wait() {
 		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
 	}
 }
-
-// port returns the port that the server listens on.
-func (s *Server) port() int {
-	_, port := control.HostPort(s.Addr().String())
-	return port
-}

@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/fanout"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -46,9 +47,9 @@ var handlerNames = map[string]func(*request){
 	"client|info":    (*request).clientInfo,
 	"client|list":    (*request).clientList,
 
-	"info":       (*request).info,
-	"config|get": (*request).configGet,
-	"role":       (*request).role,
+	"info":       func(r *request) { r.server.info.Report(&r.Request) },
+	"config|get": func(r *request) { r.server.parameters.Get(&r.Request, r.database()) },
+	"role":       func(r *request) { r.server.info.Role(&r.Request) },
 	"time":       (*request).time,
 	"wait":       (*request).wait,
 
@@ -100,32 +101,9 @@ var handlerNames = map[string]func(*request){
 	"lastsave": (*request).lastSave,
 	"waitaof":  (*request).waitAOF,
 
-	"config|set":       (*request).configSet,
-	"config|resetstat": (*request).configResetStat,
+	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.database(), r.changedBy()...) },
 
-	"commandlog|get":   onNamedLog((*request).logGet),
-	"commandlog|len":   onNamedLog((*request).logLen),
-	"commandlog|reset": onNamedLog((*request).logReset),
-
-	"monitor":       (*request).startMonitor,
-	"hotkeys|start": (*request).hotKeysStart,
-	"hotkeys|stop":  (*request).hotKeysStop,
-	"hotkeys|get":   (*request).hotKeysGet,
-	"hotkeys|reset": (*request).hotKeysReset,
-
-	"slowlog|get":   onSlowLog((*request).logGet),
-	"slowlog|len":   onSlowLog((*request).logLen),
-	"slowlog|reset": onSlowLog((*request).logReset),
-
-	"latency|histogram": (*request).latencyHistogram,
-	"latency|latest":    (*request).latencyLatest,
-	"latency|history":   (*request).latencyHistory,
-	"latency|reset":     (*request).latencyReset,
-	"latency|doctor":    (*request).latencyDoctor,
-
-	"memory|stats":  (*request).memoryStats,
-	"memory|doctor": (*request).memoryDoctor,
-	"memory|purge":  (*request).memoryPurge,
+	"monitor": (*request).startMonitor,
 
 	"debug|sleep":             (*request).debugSleep,
 	"debug|error":             (*request).debugError,
@@ -144,7 +122,6 @@ var handlerNames = map[string]func(*request){
 	"acl|whoami":  (*request).aclWhoAmI,
 	"acl|cat":     (*request).aclCat,
 	"acl|genpass": (*request).aclGenPass,
-	"acl|log":     (*request).aclLog,
 	"acl|dryrun":  (*request).aclDryRun,
 }
 
@@ -161,6 +138,11 @@ func init() {
 		handlerNames[name] = onClusterPort(func(r *request) { handle(r.server.cluster, &r.Request) })
 	}
 	register(fanout.Handlers, (*request).keyspace)
+	register(monitoring.Handlers, func(r *request) *monitoring.Recorder { return r.server.recorder })
+	register(monitoring.HotKeysHandlers, func(r *request) monitoring.HotKeys {
+		s := r.server
+		return monitoring.HotKeys{Context: s.ctx, Hub: s.config.Activity, Scope: s.scope(), User: r.identity.user}
+	})
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {
@@ -216,7 +198,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		c.endCachingChoice()
 	}
 	c.showTransaction()
-	c.countControl(&r, w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
+	r.countControl(w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 
 func (r *request) help() { commandinfo.Help(&r.Request) }

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -143,7 +144,7 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 	if v.Reason == access.Allowed {
 		return nil
 	}
-	c.server.denials.add(c, reasons[v.Reason], v.Object, user.Name())
+	c.server.recorder.LogDenial(c, v.Reason, v.Object, user.Name(), c.transaction.open)
 	return v.Error(user)
 }
 
@@ -156,7 +157,7 @@ func (r *request) signIn(name string, password []byte) bool {
 	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
-		r.server.denials.add(r.conn, deniedAuth, r.Spec.FullName(), name)
+		r.server.recorder.LogDenial(r.conn, monitoring.DeniedAuth, r.Spec.FullName(), name, r.transaction.open)
 		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}

@@ -58,7 +58,7 @@ func (c *conn) outgoing(written []byte) []byte {
 	if c.replyMode.off {
 		written = nil
 	}
-	c.server.stats.Load().sent.Add(int64(len(written)))
+	c.server.recorder.CountSent(len(written))
 	return written
 }
 

@@ -92,15 +92,14 @@ func (c *conn) permits(spec *command.Spec, args [][]byte) bool {
 
 // writeMulti writes the replies from MULTI to EXEC for the next transaction of the batch.
 func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
-	queued, stats := w.multis[0], c.server.stats.Load()
+	queued := w.multis[0]
 	w.multis = w.multis[1:]
 	r := request{conn: c, Request: control.Request{Spec: execSpec, W: w.writer, Topology: topology}}
 	r.OK()
-	stats.rate.add(c.lapStart, 1+len(queued)) // countBatch has counted EXEC
-	stats.commands[multiSpec].calls.Add(1)
+	c.server.recorder.CountMulti(c.lapStart, len(queued))
 	for _, q := range queued {
 		r.W.SimpleString("QUEUED")
-		stats.commands[q.spec].calls.Add(1)
+		c.server.recorder.CountQueued(q.spec)
 	}
 	if reply.Kind == command.ReplyError {
 		control.WriteError(r.W, topology, reply.Err)

@@ -57,7 +57,7 @@ func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	if v.Reason == access.Allowed { // granted again meanwhile
 		return katakv.Errorf(katakv.CodeNoPermission, "the permission was revoked while the command waited: retry")
 	}
-	c.server.denials.add(c, reasons[v.Reason], v.Object, user.Name())
+	c.server.recorder.LogDenial(c, v.Reason, v.Object, user.Name(), c.transaction.open)
 	return v.Error(user)
 }
 

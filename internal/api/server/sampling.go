@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -40,7 +41,7 @@ func (p *picked) clear() {
 // pick adds a command to p if the hub wants it. args are those that the client has sent.
 func (c *conn) pick(p *picked, op *command.Operation, args [][]byte, at replyAt) {
 	if weight, wanted := c.server.config.Activity.Pick(c.lapStart, &c.dice); wanted {
-		p.commands = append(p.commands, activity.Command{Args: redactArgs(args), Operation: *op, Weight: weight})
+		p.commands = append(p.commands, activity.Command{Args: monitoring.RedactArgs(args), Operation: *op, Weight: weight})
 		p.replies = append(p.replies, at)
 	}
 }
@@ -124,7 +125,7 @@ func (c *conn) recordAlone(op *command.Operation, args [][]byte, replyBytes int,
 			c.subscriber.hold() // the reply precedes the command's own line
 		}
 		hub.Record(c.lapStart, c.asClient(), activity.Command{
-			Args: redactArgs(args), Operation: *op, Weight: weight, ReplyBytes: replyBytes, Duration: took,
+			Args: monitoring.RedactArgs(args), Operation: *op, Weight: weight, ReplyBytes: replyBytes, Duration: took,
 		})
 	}
 }
@@ -169,5 +170,51 @@ func (c *conn) estimateFrequencies(calls []router.Call) {
 		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksTraces(&calls[i].Reply) {
 			calls[i].Reply = command.IntReply(c.server.config.Activity.Frequency(c.server.ctx, op.DB, op.Key(0)))
 		}
+	}
+}
+
+// noteInput records that bytes came from the client.
+func (c *conn) noteInput(bytes int) {
+	c.lapStart = c.server.config.Now()
+	c.lastActive.Store(c.lapStart.UnixNano())
+	c.server.recorder.CountReceived(bytes)
+}
+
+// lap returns the time and the duration since the previous lap, or since the client sent something. The clock is read
+// only here, once for each batch.
+func (c *conn) lap() (now time.Time, took time.Duration) {
+	now = c.server.config.Now()
+	took = max(now.Sub(c.lapStart), 0)
+	c.lapStart = now
+	return now, took
+}
+
+// countBatch records a batch that the shards have answered.
+func (c *conn) countBatch(w *workspace) {
+	last := &w.calls[len(w.calls)-1]
+	c.reads.noteServed(last)
+	now, took := c.lap()
+	c.server.recorder.CountBatch(w.calls, now, took)
+	c.lastCommand.Store(monitoring.ClientSpec(last))
+	c.noteSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
+	c.recordPicked(&w.picked, w.calls, now, took)
+}
+
+// countControl records a command that the server answered itself. reply is without the bytes that were flushed.
+func (r *request) countControl(args [][]byte, reply []byte) {
+	op := r.withoutPrefixes(r.Spec, args)
+	now, took := r.lap()
+	r.server.recorder.CountControl(r.Spec, reply, now, took)
+	r.noteSlow(&op, args, 0, took)
+	r.server.recorder.LogSizes(r.conn, args, r.flushed+len(reply))
+	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {
+		r.recordAlone(&op, args, r.flushed+len(reply), took)
+	}
+}
+
+// noteSlow logs a command if its batch took too long. others is the number of further commands in the batch.
+func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
+	if logged := c.server.recorder.Log(monitoring.SlowLog, c, took.Microseconds(), args, others); logged != nil {
+		c.server.config.Activity.RecordSlow(c.lapStart, c.asClient(), op, logged, took)
 	}
 }

@@ -10,13 +10,14 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/fanout"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -50,22 +51,16 @@ type Server struct {
 		full bool
 	}
 
-	started time.Time
-	// runID is different after each start, as in Redis: monitoring sees by it that the counters began again at zero.
-	runID  string
-	stats  atomic.Pointer[statistics]
-	tuning tuning
-	logs   [logKinds]commandLog
-	spikes spikes
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
-	keys    *activity.Keyspace
 
-	keyspace *fanout.Port
-	cluster  clusterinfo.Cluster
-	auth     *auth.Authenticator
-	denials  denials
+	keyspace   *fanout.Port
+	cluster    clusterinfo.Cluster
+	auth       *auth.Authenticator
+	recorder   *monitoring.Recorder
+	info       *monitoring.Info
+	parameters *parameters.Table
 }
 
 // New builds a server; it does nothing before [Server.Start].
@@ -76,14 +71,21 @@ func New(config Config) *Server {
 	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // by then, who takes nothing is closed
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = make(map[uint64]*conn)
-	s.started = config.Now()
-	s.keys = config.Activity.NewKeyspace(s.countedParts)
-	s.runID = newRunID()
-	s.stats.Store(newStatistics())
-	s.tuning.setDefaults()
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
 	s.keyspace = &fanout.Port{Context: s.ctx, Backend: config.Backend, Now: config.Now}
+	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
+	_, port := control.HostPort(s.Addr().String())
+	s.info = monitoring.NewInfo(monitoring.InfoConfig{
+		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
+		Keys: config.Activity.NewKeyspace(s.countedParts), Version: config.Version, RedisVersion: RedisVersion,
+		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
+	})
+	s.parameters = parameters.New(parameters.Config{
+		Context: s.ctx, Backend: config.Backend, Auth: s.auth, Recorder: s.recorder, LogLevel: config.LogLevel,
+		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxConnections,
+		MaxValueBytes: config.Limits.MaxValueBytes,
+	})
 	return s
 }
 
@@ -103,6 +105,9 @@ func (s *Server) Connections() int {
 	defer s.mu.Unlock()
 	return len(s.mu.conns)
 }
+
+// Figures returns the port's counters.
+func (s *Server) Figures() monitoring.Figures { return s.recorder.Figures(s.Connections()) }
 
 // ConnectionLimit returns the count of open connections and its bound, for other ports that share them.
 func (s *Server) ConnectionLimit() (open *atomic.Int64, limit int) {
@@ -178,11 +183,11 @@ func (s *Server) accept(nc net.Conn) {
 		if s.stopping.Load() {
 			c.dismiss() // Stop may have missed it
 		}
-		s.stats.Load().accepted.Add(1)
+		s.recorder.CountAccepted()
 		s.group.Go(c.serve)
 		return
 	}
-	s.stats.Load().refused.Add(1)
+	s.recorder.CountRefused()
 	s.logFull()
 	// A new socket takes one line without waiting. If it does not, the client gets no reason.
 	_ = nc.SetWriteDeadline(deadline(lingerTimeout))
@@ -244,4 +249,20 @@ func (s *Server) modeName() string {
 		return "cluster"
 	}
 	return "standalone"
+}
+
+// ClientCounts implements [monitoring.Port].
+func (s *Server) ClientCounts() monitoring.ClientCounts {
+	return monitoring.ClientCounts{
+		Connected: s.Connections(), Blocked: int(s.blocked.Load()), BlockingKeys: s.blockingKeys(),
+		InputBytes: s.input.used(), ReplyBytes: s.unread.used(),
+	}
+}
+
+// ClientBytes returns about how much memory the connections take.
+func (s *Server) ClientBytes() (bytes int64) {
+	for _, c := range s.connections() {
+		bytes += c.memory()
+	}
+	return bytes
 }

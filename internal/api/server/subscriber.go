@@ -224,7 +224,7 @@ func (s *subscriber) send() {
 		s.writing = true
 		s.mu.Unlock()
 		err := s.conn.net.WriteWithin(s.conn.server.config.WriteTimeout, piece)
-		s.conn.server.stats.Load().sent.Add(int64(len(piece)))
+		s.conn.server.recorder.CountSent(len(piece))
 		s.mu.Lock()
 		s.writing = false
 		if !s.closed { // closing has released all bytes

@@ -1,16 +1,36 @@
-package server
+package monitoring
 
 import (
+	"context"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
+
+// HotKeys is a user's view of the hot keys of the node or the cluster.
+type HotKeys struct {
+	Context context.Context
+	Hub     *activity.Hub
+	Scope   activity.Scope
+	User    *access.User
+}
+
+// HotKeysHandlers has the subcommands of HOTKEYS.
+var HotKeysHandlers = control.Handlers[HotKeys]{
+	"hotkeys|start": HotKeys.start,
+	"hotkeys|stop":  HotKeys.stop,
+	"hotkeys|get":   HotKeys.get,
+	"hotkeys|reset": HotKeys.reset,
+}
 
 // The limits of HOTKEYS START, as in Redis. So are its errors.
 const (
@@ -18,29 +38,30 @@ const (
 	maxHotKeysSeconds          = 1_000_000
 )
 
-func (r *request) hotKeysStart() {
-	p := hotKeysParser{r: r, rest: r.Args[2:], options: activity.SessionOptions{Count: defaultHotKeys, Sample: 1}}
+func (h HotKeys) start(r *control.Request) {
+	p := hotKeysParser{topology: r.Topology, scope: h.Scope, rest: r.Args[2:]}
+	p.options = activity.SessionOptions{Count: defaultHotKeys, Sample: 1}
 	for p.metrics(); p.err == nil && len(p.rest) > 0; {
 		p.option()
 	}
 	if !r.Failed(p.err) {
-		r.okUnless(r.server.config.Activity.StartSession(r.server.ctx, r.server.scope(), p.options))
+		okUnless(r, h.Hub.StartSession(h.Context, h.Scope, p.options))
 	}
 }
 
-func (r *request) hotKeysStop() {
-	if r.server.config.Activity.StopSession(r.server.ctx, r.server.scope()) {
+func (h HotKeys) stop(r *control.Request) {
+	if h.Hub.StopSession(h.Context, h.Scope) {
 		r.OK()
 	} else {
 		r.W.Null()
 	}
 }
 
-func (r *request) hotKeysReset() {
-	r.okUnless(r.server.config.Activity.ResetSession(r.server.ctx, r.server.scope()))
+func (h HotKeys) reset(r *control.Request) {
+	okUnless(r, h.Hub.ResetSession(h.Context, h.Scope))
 }
 
-func (r *request) okUnless(err error) {
+func okUnless(r *control.Request, err error) {
 	if err != nil {
 		r.Fail(err.Error())
 	} else {
@@ -48,8 +69,8 @@ func (r *request) okUnless(err error) {
 	}
 }
 
-func (r *request) hotKeysGet() {
-	s := r.server.config.Activity.Session(r.server.ctx, r.server.scope(), r.identity.user)
+func (h HotKeys) get(r *control.Request) {
+	s := h.Hub.Session(h.Context, h.Scope, h.User)
 	if s == nil {
 		r.W.Null()
 		return
@@ -68,7 +89,7 @@ func (r *request) hotKeysGet() {
 	number := command.IntReply
 	add(true, "tracking-active", number(active))
 	add(true, "sample-ratio", number(o.Sample))
-	add(true, "selected-slots", r.selectedSlots(o.Slots))
+	add(true, "selected-slots", h.selectedSlots(r, o.Slots))
 	add(sampled, "sampled-commands-selected-slots-us", number(s.Sampled.Time.Microseconds()))
 	add(selected, "all-commands-selected-slots-us", number(s.Selected.Time.Microseconds()))
 	add(true, "all-commands-all-slots-us", number(s.All.Time.Microseconds()))
@@ -95,9 +116,9 @@ func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 }
 
 // selectedSlots returns slots as ranges, or without any, those that the port serves. A single slot stands alone.
-func (r *request) selectedSlots(slots []katakv.Slot) command.Reply {
+func (h HotKeys) selectedSlots(r *control.Request, slots []katakv.Slot) command.Reply {
 	if len(slots) == 0 {
-		for _, part := range activity.Parts(r.Topology, 0, r.server.clustered()) {
+		for _, part := range activity.Parts(r.Topology, 0, h.Scope == activity.Node) {
 			for s := part.Slots.First; s <= part.Slots.Last; s++ {
 				slots = append(slots, s)
 			}
@@ -116,10 +137,11 @@ func (r *request) selectedSlots(slots []katakv.Slot) command.Reply {
 
 // hotKeysParser parses the arguments of HOTKEYS START. The first error counts.
 type hotKeysParser struct {
-	r       *request
-	rest    [][]byte
-	options activity.SessionOptions
-	err     *katakv.Error
+	topology *router.Topology
+	scope    activity.Scope
+	rest     [][]byte
+	options  activity.SessionOptions
+	err      *katakv.Error
 }
 
 func (p *hotKeysParser) require(condition bool, format string, args ...any) bool {
@@ -179,8 +201,8 @@ func (p *hotKeysParser) option() {
 }
 
 func (p *hotKeysParser) slots() {
-	o, topology := &p.options, p.r.Topology
-	p.require(p.r.server.clustered(), "SLOTS parameter cannot be used in non-cluster mode")
+	o, topology := &p.options, p.topology
+	p.require(p.scope == activity.Node, "SLOTS parameter cannot be used in non-cluster mode")
 	p.require(o.Slots == nil, "SLOTS parameter already specified")
 	count := p.number(1, katakv.SlotCount, "SLOTS count must be between 1 and 16384")
 	p.require(int(count) <= len(p.rest), "not enough slot numbers provided")

@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -22,12 +23,8 @@ const (
 	maxDeniedBytes = 128
 )
 
-// deniedAuth and reasons are the reasons of ACL LOG, in Redis's words.
-const deniedAuth = "auth"
-
-var reasons = map[access.Reason]string{
-	access.DeniedCommand: "command", access.DeniedKey: "key", access.DeniedChannel: "channel",
-}
+// DeniedAuth is the reason for a failed authentication, which no access rule has caused.
+const DeniedAuth = access.Allowed
 
 // denial is an entry of ACL LOG.
 type denial struct {
@@ -44,26 +41,26 @@ type denials struct {
 	nextID  int64
 }
 
-// add records that a client was refused something.
-func (d *denials) add(c *conn, reason, object, user string) {
-	stats := c.server.stats.Load()
-	switch reason {
-	case deniedAuth:
-		stats.deniedAuth.Add(1)
-	case reasons[access.DeniedKey]:
-		stats.deniedKey.Add(1)
-	case reasons[access.DeniedChannel]:
-		stats.deniedChannel.Add(1)
-	default:
-		stats.deniedCommand.Add(1)
+// LogDenial records that a user was denied a command, a key, a channel or authentication.
+func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, inMulti bool) {
+	d, stats := &m.denials, m.stats.Load()
+	reason, counter := "auth", &stats.deniedAuth
+	switch why {
+	case access.DeniedCommand:
+		reason, counter = "command", &stats.deniedCommand
+	case access.DeniedKey:
+		reason, counter = "key", &stats.deniedKey
+	case access.DeniedChannel:
+		reason, counter = "channel", &stats.deniedChannel
 	}
-	now := c.server.config.Now()
+	counter.Add(1)
+	now := m.now()
 	next := denial{
 		count: 1, reason: reason, context: "toplevel",
 		object: object[:min(len(object), maxDeniedBytes)], user: user[:min(len(user), maxDeniedBytes)],
-		created: now, updated: now, client: c.describeClient(now),
+		created: now, updated: now, client: c.Describe(now),
 	}
-	if c.transaction.open {
+	if inMulti {
 		next.context = "multi"
 	}
 	d.Lock()
@@ -88,8 +85,8 @@ func (d *denials) add(c *conn, reason, object, user string) {
 }
 
 // aclLog is ACL LOG [count | RESET].
-func (r *request) aclLog() {
-	d, count := &r.server.denials, int64(10)
+func (m *Recorder) aclLog(r *control.Request) {
+	d, count := &m.denials, int64(10)
 	if len(r.Args) > 3 {
 		r.Fail("wrong number of arguments for 'acl|log' command")
 		return
@@ -113,19 +110,19 @@ func (r *request) aclLog() {
 	defer d.Unlock()
 	count = min(count, int64(len(d.entries)))
 	r.W.ArrayHeader(int(count))
-	now := r.server.config.Now()
+	now := m.now()
 	for i := range int(count) {
 		d.entries[len(d.entries)-1-i].write(r, now)
 	}
 }
 
 // write writes the entry in ACL LOG's reply.
-func (d *denial) write(r *request, now time.Time) {
+func (d *denial) write(r *control.Request, now time.Time) {
 	r.W.MapHeader(10)
 	r.W.IntField("count", d.count)
 	r.W.Strings("reason", d.reason, "context", d.context, "object", d.object, "username", d.user)
 	r.W.BulkString("age-seconds")
-	if age := now.Sub(d.updated).Seconds(); r.protocol == 2 {
+	if age := now.Sub(d.updated).Seconds(); r.W.Protocol() == resp.Protocol2 {
 		r.W.BulkString(fmt.Sprintf("%.3f", age))
 	} else {
 		r.W.Double(age)

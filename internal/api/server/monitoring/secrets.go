@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"slices"
@@ -11,8 +11,8 @@ import (
 // redacted replaces passwords.
 var redacted = []byte("(redacted)")
 
-// redactArgs returns the arguments of a command without passwords.
-func redactArgs(args [][]byte) [][]byte {
+// RedactArgs returns the arguments of a command without passwords.
+func RedactArgs(args [][]byte) [][]byte {
 	from, to := secretsIn(args)
 	if from >= to {
 		return args

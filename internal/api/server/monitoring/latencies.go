@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"math/bits"

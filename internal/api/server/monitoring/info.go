@@ -1,20 +1,88 @@
-package server
+package monitoring
 
 import (
+	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/placement"
 )
+
+// InfoConfig names the sources of INFO.
+type InfoConfig struct {
+	Context  context.Context // ends when the port stops
+	Backend  Backend
+	Port     Port
+	Recorder *Recorder
+	Keys     *activity.Keyspace
+
+	Version, RedisVersion, Mode string
+	Clustered                   bool
+	TCPPort, MaxConnections     int
+}
+
+// Backend is the node as INFO uses it.
+type Backend interface {
+	clusterinfo.Backend
+	Topology() *router.Topology
+	Channels() *channels.Hub
+	Tracking() *tracking.Table
+	// Info returns the node's own sections of INFO, in order.
+	Info() []InfoSection
+}
+
+// Port is the Redis port as INFO uses it.
+type Port interface {
+	ClientCounts() ClientCounts
+	ClientBytes() int64
+	DefaultDatabase(*placement.Map) uint8
+}
+
+// ClientCounts are the numbers in the section Clients of INFO.
+type ClientCounts struct{ Connected, Blocked, BlockingKeys, InputBytes, ReplyBytes int }
+
+// InfoSection is one section of INFO, such as "Replication".
+type InfoSection struct {
+	Name   string
+	Fields []InfoField
+}
+
+// InfoField is one line of INFO.
+type InfoField struct {
+	Name, Value string
+}
+
+// Info answers INFO and ROLE for one port.
+type Info struct {
+	InfoConfig
+	started time.Time
+	// runID differs after each start, as in Redis. It tells exporters that the counters began again at zero.
+	runID [20]byte
+}
+
+// NewInfo returns the Info of a port that starts now.
+func NewInfo(config InfoConfig) *Info {
+	s := &Info{InfoConfig: config, started: config.Recorder.now()}
+	_, _ = rand.Read(s.runID[:]) // never fails
+	return s
+}
 
 // beyondDefault are the sections that INFO shows only if it is asked for them by name, or for all or everything, as in
 // Redis.
 var beyondDefault = []string{"commandstats", "latencystats"}
 
-// info is INFO [section ...].
-func (r *request) info() {
+// Report is INFO [section ...].
+func (s *Info) Report(r *control.Request) {
 	if len(r.Args) == 1 {
 		r.Args = append(r.Args, []byte("default"))
 	}
@@ -28,7 +96,7 @@ func (r *request) info() {
 			wanted["default"] && !slices.Contains(beyondDefault, name)
 	}
 	var parts []string
-	for _, section := range r.server.infoSections(shown, wanted["keyspace"]) {
+	for _, section := range s.infoSections(shown, wanted["keyspace"]) {
 		if shown(section.Name) {
 			parts = append(parts, section.text())
 		}
@@ -38,8 +106,8 @@ func (r *request) info() {
 
 // infoSections returns the server's own sections together with the node's. Sections with the same name are merged; of
 // fields with the same name the node's counts.
-func (s *Server) infoSections(shown func(name string) bool, recount bool) []InfoSection {
-	ofNode := s.config.Backend.Info()
+func (s *Info) infoSections(shown func(name string) bool, recount bool) []InfoSection {
+	ofNode := s.Backend.Info()
 	sections := s.ownInfo(shown, recount, replicationOffset(ofNode))
 	for _, theirs := range ofNode {
 		at := slices.IndexFunc(sections, func(own InfoSection) bool { return own.Name == theirs.Name })
@@ -65,7 +133,7 @@ func mergeFields(own, theirs []InfoField) []InfoField {
 }
 
 // ownInfo returns the sections that the server itself knows, in Redis's order. recount asks for a new count of keys.
-func (s *Server) ownInfo(shown func(name string) bool, recount bool, offset string) []InfoSection {
+func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string) []InfoSection {
 	var sections []InfoSection
 	for _, section := range []struct {
 		name   string
@@ -92,12 +160,12 @@ func (s *Server) ownInfo(shown func(name string) bool, recount bool, offset stri
 }
 
 // replicas returns the addresses of this node's replicas. The plain port looks like a single server and has none.
-func (s *Server) replicas() []string {
-	topology := s.config.Backend.Topology()
-	if !s.clustered() || topology.Map == nil {
+func (s *Info) replicas() []string {
+	topology := s.Backend.Topology()
+	if !s.Clustered || topology.Map == nil {
 		return nil
 	}
-	return s.cluster.Replicas(topology)
+	return clusterinfo.Cluster{Backend: s.Backend}.Replicas(topology)
 }
 
 // replicationOffset returns the master_repl_offset in the node's sections.
@@ -114,7 +182,7 @@ func replicationOffset(sections []InfoSection) string {
 
 // replicationInfo lists each replica with this node's own offset. The offsets of different nodes cover different
 // shards, and exporters would report any difference as lag.
-func (s *Server) replicationInfo(offset string) []InfoField {
+func (s *Info) replicationInfo(offset string) []InfoField {
 	replicas := s.replicas()
 	fields := []InfoField{{"role", "master"}, {"connected_slaves", strconv.Itoa(len(replicas))}}
 	for i, address := range replicas {

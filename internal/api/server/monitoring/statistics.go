@@ -1,12 +1,12 @@
-package server
+package monitoring
 
 import (
-	"bytes"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -88,8 +88,9 @@ func (s *statistics) countError(word string) {
 	}
 }
 
-// countRejected counts a command that was refused before it was executed. args is nil if it could not be parsed.
-func (s *statistics) countRejected(args [][]byte, err *katakv.Error) {
+// CountRejected counts a command that was refused before it was executed. args is nil if it could not be parsed.
+func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
+	s := m.stats.Load()
 	s.countError(err.Prefix())
 	if len(args) == 0 {
 		return
@@ -105,35 +106,17 @@ func (s *statistics) countRejected(args [][]byte, err *katakv.Error) {
 	}
 }
 
-// noteInput records that bytes came from the client.
-func (c *conn) noteInput(bytes int) {
-	c.lapStart = c.server.config.Now()
-	c.lastActive.Store(c.lapStart.UnixNano())
-	c.server.stats.Load().received.Add(int64(bytes))
-}
-
-// lap returns the time and the duration since the previous lap, or since the client sent something. The clock is read
-// only here, once for each batch.
-func (c *conn) lap() (now time.Time, took time.Duration) {
-	now = c.server.config.Now()
-	took = max(now.Sub(c.lapStart), 0)
-	c.lapStart = now
-	return now, took
-}
-
-// countBatch records a batch that the shards have answered.
-func (c *conn) countBatch(w *workspace) {
-	calls := w.calls
-	c.reads.noteServed(&calls[len(calls)-1])
-	now, took := c.lap()
-	stats, tracked := c.server.stats.Load(), c.server.tuning.trackLatency.Load()
+// CountBatch counts calls that the shards have answered together.
+func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Duration) {
+	stats, tracked := m.stats.Load(), m.TrackLatency.Load()
 	stats.rate.add(now, len(calls))
 	hits, misses := 0, 0
 	for i := 0; i < len(calls); {
+		// A run of calls of one command updates the shared counters once.
 		first, spec, failed, rejected := i, calls[i].Operation.Spec, 0, 0
 		for ; i < len(calls) && calls[i].Operation.Spec == spec; i++ {
 			switch reply := &calls[i].Reply; {
-			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom: // see retryReads
+			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom: // it is executed again
 			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeMoved:
 				stats.countError(reply.Err.Prefix())
 				rejected++
@@ -145,7 +128,7 @@ func (c *conn) countBatch(w *workspace) {
 				hits, misses = hits+h, misses+m
 			}
 		}
-		row, n := stats.commands[clientSpec(&calls[first])], i-first
+		row, n := stats.commands[ClientSpec(&calls[first])], i-first
 		if rejected > 0 {
 			row.rejected.Add(int64(rejected))
 		}
@@ -160,15 +143,17 @@ func (c *conn) countBatch(w *workspace) {
 	if misses > 0 {
 		stats.misses.Add(int64(misses))
 	}
-	c.lastCommand.Store(clientSpec(&calls[len(calls)-1]))
-	c.noteSlow(&calls[0].Operation, w.firstArgs, len(calls)-1, took)
-	c.recordPicked(&w.picked, calls, now, took)
+	m.noteSpike(took)
 }
 
-var transactionSpec = kataSpec("transaction")
+var (
+	multiSpec, _       = command.Lookup([]byte("multi"))
+	execSpec, _        = command.Lookup([]byte("exec"))
+	transactionSpec, _ = commandinfo.Lookup([]byte("kata|transaction"))
+)
 
-// clientSpec returns the command that a client sent, given that of the operation. They differ for transactions.
-func clientSpec(call *router.Call) *command.Spec {
+// ClientSpec returns the command that a client sent, given that of the operation. They differ for transactions.
+func ClientSpec(call *router.Call) *command.Spec {
 	if call.Multi != router.NoMulti {
 		return execSpec
 	}
@@ -199,25 +184,6 @@ func countHits(reply *command.Reply) (hits, misses int) {
 		}
 	}
 	return hits, misses
-}
-
-// countControl records a command that the server answered itself. reply is without the bytes that were flushed.
-func (c *conn) countControl(r *request, args [][]byte, reply []byte) {
-	op := c.withoutPrefixes(r.Spec, args)
-	now, took := c.lap()
-	stats, failed := c.server.stats.Load(), 0
-	stats.rate.add(now, 1)
-	if len(reply) > 0 && reply[0] == '-' {
-		failed = 1
-		word, _, _ := bytes.Cut(bytes.TrimSpace(reply[1:]), []byte{' '})
-		stats.countError(string(word))
-	}
-	stats.commands[r.Spec].countExecuted(1, failed, took, took, c.server.tuning.trackLatency.Load())
-	c.noteSlow(&op, args, 0, took)
-	c.noteSizes(args, r.flushed+len(reply))
-	if queued := c.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {
-		c.recordAlone(&op, args, r.flushed+len(reply), took)
-	}
 }
 
 const (
@@ -255,4 +221,15 @@ func (p *commandRate) lastSecond(now time.Time) int64 {
 		return int64(was & (1<<paceBits - 1))
 	}
 	return 0
+}
+
+// eachCommand calls f for every command that clients have sent since the statistics began, in the order of the table.
+func (s *statistics) eachCommand(f func(*command.Spec, *commandStatistics)) {
+	for _, spec := range command.All() {
+		for _, spec := range append([]*command.Spec{spec}, spec.Subcommands...) {
+			if of := s.commands[spec]; of.calls.Load()+of.rejected.Load() > 0 {
+				f(spec, of)
+			}
+		}
+	}
 }

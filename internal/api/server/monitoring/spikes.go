@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -30,14 +31,14 @@ type spikes struct {
 	longest time.Duration
 }
 
-// add records a command that took at least latency-monitor-threshold. Of several within a second only the longest
-// stays.
-func (l *spikes) add(s *Server, took time.Duration) {
-	threshold := time.Duration(s.tuning.spikeMillis.Load()) * time.Millisecond
+// noteSpike records a command that took at least latency-monitor-threshold. Of several within a second only the
+// longest stays.
+func (m *Recorder) noteSpike(took time.Duration) {
+	threshold := time.Duration(m.SpikeMillis.Load()) * time.Millisecond
 	if threshold == 0 || took < threshold {
 		return
 	}
-	second := s.config.Now().Unix()
+	l, second := &m.spikes, m.now().Unix()
 	l.Lock()
 	defer l.Unlock()
 	l.longest = max(l.longest, took)
@@ -51,8 +52,8 @@ func (l *spikes) add(s *Server, took time.Duration) {
 }
 
 // latencyLatest is LATENCY LATEST: event, time of the latest spike, its duration and the longest one, in milliseconds.
-func (r *request) latencyLatest() {
-	l := &r.server.spikes
+func (m *Recorder) latencyLatest(r *control.Request) {
+	l := &m.spikes
 	l.Lock()
 	defer l.Unlock()
 	if len(l.list) == 0 {
@@ -69,8 +70,8 @@ func (r *request) latencyLatest() {
 }
 
 // latencyHistory is LATENCY HISTORY event.
-func (r *request) latencyHistory() {
-	l := &r.server.spikes
+func (m *Recorder) latencyHistory(r *control.Request) {
+	l := &m.spikes
 	l.Lock()
 	defer l.Unlock()
 	if !strings.EqualFold(string(r.Args[2]), spikeEvent) {
@@ -86,12 +87,12 @@ func (r *request) latencyHistory() {
 }
 
 // latencyReset is LATENCY RESET [event ...]. It returns the number of event kinds that were deleted.
-func (r *request) latencyReset() {
+func (m *Recorder) latencyReset(r *control.Request) {
 	wanted := len(r.Args) == 2
 	for _, event := range r.Args[2:] {
 		wanted = wanted || strings.EqualFold(string(event), spikeEvent)
 	}
-	l := &r.server.spikes
+	l := &m.spikes
 	l.Lock()
 	defer l.Unlock()
 	if !wanted || len(l.list) == 0 {
@@ -102,11 +103,11 @@ func (r *request) latencyReset() {
 	r.W.Int(1)
 }
 
-func (r *request) latencyDoctor() {
-	l := &r.server.spikes
+func (m *Recorder) latencyDoctor(r *control.Request) {
+	l := &m.spikes
 	l.Lock()
 	defer l.Unlock()
-	threshold := r.server.tuning.spikeMillis.Load()
+	threshold := m.SpikeMillis.Load()
 	text := ""
 	switch {
 	case threshold == 0:
@@ -124,7 +125,7 @@ func (r *request) latencyDoctor() {
 }
 
 // latencyHistogram is LATENCY HISTOGRAM [command ...]. Commands that do not exist or were never called are left out.
-func (r *request) latencyHistogram() {
+func (m *Recorder) latencyHistogram(r *control.Request) {
 	var specs []*command.Spec
 	for _, s := range command.All() {
 		specs = append(append(specs, s), s.Subcommands...)
@@ -143,7 +144,7 @@ func (r *request) latencyHistogram() {
 		rows  []doubling
 	}
 	var commands []row
-	stats := r.server.stats.Load()
+	stats := m.stats.Load()
 	for _, s := range specs {
 		if l := stats.commands[s].latencies.Load(); l != nil {
 			commands = append(commands, row{s.FullName(), l.total(), l.doublings()})

@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"time"
@@ -46,11 +46,11 @@ const (
 	mostWaitMicros  = 1 << 23
 )
 
-// Figures returns the port's counters. Any goroutine may call it; it never blocks.
-func (s *Server) Figures() Figures {
-	stats := s.stats.Load()
+// Figures returns the port's counters. It never blocks.
+func (m *Recorder) Figures(connections int) Figures {
+	stats := m.stats.Load()
 	f := Figures{
-		Connections: s.Connections(), Accepted: stats.accepted.Load(), Refused: stats.refused.Load(),
+		Connections: connections, Accepted: stats.accepted.Load(), Refused: stats.refused.Load(),
 		ReceivedBytes: stats.received.Load(), SentBytes: stats.sent.Load(),
 		Hits: stats.hits.Load(), Misses: stats.misses.Load(), Errors: stats.unexpectedErrors.Load(),
 	}

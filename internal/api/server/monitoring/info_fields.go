@@ -1,7 +1,6 @@
-package server
+package monitoring
 
 import (
-	"crypto/rand"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -14,15 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
-
-// newRunID returns 40 hexadecimal digits, as Redis does.
-func newRunID() string {
-	id := make([]byte, 20)
-	_, _ = rand.Read(id) // never fails
-	return hex.EncodeToString(id)
-}
 
 func field(name string, value int64) InfoField { return InfoField{name, strconv.FormatInt(value, 10)} }
 
@@ -35,17 +28,17 @@ func zeros(names ...string) []InfoField {
 	return fields
 }
 
-func (s *Server) serverInfo() []InfoField {
-	now := s.config.Now()
+func (s *Info) serverInfo() []InfoField {
+	now := s.Recorder.now()
 	uptime := int64(now.Sub(s.started).Seconds())
 	fields := []InfoField{
-		{"redis_version", RedisVersion},
-		{"katakv_version", s.config.Version},
-		{"redis_mode", s.modeName()},
+		{"redis_version", s.RedisVersion},
+		{"katakv_version", s.Version},
+		{"redis_mode", s.Mode},
 		field("arch_bits", strconv.IntSize),
 		field("process_id", int64(unix.Getpid())),
-		{"run_id", s.runID},
-		field("tcp_port", int64(s.port())),
+		{"run_id", hex.EncodeToString(s.runID[:])},
+		field("tcp_port", int64(s.TCPPort)),
 		field("server_time_usec", now.UnixMicro()),
 		field("uptime_in_seconds", uptime),
 		field("uptime_in_days", uptime/int64((24*time.Hour).Seconds())),
@@ -59,25 +52,26 @@ func (s *Server) serverInfo() []InfoField {
 	return fields
 }
 
-func (s *Server) clientsInfo() []InfoField {
+func (s *Info) clientsInfo() []InfoField {
+	n := s.Port.ClientCounts()
 	return append([]InfoField{
-		field("connected_clients", int64(s.Connections())),
-		field("maxclients", int64(s.config.MaxConnections)),
-		field("blocked_clients", s.blocked.Load()),
-		field("total_blocking_keys", int64(s.blockingKeys())),
-		field("unfinished_input_bytes", int64(s.input.used())),
-		field("large_reply_bytes", int64(s.unread.used())),
-		field("tracking_clients", int64(s.config.Backend.Tracking().Clients())),
+		field("connected_clients", int64(n.Connected)),
+		field("maxclients", int64(s.MaxConnections)),
+		field("blocked_clients", int64(n.Blocked)),
+		field("total_blocking_keys", int64(n.BlockingKeys)),
+		field("unfinished_input_bytes", int64(n.InputBytes)),
+		field("large_reply_bytes", int64(n.ReplyBytes)),
+		field("tracking_clients", int64(s.Backend.Tracking().Clients())),
 	}, zeros("clients_in_timeout_table")...)
 }
 
-func (s *Server) persistenceInfo() []InfoField {
+func (s *Info) persistenceInfo() []InfoField {
 	return []InfoField{
 		{"loading", "0"},
 		{"async_loading", "0"},
 		{"rdb_changes_since_last_save", "0"}, // every acknowledged write is on disk
 		{"rdb_bgsave_in_progress", "0"},
-		field("rdb_last_save_time", s.config.Now().Unix()),
+		field("rdb_last_save_time", s.Recorder.now().Unix()),
 		{"aof_enabled", "1"},
 		{"aof_rewrite_in_progress", "0"},
 		{"aof_last_write_status", "ok"},  // a node whose log cannot be written stops
@@ -87,8 +81,8 @@ func (s *Server) persistenceInfo() []InfoField {
 	}
 }
 
-func (s *Server) statsInfo() []InfoField {
-	stats := s.stats.Load()
+func (s *Info) statsInfo() []InfoField {
+	stats := s.Recorder.stats.Load()
 	errors := int64(0)
 	stats.errors.Lock()
 	for _, n := range stats.errors.counts {
@@ -97,11 +91,11 @@ func (s *Server) statsInfo() []InfoField {
 	stats.errors.Unlock()
 	commands := int64(0)
 	stats.eachCommand(func(_ *command.Spec, of *commandStatistics) { commands += of.calls.Load() })
-	tracked, hub := s.config.Backend.Tracking().Statistics(), s.config.Backend.Channels()
+	tracked, hub := s.Backend.Tracking().Statistics(), s.Backend.Channels()
 	return append([]InfoField{
 		field("total_connections_received", stats.accepted.Load()),
 		field("total_commands_processed", commands),
-		field("instantaneous_ops_per_sec", stats.rate.lastSecond(s.config.Now())),
+		field("instantaneous_ops_per_sec", stats.rate.lastSecond(s.Recorder.now())),
 		field("total_net_input_bytes", stats.received.Load()),
 		field("total_net_output_bytes", stats.sent.Load()),
 		field("rejected_connections", stats.refused.Load()),
@@ -123,30 +117,8 @@ func (s *Server) statsInfo() []InfoField {
 		"slave_expires_tracked_keys", "unexpected_error_replies")...)
 }
 
-func (s *Server) clusterModeInfo() []InfoField {
-	return []InfoField{field("cluster_enabled", int64(bit(s.clustered())))}
-}
-
-func bit(set bool) int {
-	if set {
-		return 1
-	}
-	return 0
-}
-
-// eachCommand calls f for every command that clients have sent since the statistics began, in the order of the table.
-func (s *statistics) eachCommand(f func(*command.Spec, *commandStatistics)) {
-	for _, spec := range command.All() {
-		for _, spec := range append([]*command.Spec{spec}, spec.Subcommands...) {
-			if of := s.commands[spec]; of.calls.Load()+of.rejected.Load() > 0 {
-				f(spec, of)
-			}
-		}
-	}
-}
-
-func (s *Server) commandStats() (fields []InfoField) {
-	s.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
+func (s *Info) commandStats() (fields []InfoField) {
+	s.Recorder.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
 		calls, us := of.calls.Load(), of.time.Load()/int64(time.Microsecond)
 		fields = append(fields, InfoField{"cmdstat_" + spec.FullName(), fmt.Sprintf(
 			"calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
@@ -155,24 +127,24 @@ func (s *Server) commandStats() (fields []InfoField) {
 	return fields
 }
 
-func (s *Server) latencyStats() (fields []InfoField) {
-	percentiles := *s.tuning.percentiles.Load()
-	s.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
+func (s *Info) latencyStats() (fields []InfoField) {
+	percentiles := *s.Recorder.Percentiles.Load()
+	s.Recorder.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
 		l := of.latencies.Load()
 		if l == nil || len(percentiles) == 0 {
 			return
 		}
 		words := make([]string, len(percentiles))
 		for i, p := range percentiles {
-			words[i] = fmt.Sprintf("p%s=%d.000", formatPercent(p), l.percentile(p))
+			words[i] = fmt.Sprintf("p%s=%d.000", FormatPercent(p), l.percentile(p))
 		}
 		fields = append(fields, InfoField{"latency_percentiles_usec_" + spec.FullName(), strings.Join(words, ",")})
 	})
 	return fields
 }
 
-func (s *Server) errorStats() (fields []InfoField) {
-	errors := &s.stats.Load().errors
+func (s *Info) errorStats() (fields []InfoField) {
+	errors := &s.Recorder.stats.Load().errors
 	errors.Lock()
 	defer errors.Unlock()
 	for _, word := range slices.Sorted(maps.Keys(errors.counts)) {
@@ -199,5 +171,59 @@ func processorInfo() (fields []InfoField) {
 	return fields
 }
 
-// allocator names the memory allocator: that of the Go runtime.
-func allocator() string { return runtime.Version() }
+// keyspaceInfo returns the section Keyspace of INFO. named says that the client has asked for it by name.
+func (s *Info) keyspaceInfo(named bool) (fields []InfoField) {
+	count := s.Keys.Recent
+	if named {
+		count = s.Keys.Current
+	}
+	for db, t := range count(s.Context).Databases {
+		if t.Keys > 0 {
+			fields = append(fields, InfoField{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%.0f",
+				t.Keys, t.Expires, max(t.TTL, 0)/float64(max(t.Expires, 1)))})
+		}
+	}
+	return fields
+}
+
+func (s *Info) memoryInfo() []InfoField {
+	m := s.Recorder.readMemory()
+	var fields []InfoField
+	for _, f := range []struct {
+		name  string
+		bytes int64
+	}{
+		{"used_memory", m.used},
+		{"used_memory_rss", m.resident},
+		{"used_memory_peak", max(m.peak, m.used)},
+		{"total_system_memory", m.machine},
+	} {
+		if f.bytes > 0 {
+			fields = append(fields, field(f.name, f.bytes), InfoField{f.name + "_human", human(f.bytes)})
+		}
+	}
+	fields = append(fields,
+		InfoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.used)/float64(max(m.peak, m.used)))})
+	limit := placement.DatabaseLimit{}
+	if t := s.Backend.Topology(); t.Map != nil {
+		limit = t.Map.Settings.Limits[s.Port.DefaultDatabase(t.Map)]
+	}
+	fields = append(fields, field("maxmemory", limit.MaxBytes), InfoField{"maxmemory_human", human(limit.MaxBytes)},
+		InfoField{"maxmemory_policy", limit.Eviction.String()},
+		field("mem_clients_normal", s.Port.ClientBytes()), InfoField{"mem_allocator", runtime.Version()})
+	if m.resident > 0 {
+		fields = append(fields,
+			InfoField{"mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(m.resident)/float64(m.used))})
+	}
+	return append(fields, zeros("active_defrag_running", "lazyfree_pending_objects")...)
+}
+
+func (s *Info) clusterModeInfo() []InfoField {
+	if s.Clustered {
+		return []InfoField{{"cluster_enabled", "1"}}
+	}
+	return zeros("cluster_enabled")
+}
+
+// FormatPercent formats a percentile as INFO and CONFIG GET show it.
+func FormatPercent(p float64) string { return strconv.FormatFloat(p, 'f', -1, 64) }

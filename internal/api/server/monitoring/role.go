@@ -1,4 +1,4 @@
-package server
+package monitoring
 
 import (
 	"strconv"
@@ -8,8 +8,8 @@ import (
 )
 
 // primary returns a plain port of the cluster of which this one is a standby.
-func (s *Server) primary() (address string, standby bool) {
-	m := s.config.Backend.Topology().Map
+func (s *Info) primary() (address string, standby bool) {
+	m := s.Backend.Topology().Map
 	if m == nil {
 		return "", false
 	}
@@ -20,27 +20,27 @@ func (s *Server) primary() (address string, standby bool) {
 	return followed.Addrs[0], true
 }
 
-// roleName returns the role as HELLO reports it.
-func (s *Server) roleName() string {
+// RoleName returns the role as HELLO reports it.
+func (s *Info) RoleName() string {
 	if _, standby := s.primary(); standby {
 		return "replica"
 	}
 	return "master"
 }
 
-// role is ROLE.
-func (r *request) role() {
-	if primary, standby := r.server.primary(); standby {
+// Role is ROLE.
+func (s *Info) Role(r *control.Request) {
+	if primary, standby := s.primary(); standby {
 		host, port := control.HostPort(primary)
 		r.W.ArrayHeader(5)
 		r.W.BulkString("slave")
 		r.W.BulkString(host)
 		r.W.Int(int64(port))
-		r.W.BulkString(linkState(r.server.config.Backend.Info()))
+		r.W.BulkString(linkState(s.Backend.Info()))
 		r.W.Int(0)
 		return
 	}
-	replicas := r.server.replicas()
+	replicas := s.replicas()
 	r.W.ArrayHeader(3)
 	r.W.BulkString("master")
 	r.W.Int(0)

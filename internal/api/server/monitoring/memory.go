@@ -1,0 +1,92 @@
+package monitoring
+
+import (
+	"fmt"
+	"runtime/debug"
+	"runtime/metrics"
+
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/system"
+)
+
+// memoryUse is the memory of the node's process in bytes; zero: not known.
+type memoryUse struct {
+	used     int64 // by Go, without memory returned to the system
+	objects  int64
+	resident int64
+	peak     int64 // of resident
+	limit    int64 // Go's soft limit, above which its garbage collector works harder
+	machine  int64
+}
+
+func (m *Recorder) readMemory() memoryUse {
+	samples := []metrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/gc/gomemlimit:bytes"},
+	}
+	metrics.Read(samples)
+	bytesOf := func(i int) int64 {
+		if samples[i].Value.Kind() != metrics.KindUint64 {
+			return 0
+		}
+		return int64(samples[i].Value.Uint64())
+	}
+	use := memoryUse{used: bytesOf(0) - bytesOf(1), objects: bytesOf(2), limit: bytesOf(3)}
+	if m.residentBytes != nil {
+		use.resident = m.residentBytes()
+	}
+	use.peak, use.machine = system.PeakResidentBytes(), system.MemoryBytes()
+	return use
+}
+
+// human formats a size as Redis does.
+func human(n int64) string {
+	for _, unit := range []struct {
+		shift int
+		name  string
+	}{{40, "T"}, {30, "G"}, {20, "M"}, {10, "K"}} {
+		if n >= 1<<unit.shift {
+			return fmt.Sprintf("%.2f%s", float64(n)/float64(int64(1)<<unit.shift), unit.name)
+		}
+	}
+	return fmt.Sprintf("%dB", n)
+}
+
+// memoryStats is MEMORY STATS, with the fields that are known here.
+func (m *Recorder) memoryStats(r *control.Request) {
+	use := m.readMemory()
+	type row struct {
+		name  string
+		bytes int64
+	}
+	rows := []row{
+		{"peak.allocated", max(use.peak, use.used)}, {"total.allocated", use.used}, {"allocator.allocated", use.objects},
+	}
+	if use.resident > 0 {
+		rows = append(rows, row{"allocator.resident", use.resident})
+	}
+	r.W.MapHeader(len(rows))
+	for _, row := range rows {
+		r.W.IntField(row.name, row.bytes)
+	}
+}
+
+func (m *Recorder) memoryDoctor(r *control.Request) {
+	use := m.readMemory()
+	text := fmt.Sprintf("The node uses %s. ", human(use.used))
+	if use.limit > 0 && use.used > use.limit {
+		text += fmt.Sprintf("That is more than the %s that it is to stay below, and slows it down: "+
+			"give it more with --memory, or add nodes.", human(use.limit))
+	} else {
+		text += fmt.Sprintf("That is within the %s that it is to stay below. "+
+			"Data is on disk: its size is no matter of memory.", human(use.limit))
+	}
+	r.W.Verbatim("txt", text)
+}
+
+func (m *Recorder) memoryPurge(r *control.Request) {
+	debug.FreeOSMemory()
+	r.OK()
+}

@@ -1,0 +1,96 @@
+package monitoring
+
+import (
+	"bytes"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Recorder collects the statistics and logs of one port. CONFIG SET changes its exported fields.
+type Recorder struct {
+	Logs         [logKinds]CommandLog
+	SpikeMillis  atomic.Int64 // zero: latency spikes are not recorded
+	TrackLatency atomic.Bool
+	Percentiles  atomic.Pointer[[]float64]
+
+	now           func() time.Time
+	residentBytes func() int64
+	stats         atomic.Pointer[statistics]
+	spikes        spikes
+	denials       denials
+}
+
+// Handlers has the commands that read or reset what was recorded.
+var Handlers = control.Handlers[*Recorder]{
+	"config|resetstat":  (*Recorder).configResetStat,
+	"commandlog|get":    onNamedLog((*CommandLog).get),
+	"commandlog|len":    onNamedLog((*CommandLog).length),
+	"commandlog|reset":  onNamedLog((*CommandLog).reset),
+	"slowlog|get":       onSlowLog((*CommandLog).get),
+	"slowlog|len":       onSlowLog((*CommandLog).length),
+	"slowlog|reset":     onSlowLog((*CommandLog).reset),
+	"latency|histogram": (*Recorder).latencyHistogram,
+	"latency|latest":    (*Recorder).latencyLatest,
+	"latency|history":   (*Recorder).latencyHistory,
+	"latency|reset":     (*Recorder).latencyReset,
+	"latency|doctor":    (*Recorder).latencyDoctor,
+	"memory|stats":      (*Recorder).memoryStats,
+	"memory|doctor":     (*Recorder).memoryDoctor,
+	"memory|purge":      (*Recorder).memoryPurge,
+	"acl|log":           (*Recorder).aclLog,
+}
+
+// NewRecorder returns a Recorder with Redis's defaults. residentBytes returns the memory of the process; it may be nil.
+func NewRecorder(now func() time.Time, residentBytes func() int64) *Recorder {
+	m := &Recorder{now: now, residentBytes: residentBytes}
+	for kind, threshold := range [logKinds]int64{SlowLog: 10_000, LargeRequestLog: 1 << 20, LargeReplyLog: 1 << 20} {
+		m.Logs[kind].Threshold.Store(threshold)
+		m.Logs[kind].MaxEntries.Store(128)
+	}
+	m.TrackLatency.Store(true)
+	m.Percentiles.Store(&[]float64{50, 99, 99.9})
+	m.stats.Store(newStatistics())
+	return m
+}
+
+func (m *Recorder) configResetStat(r *control.Request) {
+	m.stats.Store(newStatistics())
+	r.OK()
+}
+
+// CountAccepted counts a new connection.
+func (m *Recorder) CountAccepted() { m.stats.Load().accepted.Add(1) }
+
+// CountRefused counts a connection beyond the limit.
+func (m *Recorder) CountRefused() { m.stats.Load().refused.Add(1) }
+
+// CountReceived counts bytes from a client.
+func (m *Recorder) CountReceived(bytes int) { m.stats.Load().received.Add(int64(bytes)) }
+
+// CountSent counts bytes to a client.
+func (m *Recorder) CountSent(bytes int) { m.stats.Load().sent.Add(int64(bytes)) }
+
+// CountMulti counts the MULTI of a transaction in a batch, and adds its queued commands to the command rate.
+func (m *Recorder) CountMulti(now time.Time, queued int) {
+	m.stats.Load().rate.add(now, 1+queued) // CountBatch has counted EXEC
+	m.CountQueued(multiSpec)
+}
+
+// CountQueued counts a command of such a transaction.
+func (m *Recorder) CountQueued(spec *command.Spec) { m.stats.Load().commands[spec].calls.Add(1) }
+
+// CountControl counts a control command, given its encoded reply.
+func (m *Recorder) CountControl(spec *command.Spec, reply []byte, now time.Time, took time.Duration) {
+	stats, failed := m.stats.Load(), 0
+	stats.rate.add(now, 1)
+	if len(reply) > 0 && reply[0] == '-' {
+		failed = 1
+		word, _, _ := bytes.Cut(bytes.TrimSpace(reply[1:]), []byte{' '})
+		stats.countError(string(word))
+	}
+	stats.commands[spec].countExecuted(1, failed, took, took, m.TrackLatency.Load())
+	m.noteSpike(took)
+}

@@ -1,0 +1,145 @@
+package parameters
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// clusterParameters are in the cluster map. Those that Redis lacks have the same names as in `katakv set`.
+func (c *Config) clusterParameters() []parameter {
+	events := setting("notify-keyspace-events", func(s *placement.Settings) any { return s.KeyspaceEvents.String() })
+	events.set = setKeyspaceEvents
+	return []parameter{
+		events,
+		setting("replicas", func(s *placement.Settings) any { return s.Replicas }),
+		setting("dead-after",
+			func(s *placement.Settings) any { return cmp.Or(s.DeadAfter, placement.DefaultDeadAfter) }),
+		setting("audit-every",
+			func(s *placement.Settings) any { return cmp.Or(s.AuditEvery, placement.DefaultAuditEvery) }),
+		setting("hold", func(s *placement.Settings) any { return s.Hold }),
+		setting("auto-split", func(s *placement.Settings) any { return s.AutoSplit }),
+		setting("split-bytes",
+			func(s *placement.Settings) any { return cmp.Or(s.SplitBytes, placement.DefaultSplitBytes) }),
+		{name: "requirepass", inMap: true, set: setPassword, get: c.password},
+		{
+			name: "proto-max-bulk-len", inMap: true, get: c.maxValueBytes,
+			howToChange: "it is a setting of the whole cluster: raise it with `katakv set max-value-bytes=SIZE`",
+		},
+		// Clients that use Redis as a cache set these two when they start. They apply to the selected database.
+		{name: "maxmemory", inMap: true, set: setMaxMemory, get: maxMemory},
+		{name: "maxmemory-policy", inMap: true, set: setEviction, get: eviction},
+	}
+}
+
+// setting returns a read-only parameter for a setting of the cluster.
+func setting(name string, get func(*placement.Settings) any) parameter {
+	return parameter{
+		name: name, howToChange: "it is a setting of the whole cluster: use `katakv set " + name + "=VALUE`",
+		inMap: true,
+		get: func(s scope) string {
+			if s.cluster == nil {
+				return ""
+			}
+			return fmt.Sprint(get(&s.cluster.Settings))
+		},
+	}
+}
+
+func (c *change) add(setting placement.Change) { c.settings = append(c.settings, setting) }
+
+func setKeyspaceEvents(c *change, value string) (wrong string) {
+	events, err := keyevent.Parse(value)
+	if err != nil {
+		return err.Error()
+	}
+	c.add(placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}})
+	return ""
+}
+
+func (c *Config) password(s scope) string {
+	if c.Auth.Users(s.cluster).Default().AnyPassword() {
+		return ""
+	}
+	return "(redacted)" // only its hash is stored
+}
+
+// setPassword is CONFIG SET requirepass: it replaces the default user's passwords. An empty one means that none is
+// needed.
+func setPassword(c *change, password string) (wrong string) {
+	modifiers := [][]byte{[]byte("resetpass"), []byte(">" + password)}
+	if password == "" {
+		modifiers = [][]byte{[]byte("nopass")}
+	}
+	c.users = auth.SetUser(katakv.DefaultUser, modifiers)
+	return ""
+}
+
+func (c *Config) maxValueBytes(s scope) string {
+	if s.cluster != nil && s.cluster.Settings.MaxValueBytes > 0 {
+		return strconv.Itoa(s.cluster.Settings.MaxValueBytes)
+	}
+	return strconv.Itoa(c.MaxValueBytes)
+}
+
+func (s scope) limit() (limit placement.DatabaseLimit) {
+	if s.cluster != nil {
+		limit = s.cluster.Settings.Limits[s.database]
+	}
+	return limit
+}
+
+func eviction(s scope) string { return s.limit().Eviction.String() }
+
+func setEviction(c *change, value string) (wrong string) {
+	policy, err := placement.ParseEviction(value)
+	if err != nil {
+		return err.Error()
+	}
+	c.add(placement.Change{SetEviction: &placement.SetEviction{Database: c.database, Eviction: policy}})
+	return ""
+}
+
+func maxMemory(s scope) string { return formatInt(s.limit().MaxBytes) }
+
+func setMaxMemory(c *change, value string) (wrong string) {
+	n, ok := parseMemory(value)
+	if !ok {
+		return "argument must be a memory value"
+	}
+	if n != 0 && n < placement.MinMaxBytes {
+		return fmt.Sprintf("argument must be 0, for no limit, or at least %d", placement.MinMaxBytes)
+	}
+	c.add(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: c.database, MaxBytes: n}})
+	return ""
+}
+
+type memoryUnit struct {
+	suffix string
+	bytes  int64
+}
+
+// memoryUnits are the units of Redis's memory values. The last one fits every value.
+var memoryUnits = []memoryUnit{
+	{"gb", 1 << 30}, {"mb", 1 << 20}, {"kb", 1 << 10}, {"g", 1e9}, {"m", 1e6}, {"k", 1e3}, {"b", 1}, {"", 1},
+}
+
+// parseMemory reads a number of bytes, perhaps with a unit such as mb.
+func parseMemory(value string) (int64, bool) {
+	value = strings.ToLower(value)
+	at := slices.IndexFunc(memoryUnits, func(u memoryUnit) bool { return strings.HasSuffix(value, u.suffix) })
+	unit := memoryUnits[at]
+	n, err := strconv.ParseUint(strings.TrimSuffix(value, unit.suffix), 10, 63)
+	if err != nil || int64(n) > math.MaxInt64/unit.bytes {
+		return 0, false
+	}
+	return int64(n) * unit.bytes, true
+}

@@ -1,0 +1,211 @@
+package parameters
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+const (
+	// maxLogEntries bounds a command log: with the largest arguments this many take 50 MiB.
+	maxLogEntries = 10_000
+	// maxLogThreshold and maxSpikeThreshold prevent overflows.
+	maxLogThreshold, maxSpikeThreshold = 1 << 53, 24 * time.Hour
+	// maxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 200 bytes a key.
+	maxTrackedKeys = 100_000_000
+	// maxPercentiles bounds the length of a line of INFO.
+	maxPercentiles = 64
+)
+
+// localParameters keep their values until the node stops.
+func (c *Config) localParameters() []parameter {
+	m, logs := c.Recorder, &c.Recorder.Logs
+	slow, request, reply := &logs[monitoring.SlowLog], &logs[monitoring.LargeRequestLog], &logs[monitoring.LargeReplyLog]
+	var trackedKeys atomic.Int64
+	trackedKeys.Store(tracking.MaxKeys)
+	return []parameter{
+		number("slowlog-log-slower-than", -1, maxLogThreshold, &slow.Threshold),
+		number("commandlog-execution-slower-than", -1, maxLogThreshold, &slow.Threshold),
+		number("commandlog-request-larger-than", -1, maxLogThreshold, &request.Threshold),
+		number("commandlog-reply-larger-than", -1, maxLogThreshold, &reply.Threshold),
+		number("slowlog-max-len", 0, maxLogEntries, &slow.MaxEntries),
+		number("commandlog-slow-execution-max-len", 0, maxLogEntries, &slow.MaxEntries),
+		number("commandlog-large-request-max-len", 0, maxLogEntries, &request.MaxEntries),
+		number("commandlog-large-reply-max-len", 0, maxLogEntries, &reply.MaxEntries),
+		number("latency-monitor-threshold", 0, maxSpikeThreshold.Milliseconds(), &m.SpikeMillis),
+		variable("latency-tracking", m.TrackLatency.Load, m.TrackLatency.Store, yesNo, parseYesNo),
+		variable("latency-tracking-info-percentiles", m.Percentiles.Load, m.Percentiles.Store,
+			formatPercentiles, parsePercentiles),
+		// The ports of a node share these two.
+		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, parseLogLevel),
+		variable("tracking-table-max-keys", trackedKeys.Load, func(n int64) {
+			trackedKeys.Store(n)
+			c.Backend.Tracking().SetMaxKeys(int(n))
+		}, formatInt, parseTrackedKeys),
+	}
+}
+
+// fixedParameters cannot change while the node runs.
+func (c *Config) fixedParameters() []parameter {
+	fixed := func(name, value, howToChange string) parameter {
+		return parameter{name: name, get: func(scope) string { return value }, howToChange: howToChange}
+	}
+	return []parameter{
+		fixed("appendfsync", "always", "every acknowledged write is on the disks of a majority"),
+		fixed("appendonly", "yes", "every acknowledged write is on the disks of a majority"),
+		fixed("save", "", "every acknowledged write is on disk already"),
+		fixed("tcp-keepalive", "15", "it is fixed"),
+		fixed("timeout", "0", "idle connections are never closed"),
+		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
+		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
+		fixed("maxclients", strconv.Itoa(c.MaxConnections),
+			"it follows from how many files the node may open: see ulimit -n"),
+		fixed("port", strconv.Itoa(c.TCPPort), "start the node with another --cluster-listen or --plain-listen"),
+	}
+}
+
+// variable returns a parameter whose value is in the node's memory.
+func variable[T any](
+	name string, load func() T, store func(T), format func(T) string, parse func(string) (_ T, wrong string),
+) parameter {
+	return parameter{
+		name: name, get: func(scope) string { return format(load()) },
+		set: func(c *change, text string) string {
+			value, wrong := parse(text)
+			c.local = append(c.local, func() { store(value) }) // a wrong value discards the whole change
+			return wrong
+		},
+	}
+}
+
+// number returns a parameter whose values are numbers from least to most.
+func number(name string, least, most int64, at *atomic.Int64) parameter {
+	return variable(name, at.Load, at.Store, formatInt, func(value string) (n int64, wrong string) {
+		n, ok := syntax.ParseInt([]byte(value))
+		if !ok {
+			wrong = "argument couldn't be parsed into an integer"
+		} else if n < least || n > most {
+			wrong = fmt.Sprintf("argument must be between %d and %d inclusive", least, most)
+		}
+		return n, wrong
+	})
+}
+
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
+
+func parseTrackedKeys(value string) (n int64, wrong string) {
+	if n, ok := syntax.ParseInt([]byte(value)); ok && n >= 1 && n <= maxTrackedKeys {
+		return n, ""
+	}
+	return 0, fmt.Sprintf("argument must be between 1 and %d inclusive", maxTrackedKeys)
+}
+
+func yesNo(yes bool) string {
+	if yes {
+		return "yes"
+	}
+	return "no"
+}
+
+func parseYesNo(value string) (yes bool, wrong string) {
+	if yes = strings.EqualFold(value, "yes"); !yes && !strings.EqualFold(value, "no") {
+		wrong = "argument must be 'yes' or 'no'"
+	}
+	return yes, wrong
+}
+
+func formatPercentiles(percentiles *[]float64) string {
+	var words []string
+	for _, p := range *percentiles {
+		words = append(words, monitoring.FormatPercent(p))
+	}
+	return strings.Join(words, " ")
+}
+
+func parsePercentiles(value string) (_ *[]float64, wrong string) {
+	var percentiles []float64
+	for word := range strings.FieldsSeq(value) {
+		p, err := strconv.ParseFloat(word, 64)
+		if err != nil || !(p >= 0 && p <= 100) || len(percentiles) == maxPercentiles {
+			return nil, "latency-tracking-info-percentiles is a list of up to 64 numbers between 0 and 100"
+		}
+		percentiles = append(percentiles, p)
+	}
+	return &percentiles, ""
+}
+
+// logLevels are Redis's names, followed by those of `katakv serve --log-level` that differ. The node has no log level
+// between debug and info, so verbose shows the same as notice.
+var logLevels = []struct {
+	name  string
+	level slog.Level
+}{
+	{"debug", slog.LevelDebug},
+	{"verbose", slog.LevelDebug + 2},
+	{"notice", slog.LevelInfo},
+	{"warning", slog.LevelWarn},
+	{"nothing", slog.LevelError + 4},
+	{"info", slog.LevelInfo},
+	{"warn", slog.LevelWarn},
+	{"error", slog.LevelError},
+}
+
+func formatLogLevel(level slog.Level) string {
+	for _, l := range logLevels {
+		if l.level == level {
+			return l.name
+		}
+	}
+	return level.String()
+}
+
+func parseLogLevel(value string) (_ slog.Level, wrong string) {
+	for _, l := range logLevels {
+		if strings.EqualFold(value, l.name) {
+			return l.level, ""
+		}
+	}
+	return 0, "argument(s) must be one of the following: debug, verbose, notice, warning, nothing"
+}
+
+// encodingThresholds are the parameters by which Redis chooses the encoding of collections in memory. Applications set
+// them, so their values are stored; KataKV does not use them.
+var encodingThresholds = [...]struct {
+	name        string
+	least, most int64
+	initial     int64
+}{
+	{"hash-max-listpack-entries", 0, math.MaxInt64, 512},
+	{"hash-max-listpack-value", 0, math.MaxInt64, 64},
+	{"hll-sparse-max-bytes", 0, math.MaxInt64, 3000},
+	{"list-compress-depth", 0, math.MaxInt32, 0},
+	{"list-max-listpack-size", math.MinInt32, math.MaxInt32, -2},
+	{"set-max-intset-entries", 0, math.MaxInt64, 512},
+	{"set-max-listpack-entries", 0, math.MaxInt64, 128},
+	{"set-max-listpack-value", 0, math.MaxInt64, 64},
+	{"stream-node-max-bytes", 0, math.MaxInt64, 4096},
+	{"stream-node-max-entries", 0, math.MaxInt64, 100},
+	{"zset-max-listpack-entries", 0, math.MaxInt64, 128},
+	{"zset-max-listpack-value", 0, math.MaxInt64, 64},
+}
+
+func encodingParameters() (all []parameter) {
+	for _, p := range encodingThresholds {
+		at := new(atomic.Int64)
+		at.Store(p.initial)
+		all = append(all, number(p.name, p.least, p.most, at))
+		// Thresholds that are older than listpacks also keep their old names.
+		if strings.Contains(p.name, "listpack") && !strings.HasPrefix(p.name, "set-") {
+			all = append(all, number(strings.Replace(p.name, "listpack", "ziplist", 1), p.least, p.most, at))
+		}
+	}
+	return all
+}

@@ -1,0 +1,166 @@
+package parameters
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Config has what the parameters of a port show and change.
+type Config struct {
+	Context  context.Context // ends when the port stops
+	Backend  Backend
+	Auth     *auth.Authenticator
+	Recorder *monitoring.Recorder
+	LogLevel *slog.LevelVar
+
+	Clustered                                         bool
+	TCPPort, Databases, MaxConnections, MaxValueBytes int
+}
+
+// Backend is the node as CONFIG uses it.
+type Backend interface {
+	auth.Cluster
+	Health() machine.Health
+	Tracking() *tracking.Table
+	// Change changes the cluster map, and waits until reachable nodes enforce it. An error is a [*katakv.Error].
+	Change(ctx context.Context, change placement.Change) error
+}
+
+// Table holds the parameters of one port.
+type Table struct {
+	config Config
+	all    []parameter // sorted by name
+}
+
+type parameter struct {
+	name string
+	get  func(scope) string
+	// set adds a value to a change, or returns why it is wrong. Without set, the error of CONFIG SET says howToChange.
+	set         func(c *change, value string) (wrong string)
+	howToChange string
+	// inMap marks a value from the cluster map, which CONFIG GET refreshes first.
+	inMap bool
+}
+
+// scope is what the value of a parameter may depend on.
+type scope struct {
+	cluster  *placement.Map // nil before the node has joined one
+	database uint8          // selected by the client
+}
+
+// change collects the effects of one CONFIG SET, to apply all or none.
+type change struct {
+	database uint8 // selected by the client
+	local    []func()
+	settings []placement.Change
+	users    auth.Plan
+}
+
+// New returns the parameters of a port, with their defaults.
+func New(c Config) *Table {
+	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), encodingParameters())
+	slices.SortFunc(all, func(a, b parameter) int { return strings.Compare(a.name, b.name) })
+	return &Table{c, all}
+}
+
+// Get is CONFIG GET pattern .... A parameter asked for by name is returned under the name as the client wrote it.
+func (t *Table) Get(r *control.Request, database uint8) {
+	type answer struct {
+		name string
+		*parameter
+	}
+	var answers []answer
+	for i := range t.all {
+		p := &t.all[i]
+		for _, pattern := range r.Args[2:] {
+			lower := strings.ToLower(string(pattern))
+			if lower == p.name {
+				answers = append(answers, answer{string(pattern), p})
+				break
+			}
+			if syntax.Matches([]byte(lower), []byte(p.name)) {
+				answers = append(answers, answer{p.name, p})
+				break
+			}
+		}
+	}
+	if slices.ContainsFunc(answers, func(a answer) bool { return a.inMap }) {
+		mapchange.Latest(t.config.Context, t.config.Backend, t.config.Backend.Health())
+		r.Topology = t.config.Backend.Topology()
+	}
+	r.W.MapHeader(len(answers))
+	for _, a := range answers {
+		r.W.Strings(a.name, a.get(scope{r.Topology.Map, database}))
+	}
+}
+
+// Set is CONFIG SET parameter value .... If one value is wrong, nothing changes. by names the client for the log.
+func (t *Table) Set(r *control.Request, database uint8, by ...any) {
+	args := r.Args[2:]
+	if len(args)%2 != 0 {
+		r.Fail("wrong number of arguments for 'config|set' command")
+		return
+	}
+	c := change{database: database}
+	set := make(map[string]bool)
+	for i := 0; i < len(args); i += 2 {
+		name, value := strings.ToLower(string(args[i])), string(args[i+1])
+		at, known := slices.BinarySearchFunc(t.all, name,
+			func(p parameter, name string) int { return strings.Compare(p.name, name) })
+		if !known {
+			r.Fail("Unknown option or number of arguments for CONFIG SET - '" + control.Printable(args[i]) + "'")
+			return
+		}
+		p, wrong := &t.all[at], ""
+		switch {
+		case set[name]:
+			wrong = "duplicate parameter"
+		case p.set != nil:
+			wrong = p.set(&c, value)
+		case strings.EqualFold(value, p.get(scope{r.Topology.Map, database})):
+		// A read-only parameter accepts its current value: many clients set what they need without looking.
+		default:
+			wrong = "can't set it here: " + p.howToChange
+		}
+		if wrong != "" {
+			r.Fail("CONFIG SET failed (possibly related to argument '" + control.Printable(args[i]) + "') - " + wrong)
+			return
+		}
+		set[name] = true
+	}
+	// Only the change of the cluster map can fail, so it goes first.
+	if err := t.commit(&c, by); err != nil {
+		r.Error(err)
+		return
+	}
+	for _, apply := range c.local {
+		apply()
+	}
+	for kind := range t.config.Recorder.Logs {
+		log := &t.config.Recorder.Logs[kind]
+		log.Trim(log.MaxEntries.Load())
+	}
+	r.OK()
+}
+
+// commit changes the cluster map, and returns once every reachable node enforces the change.
+func (t *Table) commit(c *change, by []any) error {
+	switch {
+	case c.users != nil:
+		return t.config.Auth.ChangeWithSettings(t.config.Context, t.config.Backend, c.users, c.settings, by...)
+	case len(c.settings) > 0:
+		return t.config.Backend.Change(t.config.Context, placement.Combine(c.settings...))
+	}
+	return nil
+}
