@@ -72,7 +72,7 @@ func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
 		return
 	}
 	batch.Order, batch.TornReads = c.order(topology), &c.tornReads
-	c.runTracked(c.server.ctx, batch, topology)
+	c.push.Run(c.server.ctx, batch, topology)
 }
 
 // spreadTransaction is a transaction with keys in several slots or databases.

@@ -27,7 +27,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if op.Wait != nil {
 		defer r.lap() // as in Redis, waiting does not make a command slow
 	}
-	calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
+	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	if !r.awaitRoom(calls) {
 		e.write(r, &calls[0])
 		return
@@ -108,7 +108,7 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 	}()
 	reply := &batch.Calls[0].Reply
 	if r.server.stillPermits(w.user, &w.op) {
-		if r.runTracked(ctx, batch, r.Topology); !w.revoked.Load() || !tookNothing(reply) {
+		if r.push.Run(ctx, batch, r.Topology); !w.revoked.Load() || !tookNothing(reply) {
 			return
 		}
 	}

@@ -67,8 +67,8 @@ func (b *backlog) drop() {
 
 // deliver sends replies. If the client does not take them at once, it reads ahead into the backlog meanwhile.
 func (c *conn) deliver(replies []byte) error {
-	if c.subscriber != nil {
-		return c.subscriber.reply(replies)
+	if c.push.Active() {
+		return c.push.Reply(replies)
 	}
 	replies = replies[c.net.WriteNow(replies):]
 	if len(replies) == 0 {

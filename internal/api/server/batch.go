@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/katakv/katakv"
@@ -130,11 +131,11 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 		case topology.Map == nil && !spec.Flags.Has(command.SpecLoading):
 			c.rejectCommand(w, args, router.ErrNoCluster)
 		case c.identity.restricted && c.denies(w, spec, args): // denies has written the error
-		case c.takesSubscriptionsOnly(spec):
+		case c.push.Refuses(spec):
 			c.rejectCommand(w, args, katakv.Errorf(katakv.CodeInvalid, "Can't execute '%s': "+
 				"only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 				"are allowed in this context", spec.FullName()))
-		case c.monitor != nil && usesKeyspace(spec):
+		case c.push.Monitoring() && usesKeyspace(spec):
 			c.rejectCommand(w, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(w, topology):
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
@@ -167,7 +168,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	c.pickCall(w, spec, &op, args)
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
-	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.tracksReads()})
+	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads()})
 	w.callOptions = append(w.callOptions, options)
 	c.endCachingChoice()
 	return true
@@ -231,9 +232,9 @@ func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *
 
 // execute runs the batch and writes its replies. It returns false if the connection must end.
 func (c *conn) execute(w *workspace, topology *router.Topology) bool {
-	if c.tracking != nil {
-		c.subscriber.pin(true)
-		defer c.subscriber.pin(false)
+	if c.push.Tracking().On() {
+		c.push.Pin(true)
+		defer c.push.Pin(false)
 	}
 	if len(w.calls) > 0 && !w.executed {
 		if !c.awaitPause(anyWrites(w.calls)) {
@@ -410,4 +411,25 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 		writeAnswer(w.writer, topology, call, w.callOptions[i])
 	}
 	c.server.recorder.LogSizes(c, clientArgs(&w.calls[i]), w.writer.Len()-before)
+}
+
+// endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
+// rejected one, or to the whole transaction that it begins.
+func (c *conn) endCachingChoice() {
+	if !c.transaction.open {
+		c.push.EndCachingChoice()
+	}
+}
+
+// keepsCachingChoice reports whether CLIENT CACHING stays in effect after a command, as it does in Redis.
+func keepsCachingChoice(spec *command.Spec) bool {
+	name := spec.FullName()
+	return strings.HasPrefix(name, "client|") && name != "client|setinfo"
+}
+
+// errMonitorKeyspace is in Redis's words, which treats a monitor as a replica.
+var errMonitorKeyspace = katakv.Errorf(katakv.CodeInvalid, "Replica can't interact with the keyspace")
+
+func usesKeyspace(spec *command.Spec) bool {
+	return spec.RunsOnShards() || spec.Flags.Has(command.SpecReadOnly) || spec.Flags.Has(command.SpecWrite)
 }

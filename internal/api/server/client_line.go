@@ -53,9 +53,7 @@ func (c *conn) showTransaction() {
 // Describe returns the connection's line of CLIENT LIST, with the fields of Redis 7.2 and watch, which is newer.
 // Any goroutine may call it.
 func (c *conn) Describe(now time.Time) string {
-	c.mu.Lock()
-	s := c.mu.info
-	c.mu.Unlock()
+	s := c.profile()
 	name := "NULL"
 	if last := c.lastCommand.Load(); last != nil {
 		name = last.FullName()
@@ -63,29 +61,26 @@ func (c *conn) Describe(now time.Time) string {
 	age := int64(now.Sub(c.opened).Seconds())
 	idle := (now.UnixNano() - c.lastActive.Load()) / int64(time.Second)
 	h := &c.held
-	waiting, output := c.output(&s)
+	waiting, output := c.output()
 	events := "r"
 	if output > 0 {
 		events = "rw"
 	}
-	redirect := int64(-1)
-	if s.tracking != nil {
-		redirect = int64(s.tracking.redirect)
-	}
+	redirect, subscriptions := c.push.Tracking().Redirect(), c.push.Subscriptions
 	pending := h.pending.Load()
 	buffer := max(h.buffer.Load(), pending)
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), c.descriptor(), s.name, age, max(idle, 0), c.flags(&s), s.database,
-		s.subscriptions(channels.Channel), s.subscriptions(channels.Pattern), s.subscriptions(channels.ShardChannel),
+		subscriptions(channels.Channel), subscriptions(channels.Pattern), subscriptions(channels.ShardChannel),
 		h.queued.Load()-1, h.watched.Load(), pending, buffer-pending, h.transactionBytes.Load(), waiting, output,
 		h.memory()+output, events, name, s.user, redirect, s.protocol, s.libName, s.libVersion)
 }
 
 // output returns how many messages and large replies the client has not taken, and their bytes.
-func (c *conn) output(s *connInfo) (number int, bytes int64) {
-	number, bytes = s.subscriber.waiting()
+func (c *conn) output() (number int, bytes int64) {
+	number, bytes = c.push.Queued()
 	if unsent := c.held.unsent.Load(); unsent > 0 {
 		number, bytes = number+1, bytes+unsent
 	}
@@ -94,10 +89,7 @@ func (c *conn) output(s *connInfo) (number int, bytes int64) {
 
 // memory returns about how much memory the connection takes.
 func (c *conn) memory() int64 {
-	c.mu.Lock()
-	s := c.mu.info
-	c.mu.Unlock()
-	_, output := c.output(&s)
+	_, output := c.output()
 	return c.held.memory() + output
 }
 
@@ -112,13 +104,13 @@ func (c *conn) flags(s *connInfo) (flags string) {
 		set    bool
 		letter string
 	}{
-		{s.monitoring, "O"},
-		{s.subscribes(), "P"},
+		{c.push.Monitoring(), "O"},
+		{c.push.Subscribed(), "P"},
 		{c.held.queued.Load() > 0, "x"},
 		{c.blocked.Load(), "b"},
-		{s.tracking != nil, "t"},
-		{s.tracking != nil && s.tracking.broken.Load(), "R"},
-		{s.tracking != nil && s.tracking.broadcast, "B"},
+		{c.push.Tracking().On(), "t"},
+		{c.push.Tracking().Broken(), "R"},
+		{c.push.Tracking().Broadcast(), "B"},
 		{s.readOnly, "r"},
 	} {
 		if f.set {
@@ -137,16 +129,6 @@ func (c *conn) descriptor() int {
 		}
 	}
 	return number
-}
-
-// waiting returns how many messages and replies are in the queue, and their bytes.
-func (s *subscriber) waiting() (number int, bytes int64) {
-	if s == nil {
-		return 0, 0
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.queue) + len(s.held), int64(s.queued)
 }
 
 // profile returns a copy of the connection's connInfo.

@@ -11,13 +11,12 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
-	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -176,6 +175,7 @@ func (c Config) withDefaults() Config {
 type Backend interface {
 	monitoring.Backend
 	parameters.Backend
+	pubsub.Backend
 
 	// Execute runs the calls and fills their replies; errors are replies too. It blocks until every call has one. When
 	// ctx ends it returns early, with replies that tell the outcome. Calls on the same shard run in order. The caller
@@ -189,24 +189,6 @@ type Backend interface {
 
 	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.
 	TryRead(batch router.Batch) bool
-
-	// Topology returns the node's present view of the cluster. It is never nil.
-	Topology() *router.Topology
-
-	// Channels returns the subscriptions of this node's clients, on all its ports.
-	Channels() *channels.Hub
-
-	// Publish sends a message to the subscribers on all nodes, and returns how many this node has. It keeps the slices.
-	Publish(kind channels.Kind, channel, data []byte) int
-
-	// Subscriptions returns what clients of all nodes subscribe to, and how many do: for the given names, or for all
-	// names that match the pattern.
-	Subscriptions(ctx context.Context, kind channels.Kind, pattern []byte, names [][]byte) map[string]int
-
-	// Tracking returns the table of keys that clients may have in their caches. StartTracking makes leaders report what
-	// they write to it.
-	Tracking() *tracking.Table
-	StartTracking(ctx context.Context)
 
 	// Conflicts returns the keys for which this node's transactions over several slots have competed most.
 	Conflicts() []coordinator.Conflict

@@ -12,13 +12,13 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
-	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -59,10 +59,7 @@ type conn struct {
 	redirected *redirectedReads
 	// transaction holds what WATCH and MULTI have collected for EXEC.
 	transaction transaction
-	// subscriber is nil until the connection subscribes to something.
-	subscriber *subscriber
-	// tracking is set by CLIENT TRACKING ON.
-	tracking *tracker
+	push        *pubsub.Client
 	// interruptedUntil is set after a write has failed: see order.go.
 	interruptedUntil time.Time
 	tornReads        router.TornReads
@@ -77,8 +74,6 @@ type conn struct {
 	// dice chooses the commands that are sampled. address caches the client's, for those.
 	dice    activity.Dice
 	address string
-	// monitor is set by MONITOR.
-	monitor *monitor
 
 	// lastActive is when bytes last came, in Unix nanoseconds.
 	lastActive atomic.Int64
@@ -100,28 +95,13 @@ type connInfo struct {
 	protocol                  int
 	database                  uint8
 	readOnly                  bool // As conn.readOnly.
-	monitoring                bool
-	subscriber                *subscriber
-	tracking                  *tracker
-}
-
-// subscriptions returns the number of subscriptions of a kind.
-func (s *connInfo) subscriptions(kind channels.Kind) int64 {
-	if s.subscriber == nil {
-		return 0
-	}
-	return s.subscriber.count[kind].Load()
-}
-
-func (s *connInfo) subscribes() bool {
-	return s.subscriptions(channels.Channel)+s.subscriptions(channels.Pattern)+
-		s.subscriptions(channels.ShardChannel) > 0
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{
 		server: s, net: socket.Wrap(nc), opened: s.config.Now(), limits: s.config.Limits, protocol: resp.Protocol2,
 	}
+	c.push = s.pubsub.NewClient(c.net)
 	c.remote = s.config.Protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.parser = resp.NewParser(c.parserLimits())
@@ -145,11 +125,7 @@ func (c *conn) serve() {
 			break
 		}
 	}
-	c.stopMonitor()
-	c.stopTracking()
-	if c.subscriber != nil {
-		c.subscriber.finish()
-	}
+	c.push.Close(lingerTimeout)
 	c.linger()
 }
 
@@ -348,11 +324,7 @@ func (c *conn) linger() {
 func (c *conn) close() {
 	_ = c.net.Close()
 	c.endTransaction()
-	c.stopMonitor()
-	c.stopTracking()
-	if c.subscriber != nil {
-		c.subscriber.finish()
-	}
+	c.push.Close(lingerTimeout)
 	c.server.input.tryResize(c.inputShare, 0)
 	c.inputShare = 0
 	c.backlog.drop()

@@ -67,9 +67,9 @@ func (r *request) parseExec() (once *command.Once, traced *journey.Journey, ok b
 
 // executeTransaction is EXEC within a transaction. The transaction ends, whatever the result.
 func (r *request) executeTransaction(once *command.Once, traced *journey.Journey) {
-	if r.tracking != nil {
-		r.subscriber.pin(true)
-		defer r.subscriber.pin(false)
+	if r.push.Tracking().On() {
+		r.push.Pin(true)
+		defer r.push.Pin(false)
 	}
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
@@ -149,7 +149,7 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 // collectTransaction returns the watched keys and the data commands, each with its database.
 func (r *request) collectTransaction() *spreadTransaction {
 	t, selected := &spreadTransaction{}, r.selected
-	tracks := r.tracksReads()
+	tracks := r.push.TracksReads()
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })
 	for _, k := range keys {
@@ -163,7 +163,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 				selected = chosen
 			}
 		}
-		if q.spec.FullName() == "client|caching" && r.tracking != nil && r.tracking.optIn {
+		if q.spec.FullName() == "client|caching" && r.push.Tracking().OptIn() {
 			tracks = true
 		}
 		t.publishes = t.publishes || q.spec.Name == "publish" || q.spec.Name == "spublish"
@@ -185,7 +185,7 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 		return
 	}
 	r.W.ArrayHeader(len(commands))
-	answers, tracking := reply.Array, r.tracking
+	answers, tracking := reply.Array, r.push.Tracking()
 	for _, q := range commands {
 		if q.runsOnShards() {
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
@@ -193,8 +193,8 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 			})
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]
-			if r.tracking != tracking {
-				r.invalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
+			if r.push.Tracking() != tracking {
+				r.push.InvalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
 			}
 			continue
 		}

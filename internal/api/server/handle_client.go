@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -114,4 +116,29 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 		return func(c *conn) bool { return ids[int64(c.id)] }, ""
 	}
 	return nil, usage
+}
+
+// acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.
+func (r *request) acceptOnOff() {
+	if choice := strings.ToLower(string(r.Args[2])); choice != "on" && choice != "off" {
+		r.Fail("syntax error")
+		return
+	}
+	r.OK()
+}
+
+// clientNoTouch is CLIENT NO-TOUCH <ON | OFF>.
+func (r *request) clientNoTouch() {
+	switch strings.ToLower(string(r.Args[2])) {
+	case "on":
+		r.noTouch = true
+	case "off":
+		r.noTouch = false
+	}
+	r.acceptOnOff()
+}
+
+// leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
+func (c *conn) leavesNoTraces(topology *router.Topology) bool {
+	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
 }

@@ -12,7 +12,7 @@ import (
 
 func (r *request) ping() {
 	switch {
-	case len(r.Args) <= 2 && r.protocol == resp.Protocol2 && r.subscriber.subscribed():
+	case len(r.Args) <= 2 && r.protocol == resp.Protocol2 && r.push.Subscribed():
 		r.W.ArrayHeader(2)
 		r.W.BulkString("pong")
 		r.W.Bulk(slices.Concat(r.Args[1:]...))
@@ -58,9 +58,7 @@ func (r *request) reset() {
 	r.setReadOnly(false)
 	r.noTouch, r.anySlots = false, false
 	r.setDatabase(0)
-	r.endSubscriptions()
-	r.stopMonitor()
-	r.stopTracking()
+	r.push.Reset()
 	r.endTransaction()
 	r.reads = readState{}
 	r.withInfo(func(s *connInfo) { s.name = "" })
@@ -169,9 +167,7 @@ func (r *request) writeHello() {
 func (r *request) setProtocol(protocol int) {
 	r.protocol = protocol
 	r.W.SetProtocol(protocol)
-	if r.subscriber != nil {
-		r.subscriber.update(r.identity.user, protocol)
-	}
+	r.push.Update(r.identity.user, protocol)
 	r.withInfo(func(s *connInfo) { s.protocol = protocol })
 }
 

@@ -16,9 +16,7 @@ var clientTypes = []string{"normal", "master", "replica", "slave", "pubsub"}
 
 // kind returns the connection's type. Any goroutine may call it.
 func (c *conn) kind() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.info.subscribes() {
+	if c.push.Subscribed() {
 		return "pubsub"
 	}
 	return "normal"

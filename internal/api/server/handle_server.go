@@ -30,3 +30,10 @@ func (r *request) wait() {
 		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
 	}
 }
+
+// publish is PUBLISH and SPUBLISH.
+func (r *request) publish() {
+	if r.CheckLevel() && !r.Failed(r.limits.CheckKey(r.Args[1])) {
+		r.push.Publish(&r.Request)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -58,19 +59,14 @@ var handlerNames = map[string]func(*request){
 	"cluster|slot-stats": onClusterPort(func(r *request) { r.keyspace().SlotStats(&r.Request) }),
 	"cluster|help":       onClusterPort((*request).help),
 
-	"publish":              (*request).publish,
-	"spublish":             (*request).publish,
-	"subscribe":            (*request).subscribe,
-	"psubscribe":           (*request).subscribe,
-	"ssubscribe":           (*request).subscribe,
-	"unsubscribe":          (*request).unsubscribe,
-	"punsubscribe":         (*request).unsubscribe,
-	"sunsubscribe":         (*request).unsubscribe,
-	"pubsub|channels":      (*request).pubsubChannels,
-	"pubsub|shardchannels": (*request).pubsubChannels,
-	"pubsub|numsub":        (*request).pubsubNumSub,
-	"pubsub|shardnumsub":   (*request).pubsubNumSub,
-	"pubsub|numpat":        (*request).pubsubNumPat,
+	"publish":      (*request).publish,
+	"spublish":     (*request).publish,
+	"subscribe":    (*request).subscribe,
+	"psubscribe":   (*request).subscribe,
+	"ssubscribe":   (*request).subscribe,
+	"unsubscribe":  (*request).unsubscribe,
+	"punsubscribe": (*request).unsubscribe,
+	"sunsubscribe": (*request).unsubscribe,
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
@@ -79,18 +75,14 @@ var handlerNames = map[string]func(*request){
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
 
-	"client|capa":         (*request).OK,
-	"client|kill":         (*request).clientKill,
-	"client|pause":        (*request).clientPause,
-	"client|unpause":      (*request).clientUnpause,
-	"client|unblock":      (*request).clientUnblock,
-	"client|reply":        (*request).clientReply,
-	"client|no-evict":     (*request).acceptOnOff,
-	"client|no-touch":     (*request).clientNoTouch,
-	"client|getredir":     (*request).clientGetRedir,
-	"client|trackinginfo": (*request).clientTrackingInfo,
-	"client|tracking":     (*request).clientTracking,
-	"client|caching":      (*request).clientCaching,
+	"client|capa":     (*request).OK,
+	"client|kill":     (*request).clientKill,
+	"client|pause":    (*request).clientPause,
+	"client|unpause":  (*request).clientUnpause,
+	"client|unblock":  (*request).clientUnblock,
+	"client|reply":    (*request).clientReply,
+	"client|no-evict": (*request).acceptOnOff,
+	"client|no-touch": (*request).clientNoTouch,
 
 	"migrate": (*request).migrate,
 	"move":    (*request).move,
@@ -102,8 +94,6 @@ var handlerNames = map[string]func(*request){
 	"waitaof":  (*request).waitAOF,
 
 	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.database(), r.changedBy()...) },
-
-	"monitor": (*request).startMonitor,
 
 	"debug|sleep":             (*request).debugSleep,
 	"debug|error":             (*request).debugError,
@@ -143,6 +133,7 @@ func init() {
 		s := r.server
 		return monitoring.HotKeys{Context: s.ctx, Hub: s.config.Activity, Scope: s.scope(), User: r.identity.user}
 	})
+	register(pubsub.Handlers, func(r *request) *pubsub.Client { return r.push })
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {
@@ -194,7 +185,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	if !r.rejectedAfterWait() {
 		handler(&r)
 	}
-	if c.tracking != nil && !keepsCachingChoice(w.control) {
+	if c.push.Tracking().On() && !keepsCachingChoice(w.control) {
 		c.endCachingChoice()
 	}
 	c.showTransaction()

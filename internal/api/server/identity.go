@@ -91,9 +91,7 @@ func (c *conn) remoteDeniedError() *katakv.Error {
 func (c *conn) switchUser(user *access.User) {
 	was := c.identity.signedOut()
 	c.identity.user, c.identity.restricted = user, user == nil || !user.HasFullAccess()
-	if c.subscriber != nil {
-		c.subscriber.update(user, c.protocol)
-	}
+	c.push.Update(user, c.protocol)
 	if is := c.identity.signedOut(); is != was {
 		c.parser.SetLimits(c.parserLimits())
 	}

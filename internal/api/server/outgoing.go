@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -115,4 +116,26 @@ func (r *request) SendPartial() bool {
 	sent := r.flush(&workspace{writer: r.W})
 	r.closing = r.closing || !sent
 	return sent
+}
+
+func (r *request) subscribe() {
+	if r.CheckLevel() {
+		defer r.sendDespiteReplyOff(r.W.Len())
+		r.push.Subscribe(&r.Request)
+	}
+}
+
+func (r *request) unsubscribe() {
+	defer r.sendDespiteReplyOff(r.W.Len())
+	r.push.Unsubscribe(&r.Request)
+}
+
+// sendDespiteReplyOff sends what was written since position from: CLIENT REPLY OFF does not suppress confirmations of
+// subscriptions.
+func (r *request) sendDespiteReplyOff(from int) {
+	if r.replyMode.off {
+		written := slices.Clone(r.W.Bytes()[from:])
+		r.W.Reset()
+		_ = r.deliver(written) // if it fails, so does the next read or write
+	}
 }

@@ -16,8 +16,8 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 
 // addMulti adds the transaction whose MULTI was just parsed to the batch. If it returns false, it has consumed nothing.
 func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
-	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.tracking != nil ||
-		c.monitor != nil || c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Tracking().On() ||
+		c.push.Monitoring() || c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
 	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH

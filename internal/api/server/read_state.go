@@ -33,7 +33,7 @@ func (c *conn) consistency(topology *router.Topology) katakv.Consistency {
 	read := katakv.Consistency{}
 	switch {
 	case c.transaction.watched != nil: // a transaction may depend on what the client reads now
-	case c.tracking != nil && c.tracking.broadcast: // a stale value could arrive after its invalidation
+	case c.push.Tracking().Broadcast(): // a stale value could arrive after its invalidation
 	case c.reads.explicit:
 		return c.reads.consistency
 	case topology.Map != nil:

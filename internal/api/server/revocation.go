@@ -20,13 +20,8 @@ func (s *Server) EnforceUsers() {
 			w.revoke()
 			revoked = append(revoked, w)
 		}
-		if subscriber, _ := s.subscriberOf(c.id); subscriber != nil {
-			subscriber.mu.Lock()
-			deleted := subscriber.userDeletedLocked()
-			subscriber.mu.Unlock()
-			if deleted {
-				c.dismiss()
-			}
+		if c.push.UserDeleted() {
+			c.dismiss()
 		}
 	}
 	for _, w := range revoked {
@@ -111,10 +106,4 @@ func (r *request) rejectedAfterWait() bool {
 		r.endTransaction()
 	}
 	return true
-}
-
-// userDeletedLocked reports whether the subscriber's user was deleted.
-func (s *subscriber) userDeletedLocked() bool {
-	s.refreshUserLocked()
-	return s.deleted
 }

@@ -121,8 +121,8 @@ func (c *conn) recordTransaction(queued []queuedCommand, call *router.Call) {
 func (c *conn) recordAlone(op *command.Operation, args [][]byte, replyBytes int, took time.Duration) {
 	hub := c.server.config.Activity
 	if weight, wanted := hub.Pick(c.lapStart, &c.dice); wanted {
-		if c.monitor != nil {
-			c.subscriber.hold() // the reply precedes the command's own line
+		if c.push.Monitoring() {
+			c.push.Hold() // the reply precedes the command's own line
 		}
 		hub.Record(c.lapStart, c.asClient(), activity.Command{
 			Args: monitoring.RedactArgs(args), Operation: *op, Weight: weight, ReplyBytes: replyBytes, Duration: took,

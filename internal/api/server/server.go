@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/fanout"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -29,8 +30,6 @@ type Server struct {
 	backlogs *inputBudget
 	// unread bounds the large replies that clients have not taken yet.
 	unread *inputBudget
-	// pushed is how many bytes of messages and replies wait for subscribers.
-	pushed atomic.Int64
 
 	// ctx is cancelled when running batches must stop.
 	ctx    context.Context
@@ -61,6 +60,7 @@ type Server struct {
 	recorder   *monitoring.Recorder
 	info       *monitoring.Info
 	parameters *parameters.Table
+	pubsub     *pubsub.Port
 }
 
 // New builds a server; it does nothing before [Server.Start].
@@ -86,6 +86,11 @@ func New(config Config) *Server {
 		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxConnections,
 		MaxValueBytes: config.Limits.MaxValueBytes,
 	})
+	s.pubsub = &pubsub.Port{
+		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Logger: config.Logger,
+		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
+		CountSent: s.recorder.CountSent, Find: s.findClient,
+	}
 	return s
 }
 
@@ -238,6 +243,16 @@ func (s *Server) connections() []*conn {
 	all := slices.AppendSeq(make([]*conn, 0, len(s.mu.conns)), maps.Values(s.mu.conns))
 	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
 	return all
+}
+
+// findClient returns the pub/sub state of the connection with an id, or nil.
+func (s *Server) findClient(id uint64) *pubsub.Client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.mu.conns[id]; c != nil {
+		return c.push
+	}
+	return nil
 }
 
 // clustered reports whether this is the cluster port.

@@ -210,7 +210,7 @@ func (r *request) watch() {
 	if options := make([]*withOptions, len(calls)); len(calls) == 1 {
 		r.run(calls, options, r.Topology)
 	} else { // EXEC validates the revisions, so these reads need no order
-		r.runTracked(r.server.ctx, r.nextBatch(calls, options, r.Topology), r.Topology)
+		r.push.Run(r.server.ctx, r.nextBatch(calls, options, r.Topology), r.Topology)
 	}
 	for i := range calls {
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {

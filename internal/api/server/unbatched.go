@@ -39,7 +39,7 @@ func (r *request) runUnbatched() {
 	case mayBlock(&op):
 		r.runBlocking(op, e)
 	case r.awaitPause(op.Writes()):
-		calls := []router.Call{{Operation: op, Tracked: r.tracksReads()}}
+		calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 		r.runTraced(calls, e.trace)
 		r.estimateFrequencies(calls)
 		r.reads.noteServed(&calls[0])

@@ -1,13 +1,9 @@
-package server
+package pubsub
 
 import (
-	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/activity"
-	"github.com/katakv/katakv/internal/store/command"
 )
-
-// errMonitorKeyspace is in Redis's words, which treats a monitor as a replica.
-var errMonitorKeyspace = katakv.Errorf(katakv.CodeInvalid, "Replica can't interact with the keyspace")
 
 // monitor queues the lines of MONITOR for a connection. It implements [activity.Sink].
 type monitor struct {
@@ -18,28 +14,27 @@ type monitor struct {
 }
 
 // startMonitor is MONITOR. As in Redis, a repeated MONITOR has no reply.
-func (r *request) startMonitor() {
+func (c *Client) startMonitor(r *control.Request) {
 	switch {
 	case r.InExec:
 		r.Fail("MONITOR isn't allowed for DENY BLOCKING client")
 		return
-	case r.monitor != nil:
+	case c.monitor.Load() != nil:
 		return
 	}
-	m := &monitor{out: r.ensureSubscriber()}
-	m.out.hold()
+	m := &monitor{out: c.ensureSubscriber()}
+	c.Hold()
 	var err error
-	if m.stop, err = r.server.config.Activity.Monitor(r.server.ctx, r.server.scope(), m); err != nil {
+	if m.stop, err = c.port.Activity.Monitor(c.port.Context, c.port.Scope, m); err != nil {
 		r.Fail(err.Error())
 		return
 	}
-	r.monitor = m
-	r.withInfo(func(s *connInfo) { s.monitoring = true })
+	c.monitor.Store(m)
 	r.OK()
 }
 
-func (c *conn) stopMonitor() {
-	m := c.monitor
+func (c *Client) stopMonitor() {
+	m := c.monitor.Swap(nil)
 	if m == nil {
 		return
 	}
@@ -47,12 +42,6 @@ func (c *conn) stopMonitor() {
 	m.ended = true
 	m.out.mu.Unlock()
 	m.stop()
-	c.monitor = nil
-	c.withInfo(func(s *connInfo) { s.monitoring = false })
-}
-
-func usesKeyspace(spec *command.Spec) bool {
-	return spec.RunsOnShards() || spec.Flags.Has(command.SpecReadOnly) || spec.Flags.Has(command.SpecWrite)
 }
 
 // Show queues the events that the user may see. It closes the connection if the user has lost the permission.
@@ -79,8 +68,8 @@ func (m *monitor) Overflow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !m.ended && !s.closed {
-		s.conn.server.config.Logger.Warn("closed a monitor that lags too far behind another node",
-			"client", s.conn.net.RemoteAddr().String())
+		s.port.Logger.Warn("closed a monitor that lags too far behind another node",
+			"client", s.net.RemoteAddr().String())
 		s.closeLocked()
 	}
 }

@@ -1,14 +1,16 @@
-package server
+package pubsub
 
 import (
 	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/channels"
 )
 
@@ -30,7 +32,8 @@ var errSubscriberGone = errors.New("the connection of a subscriber is closed")
 // subscriber sends a connection its messages and its own replies, in the right order. It has a goroutine for writing,
 // because the connection's goroutine waits for commands.
 type subscriber struct {
-	conn *conn
+	port *Port
+	net  *socket.Conn
 	// names are the subscriptions. They belong to the connection's goroutine.
 	names [channels.KindCount]map[string]struct{}
 	count [channels.KindCount]atomic.Int64 // of names
@@ -57,33 +60,12 @@ type subscriber struct {
 	deleted bool
 }
 
-// ensureSubscriber returns the connection's subscriber, and starts it if there is none.
-func (c *conn) ensureSubscriber() *subscriber {
-	if c.subscriber != nil {
-		return c.subscriber
-	}
-	s := &subscriber{conn: c, protocol: c.protocol, user: c.identity.user}
-	s.changed = sync.NewCond(&s.mu)
-	for kind := range s.names {
-		s.names[kind] = make(map[string]struct{})
-	}
-	c.server.group.Go(s.send)
-	c.subscriber = s
-	c.withInfo(func(info *connInfo) { info.subscriber = s })
-	return s
-}
-
 // total returns the number of subscriptions: of shard channels, or of channels and patterns together.
 func (s *subscriber) total(kind channels.Kind) int {
 	if kind == channels.ShardChannel {
 		return len(s.names[kind])
 	}
 	return len(s.names[channels.Channel]) + len(s.names[channels.Pattern])
-}
-
-// subscribed reports whether the connection has any subscription.
-func (s *subscriber) subscribed() bool {
-	return s != nil && s.total(channels.Channel)+s.total(channels.ShardChannel) > 0
 }
 
 // Push implements [channels.Subscriber].
@@ -99,9 +81,9 @@ func (s *subscriber) Push(m *channels.Message) bool {
 
 // pushLocked queues a message, or closes the connection if too many wait.
 func (s *subscriber) pushLocked(data []byte) bool {
-	if s.queued+len(data) > maxPushedBytes || s.conn.server.pushed.Load() > maxTotalPushedBytes {
-		s.conn.server.config.Logger.Warn("closed a subscriber or monitor that does not read",
-			"client", s.conn.net.RemoteAddr().String(), "bytes", s.queued)
+	if s.queued+len(data) > maxPushedBytes || s.port.pushed.Load() > maxTotalPushedBytes {
+		s.port.Logger.Warn("closed a subscriber or monitor that does not read",
+			"client", s.net.RemoteAddr().String(), "bytes", s.queued)
 		s.closeLocked()
 		return false
 	}
@@ -133,37 +115,30 @@ func (s *subscriber) mayReceiveLocked(message *channels.Message) bool {
 
 // refreshUserLocked reads the user's current permissions. It returns false if the node has no cluster yet.
 func (s *subscriber) refreshUserLocked() bool {
-	m := s.conn.server.config.Backend.Topology().Map
+	m := s.port.Backend.Topology().Map
 	if m != nil && m.Epoch != s.epoch {
 		s.epoch = m.Epoch
 		if s.user != nil {
-			s.user = s.conn.server.auth.Users(m).Current(s.user)
+			s.user = s.port.Auth.Users(m).Current(s.user)
 			s.deleted = s.user == nil
 		}
 	}
 	return m != nil
 }
 
-// update records a new user or protocol of the connection.
-func (s *subscriber) update(user *access.User, protocol int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.user, s.protocol = user, protocol
-	s.epoch, s.deleted = 0, false // user may be from an older map than the last one seen here
-}
-
 // accountLocked adds to the number of waiting bytes, or subtracts from it.
 func (s *subscriber) accountLocked(bytes int) {
 	s.queued += bytes
-	s.conn.server.pushed.Add(int64(bytes))
+	s.port.pushed.Add(int64(bytes))
 }
 
-// reply queues replies, followed by the messages held since the first of them was written. It waits while the queue is
+// Reply queues replies, followed by the messages held since the first of them was written. It waits while the queue is
 // full.
-func (s *subscriber) reply(replies []byte) error {
+func (c *Client) Reply(replies []byte) error {
+	s := c.subscriber.Load()
 	if s.unannounced { // a confirmed subscription counts on every node; waiting here costs a pipeline one round trip
 		s.unannounced = false
-		s.conn.server.config.Backend.Channels().AwaitAnnounced()
+		s.port.Backend.Channels().AwaitAnnounced()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,15 +159,17 @@ func (s *subscriber) reply(replies []byte) error {
 	return nil
 }
 
-// hold keeps further messages back until after the next reply.
-func (s *subscriber) hold() {
+// Hold keeps further messages back until after the next reply. The client must be active.
+func (c *Client) Hold() {
+	s := c.subscriber.Load()
 	s.mu.Lock()
 	s.holding = true
 	s.mu.Unlock()
 }
 
-// pin keeps further messages back until after the next reply that follows pin(false).
-func (s *subscriber) pin(on bool) {
+// Pin keeps further messages back until after the next reply that follows Pin(false). The client must be active.
+func (c *Client) Pin(on bool) {
+	s := c.subscriber.Load()
 	s.mu.Lock()
 	s.holding, s.pinned = true, on
 	s.mu.Unlock()
@@ -223,8 +200,8 @@ func (s *subscriber) send() {
 		}
 		s.writing = true
 		s.mu.Unlock()
-		err := s.conn.net.WriteWithin(s.conn.server.config.WriteTimeout, piece)
-		s.conn.server.recorder.CountSent(len(piece))
+		err := s.net.WriteWithin(s.port.WriteTimeout, piece)
+		s.port.CountSent(len(piece))
 		s.mu.Lock()
 		s.writing = false
 		if !s.closed { // closing has released all bytes
@@ -248,19 +225,13 @@ func (s *subscriber) closeLocked() {
 		s.accountLocked(-s.queued)
 		s.queue, s.held = nil, nil
 		s.changed.Broadcast()
-		s.conn.abort()
+		_ = s.net.Close()
 	}
 }
 
-// finish ends all subscriptions, and waits up to lingerTimeout until the queue is sent.
-func (s *subscriber) finish() {
-	for kind := range s.names {
-		for name := range s.names[kind] {
-			s.conn.server.config.Backend.Channels().Unsubscribe(channels.Kind(kind), name, s)
-		}
-		s.names[kind] = nil
-	}
-	patience, settled := context.WithTimeout(context.Background(), lingerTimeout)
+// finish waits up to timeout until the queue is sent.
+func (s *subscriber) finish(timeout time.Duration) {
+	patience, settled := context.WithTimeout(context.Background(), timeout)
 	defer settled()
 	defer context.AfterFunc(patience, func() {
 		s.mu.Lock()
@@ -294,4 +265,10 @@ func encodeMessage(protocol int, m *channels.Message) []byte {
 	w.BulkString(m.Channel)
 	w.Bulk(m.Data)
 	return w.Bytes()
+}
+
+// userDeletedLocked reports whether the subscriber's user was deleted.
+func (s *subscriber) userDeletedLocked() bool {
+	s.refreshUserLocked()
+	return s.deleted
 }

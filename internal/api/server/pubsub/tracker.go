@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"strings"
@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // invalidationChannel is where clients with RESP2 get the messages of CLIENT TRACKING.
@@ -15,8 +14,8 @@ const invalidationChannel = "__redis__:invalidate"
 // tracker is the state of CLIENT TRACKING. It implements [tracking.Client]. The fields never change after CLIENT
 // TRACKING, but for choice, which belongs to the connection's goroutine.
 type tracker struct {
-	server *Server
-	own    *subscriber
+	port *Port
+	own  *subscriber
 	// redirect is the id of the client that gets the messages; zero: this one does.
 	redirect                               uint64
 	broadcast, optIn, optOut, skipOwnWrite bool
@@ -38,7 +37,7 @@ func (t *tracker) Invalidate(keys []string) {
 		t.own.pushInvalidation(keys, false)
 		return
 	}
-	target, connected := t.server.subscriberOf(t.redirect)
+	target, connected := t.port.subscriberOf(t.redirect)
 	if connected && target != nil {
 		connected = target.pushInvalidation(keys, true)
 	}
@@ -48,24 +47,11 @@ func (t *tracker) Invalidate(keys []string) {
 	}
 }
 
-// subscriberOf returns the subscriber of a connection, or nil if it has none.
-func (s *Server) subscriberOf(id uint64) (of *subscriber, connected bool) {
-	s.mu.Lock()
-	c := s.mu.conns[id]
-	s.mu.Unlock()
-	if c == nil {
-		return nil, false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.info.subscriber, true
-}
-
 // pushInvalidation sends the keys that have changed; nil: all. It returns false if the connection is closed.
 func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.userDeletedLocked() { // EnforceUsers closes the connection
+	if s.closed || s.userDeletedLocked() { // the server closes the connection
 		return false
 	}
 	w := resp.NewWriter(nil, s.protocol)
@@ -102,51 +88,27 @@ func (s *subscriber) pushBroken(redirect uint64) {
 	s.pushLocked(w.Bytes())
 }
 
-// tracksReads reports whether the keys that the connection's next command reads are tracked.
-func (c *conn) tracksReads() bool {
-	t := c.tracking
-	return t != nil && !t.broadcast && (!t.optIn && !t.optOut || t.choice == t.optIn)
-}
-
-// endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
-// rejected one, or to the whole transaction that it begins.
-func (c *conn) endCachingChoice() {
-	if c.tracking != nil && !c.transaction.open {
-		c.tracking.choice = false
-	}
-}
-
-// keepsCachingChoice reports whether CLIENT CACHING stays in effect after a command, as it does in Redis.
-func keepsCachingChoice(spec *command.Spec) bool {
-	name := spec.FullName()
-	return strings.HasPrefix(name, "client|") && name != "client|setinfo"
-}
-
 // startTracking replaces the state of CLIENT TRACKING.
-func (c *conn) startTracking(t *tracker) {
-	table := c.server.config.Backend.Tracking()
-	t.server, t.own = c.server, c.ensureSubscriber()
+func (c *Client) startTracking(t *tracker) {
+	table := c.port.Backend.Tracking()
+	t.port, t.own = c.port, c.ensureSubscriber()
 	if t.broadcast && len(t.prefixes) == 0 {
 		t.prefixes = []string{""}
 	}
 	table.Add(t, t.prefixes)
-	old := c.tracking
 	var forgotten []string
-	c.withInfo(func(s *connInfo) { s.tracking = t })
-	if c.tracking = t; old != nil {
+	if old := c.tracking.Swap(t); old != nil {
 		forgotten, t.choice = table.Remove(old), old.choice
 	}
-	c.server.config.Backend.StartTracking(c.server.ctx)
+	c.port.Backend.StartTracking(c.port.Context)
 	if t.started.Store(true); len(forgotten) > 0 {
 		t.Invalidate(forgotten)
 	}
 }
 
-func (c *conn) stopTracking() {
-	if c.tracking != nil {
-		c.server.config.Backend.Tracking().Remove(c.tracking)
-		c.tracking = nil
-		c.withInfo(func(s *connInfo) { s.tracking = nil })
+func (c *Client) stopTracking() {
+	if t := c.tracking.Swap(nil); t != nil {
+		c.port.Backend.Tracking().Remove(t)
 	}
 }
 
@@ -160,4 +122,43 @@ func overlap(added, others []string) (a, b string, found bool) {
 		}
 	}
 	return "", "", false
+}
+
+// Tracking identifies one CLIENT TRACKING ON; values are comparable. The zero value means that tracking is off.
+type Tracking struct{ t *tracker }
+
+// Tracking returns the state of CLIENT TRACKING.
+func (c *Client) Tracking() Tracking { return Tracking{c.tracking.Load()} }
+
+// On reports whether tracking is on.
+func (s Tracking) On() bool { return s.t != nil }
+
+// Broadcast reports the option BCAST.
+func (s Tracking) Broadcast() bool { return s.On() && s.t.broadcast }
+
+// OptIn reports the option OPTIN.
+func (s Tracking) OptIn() bool { return s.On() && s.t.optIn }
+
+// Broken reports whether the target of REDIRECT has disconnected.
+func (s Tracking) Broken() bool { return s.On() && s.t.broken.Load() }
+
+// Redirect returns the id of the client that gets the invalidations: 0 for this one, -1 if tracking is off.
+func (s Tracking) Redirect() int64 {
+	if !s.On() {
+		return -1
+	}
+	return int64(s.t.redirect)
+}
+
+// TracksReads reports whether the keys that the connection's next command reads are tracked.
+func (c *Client) TracksReads() bool {
+	t := c.tracking.Load()
+	return t != nil && !t.broadcast && (!t.optIn && !t.optOut || t.choice == t.optIn)
+}
+
+// EndCachingChoice ends the effect of CLIENT CACHING.
+func (c *Client) EndCachingChoice() {
+	if t := c.tracking.Load(); t != nil {
+		t.choice = false
+	}
 }

@@ -1,47 +1,22 @@
-package server
+package pubsub
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.
-func (r *request) acceptOnOff() {
-	if choice := strings.ToLower(string(r.Args[2])); choice != "on" && choice != "off" {
-		r.Fail("syntax error")
-		return
-	}
-	r.OK()
-}
-
-// clientNoTouch is CLIENT NO-TOUCH <ON | OFF>.
-func (r *request) clientNoTouch() {
-	switch strings.ToLower(string(r.Args[2])) {
-	case "on":
-		r.noTouch = true
-	case "off":
-		r.noTouch = false
-	}
-	r.acceptOnOff()
-}
-
-// leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
-func (c *conn) leavesNoTraces(topology *router.Topology) bool {
-	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
-}
-
 // clientTracking is CLIENT TRACKING <ON | OFF> [option ...].
-func (r *request) clientTracking() {
-	t, problem := r.parseTracking()
+func (c *Client) clientTracking(r *control.Request) {
+	t, problem := c.parseTracking(r)
 	choice := strings.ToLower(string(r.Args[2]))
 	switch {
 	case problem != "":
 	case choice == "off":
-		r.stopTracking()
+		c.stopTracking()
 		r.OK()
 		return
 	case choice != "on":
@@ -50,25 +25,25 @@ func (r *request) clientTracking() {
 		problem = "CLIENT TRACKING is not supported before all nodes run a release that knows it; " +
 			"disable the cache in the client"
 	default:
-		problem = r.checkTracking(t)
+		problem = c.checkTracking(t)
 	}
 	if problem != "" {
 		r.Fail(problem)
 		return
 	}
-	r.startTracking(t)
+	c.startTracking(t)
 	r.OK()
 }
 
 // parseTracking parses the options. Problems are in Redis's words.
-func (r *request) parseTracking() (t *tracker, problem string) {
+func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) {
 	t = &tracker{}
 	for rest := r.Args[3:]; len(rest) > 0; rest = rest[1:] {
 		switch option := strings.ToLower(string(rest[0])); {
 		case option == "redirect" && len(rest) > 1:
 			rest = rest[1:]
 			id, ok := syntax.ParseInt(rest[0])
-			target, connected := r.server.subscriberOf(uint64(id))
+			target, connected := c.port.subscriberOf(uint64(id))
 			switch {
 			case t.redirect != 0:
 				return t, "A client can only redirect to a single other client"
@@ -100,8 +75,8 @@ func (r *request) parseTracking() (t *tracker, problem string) {
 
 // checkTracking returns why the options do not go together, or not with those in force. New prefixes are added to
 // those.
-func (r *request) checkTracking(t *tracker) (problem string) {
-	old := r.tracking
+func (c *Client) checkTracking(t *tracker) (problem string) {
+	old := c.tracking.Load()
 	if old == nil {
 		old = &tracker{broadcast: t.broadcast, optIn: t.optIn, optOut: t.optOut}
 	}
@@ -134,8 +109,8 @@ func (r *request) checkTracking(t *tracker) (problem string) {
 }
 
 // clientCaching is CLIENT CACHING <YES | NO>.
-func (r *request) clientCaching() {
-	choice, t := strings.ToLower(string(r.Args[2])), r.tracking
+func (c *Client) clientCaching(r *control.Request) {
+	choice, t := strings.ToLower(string(r.Args[2])), c.tracking.Load()
 	switch {
 	case t == nil:
 		r.Fail("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode " +
@@ -152,17 +127,11 @@ func (r *request) clientCaching() {
 	}
 }
 
-func (r *request) clientGetRedir() {
-	if r.tracking == nil {
-		r.W.Int(-1)
-		return
-	}
-	r.W.Int(int64(r.tracking.redirect))
-}
+func (c *Client) clientGetRedir(r *control.Request) { r.W.Int(c.Tracking().Redirect()) }
 
-func (r *request) clientTrackingInfo() {
+func (c *Client) clientTrackingInfo(r *control.Request) {
 	flags, redirect, prefixes := []string{"off"}, int64(-1), []string(nil)
-	if t := r.tracking; t != nil {
+	if t := c.tracking.Load(); t != nil {
 		flags, redirect, prefixes = t.flags(), int64(t.redirect), t.prefixes
 	}
 	r.W.MapHeader(3)

@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"context"
@@ -32,29 +32,28 @@ type shardKey struct {
 	name  string
 }
 
-// runTracked runs a batch, and tracks the keys that it has read if the connection uses CLIENT TRACKING. Invalidations
-// of these keys are sent after the replies.
-func (c *conn) runTracked(ctx context.Context, batch router.Batch, topology *router.Topology) {
-	backend := c.server.config.Backend
-	if c.tracking == nil || c.tracking.broadcast {
+// Run runs a batch, and tracks the keys that it has read if the connection uses CLIENT TRACKING.
+func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.Topology) {
+	backend, t := c.port.Backend, c.tracking.Load()
+	if t == nil || t.broadcast {
 		backend.Run(ctx, batch)
 		return
 	}
 	k := trackedKeys{
-		tracker: c.tracking, began: backend.Tracking().Mark(), before: topology,
+		tracker: t, began: backend.Tracking().Mark(), before: topology,
 		reads: make(map[shardKey]caches.Read),
 	}
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts() &&
 			topology.Map.FeatureLevel >= feature.Level11
-		if c.tracking.skipOwnWrite && !batch.Waits() {
+		if t.skipOwnWrite && !batch.Waits() {
 			eachCommand(call, k.suspend)
 		}
 	}
 	backend.Run(ctx, batch)
 	k.after = backend.Topology()
-	c.subscriber.hold()
+	c.Hold() // an invalidation that overtook the reply would leave a stale value in the client's cache
 	if batch.Atomic == nil || !batch.Atomic.Changed {
 		for i := range batch.Calls {
 			k.addCall(&batch.Calls[i])
@@ -99,7 +98,7 @@ func (k *trackedKeys) suspend(op *command.Operation, _ *command.Reply) {
 	for i := range op.NumKeys() {
 		shard, _ := k.before.ShardAt(op.KeySlot(i))
 		key := shardKey{shard.ID, string(op.Key(i))}
-		if k.tracker.server.config.Backend.Tracking().Suspend(k.tracker, key.shard, key.name) {
+		if k.tracker.port.Backend.Tracking().Suspend(k.tracker, key.shard, key.name) {
 			k.add(key, caches.Read{Began: k.began, Served: caches.Tracked})
 		}
 	}
@@ -172,18 +171,18 @@ func (k *trackedKeys) locate(call *router.Call, name []byte) (key shardKey, serv
 	return shardKey{before.ID, string(name)}, served, known
 }
 
-// invalidateReads invalidates the keys of a command that has been executed without tracking, because CLIENT TRACKING ON
+// InvalidateReads invalidates the keys of a command that has been executed without tracking, because CLIENT TRACKING ON
 // came before it in the same transaction.
-func (c *conn) invalidateReads(op *command.Operation) {
-	if !c.tracksReads() || !mayBeCached(op) {
+func (c *Client) InvalidateReads(op *command.Operation) {
+	if !c.TracksReads() || !mayBeCached(op) {
 		return
 	}
-	c.subscriber.hold()
+	c.Hold()
 	if op.Spec.Flags.Has(command.SpecScript) { // it may have read any key
-		c.tracking.Invalidate(nil)
+		c.tracking.Load().Invalidate(nil)
 		return
 	}
 	for i := range op.NumKeys() {
-		c.tracking.Invalidate([]string{string(op.Key(i))})
+		c.tracking.Load().Invalidate([]string{string(op.Key(i))})
 	}
 }

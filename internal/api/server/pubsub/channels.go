@@ -1,10 +1,11 @@
-package server
+package pubsub
 
 import (
 	"maps"
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/store/command"
@@ -21,14 +22,10 @@ func kindOf(name string) channels.Kind {
 	return channels.Channel
 }
 
-// subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It writes one reply for each name.
-func (r *request) subscribe() {
-	if !r.CheckLevel() {
-		return
-	}
-	defer r.sendDespiteReplyOff(r.W.Len())
-	s, kind := r.ensureSubscriber(), kindOf(r.Spec.Name)
-	s.hold()
+// Subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It writes one reply for each name.
+func (c *Client) Subscribe(r *control.Request) {
+	s, kind := c.ensureSubscriber(), kindOf(r.Spec.Name)
+	c.Hold() // the confirmation must precede the first message
 	s.unannounced = true
 	for _, name := range r.Args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
@@ -36,21 +33,20 @@ func (r *request) subscribe() {
 			continue
 		}
 		if _, had := s.names[kind][string(name)]; !had {
-			if !r.server.config.Backend.Channels().Subscribe(kind, string(name), s) {
+			if !c.port.Backend.Channels().Subscribe(kind, string(name), s) {
 				r.Fail("this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
 				continue
 			}
 			s.names[kind][string(name)] = struct{}{}
 			s.count[kind].Add(1)
 		}
-		r.confirm(r.Spec.Name, kind, name)
+		c.confirm(r, kind, name)
 	}
 }
 
-// unsubscribe is UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all subscriptions of the kind.
-func (r *request) unsubscribe() {
-	defer r.sendDespiteReplyOff(r.W.Len())
-	s, kind, names := r.subscriber, kindOf(r.Spec.Name), r.Args[1:]
+// Unsubscribe is UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all subscriptions of the kind.
+func (c *Client) Unsubscribe(r *control.Request) {
+	s, kind, names := c.subscriber.Load(), kindOf(r.Spec.Name), r.Args[1:]
 	if len(names) == 0 && s != nil {
 		for _, name := range slices.Sorted(maps.Keys(s.names[kind])) {
 			names = append(names, []byte(name))
@@ -62,62 +58,41 @@ func (r *request) unsubscribe() {
 	for _, name := range names {
 		if s != nil {
 			if _, had := s.names[kind][string(name)]; had {
-				r.server.config.Backend.Channels().Unsubscribe(kind, string(name), s)
+				c.port.Backend.Channels().Unsubscribe(kind, string(name), s)
 				delete(s.names[kind], string(name))
 				s.count[kind].Add(-1)
 				s.unannounced = true
 			}
 		}
-		r.confirm(r.Spec.Name, kind, name)
-	}
-}
-
-// sendDespiteReplyOff sends what was written since position from: CLIENT REPLY OFF does not suppress confirmations of
-// subscriptions.
-func (r *request) sendDespiteReplyOff(from int) {
-	if r.replyMode.off {
-		written := slices.Clone(r.W.Bytes()[from:])
-		r.W.Reset()
-		_ = r.deliver(written) // if it fails, so does the next read or write
+		c.confirm(r, kind, name)
 	}
 }
 
 // confirm writes the reply for one name, with the number of subscriptions left.
-func (r *request) confirm(what string, kind channels.Kind, name []byte) {
+func (c *Client) confirm(r *control.Request, kind channels.Kind, name []byte) {
 	r.W.PushHeader(3)
-	r.W.BulkString(what)
+	r.W.BulkString(r.Spec.Name)
 	if name == nil {
 		r.W.Null()
 	} else {
 		r.W.Bulk(name)
 	}
-	if r.subscriber == nil {
+	if c.subscriber.Load() == nil {
 		r.W.Int(0)
 		return
 	}
-	r.W.Int(int64(r.subscriber.total(kind)))
+	r.W.Int(int64(c.subscriber.Load().total(kind)))
 }
 
-// publish is PUBLISH and SPUBLISH.
-func (r *request) publish() {
-	if !r.CheckLevel() {
-		return
-	}
-	if r.Failed(r.limits.CheckKey(r.Args[1])) {
-		return
-	}
-	backend, kind := r.server.config.Backend, kindOf(r.Spec.Name)
+// Publish is PUBLISH and SPUBLISH.
+func (c *Client) Publish(r *control.Request) {
+	backend, kind := c.port.Backend, kindOf(r.Spec.Name)
 	remote := backend.Channels().Counts().Remote(kind, r.Args[1]) // first, since a receiver may unsubscribe at once
 	r.W.Int(int64(remote + backend.Publish(kind, r.Args[1], r.Args[2])))
 }
 
-// subscriptions asks all nodes what their clients subscribe to.
-func (r *request) subscriptions(kind channels.Kind, pattern []byte, names [][]byte) map[string]int {
-	return r.server.config.Backend.Subscriptions(r.server.ctx, kind, pattern, names)
-}
-
 // pubsubKind returns whether a subcommand of PUBSUB is about channels or shard channels.
-func (r *request) pubsubKind() channels.Kind {
+func pubsubKind(r *control.Request) channels.Kind {
 	if r.Spec.Name[0] == 's' {
 		return channels.ShardChannel
 	}
@@ -125,7 +100,7 @@ func (r *request) pubsubKind() channels.Kind {
 }
 
 // pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS.
-func (r *request) pubsubChannels() {
+func (c *Client) pubsubChannels(r *control.Request) {
 	if !r.CheckLevel() {
 		return
 	}
@@ -137,18 +112,18 @@ func (r *request) pubsubChannels() {
 	if len(r.Args) == 3 {
 		pattern = r.Args[2]
 	}
-	names := channels.Sorted(r.subscriptions(r.pubsubKind(), pattern, nil))
+	names := channels.Sorted(c.port.Backend.Subscriptions(c.port.Context, pubsubKind(r), pattern, nil))
 	r.W.StringArray(names...)
 }
 
 // pubsubNumSub is PUBSUB NUMSUB and SHARDNUMSUB.
-func (r *request) pubsubNumSub() {
+func (c *Client) pubsubNumSub(r *control.Request) {
 	if !r.CheckLevel() {
 		return
 	}
 	counts := map[string]int{}
 	if len(r.Args) > 2 {
-		counts = r.subscriptions(r.pubsubKind(), nil, r.Args[2:])
+		counts = c.port.Backend.Subscriptions(c.port.Context, pubsubKind(r), nil, r.Args[2:])
 	}
 	r.W.ArrayHeader(2 * len(r.Args[2:]))
 	for _, name := range r.Args[2:] {
@@ -158,16 +133,16 @@ func (r *request) pubsubNumSub() {
 }
 
 // pubsubNumPat is PUBSUB NUMPAT.
-func (r *request) pubsubNumPat() {
+func (c *Client) pubsubNumPat(r *control.Request) {
 	if r.CheckLevel() {
-		r.W.Int(int64(len(r.subscriptions(channels.Pattern, []byte("*"), nil))))
+		r.W.Int(int64(len(c.port.Backend.Subscriptions(c.port.Context, channels.Pattern, []byte("*"), nil))))
 	}
 }
 
-// takesSubscriptionsOnly reports whether spec is refused because the connection has subscriptions. In RESP2 a client
+// Refuses reports whether spec is refused because the connection has subscriptions. In RESP2 a client
 // could not tell its reply from a message.
-func (c *conn) takesSubscriptionsOnly(spec *command.Spec) bool {
-	if c.protocol != resp.Protocol2 || !c.subscriber.subscribed() {
+func (c *Client) Refuses(spec *command.Spec) bool {
+	if c.protocol != resp.Protocol2 || !c.Subscribed() {
 		return false
 	}
 	switch spec.Name {
@@ -176,18 +151,4 @@ func (c *conn) takesSubscriptionsOnly(spec *command.Spec) bool {
 		return false
 	}
 	return true
-}
-
-// endSubscriptions ends all subscriptions, for RESET.
-func (c *conn) endSubscriptions() {
-	if c.subscriber == nil {
-		return
-	}
-	for kind, names := range c.subscriber.names {
-		for name := range names {
-			c.server.config.Backend.Channels().Unsubscribe(channels.Kind(kind), name, c.subscriber)
-		}
-		clear(names)
-		c.subscriber.count[kind].Store(0)
-	}
 }

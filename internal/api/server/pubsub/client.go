@@ -1,0 +1,187 @@
+package pubsub
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
+)
+
+// Backend is the node as this package uses it.
+type Backend interface {
+	Run(ctx context.Context, batch router.Batch)
+	// Topology returns the node's present view of the cluster. It is never nil.
+	Topology() *router.Topology
+	// Channels returns the subscriptions of this node's clients, on all its ports.
+	Channels() *channels.Hub
+	// Publish sends a message to the subscribers on all nodes, and returns how many this node has. It keeps the slices.
+	Publish(kind channels.Kind, channel, data []byte) int
+	// Subscriptions returns what clients of all nodes subscribe to, and how many do: for the given names, or for all
+	// names that match the pattern.
+	Subscriptions(ctx context.Context, kind channels.Kind, pattern []byte, names [][]byte) map[string]int
+	// Tracking returns the table of keys that clients may have in their caches. StartTracking makes leaders report what
+	// they write to it.
+	Tracking() *tracking.Table
+	StartTracking(ctx context.Context)
+}
+
+// Port is what the clients of one Redis port share.
+type Port struct {
+	Context      context.Context // ends when the port stops
+	Group        *sync.WaitGroup // runs the goroutines that write
+	Backend      Backend
+	Auth         *auth.Authenticator
+	Activity     *activity.Hub
+	Scope        activity.Scope
+	Logger       *slog.Logger
+	WriteTimeout time.Duration
+	CountSent    func(bytes int)
+	// Find returns the client with an id, or nil.
+	Find func(id uint64) *Client
+
+	// pushed is how many bytes of messages and replies wait for subscribers.
+	pushed atomic.Int64
+}
+
+// Client is the state of pub/sub, CLIENT TRACKING and MONITOR of one connection.
+type Client struct {
+	port     *Port
+	net      *socket.Conn
+	user     *access.User
+	protocol int
+	// Each of these is nil until a command needs it. Only the connection's goroutine stores them.
+	subscriber atomic.Pointer[subscriber]
+	tracking   atomic.Pointer[tracker]
+	monitor    atomic.Pointer[monitor]
+}
+
+// Handlers has the commands that need nothing else of the connection.
+var Handlers = control.Handlers[*Client]{
+	"pubsub|channels":      (*Client).pubsubChannels,
+	"pubsub|shardchannels": (*Client).pubsubChannels,
+	"pubsub|numsub":        (*Client).pubsubNumSub,
+	"pubsub|shardnumsub":   (*Client).pubsubNumSub,
+	"pubsub|numpat":        (*Client).pubsubNumPat,
+	"client|getredir":      (*Client).clientGetRedir,
+	"client|trackinginfo":  (*Client).clientTrackingInfo,
+	"client|tracking":      (*Client).clientTracking,
+	"client|caching":       (*Client).clientCaching,
+	"monitor":              (*Client).startMonitor,
+}
+
+// NewClient returns the state of a new connection.
+func (p *Port) NewClient(conn *socket.Conn) *Client {
+	return &Client{port: p, net: conn, protocol: resp.Protocol2}
+}
+
+// subscriberOf returns the subscriber of a connection, or nil if it has none.
+func (p *Port) subscriberOf(id uint64) (of *subscriber, connected bool) {
+	if c := p.Find(id); c != nil {
+		return c.subscriber.Load(), true
+	}
+	return nil, false
+}
+
+// ensureSubscriber returns the connection's subscriber, and starts it if there is none.
+func (c *Client) ensureSubscriber() *subscriber {
+	if s := c.subscriber.Load(); s != nil {
+		return s
+	}
+	s := &subscriber{port: c.port, net: c.net, protocol: c.protocol, user: c.user}
+	s.changed = sync.NewCond(&s.mu)
+	for kind := range s.names {
+		s.names[kind] = make(map[string]struct{})
+	}
+	c.port.Group.Go(s.send)
+	c.subscriber.Store(s)
+	return s
+}
+
+// Update records a new user or protocol of the connection.
+func (c *Client) Update(user *access.User, protocol int) {
+	c.user, c.protocol = user, protocol
+	if s := c.subscriber.Load(); s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.user, s.protocol = user, protocol
+		s.epoch, s.deleted = 0, false // user may be from an older map than the last one seen here
+	}
+}
+
+// Active reports whether the connection has a queue for messages. From then on, it must send replies with Reply.
+func (c *Client) Active() bool { return c.subscriber.Load() != nil }
+
+// Monitoring reports whether MONITOR is on.
+func (c *Client) Monitoring() bool { return c.monitor.Load() != nil }
+
+// Subscriptions returns the number of subscriptions of a kind.
+func (c *Client) Subscriptions(kind channels.Kind) int64 {
+	if s := c.subscriber.Load(); s != nil {
+		return s.count[kind].Load()
+	}
+	return 0
+}
+
+// Subscribed reports whether the connection has any subscription.
+func (c *Client) Subscribed() bool {
+	return c.Active() && c.Subscriptions(channels.Channel)+c.Subscriptions(channels.Pattern)+
+		c.Subscriptions(channels.ShardChannel) > 0
+}
+
+// Queued returns how many messages and replies are in the queue, and their bytes.
+func (c *Client) Queued() (number int, bytes int64) {
+	s := c.subscriber.Load()
+	if s == nil {
+		return 0, 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.queue) + len(s.held), int64(s.queued)
+}
+
+// UserDeleted reports whether the client is active and its user was deleted.
+func (c *Client) UserDeleted() bool {
+	s := c.subscriber.Load()
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.userDeletedLocked()
+}
+
+// Reset ends MONITOR, tracking and all subscriptions.
+func (c *Client) Reset() {
+	s := c.subscriber.Load()
+	if s == nil {
+		return
+	}
+	c.stopMonitor()
+	c.stopTracking()
+	for kind, names := range s.names {
+		for name := range names {
+			c.port.Backend.Channels().Unsubscribe(channels.Kind(kind), name, s)
+		}
+		clear(names)
+		s.count[kind].Store(0)
+	}
+}
+
+// Close resets the client, and waits up to timeout until its queue is sent. It may be called twice.
+func (c *Client) Close(timeout time.Duration) {
+	if s := c.subscriber.Load(); s != nil {
+		c.Reset()
+		s.finish(timeout)
+	}
+}
