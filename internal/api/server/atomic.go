@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -126,7 +125,7 @@ func (r *request) runSpread(
 ) (router.Call, *katakv.Error) {
 	batch := router.Batch{
 		Atomic: &router.Atomic{Watched: t.watched}, Calls: make([]router.Call, len(t.commands)),
-		Session: &r.reads.session, Client: r.conn, Journey: traced,
+		Session: &r.reads.session, Client: r.net, Journey: traced,
 	}
 	for i, op := range t.commands {
 		if isFlush(op.Spec) {
@@ -141,14 +140,14 @@ func (r *request) runSpread(
 		r.closing = true
 		return router.Call{}, errStopping
 	}
-	if !r.awaitRoom(batch.Calls) {
+	if !r.replies.awaitRoom(batch.Calls) {
 		return router.Call{}, errUnread
 	}
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return router.Call{}, err
 	}
 	for i := range batch.Calls {
-		batch.Calls[i].Operation.ScriptRules = r.scriptRules(&batch.Calls[i].Operation)
+		batch.Calls[i].Operation.ScriptRules = r.identity.scriptRules(&batch.Calls[i].Operation)
 	}
 	r.runInOrder(batch, r.Topology)
 	call := router.Call{}
@@ -160,16 +159,6 @@ func (r *request) runSpread(
 		return call, batch.Atomic.Err
 	}
 	call.Reply = batch.AtomicReply()
-	r.holdReply(&call.Reply)
+	r.replies.hold(&call.Reply)
 	return call, nil
-}
-
-// holdReply takes the memory of a reply from the budget for replies, see [conn.holdReplies]. The transaction cannot be
-// executed again if there is no room.
-func (c *conn) holdReply(reply *command.Reply) {
-	if c.unwritten = reply.Bytes(); c.unwritten > control.FlushBytes {
-		share := min(c.unwritten, largestShare(c.server.unread))
-		c.server.unread.take(share)
-		c.unreadShare += share
-	}
 }

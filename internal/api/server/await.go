@@ -28,14 +28,14 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		defer r.lap() // as in Redis, waiting does not make a command slow
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
-	if !r.awaitRoom(calls) {
+	if !r.replies.awaitRoom(calls) {
 		e.write(r, &calls[0])
 		return
 	}
 	withError := r.awaitElements(calls, e)
-	if r.reserve(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
+	if r.replies.reserve(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
 		withError = r.awaitElements(calls, e)
-		r.unwritten = replyMemory(calls)
+		r.replies.unwritten = replyMemory(calls)
 	}
 	r.reads.noteServed(&calls[0])
 	if r.dismissed() && tookNothing(&calls[0].Reply) {
@@ -66,7 +66,7 @@ func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool
 	ended := make(chan struct{})
 	r.server.group.Go(func() {
 		defer close(ended)
-		if !r.dismissed() && r.awaitDisconnect() {
+		if !r.dismissed() && r.net.awaitDisconnect() {
 			cancel(nil)
 		} else if r.dismissed() {
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
@@ -74,12 +74,12 @@ func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool
 	})
 	batch := router.Batch{
 		Mode: r.mode(&calls[0].Operation, e.options, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
-		Session: &r.reads.session, Client: r.conn, Journey: e.trace,
+		Session: &r.reads.session, Client: r.net, Journey: e.trace,
 	}
 	e.options.applyTo(&batch)
 	w := &blockingCall{op: calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
 	w.run(ctx, r, batch)
-	r.wake() // ends awaitDisconnect
+	r.net.wake() // ends awaitDisconnect
 	<-ended
 	r.hasReadDeadline = true // wake has set one
 	return w.withError.Load()
@@ -100,9 +100,9 @@ type blockingCall struct {
 // run executes the command for as long as its user has the permission. An element that it took before is delivered.
 func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
 	r.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
-	r.block(true)
+	r.status.block(true)
 	defer func() {
-		r.block(false)
+		r.status.block(false)
 		r.blockingCall.Store(nil)
 		close(w.ended)
 	}()
@@ -158,30 +158,11 @@ func (r *request) clientUnblock() {
 	}
 	unblocked := int64(0)
 	for _, c := range r.server.connections() {
-		if w := c.blockingCall.Load(); w != nil && int64(c.id) == id {
+		if w := c.blockingCall.Load(); w != nil && int64(c.status.id) == id {
 			w.withError.Store(how == "error")
 			w.cancel(router.ErrUnblocked)
 			unblocked = 1
 		}
 	}
 	r.W.Int(unblocked)
-}
-
-// awaitDisconnect returns true once the client has disconnected, or false when wake is called. It reads nothing, so
-// further commands stay in the socket.
-func (c *conn) awaitDisconnect() bool {
-	socket, ok := c.socket()
-	if !ok {
-		return false
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return true
-	}
-	gone := false
-	err = raw.Read(func(uintptr) bool { // called again whenever bytes have arrived
-		gone = c.Gone()
-		return gone
-	})
-	return gone || err != nil && !isTimeout(err)
 }

@@ -119,8 +119,8 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			return err
 		}
 		spec, refusal := command.Resolve(args)
-		if c.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
-			spec, args, refusal = c.parseIn(args)
+		if c.db.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
+			spec, args, refusal = c.db.parseIn(args)
 		}
 		switch {
 		case refusal != nil && isExec(args):
@@ -180,7 +180,7 @@ var errCrossSlotOnce = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, t
 // parse turns a data command into an operation, and checks it against limits, feature level and slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
-	op.DB, op.ScriptRules, op.Untraced = c.database(), c.scriptRules(&op), c.leavesNoTraces(topology)
+	op.DB, op.ScriptRules, op.Untraced = c.db.current(), c.identity.scriptRules(&op), c.leavesNoTraces(topology)
 	if err == nil {
 		err = c.checkOperation(&op, topology)
 	}
@@ -260,33 +260,35 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
 			return false
 		}
-		c.unwritten -= w.calls[i].Reply.Bytes()
+		c.replies.unwritten -= w.calls[i].Reply.Bytes()
 		c.writeCall(w, topology, i)
 		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
 		if w.writer.Len() >= control.FlushBytes {
 			if !c.flush(w) {
 				return false
 			}
-			c.releaseSent()
+			c.replies.releaseSent()
 		}
 	}
 	for _, e := range early {
 		control.WriteError(w.writer, topology, e.err)
 	}
 	if len(w.errors) > 0 {
-		c.failTransaction()
+		c.transaction.fail()
 	}
-	c.releaseReplies() // now, because a control command may follow that waits for long
+	c.replies.release() // now, because a control command may follow that waits for long
 	return true
 }
 
 // run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if !c.awaitRoom(calls) {
+	if !c.replies.awaitRoom(calls) {
 		c.noteFailures(calls, topology)
 		return
 	}
-	defer c.noteRedirects(calls, callOptions, topology)
+	if c.server.clustered() {
+		defer c.redirected.note(calls, callOptions, topology)
+	}
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
 		if batch.Calls = c.permittedCalls(batch.Calls); len(batch.Calls) > 0 {
@@ -319,7 +321,7 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 		n++
 	}
 	batch := router.Batch{
-		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c,
+		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c.net,
 		Worker: c.worker,
 	}
 	options.applyTo(&batch)
@@ -345,11 +347,11 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 		return router.Forward
 	}
 	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()
-	if !anywhere && c.redirected == nil || op.Writes() || !c.server.clustered() {
+	if !anywhere && c.redirected.shards == nil || op.Writes() || !c.server.clustered() {
 		return c.server.config.Mode
 	}
 	shard, _ := topology.ShardAt(op.Slot())
-	if !anywhere && (options != nil || !c.readsFollower(shard.ID, topology)) {
+	if !anywhere && (options != nil || !c.redirected.readsFollower(shard.ID, topology)) {
 		return router.Redirect
 	}
 	for _, replica := range shard.Replicas {
@@ -370,7 +372,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	if !c.flush(w) {
 		return false
 	}
-	c.releaseReplies() // so that connections that wait for more room hold none
+	c.replies.release() // so that connections that wait for more room hold none
 	calls, callOptions, n := w.calls[i:], w.callOptions[i:], 1
 	for n < len(calls) && calls[n].Postponed() {
 		n++
@@ -410,7 +412,7 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	} else {
 		writeAnswer(w.writer, topology, call, w.callOptions[i])
 	}
-	c.server.recorder.LogSizes(c, clientArgs(&w.calls[i]), w.writer.Len()-before)
+	c.server.recorder.LogSizes(&c.status, clientArgs(&w.calls[i]), w.writer.Len()-before)
 }
 
 // endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
@@ -432,4 +434,15 @@ var errMonitorKeyspace = katakv.Errorf(katakv.CodeInvalid, "Replica can't intera
 
 func usesKeyspace(spec *command.Spec) bool {
 	return spec.RunsOnShards() || spec.Flags.Has(command.SpecReadOnly) || spec.Flags.Has(command.SpecWrite)
+}
+
+// holdReplies takes the memory of the calls' replies from the budget, until [replyShare.release].
+func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
+	if c.replies.reserve(calls) {
+		c.run(calls, callOptions, topology)
+		c.replies.unwritten = replyMemory(calls)
+	}
+	if c.replies.unwritten > control.FlushBytes {
+		detachValues(calls)
+	}
 }

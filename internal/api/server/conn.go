@@ -3,9 +3,7 @@ package server
 import (
 	"cmp"
 	"errors"
-	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,23 +11,20 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// conn is one client's connection. Its fields belong to the connection's own goroutine, except for those under mu and
-// the atomic ones.
+// conn is one client's connection. Its fields belong to the connection's own goroutine, except for the atomic ones and
+// where their types say otherwise.
 type conn struct {
 	server *Server
-	net    *socket.Conn
-	id     uint64
-	opened time.Time
+	net    clientSocket
+	status clientStatus
 
 	parser   *resp.Parser
 	backlog  backlog
@@ -37,26 +32,19 @@ type conn struct {
 	protocol int
 	// inputShare is what the connection holds of the server's input budget, in bytes.
 	inputShare int
-	// unreadShare is what its replies take of the server's budget for large ones. unwritten is how much memory those
-	// take that the writer has not got yet.
-	unreadShare, unwritten int
+	replies    replyShare
 	// hasReadDeadline is set while the socket has a read deadline.
 	hasReadDeadline bool
-	// selected is the database that SELECT chose. singleSlot says that database 0 of this port lies in a single slot:
-	// see the setting plain-database-0.
-	selected   uint8
-	singleSlot bool
-	override   databaseOverride
-	identity   identity
+	db              databaseChoice
+	identity        identity
 	// remote is set on a protected port for a client on another machine.
 	remote bool
 	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and anySlots by KATA CROSSSLOT.
 	readOnly, noTouch, anySlots bool
 	// worker is set once the client has waited for elements: see [router.Batch].
-	worker bool
-	reads  readState
-	// redirectedReads records which reads were redirected, for readsFollower; nil: none.
-	redirected *redirectedReads
+	worker     bool
+	reads      readState
+	redirected redirectedReads
 	// transaction holds what WATCH and MULTI have collected for EXEC.
 	transaction transaction
 	push        *pubsub.Client
@@ -70,45 +58,33 @@ type conn struct {
 	fastPathHit bool
 	// pendingBatch is a batch that the fast path has read but could not answer completely; nil: none.
 	pendingBatch *workspace
-	progress
+	// lapStart is when the last bytes arrived, or when the commands before were answered. The duration of the next
+	// command counts from then.
+	lapStart time.Time
 	// dice chooses the commands that are sampled. address caches the client's, for those.
 	dice    activity.Dice
 	address string
 
-	// lastActive is when bytes last came, in Unix nanoseconds.
-	lastActive atomic.Int64
+	blockingCall atomic.Pointer[blockingCall] // nil: none waits
 	// closeAt is the end of the grace period of a dismissed connection; nil: it is not dismissed.
 	closeAt atomic.Pointer[time.Time]
 	// answering is set while commands run outside the fast path.
 	answering atomic.Bool
-
-	mu struct {
-		sync.Mutex
-		info connInfo
-	}
-}
-
-// connInfo is what CLIENT LIST shows of a connection and other goroutines may read.
-type connInfo struct {
-	name, libName, libVersion string
-	user                      string
-	protocol                  int
-	database                  uint8
-	readOnly                  bool // As conn.readOnly.
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{
-		server: s, net: socket.Wrap(nc), opened: s.config.Now(), limits: s.config.Limits, protocol: resp.Protocol2,
-	}
-	c.push = s.pubsub.NewClient(c.net)
+	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
+	c.push = s.pubsub.NewClient(c.net.Conn)
+	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
+	c.replies = replyShare{ctx: s.ctx, budget: s.unread, status: &c.status}
+	c.db.clustered = s.clustered()
 	c.remote = s.config.Protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.parser = resp.NewParser(c.parserLimits())
-	c.dice = activity.Dice(c.opened.UnixNano())
+	c.dice = activity.Dice(c.status.opened.UnixNano())
 	c.backlog.budget = s.backlogs
-	c.mu.info.protocol, c.mu.info.user = resp.Protocol2, katakv.DefaultUser
-	c.lastActive.Store(c.opened.UnixNano())
+	c.status.mu.info.protocol, c.status.mu.info.user = resp.Protocol2, katakv.DefaultUser
+	c.status.lastActive.Store(c.status.opened.UnixNano())
 	return c
 }
 
@@ -126,7 +102,7 @@ func (c *conn) serve() {
 		}
 	}
 	c.push.Close(lingerTimeout)
-	c.linger()
+	c.net.linger()
 }
 
 // read waits for bytes. It returns false at the end of the input, or if the connection must close.
@@ -149,7 +125,7 @@ func (c *conn) read() bool {
 			c.refuseBacklog()
 			return false
 		}
-		c.showInput()
+		c.status.showInput(c.parser)
 		c.armReadDeadline()
 		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
 			_ = c.net.SetReadDeadline(*until)
@@ -205,8 +181,8 @@ func (c *conn) accountInput() bool {
 		return true
 	}
 	if !c.server.input.resize(c.server.ctx, c.inputShare, held) {
-		c.writeRaw("-ERR this node holds too many bytes of unfinished commands: send fewer large values at a time\r\n")
-		c.linger()
+		c.net.writeRaw("-ERR this node holds too many bytes of unfinished commands: send fewer large values at a time\r\n")
+		c.net.linger()
 		return false
 	}
 	c.inputShare = held
@@ -238,14 +214,14 @@ func (c *conn) answer() bool {
 		w = takeWorkspace(c.protocol)
 	}
 	defer w.release()
-	defer c.releaseReplies()
+	defer c.replies.release()
 	for first := true; ; first = false {
 		if !first && c.abandoned() {
 			return false
 		}
 		if w.topology == nil {
 			topology := c.server.config.Backend.Topology()
-			if !c.identityCurrent(topology) && !c.refreshIdentity(topology.Map) {
+			if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
 				control.WriteError(w.writer, topology, errGone)
 				c.flush(w)
 				return false
@@ -273,13 +249,8 @@ func (c *conn) answer() bool {
 		if w.writer.Len() >= control.FlushBytes && !c.flush(w) {
 			return false
 		}
-		c.releaseReplies()
+		c.replies.release()
 	}
-}
-
-// identityCurrent reports whether the client's permissions were read from the present cluster map.
-func (c *conn) identityCurrent(topology *router.Topology) bool {
-	return topology.Map == nil || topology.Map.Epoch == c.identity.epoch
 }
 
 // collectBatch reads the next batch of commands into w.
@@ -293,7 +264,7 @@ func (c *conn) collectBatch(w *workspace, topology *router.Topology) {
 func (c *conn) useSettings(topology *router.Topology) {
 	limits := c.server.config.Limits
 	if topology.Map != nil {
-		c.singleSlot = c.server.DefaultDatabase(topology.Map) == slot.Single
+		c.db.zero = c.server.DefaultDatabase(topology.Map)
 		limits.MaxValueBytes = cmp.Or(topology.Map.Settings.MaxValueBytes, limits.MaxValueBytes)
 	}
 	if limits != c.limits {
@@ -302,47 +273,23 @@ func (c *conn) useSettings(topology *router.Topology) {
 	}
 }
 
-// writeRaw sends a last error before the connection closes, unless the client does not read it.
-func (c *conn) writeRaw(text string) {
-	_ = c.net.SetWriteDeadline(deadline(lingerTimeout))
-	_, _ = io.WriteString(c.net, text)
-}
-
-// linger closes the sending side, and discards what the client still sends for a while. Closing with unread input would
-// make the kernel reset the connection, and the client might lose the last replies.
-func (c *conn) linger() {
-	half, ok := c.net.Conn.(interface{ CloseWrite() error })
-	if !ok || half.CloseWrite() != nil {
-		return
-	}
-	_ = c.net.SetReadDeadline(deadline(lingerTimeout))
-	_, _ = io.CopyN(io.Discard, c.net, lingerBytes)
-}
-
 // close closes the socket and releases the connection's memory and subscriptions. Only the connection's goroutine calls
 // it.
 func (c *conn) close() {
 	_ = c.net.Close()
-	c.endTransaction()
+	c.transaction.end()
 	c.push.Close(lingerTimeout)
 	c.server.input.tryResize(c.inputShare, 0)
 	c.inputShare = 0
 	c.backlog.drop()
 }
 
-// wake makes a waiting read return at once.
-func (c *conn) wake() { _ = c.net.SetReadDeadline(time.Unix(1, 0)) }
+// staleInput is how long commands may wait behind others of their connection before the server checks whether the
+// client has gone. It may have given up, and sent them to another node.
+const staleInput = 500 * time.Millisecond
 
-// abort closes the socket from another goroutine, and reports whether it was open. It waits while the fast path
-// answers.
-func (c *conn) abort() bool { return !errors.Is(c.net.Close(), net.ErrClosed) }
-
-func isTimeout(err error) bool {
-	netErr, ok := errors.AsType[net.Error](err)
-	return ok && netErr.Timeout()
-}
-
-// deadline returns the wall-clock time after a duration. Socket deadlines need the real clock.
-func deadline(after time.Duration) time.Time {
-	return clock.Wall().Add(after)
+// abandoned reports whether the client has gone while its commands waited.
+func (c *conn) abandoned() bool {
+	waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
+	return waited > int64(staleInput) && c.net.Gone()
 }

@@ -11,13 +11,21 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
-// database returns the number of the database for the connection's next operation. On the plain port database 0 may lie
+// databaseChoice is the database that a connection uses.
+type databaseChoice struct {
+	clustered bool  // the cluster port has only database 0
+	zero      uint8 // see Server.DefaultDatabase
+	selected  uint8 // by SELECT
+	override  databaseOverride
+}
+
+// current returns the number of the database for the connection's next operation. On the plain port database 0 may lie
 // in a single slot: see the setting plain-database-0.
-func (c *conn) database() uint8 {
-	if c.override.set {
-		return c.override.database
+func (d *databaseChoice) current() uint8 {
+	if d.override.set {
+		return d.override.database
 	}
-	return c.internalDatabase(c.selected)
+	return d.internal(d.selected)
 }
 
 // databaseOverride is the database that KATA IN chose for the present command, if set. Its number means the same on all
@@ -31,10 +39,32 @@ type databaseOverride struct {
 var inSpec = kataSpec("in")
 
 // parseIn removes KATA IN from the front of a command, and records its database.
-func (c *conn) parseIn(args [][]byte) (*command.Spec, [][]byte, *katakv.Error) {
+func (d *databaseChoice) parseIn(args [][]byte) (*command.Spec, [][]byte, *katakv.Error) {
 	database, spec, args, err := kata.ParseIn(args)
-	c.override = databaseOverride{set: err == nil, database: database}
+	d.override = databaseOverride{set: err == nil, database: database}
 	return spec, args, err
+}
+
+// internal returns the number that operations use for a database that the client selected.
+func (d *databaseChoice) internal(selected uint8) uint8 {
+	if selected == 0 {
+		return d.zero
+	}
+	return selected
+}
+
+// parseSelect returns the database that SELECT chooses, or the error.
+func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv.Error) {
+	n, err := command.ParseDatabase(args[1])
+	switch {
+	case err != nil:
+		return 0, err
+	case n != 0 && d.clustered:
+		return 0, errSelectClustered
+	case !command.DatabaseExists(n):
+		return 0, command.ErrNoDatabase
+	}
+	return uint8(n), nil
 }
 
 // DefaultDatabase returns the number that operations use for database 0 of this port.
@@ -45,17 +75,9 @@ func (s *Server) DefaultDatabase(m *placement.Map) uint8 {
 	return 0
 }
 
-// internalDatabase returns the number that operations use for a database that the client selected.
-func (c *conn) internalDatabase(selected uint8) uint8 {
-	if selected == 0 && c.singleSlot {
-		return slot.Single
-	}
-	return selected
-}
-
 // selectDatabase is SELECT index.
 func (r *request) selectDatabase() {
-	selected, err := r.selection(r.Args)
+	selected, err := r.db.parseSelect(r.Args)
 	if r.Failed(err) {
 		return
 	}
@@ -63,34 +85,20 @@ func (r *request) selectDatabase() {
 	r.OK()
 }
 
-// selection returns the database that SELECT chooses, or the error.
-func (c *conn) selection(args [][]byte) (selected uint8, err *katakv.Error) {
-	n, err := command.ParseDatabase(args[1])
-	switch {
-	case err != nil:
-		return 0, err
-	case n != 0 && c.server.clustered():
-		return 0, errSelectClustered
-	case !command.DatabaseExists(n):
-		return 0, command.ErrNoDatabase
-	}
-	return uint8(n), nil
-}
-
 var errSelectClustered = katakv.Errorf(katakv.CodeInvalid, "SELECT is not allowed in cluster mode")
 
 func (c *conn) setDatabase(selected uint8) {
-	c.selected = selected
-	c.withInfo(func(s *connInfo) { s.database = selected })
+	c.db.selected = selected
+	c.status.withInfo(func(s *connInfo) { s.database = selected })
 }
 
 // keyspace returns the database of the request. Clients of a Redis Cluster ask every node, so the cluster port lists
 // only the slots that this node leads, except after KATA IN.
 func (r *request) keyspace() fanout.Database {
 	return fanout.Database{
-		Port: r.server.keyspace, Number: r.database(), Topology: r.Topology,
-		LocalOnly: r.server.clustered() && !r.override.set,
-		Session:   &r.reads.session, Client: r.conn, Output: r,
+		Port: r.server.keyspace, Number: r.db.current(), Topology: r.Topology,
+		LocalOnly: r.server.clustered() && !r.db.override.set,
+		Session:   &r.reads.session, Client: r.net, Output: r,
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 // running commands: clients handle a lost connection, whereas an error reply ends some of them, such as Celery.
 func (s *Server) Disconnect() {
 	for _, c := range s.connections() {
-		go c.abort() // it may wait for the fast path, or to send a TLS alert
+		go c.net.abort() // it may wait for the fast path, or to send a TLS alert
 	}
 }
 
@@ -53,7 +53,7 @@ func (s *Server) dismissAll() {
 func (c *conn) dismiss() {
 	until := deadline(dismissGrace)
 	if c.closeAt.CompareAndSwap(nil, &until) {
-		c.wake()
+		c.net.wake()
 	}
 }
 
@@ -88,23 +88,12 @@ func (c *conn) answerTurn() bool {
 		runtime.Gosched() // a read right after the reply would find nothing, and cost a system call
 		return more
 	}
-	c.cork(1) // the last reply and the end of the stream leave in one segment
+	c.net.cork(1) // the last reply and the end of the stream leave in one segment
 	if !c.answer() || c.overdue() || !c.transaction.open && c.transaction.watched == nil && !c.parser.Pending() {
 		return false
 	}
-	c.cork(0)
+	c.net.cork(0)
 	return true
-}
-
-// cork sets the socket option TCP_CORK. Errors are ignored: it only affects timing.
-func (c *conn) cork(value int) {
-	socket, ok := c.socket()
-	if !ok {
-		return
-	}
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { setCork(int(fd), value) })
-	}
 }
 
 // Suspend holds back new commands, except local reads, and waits briefly until the running ones are answered. Commands
@@ -133,5 +122,5 @@ func (c *conn) awaitResume() bool {
 	}
 	c.answering.Store(false)
 	<-*resumed
-	return !c.Gone() && c.awaitResume()
+	return !c.net.Gone() && c.awaitResume()
 }

@@ -13,6 +13,9 @@
 // server stand between batches, so each sees the effects of what was sent before it. The replies of everything
 // that was read together leave in one write.
 //
+// Control commands that use the state of the connection are answered here. The others belong to the packages below
+// this one, which know nothing of batches; handlers.go wires them in.
+//
 // # What it promises
 //
 //   - Replies come in the order of the commands, one each.
@@ -33,5 +36,5 @@
 //	connection   Server    bytes of one client  at its end, an error, or Stop
 //
 // A connection's goroutine owns its parser, writer and protocol state; what CLIENT LIST shows of it to others
-// is under its lock.
+// is in its clientStatus.
 package server

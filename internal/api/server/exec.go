@@ -33,7 +33,7 @@ var errStopping = katakv.Errorf(katakv.CodeClusterDown,
 // exec is EXEC outside a transaction, or with too many arguments.
 func (r *request) exec() {
 	if refusal := r.Spec.CheckArity(r.Args); refusal != nil {
-		r.endTransaction()
+		r.transaction.end()
 		r.W.Error("EXECABORT Transaction discarded because of: " + refusal.Message)
 		return
 	}
@@ -73,19 +73,19 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 	}
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
-		r.endTransaction()
+		r.transaction.end()
 		r.W.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
 	for _, q := range commands {
 		if err := r.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
-			r.endTransaction()
+			r.transaction.end()
 			r.W.Error("EXECABORT Transaction discarded because of: " + err.Error())
 			return
 		}
 	}
 	call, err := r.runTransaction(once, traced)
-	r.endTransaction()
+	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {
 		err = call.Reply.Err
@@ -134,7 +134,7 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return call, err
 	}
-	op.ScriptRules, op.Untraced = r.scriptRules(&op), r.leavesNoTraces(r.Topology)
+	op.ScriptRules, op.Untraced = r.identity.scriptRules(&op), r.leavesNoTraces(r.Topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if traced != nil {
 		r.runTraced(calls, traced)
@@ -148,7 +148,7 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 
 // collectTransaction returns the watched keys and the data commands, each with its database.
 func (r *request) collectTransaction() *spreadTransaction {
-	t, selected := &spreadTransaction{}, r.selected
+	t, selected := &spreadTransaction{}, r.db.selected
 	tracks := r.push.TracksReads()
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })
@@ -159,7 +159,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 	}
 	for _, q := range r.transaction.commands {
 		if q.spec.Name == "select" {
-			if chosen, err := r.selection(q.args); err == nil {
+			if chosen, err := r.db.parseSelect(q.args); err == nil {
 				selected = chosen
 			}
 		}
@@ -170,7 +170,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 		if q.runsOnShards() {
 			t.tracked = tracks
 			t.commands = append(t.commands, command.Operation{
-				Spec: q.spec, DB: r.internalDatabase(selected), Args: q.args,
+				Spec: q.spec, DB: r.db.internal(selected), Args: q.args,
 			})
 		}
 	}

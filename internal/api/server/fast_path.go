@@ -18,7 +18,7 @@ func (c *conn) received(n int) (room []byte) {
 	c.parser.Commit(n)
 	c.noteInput(n)
 	topology := c.server.config.Backend.Topology()
-	if c.push.Active() || c.replyMode != (replyMode{}) || !c.identityCurrent(topology) || c.dismissed() {
+	if c.push.Active() || c.replyMode != (replyMode{}) || !c.identity.current(topology) || c.dismissed() {
 		return nil
 	}
 	w := takeWorkspace(c.protocol)

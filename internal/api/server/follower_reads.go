@@ -17,26 +17,23 @@ type redirectedReads struct {
 // without READONLY, if it takes that node for a master. The first read of a shard is redirected, since the client may
 // just have an old map; it then fetches a new one. If it reads here again although map and leaders are the same, it is
 // answered as with READONLY: as fresh as by the leader.
-func (c *conn) readsFollower(shard katakv.ShardID, topology *router.Topology) bool {
-	return c.redirected != nil && c.redirected.version == topology.Version && c.redirected.shards[shard]
+func (r *redirectedReads) readsFollower(shard katakv.ShardID, topology *router.Topology) bool {
+	return r.version == topology.Version && r.shards[shard]
 }
 
-// noteRedirects records the redirected reads for readsFollower. Calls with KATA WITH are left out: they say themselves
+// note records the redirected reads for readsFollower. Calls with KATA WITH are left out: they say themselves
 // which replicas may answer.
-func (c *conn) noteRedirects(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if !c.server.clustered() {
-		return
-	}
+func (r *redirectedReads) note(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	for i := range calls {
 		reply := &calls[i].Reply
 		if reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeMoved ||
 			callOptions[i] != nil || calls[i].Operation.Writes() {
 			continue
 		}
-		if c.redirected == nil || c.redirected.version != topology.Version {
-			c.redirected = &redirectedReads{version: topology.Version, shards: make(map[katakv.ShardID]bool)}
+		if r.shards == nil || r.version != topology.Version {
+			*r = redirectedReads{version: topology.Version, shards: make(map[katakv.ShardID]bool)}
 		}
 		shard, _ := topology.ShardAt(reply.Err.Slot)
-		c.redirected.shards[shard.ID] = true
+		r.shards[shard.ID] = true
 	}
 }

@@ -24,7 +24,7 @@ func (r *request) changeUsers(plan auth.Plan) error {
 
 // changedBy names the client for the log entry of a change of users.
 func (r *request) changedBy() []any {
-	return []any{"by", r.userName(), "client", r.net.RemoteAddr().String()}
+	return []any{"by", r.status.profile().user, "client", r.net.RemoteAddr().String()}
 }
 
 // latestUsers brings the node's cluster map up to date, and returns its users.
@@ -115,13 +115,7 @@ func (r *request) aclUsers() {
 }
 
 func (r *request) aclWhoAmI() {
-	r.W.BulkString(r.userName())
-}
-
-// userName returns the name of the connection's user. Any goroutine may call it.
-func (c *conn) userName() (name string) {
-	c.withInfo(func(s *connInfo) { name = s.user })
-	return name
+	r.W.BulkString(r.status.profile().user)
 }
 
 // aclCat is ACL CAT [category].

@@ -23,11 +23,10 @@ func validClientName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return c < '!' || c > '~' })
 }
 
-func (r *request) clientID() { r.W.Int(int64(r.id)) }
+func (r *request) clientID() { r.W.Int(int64(r.status.id)) }
 
 func (r *request) clientGetName() {
-	name := ""
-	r.withInfo(func(s *connInfo) { name = s.name })
+	name := r.status.profile().name
 	if name == "" {
 		r.W.Null()
 		return
@@ -41,7 +40,7 @@ func (r *request) clientSetName() {
 		r.Fail(badClientName)
 		return
 	}
-	r.withInfo(func(s *connInfo) { s.name = name })
+	r.status.withInfo(func(s *connInfo) { s.name = name })
 	r.OK()
 }
 
@@ -53,9 +52,9 @@ func (r *request) clientSetInfo() {
 	}
 	switch strings.ToLower(string(r.Args[2])) {
 	case "lib-name":
-		r.withInfo(func(s *connInfo) { s.libName = value })
+		r.status.withInfo(func(s *connInfo) { s.libName = value })
 	case "lib-ver":
-		r.withInfo(func(s *connInfo) { s.libVersion = value })
+		r.status.withInfo(func(s *connInfo) { s.libVersion = value })
 	default:
 		r.Fail("Unrecognized option '" + control.Printable(r.Args[2]) + "'")
 		return
@@ -64,7 +63,7 @@ func (r *request) clientSetInfo() {
 }
 
 func (r *request) clientInfo() {
-	r.W.Verbatim("txt", r.Describe(r.server.config.Now())+"\n")
+	r.W.Verbatim("txt", r.status.Describe(r.server.config.Now())+"\n")
 }
 
 // clientList is CLIENT LIST [TYPE type | ID id ...].
@@ -78,7 +77,7 @@ func (r *request) clientList() {
 	var text strings.Builder
 	for _, c := range r.server.connections() {
 		if keep(c) {
-			text.WriteString(c.Describe(now))
+			text.WriteString(c.status.Describe(now))
 			text.WriteByte('\n')
 		}
 	}
@@ -103,7 +102,7 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 		if !slices.Contains(clientTypes, kind) {
 			return nil, "Unknown client type '" + control.Printable(args[1]) + "'"
 		}
-		return func(c *conn) bool { return c.kind() == kind }, ""
+		return func(c *conn) bool { return c.status.kind() == kind }, ""
 	case "id":
 		ids := make(map[int64]bool)
 		for _, arg := range args[1:] {
@@ -113,7 +112,7 @@ func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
 			}
 			ids[id] = true
 		}
-		return func(c *conn) bool { return ids[int64(c.id)] }, ""
+		return func(c *conn) bool { return ids[int64(c.status.id)] }, ""
 	}
 	return nil, usage
 }

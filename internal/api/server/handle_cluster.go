@@ -27,4 +27,4 @@ func (r *request) clusterInfo() {
 	answer(r)
 }
 
-func (r *request) clusterSlots() { r.server.cluster.Slots(&r.Request, r.profile().libName) }
+func (r *request) clusterSlots() { r.server.cluster.Slots(&r.Request, r.status.profile().libName) }

@@ -59,9 +59,9 @@ func (r *request) reset() {
 	r.noTouch, r.anySlots = false, false
 	r.setDatabase(0)
 	r.push.Reset()
-	r.endTransaction()
+	r.transaction.end()
 	r.reads = readState{}
-	r.withInfo(func(s *connInfo) { s.name = "" })
+	r.status.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()
 	r.W.SimpleString("RESET")
 }
@@ -79,7 +79,7 @@ func (r *request) markReadWrite() {
 
 func (r *request) setReadOnly(on bool) {
 	r.readOnly = on
-	r.withInfo(func(s *connInfo) { s.readOnly = on })
+	r.status.withInfo(func(s *connInfo) { s.readOnly = on })
 }
 
 // hello is HELLO [protover [AUTH user password] [SETNAME name]].
@@ -117,7 +117,7 @@ func (r *request) hello() {
 	}
 	r.setProtocol(protocol)
 	if o.named {
-		r.withInfo(func(s *connInfo) { s.name = o.name })
+		r.status.withInfo(func(s *connInfo) { s.name = o.name })
 	}
 	r.writeHello()
 }
@@ -156,7 +156,7 @@ func (r *request) writeHello() {
 	r.W.Strings("server", "redis")
 	r.W.Strings("version", RedisVersion)
 	r.W.IntField("proto", int64(r.protocol))
-	r.W.IntField("id", int64(r.id))
+	r.W.IntField("id", int64(r.status.id))
 	r.W.Strings("mode", r.server.modeName())
 	r.W.Strings("role", r.server.info.RoleName())
 	r.W.BulkString("modules")
@@ -168,12 +168,5 @@ func (r *request) setProtocol(protocol int) {
 	r.protocol = protocol
 	r.W.SetProtocol(protocol)
 	r.push.Update(r.identity.user, protocol)
-	r.withInfo(func(s *connInfo) { s.protocol = protocol })
-}
-
-// withInfo calls change with the connection's connInfo, under its lock, to read or change it.
-func (c *conn) withInfo(change func(*connInfo)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	change(&c.mu.info)
+	r.status.withInfo(func(s *connInfo) { s.protocol = protocol })
 }

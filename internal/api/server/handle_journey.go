@@ -9,7 +9,7 @@ import (
 
 // runTraced executes one call and records its steps.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
-	if !r.awaitRoom(calls) {
+	if !r.replies.awaitRoom(calls) {
 		r.noteFailures(calls, r.Topology)
 		return
 	}
@@ -19,9 +19,9 @@ func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	}
 	r.runInOrder(router.Batch{
 		Mode: r.mode(&calls[0].Operation, nil, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
-		Session: &r.reads.session, Client: r.conn, Journey: trace,
+		Session: &r.reads.session, Client: r.net, Journey: trace,
 	}, r.Topology)
-	r.holdReply(&calls[0].Reply)
+	r.replies.hold(&calls[0].Reply)
 }
 
 // writeJourney writes a map of a reply and the steps of its command.

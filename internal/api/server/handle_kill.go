@@ -14,14 +14,6 @@ import (
 // clientTypes are Redis's types of connections. Only normal and pubsub occur here.
 var clientTypes = []string{"normal", "master", "replica", "slave", "pubsub"}
 
-// kind returns the connection's type. Any goroutine may call it.
-func (c *conn) kind() string {
-	if c.push.Subscribed() {
-		return "pubsub"
-	}
-	return "normal"
-}
-
 // killFilter selects the connections that CLIENT KILL closes.
 type killFilter struct {
 	id             int64 // zero: any
@@ -33,12 +25,12 @@ type killFilter struct {
 }
 
 func (f *killFilter) matches(c *conn) bool {
-	if f.oldest > 0 && c.server.config.Now().Sub(c.opened) < f.oldest {
+	if f.oldest > 0 && c.server.config.Now().Sub(c.status.opened) < f.oldest {
 		return false
 	}
-	return (f.kind == "" || f.kind == c.kind()) && (f.id == 0 || f.id == int64(c.id)) &&
+	return (f.kind == "" || f.kind == c.status.kind()) && (f.id == 0 || f.id == int64(c.status.id)) &&
 		(f.address == "" || f.address == c.net.RemoteAddr().String()) &&
-		(f.local == "" || f.local == c.net.LocalAddr().String()) && (f.users == nil || f.users[c.userName()])
+		(f.local == "" || f.local == c.net.LocalAddr().String()) && (f.users == nil || f.users[c.status.profile().user])
 }
 
 // clientKill is CLIENT KILL ip:port, or CLIENT KILL filter value .... Only the first form returns an error if no client
@@ -120,7 +112,7 @@ func (r *request) kill(f *killFilter) int {
 		case !f.matches(c):
 			continue
 		case c != r.conn:
-			if !c.abort() {
+			if !c.net.abort() {
 				continue // it is closed already
 			}
 		case f.skipMe:

@@ -80,7 +80,7 @@ func (r *request) migrate() {
 // checkPlace returns the error with which the cluster port answers a command on keys that are in several slots, or that
 // another node leads.
 func (r *request) checkPlace() *katakv.Error {
-	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.database()}
+	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.db.current()}
 	err := r.checkOperation(&op, r.Topology)
 	if err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
@@ -147,10 +147,10 @@ func (m *migration) insist(key leaving) error {
 func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) {
 	reads := make([]command.Operation, len(keys))
 	for i, key := range keys {
-		reads[i] = kata.DumpRecord(m.database(), key)
+		reads[i] = kata.DumpRecord(m.db.current(), key)
 	}
 	calls := m.keyspace().Forward(reads...)
-	if m.reserve(calls) {
+	if m.replies.reserve(calls) {
 		calls = m.keyspace().Forward(reads...)
 	}
 	for i := range calls {
@@ -182,7 +182,7 @@ func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, er
 // send copies keys, and deletes here those that the other server has acknowledged, unless COPY was given. It returns
 // the keys that could not be deleted because they have changed.
 func (m *migration) send(keys []leaving) (changed []leaving, err error) {
-	defer m.releaseReplies()
+	defer m.replies.release()
 	if len(keys) == 0 {
 		return nil, nil
 	}
@@ -236,7 +236,7 @@ func (m *migration) remove(keys []leaving) (changed []leaving, err error) {
 	deletions := make([]command.Operation, len(keys))
 	for i, key := range keys {
 		unlessChanged := txn.Transaction{
-			DB: m.database(), Watched: []txn.Watched{{Key: key.Key, Revision: key.revision}},
+			DB: m.db.current(), Watched: []txn.Watched{{Key: key.Key, Revision: key.revision}},
 			Commands: []command.Operation{command.New("del", key.Key)},
 		}
 		deletions[i], _ = unlessChanged.Operation()

@@ -13,18 +13,18 @@ var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
 
 // move is MOVE key db.
 func (r *request) move() {
-	selected, err := r.selection(r.Args[1:])
-	target := r.internalDatabase(selected)
+	selected, err := r.db.parseSelect(r.Args[1:])
+	target := r.db.internal(selected)
 	switch {
 	case !r.writesAnywhere(r.Topology):
 		err = errOneDatabase
-	case err == nil && target == r.database():
+	case err == nil && target == r.db.current():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
 	case err == nil:
 		err = r.limits.CheckKey(r.Args[1])
 	}
 	if !r.Failed(err) {
-		r.runAcrossDatabases(keyspace.Transfer(r.database(), r.Args[1], target, r.Args[1], true, false))
+		r.runAcrossDatabases(keyspace.Transfer(r.db.current(), r.Args[1], target, r.Args[1], true, false))
 	}
 }
 
@@ -34,13 +34,13 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 		return false
 	}
 	to, _ := keyspace.CopyOptions(op.Args)
-	return to >= 0 && c.internalDatabase(uint8(to)) != op.DB
+	return to >= 0 && c.db.internal(uint8(to)) != op.DB
 }
 
 // copyElsewhere is COPY with the option DB and another database.
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 	to, replace := keyspace.CopyOptions(op.Args)
-	transfer := keyspace.Transfer(op.DB, op.Key(0), r.internalDatabase(uint8(to)), op.Key(1), false, replace)
+	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
 	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
 	if err != nil {
 		call.Reply = command.ErrorReply(err)
@@ -56,4 +56,40 @@ func (r *request) runAcrossDatabases(op command.Operation) {
 	if !r.Failed(err) {
 		r.Reply(&call.Reply.Array[0])
 	}
+}
+
+var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB takes the databases 1 to 15: "+
+	"database 0 is spread over all nodes, unless plain-database-0=single is set")
+
+// swapDatabases is SWAPDB index1 index2.
+func (r *request) swapDatabases() {
+	switch first, second, err := r.parseSwap(); {
+	case r.Failed(err):
+	case first == second:
+		r.OK()
+	default:
+		r.runAcrossDatabases(keyspace.SwapDatabases(first, second))
+	}
+}
+
+// parseSwap returns the numbers that operations use for the two databases.
+func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
+	a, errFirst := command.ParseDatabase(r.Args[1])
+	b, errSecond := command.ParseDatabase(r.Args[2])
+	first, second = r.db.internal(uint8(a)), r.db.internal(uint8(b))
+	switch {
+	case r.server.clustered():
+		err = katakv.Errorf(katakv.CodeInvalid, "SWAPDB is not allowed in cluster mode")
+	case errFirst != nil:
+		err = katakv.Errorf(katakv.CodeInvalid, "invalid first DB index")
+	case errSecond != nil:
+		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
+	case !command.DatabaseExists(a) || !command.DatabaseExists(b):
+		err = command.ErrNoDatabase
+	case !r.writesAnywhere(r.Topology):
+		err = errOneDatabase
+	case first != second && min(first, second) == 0:
+		err = errSwapSpread
+	}
+	return first, second, err
 }

@@ -49,7 +49,7 @@ var handlerNames = map[string]func(*request){
 	"client|list":    (*request).clientList,
 
 	"info":       func(r *request) { r.server.info.Report(&r.Request) },
-	"config|get": func(r *request) { r.server.parameters.Get(&r.Request, r.database()) },
+	"config|get": func(r *request) { r.server.parameters.Get(&r.Request, r.db.current()) },
 	"role":       func(r *request) { r.server.info.Role(&r.Request) },
 	"time":       (*request).time,
 	"wait":       (*request).wait,
@@ -77,8 +77,6 @@ var handlerNames = map[string]func(*request){
 
 	"client|capa":     (*request).OK,
 	"client|kill":     (*request).clientKill,
-	"client|pause":    (*request).clientPause,
-	"client|unpause":  (*request).clientUnpause,
 	"client|unblock":  (*request).clientUnblock,
 	"client|reply":    (*request).clientReply,
 	"client|no-evict": (*request).acceptOnOff,
@@ -93,7 +91,7 @@ var handlerNames = map[string]func(*request){
 	"lastsave": (*request).lastSave,
 	"waitaof":  (*request).waitAOF,
 
-	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.database(), r.changedBy()...) },
+	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.db.current(), r.changedBy()...) },
 
 	"debug|sleep":             (*request).debugSleep,
 	"debug|error":             (*request).debugError,
@@ -134,6 +132,7 @@ func init() {
 		return monitoring.HotKeys{Context: s.ctx, Hub: s.config.Activity, Scope: s.scope(), User: r.identity.user}
 	})
 	register(pubsub.Handlers, func(r *request) *pubsub.Client { return r.push })
+	register(pauseHandlers, func(r *request) *pauses { return &r.server.pauses })
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {
@@ -168,7 +167,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		c.closing = true
 		return
 	}
-	c.lastCommand.Store(w.control)
+	c.status.lastCommand.Store(w.control)
 	written := w.writer.Len()
 	r := request{conn: c, Request: control.Request{
 		Spec: w.control, Args: w.controlArgs, W: w.writer, Topology: topology,
@@ -188,7 +187,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	if c.push.Tracking().On() && !keepsCachingChoice(w.control) {
 		c.endCachingChoice()
 	}
-	c.showTransaction()
+	c.status.showTransaction(&c.transaction)
 	r.countControl(w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 

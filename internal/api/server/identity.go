@@ -36,6 +36,27 @@ var (
 // signedOut reports whether the client must sign in first.
 func (i *identity) signedOut() bool { return i.restricted && i.user == nil }
 
+// current reports whether the client's permissions were read from the present cluster map.
+func (i *identity) current(topology *router.Topology) bool {
+	return topology.Map == nil || topology.Map.Epoch == i.epoch
+}
+
+// permits is like checkAccess, but logs no denial.
+func (i *identity) permits(spec *command.Spec, args [][]byte) bool {
+	user := i.user
+	return !i.restricted || user != nil && user.Check(spec, args).Reason == access.Allowed
+}
+
+// scriptRules returns the user's access rules for the scripts of an operation. It returns nil if there are no scripts,
+// or if the user may do everything.
+func (i *identity) scriptRules(op *command.Operation) (rules []byte) {
+	if i.restricted && i.user != nil && op.Spec != nil {
+		asked := *op // copied, so that only operations with scripts are allocated on the heap
+		txn.EachScript(&asked, func(*command.Operation) { rules = i.user.ScriptRules() })
+	}
+	return rules
+}
+
 // users returns the users of the newest cluster map.
 func (c *conn) users() *auth.Users {
 	return c.server.auth.Users(c.server.config.Backend.Topology().Map)
@@ -99,7 +120,7 @@ func (c *conn) switchUser(user *access.User) {
 	if user != nil {
 		name = user.Name()
 	}
-	c.withInfo(func(s *connInfo) { s.user = name })
+	c.status.withInfo(func(s *connInfo) { s.user = name })
 }
 
 // parserLimits returns limits that every valid key and value fits in. Signed-out clients have lower ones.
@@ -119,7 +140,7 @@ func (c *conn) denies(w *workspace, spec *command.Spec, args [][]byte) bool {
 		return false
 	}
 	if spec == execSpec && c.transaction.open {
-		c.endTransaction()
+		c.transaction.end()
 		err = katakv.Errorf(err.Code, "%s: the transaction is discarded", err.Message)
 	}
 	c.rejectCommand(w, args, err)
@@ -142,7 +163,7 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 	if v.Reason == access.Allowed {
 		return nil
 	}
-	c.server.recorder.LogDenial(c, v.Reason, v.Object, user.Name(), c.transaction.open)
+	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.transaction.open)
 	return v.Error(user)
 }
 
@@ -155,7 +176,7 @@ func (r *request) signIn(name string, password []byte) bool {
 	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
-		r.server.recorder.LogDenial(r.conn, monitoring.DeniedAuth, r.Spec.FullName(), name, r.transaction.open)
+		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, r.Spec.FullName(), name, r.transaction.open)
 		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}
@@ -172,14 +193,4 @@ func (c *conn) signOut() {
 	if c.identity.epoch != 0 { // without a cluster, a connection has no user
 		c.switchUser(c.anonymousUser(c.users()))
 	}
-}
-
-// scriptRules returns the user's access rules for the scripts of an operation. It returns nil if there are no scripts,
-// or if the user may do everything.
-func (c *conn) scriptRules(op *command.Operation) (rules []byte) {
-	if c.identity.restricted && c.identity.user != nil && op.Spec != nil {
-		asked := *op // copied, so that only operations with scripts are allocated on the heap
-		txn.EachScript(&asked, func(*command.Operation) { rules = c.identity.user.ScriptRules() })
-	}
-	return rules
 }

@@ -3,8 +3,6 @@ package server
 import (
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -65,24 +63,7 @@ func (c *conn) endInterruption() {
 	if c.interruptedUntil.IsZero() {
 		return
 	}
-	if !c.interrupted() || !c.parser.Pending() && len(c.backlog.chunks) == 0 && !c.socketHasInput() {
+	if !c.interrupted() || !c.parser.Pending() && len(c.backlog.chunks) == 0 && !c.net.hasInput() {
 		c.interruptedUntil = time.Time{}
 	}
-}
-
-// socketHasInput reports whether the kernel has received bytes that the connection has not read.
-func (c *conn) socketHasInput() bool {
-	socket, ok := c.socket()
-	if !ok {
-		return false
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return false
-	}
-	waiting := 0
-	_ = raw.Control(func(fd uintptr) {
-		waiting, _, _ = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK) // never blocks; negative after an error
-	})
-	return waiting > 0
 }

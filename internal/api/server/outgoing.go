@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -18,28 +15,17 @@ type replyMode struct {
 	skip bool // leave out the next reply
 }
 
-// progress is what statistics and CLIENT commands need of a connection. Other goroutines may read the atomic fields.
-type progress struct {
-	lastCommand  atomic.Pointer[command.Spec]
-	blocked      atomic.Bool
-	blockingCall atomic.Pointer[blockingCall] // nil: none waits
-	// lapStart is when the last bytes arrived, or when the commands before were answered. The duration of the next
-	// command counts from then.
-	lapStart time.Time
-	held     held
-}
-
 // flush sends the collected replies. It returns false if the client does not read them in time, or has gone.
 func (c *conn) flush(w *workspace) bool {
 	unread := c.server.unread
 	size := min(w.writer.Len(), largestShare(unread))
-	if more := size - c.unreadShare; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS
+	if more := size - c.replies.taken; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS
 		unread.take(more)
 		defer unread.tryResize(more, 0)
 	}
 	if size >= shownReplyBytes {
-		c.held.unsent.Store(int64(size))
-		defer c.held.unsent.Store(0)
+		c.status.held.unsent.Store(int64(size))
+		defer c.status.held.unsent.Store(0)
 	}
 	err := c.deliver(c.outgoing(w.writer.Bytes()[w.sent:]))
 	if isTimeout(err) {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -52,27 +53,17 @@ func (c *conn) awaitPause(writes bool) bool {
 		if left <= 0 {
 			return true
 		}
-		c.block(true)
+		c.status.block(true)
 		select {
 		case <-clock.After(left):
 		case <-p.ended:
 		case <-c.server.ctx.Done():
 		}
-		c.block(false)
+		c.status.block(false)
 		c.lapStart = c.server.config.Now()
-		if c.server.ctx.Err() != nil || c.Gone() {
+		if c.server.ctx.Err() != nil || c.net.Gone() {
 			return false
 		}
-	}
-}
-
-// block records that the client begins or ends waiting: for the end of a pause, or for elements.
-func (c *conn) block(begins bool) {
-	c.blocked.Store(begins)
-	if begins {
-		c.server.blocked.Add(1)
-	} else {
-		c.server.blocked.Add(-1)
 	}
 }
 
@@ -87,8 +78,13 @@ func anyWrites(calls []router.Call) bool {
 	return false
 }
 
+var pauseHandlers = control.Handlers[*pauses]{
+	"client|pause":   (*pauses).clientPause,
+	"client|unpause": (*pauses).clientUnpause,
+}
+
 // clientPause is CLIENT PAUSE timeout [WRITE | ALL].
-func (r *request) clientPause() {
+func (p *pauses) clientPause(r *control.Request) {
 	millis, ok := syntax.ParseInt(r.Args[2])
 	all := true
 	if len(r.Args) > 3 {
@@ -109,7 +105,7 @@ func (r *request) clientPause() {
 		return
 	}
 	now := clock.Monotonic()
-	r.server.pauses.set(func(was *pause) *pause {
+	p.set(func(was *pause) *pause {
 		next := &pause{until: now + time.Duration(millis)*time.Millisecond, all: all, ended: make(chan struct{})}
 		if was != nil && was.until > now { // as in Redis, the longer time and the stricter kind count
 			next.until, next.all = max(next.until, was.until), next.all || was.all
@@ -122,7 +118,7 @@ func (r *request) clientPause() {
 // maxPause prevents overflows in sums of times.
 const maxPause = 24 * time.Hour
 
-func (r *request) clientUnpause() {
-	r.server.pauses.set(func(*pause) *pause { return nil })
+func (p *pauses) clientUnpause(r *control.Request) {
+	p.set(func(*pause) *pause { return nil })
 	r.OK()
 }

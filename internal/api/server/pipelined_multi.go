@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -17,7 +16,7 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 // addMulti adds the transaction whose MULTI was just parsed to the batch. If it returns false, it has consumed nothing.
 func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Tracking().On() ||
-		c.push.Monitoring() || c.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+		c.push.Monitoring() || c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
 	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
@@ -67,10 +66,10 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 			break
 		}
 		spec, refusal := command.Resolve(args)
-		if refusal != nil || !c.permits(spec, args) {
+		if refusal != nil || !c.identity.permits(spec, args) {
 			break
 		}
-		op := command.Operation{Spec: spec, DB: c.database(), Args: args}
+		op := command.Operation{Spec: spec, DB: c.db.current(), Args: args}
 		switch {
 		case spec == execSpec:
 			return queued, commands
@@ -82,12 +81,6 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 		queued, size = append(queued, queuedCommand{spec, args}), size+op.Bytes()+argBytes*len(args)
 	}
 	return nil, nil
-}
-
-// permits is like checkAccess, but logs no denial.
-func (c *conn) permits(spec *command.Spec, args [][]byte) bool {
-	user := c.identity.user
-	return !c.identity.restricted || user != nil && user.Check(spec, args).Reason == access.Allowed
 }
 
 // writeMulti writes the replies from MULTI to EXEC for the next transaction of the batch.

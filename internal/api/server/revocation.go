@@ -52,14 +52,14 @@ func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	if v.Reason == access.Allowed { // granted again meanwhile
 		return katakv.Errorf(katakv.CodeNoPermission, "the permission was revoked while the command waited: retry")
 	}
-	c.server.recorder.LogDenial(c, v.Reason, v.Object, user.Name(), c.transaction.open)
+	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.transaction.open)
 	return v.Error(user)
 }
 
 // permittedCalls returns the leading calls that are still permitted. Their scripts get the user's current rules.
 func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 	was := c.identity.user
-	if was == nil || c.identityCurrent(c.server.config.Backend.Topology()) {
+	if was == nil || c.identity.current(c.server.config.Backend.Topology()) {
 		return calls
 	}
 	user := c.server.currentUser(was)
@@ -82,7 +82,7 @@ func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 // the commands that it is about to execute.
 func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 	topology := r.server.config.Backend.Topology()
-	if r.identityCurrent(topology) {
+	if r.identity.current(topology) {
 		return nil
 	}
 	if !r.refreshIdentity(topology.Map) {
@@ -102,8 +102,8 @@ func (r *request) rejectedAfterWait() bool {
 	if !r.Failed(r.recheckAccess(nil)) {
 		return false
 	}
-	if r.failTransaction(); r.Spec == execSpec {
-		r.endTransaction()
+	if r.transaction.fail(); r.Spec == execSpec {
+		r.transaction.end()
 	}
 	return true
 }

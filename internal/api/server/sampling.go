@@ -62,15 +62,15 @@ func (c *conn) pickCall(w *workspace, spec *command.Spec, op *command.Operation,
 
 // pickQueued is pick for commands whose options may be wrong, such as those of a transaction.
 func (c *conn) pickQueued(p *picked, call int, queued ...queuedCommand) {
-	db, element := c.database(), 0
+	db, element := c.db.current(), 0
 	for _, q := range queued {
 		at := replyAt{call, noReply}
 		if q.runsOnShards() {
 			at.element = element
 			element++
 		} else if q.spec.Name == "select" {
-			if chosen, err := c.selection(q.args); err == nil {
-				db = c.internalDatabase(chosen)
+			if chosen, err := c.db.parseSelect(q.args); err == nil {
+				db = c.db.internal(chosen)
 			}
 		}
 		op := c.withoutPrefixes(q.spec, q.args)
@@ -141,7 +141,7 @@ func (c *conn) withoutPrefixes(spec *command.Spec, args [][]byte) command.Operat
 		}
 		spec, args = inner, args[spec.CommandAt:]
 	}
-	return command.Operation{Spec: spec, DB: c.database(), Args: args}
+	return command.Operation{Spec: spec, DB: c.db.current(), Args: args}
 }
 
 // asClient returns the connection as the hub shows it.
@@ -150,7 +150,7 @@ func (c *conn) asClient() activity.Client {
 		c.address = c.net.RemoteAddr().String()
 	}
 	client := activity.Client{Address: c.address, Node: c.server.config.Backend.Topology().Self}
-	c.withInfo(func(s *connInfo) { client.Name, client.User = activity.ShortName(s.name), s.user })
+	c.status.withInfo(func(s *connInfo) { client.Name, client.User = activity.ShortName(s.name), s.user })
 	return client
 }
 
@@ -176,7 +176,7 @@ func (c *conn) estimateFrequencies(calls []router.Call) {
 // noteInput records that bytes came from the client.
 func (c *conn) noteInput(bytes int) {
 	c.lapStart = c.server.config.Now()
-	c.lastActive.Store(c.lapStart.UnixNano())
+	c.status.lastActive.Store(c.lapStart.UnixNano())
 	c.server.recorder.CountReceived(bytes)
 }
 
@@ -195,7 +195,7 @@ func (c *conn) countBatch(w *workspace) {
 	c.reads.noteServed(last)
 	now, took := c.lap()
 	c.server.recorder.CountBatch(w.calls, now, took)
-	c.lastCommand.Store(monitoring.ClientSpec(last))
+	c.status.lastCommand.Store(monitoring.ClientSpec(last))
 	c.noteSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
 	c.recordPicked(&w.picked, w.calls, now, took)
 }
@@ -206,7 +206,7 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 	now, took := r.lap()
 	r.server.recorder.CountControl(r.Spec, reply, now, took)
 	r.noteSlow(&op, args, 0, took)
-	r.server.recorder.LogSizes(r.conn, args, r.flushed+len(reply))
+	r.server.recorder.LogSizes(&r.status, args, r.flushed+len(reply))
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {
 		r.recordAlone(&op, args, r.flushed+len(reply), took)
 	}
@@ -214,7 +214,7 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 
 // noteSlow logs a command if its batch took too long. others is the number of further commands in the batch.
 func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
-	if logged := c.server.recorder.Log(monitoring.SlowLog, c, took.Microseconds(), args, others); logged != nil {
+	if logged := c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), args, others); logged != nil {
 		c.server.config.Activity.RecordSlow(c.lapStart, c.asClient(), op, logged, took)
 	}
 }

@@ -132,7 +132,7 @@ func (s *Server) Stop() {
 		settled := context.AfterFunc(grace, func() {
 			s.cancel()
 			for _, c := range s.connections() {
-				go c.abort() // in a goroutine of its own: abort waits for a read that hangs in the engine
+				go c.net.abort() // in a goroutine of its own: abort waits for a read that hangs in the engine
 			}
 		})
 		s.await()
@@ -209,15 +209,15 @@ func (s *Server) add(c *conn) bool {
 		return false
 	}
 	s.mu.lastID++
-	c.id = s.mu.lastID
-	s.mu.conns[c.id] = c
+	c.status.id = s.mu.lastID
+	s.mu.conns[c.status.id] = c
 	return true
 }
 
 func (s *Server) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.mu.conns, c.id)
+	delete(s.mu.conns, c.status.id)
 	if left := s.config.Open.Add(-1); left < int64(s.config.MaxConnections)*9/10 {
 		s.mu.full = false
 	}
@@ -241,7 +241,7 @@ func (s *Server) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.AppendSeq(make([]*conn, 0, len(s.mu.conns)), maps.Values(s.mu.conns))
-	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.status.id, b.status.id) })
 	return all
 }
 
@@ -277,7 +277,7 @@ func (s *Server) ClientCounts() monitoring.ClientCounts {
 // ClientBytes returns about how much memory the connections take.
 func (s *Server) ClientBytes() (bytes int64) {
 	for _, c := range s.connections() {
-		bytes += c.memory()
+		bytes += c.status.memory()
 	}
 	return bytes
 }

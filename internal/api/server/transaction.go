@@ -56,12 +56,12 @@ var (
 // heldBytes is the memory that the transaction holds.
 func (t *transaction) heldBytes() int { return t.bytes + t.watchedBytes }
 
-// endTransaction discards the queued commands and the watched keys.
-func (c *conn) endTransaction() {
-	if absent := c.transaction.absent; absent != nil {
-		absent.stop()
+// end discards the queued commands and the watched keys.
+func (t *transaction) end() {
+	if t.absent != nil {
+		t.absent.stop()
 	}
-	c.transaction = transaction{}
+	*t = transaction{}
 }
 
 // isFlush reports whether the command is FLUSHDB or FLUSHALL.
@@ -96,16 +96,16 @@ func (r *request) inTransaction() {
 		return
 	}
 	if err := r.enqueue(); err != nil {
-		r.failTransaction()
+		r.transaction.fail()
 		r.Error(err)
 		return
 	}
 	r.W.SimpleString("QUEUED")
 }
 
-// failTransaction makes EXEC refuse the open transaction, if there is one, because a command was refused.
-func (c *conn) failTransaction() {
-	if t := &c.transaction; t.open {
+// fail makes EXEC refuse the open transaction, if there is one, because a command was refused.
+func (t *transaction) fail() {
+	if t.open {
 		t.broken, t.commands, t.args, t.bytes = true, nil, 0, 0
 	}
 }
@@ -173,13 +173,13 @@ func (r *request) discard() {
 		r.Fail("DISCARD without MULTI")
 		return
 	}
-	r.endTransaction()
+	r.transaction.end()
 	r.OK()
 }
 
 // unwatch is UNWATCH. Within a transaction it comes too late to change anything, as in Redis.
 func (r *request) unwatch() {
-	r.endTransaction()
+	r.transaction.end()
 	r.OK()
 }
 
@@ -240,7 +240,7 @@ func (r *request) watchOperation() (op command.Operation) {
 		}
 		op = txn.Watch(keys)
 	}
-	op.DB = r.database()
+	op.DB = r.db.current()
 	return op
 }
 
@@ -278,7 +278,7 @@ func (c *conn) watchKey(w txn.Watched) {
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision)
 	}
-	at := watchedKey{c.database(), string(w.Key)}
+	at := watchedKey{c.db.current(), string(w.Key)}
 	if _, known := t.watched[at]; known {
 		return
 	}
@@ -295,7 +295,7 @@ func (c *conn) watchKey(w txn.Watched) {
 // answerWatch answers WATCH. If the watched keys exceed maxWatchedBytes, it gives all of them up and returns an error.
 func (r *request) answerWatch() {
 	if r.transaction.watchedBytes > maxWatchedBytes {
-		r.endTransaction()
+		r.transaction.end()
 		r.Error(errManyWatched)
 		return
 	}

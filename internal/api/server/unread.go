@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -19,22 +20,30 @@ var errUnread = katakv.Errorf(katakv.CodeTryAgain,
 	"clients of this port are slow to take large replies, and there is no room for more; nothing was changed: "+
 		"try again later")
 
+// replyShare is one connection's share of that budget.
+type replyShare struct {
+	ctx    context.Context // ends waits for room
+	budget *inputBudget
+	status *clientStatus // shows those waits
+	// taken is the size of the share. unwritten is the memory of the replies that the writer has not got yet.
+	taken, unwritten int
+}
+
 // largestShare returns the most that one connection's replies count for. Larger ones would wait until nobody else has a
 // share, which may never happen.
 func largestShare(budget *inputBudget) int { return budget.total / 2 }
 
 // awaitRoom waits before writes that return values while the replies to earlier ones exceed the budget. If that takes
 // too long, it answers the calls with errors and returns false.
-func (c *conn) awaitRoom(calls []router.Call) bool {
-	budget := c.server.unread
+func (s *replyShare) awaitRoom(calls []router.Call) bool {
 	returnsValues := func(call router.Call) bool { return call.Operation.ReturnsValues() }
-	if !budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
+	if !s.budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
 		return true
 	}
-	c.block(true)
-	defer c.block(false)
-	if budget.resize(c.server.ctx, 0, 1) {
-		budget.tryResize(1, 0)
+	s.status.block(true)
+	defer s.status.block(false)
+	if s.budget.resize(s.ctx, 0, 1) {
+		s.budget.tryResize(1, 0)
 		return true
 	}
 	refuseUnread(calls)
@@ -44,17 +53,6 @@ func (c *conn) awaitRoom(calls []router.Call) bool {
 func refuseUnread(calls []router.Call) {
 	for i := range calls {
 		calls[i].Reply = command.ErrorReply(errUnread)
-	}
-}
-
-// holdReplies takes the memory of the calls' replies from the budget, until [conn.releaseReplies].
-func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if c.reserve(calls) {
-		c.run(calls, callOptions, topology)
-		c.unwritten = replyMemory(calls)
-	}
-	if c.unwritten > control.FlushBytes {
-		detachValues(calls)
 	}
 }
 
@@ -90,46 +88,45 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 
 // reserve takes the memory of the calls' replies from the budget. If it had to wait for room, it has dropped the
 // replies and returns true: the caller must execute the calls again.
-func (c *conn) reserve(calls []router.Call) (again bool) {
+func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
-	if c.unwritten = size; size <= control.FlushBytes {
+	if s.unwritten = size; size <= control.FlushBytes {
 		return false
 	}
-	budget := c.server.unread
-	size = min(size, largestShare(budget))
-	if _, ok := budget.tryResize(0, size); !ok {
+	size = min(size, largestShare(s.budget))
+	if _, ok := s.budget.tryResize(0, size); !ok {
 		if anyWrites(calls) { // cannot be repeated, so only others wait
-			budget.take(size)
-			c.unreadShare += size
+			s.budget.take(size)
+			s.taken += size
 			return false
 		}
 		for i := range calls {
 			calls[i].Reply = command.Reply{}
 		}
-		c.block(true)
-		ok := budget.resize(c.server.ctx, 0, size)
-		c.block(false)
+		s.status.block(true)
+		ok := s.budget.resize(s.ctx, 0, size)
+		s.status.block(false)
 		if !ok {
 			refuseUnread(calls)
 			return false
 		}
 		again = true
 	}
-	c.unreadShare += size
+	s.taken += size
 	return again
 }
 
-// releaseReplies returns the connection's share of the budget: its replies are delivered.
-func (c *conn) releaseReplies() {
-	c.unwritten = 0
-	c.releaseSent()
+// release returns the connection's share of the budget: its replies are delivered.
+func (s *replyShare) release() {
+	s.unwritten = 0
+	s.releaseSent()
 }
 
 // releaseSent shrinks the connection's share to the replies that are not written yet. All others must have been sent.
-func (c *conn) releaseSent() {
-	if c.unreadShare > c.unwritten {
-		c.server.unread.tryResize(c.unreadShare, c.unwritten)
-		c.unreadShare = c.unwritten
+func (s *replyShare) releaseSent() {
+	if s.taken > s.unwritten {
+		s.budget.tryResize(s.taken, s.unwritten)
+		s.taken = s.unwritten
 	}
 }
 
@@ -139,4 +136,14 @@ func replyMemory(calls []router.Call) (bytes int) {
 		bytes += calls[i].Reply.Bytes()
 	}
 	return bytes
+}
+
+// hold takes the memory of a reply from the budget for replies, see [conn.holdReplies]. The transaction cannot be
+// executed again if there is no room.
+func (s *replyShare) hold(reply *command.Reply) {
+	if s.unwritten = reply.Bytes(); s.unwritten > control.FlushBytes {
+		share := min(s.unwritten, largestShare(s.budget))
+		s.budget.take(share)
+		s.taken += share
+	}
 }

@@ -3,11 +3,43 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/store/command"
 )
+
+// clientStatus is what CLIENT LIST, CLIENT KILL and the logs know of a connection. The connection's goroutine updates
+// it, and any goroutine may read it.
+type clientStatus struct {
+	id     uint64
+	opened time.Time
+	net    clientSocket
+	push   *pubsub.Client
+
+	lastActive  atomic.Int64 // when bytes last arrived, in Unix nanoseconds
+	lastCommand atomic.Pointer[command.Spec]
+	blocked     atomic.Bool
+	allBlocked  *atomic.Int64 // counts the blocked clients of the port
+	held        held
+	mu          struct {
+		sync.Mutex
+		info connInfo
+	}
+}
+
+// connInfo is what the client has set with commands such as HELLO and SELECT.
+type connInfo struct {
+	name, libName, libVersion string
+	user                      string
+	protocol                  int
+	database                  uint8
+	readOnly                  bool // As conn.readOnly.
+}
 
 // held is what CLIENT LIST shows of a connection's memory and transaction. The connection's goroutine writes it with
 // each batch, but only what has changed.
@@ -34,14 +66,14 @@ func setIfChanged(at *atomic.Int64, n int) {
 }
 
 // showInput records the memory for input.
-func (c *conn) showInput() {
-	setIfChanged(&c.held.buffer, c.parser.HeldBytes())
-	setIfChanged(&c.held.pending, c.parser.PendingBytes())
+func (c *clientStatus) showInput(parser *resp.Parser) {
+	setIfChanged(&c.held.buffer, parser.HeldBytes())
+	setIfChanged(&c.held.pending, parser.PendingBytes())
 }
 
 // showTransaction records what MULTI and WATCH have collected.
-func (c *conn) showTransaction() {
-	t, queued := &c.transaction, 0
+func (c *clientStatus) showTransaction(t *transaction) {
+	queued := 0
 	if t.open {
 		queued = 1 + len(t.commands)
 	}
@@ -51,8 +83,7 @@ func (c *conn) showTransaction() {
 }
 
 // Describe returns the connection's line of CLIENT LIST, with the fields of Redis 7.2 and watch, which is newer.
-// Any goroutine may call it.
-func (c *conn) Describe(now time.Time) string {
+func (c *clientStatus) Describe(now time.Time) string {
 	s := c.profile()
 	name := "NULL"
 	if last := c.lastCommand.Load(); last != nil {
@@ -72,14 +103,14 @@ func (c *conn) Describe(now time.Time) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), c.descriptor(), s.name, age, max(idle, 0), c.flags(&s), s.database,
+		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), c.net.descriptor(), s.name, age, max(idle, 0), c.flags(&s), s.database,
 		subscriptions(channels.Channel), subscriptions(channels.Pattern), subscriptions(channels.ShardChannel),
 		h.queued.Load()-1, h.watched.Load(), pending, buffer-pending, h.transactionBytes.Load(), waiting, output,
 		h.memory()+output, events, name, s.user, redirect, s.protocol, s.libName, s.libVersion)
 }
 
 // output returns how many messages and large replies the client has not taken, and their bytes.
-func (c *conn) output() (number int, bytes int64) {
+func (c *clientStatus) output() (number int, bytes int64) {
 	number, bytes = c.push.Queued()
 	if unsent := c.held.unsent.Load(); unsent > 0 {
 		number, bytes = number+1, bytes+unsent
@@ -88,7 +119,7 @@ func (c *conn) output() (number int, bytes int64) {
 }
 
 // memory returns about how much memory the connection takes.
-func (c *conn) memory() int64 {
+func (c *clientStatus) memory() int64 {
 	_, output := c.output()
 	return c.held.memory() + output
 }
@@ -99,7 +130,7 @@ func (h *held) memory() int64 {
 }
 
 // flags returns Redis's letters for what a connection does.
-func (c *conn) flags(s *connInfo) (flags string) {
+func (c *clientStatus) flags(s *connInfo) (flags string) {
 	for _, f := range []struct {
 		set    bool
 		letter string
@@ -120,25 +151,39 @@ func (c *conn) flags(s *connInfo) (flags string) {
 	return cmp.Or(flags, "N")
 }
 
-// descriptor returns the number of the socket's file, or -1 if it is closed.
-func (c *conn) descriptor() int {
-	number := -1
-	if socket, ok := c.socket(); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { number = int(fd) }) // an error means that it is closed
-		}
-	}
-	return number
-}
-
 // profile returns a copy of the connection's connInfo.
-func (c *conn) profile() connInfo {
+func (c *clientStatus) profile() connInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.info
 }
 
 // Identify implements [monitoring.Client].
-func (c *conn) Identify() (address, name string) {
+func (c *clientStatus) Identify() (address, name string) {
 	return c.net.RemoteAddr().String(), c.profile().name
+}
+
+// withInfo calls change with the connection's connInfo, under its lock, to read or change it.
+func (c *clientStatus) withInfo(change func(*connInfo)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&c.mu.info)
+}
+
+// kind returns the connection's type.
+func (c *clientStatus) kind() string {
+	if c.push.Subscribed() {
+		return "pubsub"
+	}
+	return "normal"
+}
+
+// block records that the client begins or ends waiting: for the end of a pause, or for elements.
+func (c *clientStatus) block(begins bool) {
+	c.blocked.Store(begins)
+	if begins {
+		c.allBlocked.Add(1)
+	} else {
+		c.allBlocked.Add(-1)
+	}
 }

@@ -1,0 +1,109 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/socket"
+)
+
+// clientSocket is the socket of a connection, with the queries and options that need its file descriptor.
+type clientSocket struct{ *socket.Conn }
+
+// raw returns the TCP socket, also if TLS is used. It returns nil and no error for other kinds of connections.
+func (s clientSocket) raw() (syscall.RawConn, error) {
+	under := s.Conn.Conn
+	if secured, ok := under.(interface{ NetConn() net.Conn }); ok {
+		under = secured.NetConn()
+	}
+	if tcp, ok := under.(syscall.Conn); ok {
+		return tcp.SyscallConn()
+	}
+	return nil, nil
+}
+
+// control calls f with the file descriptor, if there is one. It reports whether the socket is closed.
+func (s clientSocket) control(f func(fd uintptr)) (closed bool) {
+	raw, err := s.raw()
+	return err != nil || raw != nil && raw.Control(f) != nil
+}
+
+// Gone reports whether the client has closed the connection, even if unread commands from it are left. As in Redis, a
+// client that closes only its sending side counts as gone. It implements [router.Client].
+func (s clientSocket) Gone() (gone bool) {
+	closed := s.control(func(fd uintptr) { gone = peerClosed(int(fd)) })
+	return closed || gone
+}
+
+// awaitDisconnect returns true once the client has disconnected, or false when wake is called. It reads nothing, so
+// further commands stay in the socket.
+func (s clientSocket) awaitDisconnect() (gone bool) {
+	raw, err := s.raw()
+	if raw == nil {
+		return err != nil
+	}
+	err = raw.Read(func(uintptr) bool { // called again whenever bytes have arrived
+		gone = s.Gone()
+		return gone
+	})
+	return gone || err != nil && !isTimeout(err)
+}
+
+// hasInput reports whether the kernel has received bytes that the connection has not read.
+func (s clientSocket) hasInput() bool {
+	waiting := 0
+	s.control(func(fd uintptr) {
+		waiting, _, _ = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK) // never blocks; negative after an error
+	})
+	return waiting > 0
+}
+
+// descriptor returns the file descriptor, or -1 if the socket is closed.
+func (s clientSocket) descriptor() int {
+	number := -1
+	s.control(func(fd uintptr) { number = int(fd) })
+	return number
+}
+
+// cork sets the socket option TCP_CORK. Errors are ignored: it only affects timing.
+func (s clientSocket) cork(value int) { s.control(func(fd uintptr) { setCork(int(fd), value) }) }
+
+// writeRaw sends a last error before the connection closes, unless the client does not read it.
+func (s clientSocket) writeRaw(text string) {
+	_ = s.SetWriteDeadline(deadline(lingerTimeout))
+	_, _ = io.WriteString(s, text)
+}
+
+// linger closes the sending side, and discards what the client still sends for a while. Closing with unread input would
+// make the kernel reset the connection, and the client might lose the last replies.
+func (s clientSocket) linger() {
+	half, ok := s.Conn.Conn.(interface{ CloseWrite() error })
+	if !ok || half.CloseWrite() != nil {
+		return
+	}
+	_ = s.SetReadDeadline(deadline(lingerTimeout))
+	_, _ = io.CopyN(io.Discard, s, lingerBytes)
+}
+
+// wake makes a waiting read return at once.
+func (s clientSocket) wake() { _ = s.SetReadDeadline(time.Unix(1, 0)) }
+
+// abort closes the socket from another goroutine, and reports whether it was open. It waits while the fast path
+// answers.
+func (s clientSocket) abort() bool { return !errors.Is(s.Close(), net.ErrClosed) }
+
+func isTimeout(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
+}
+
+// deadline returns the wall-clock time after a duration. Socket deadlines need the real clock.
+func deadline(after time.Duration) time.Time {
+	return clock.Wall().Add(after)
+}
