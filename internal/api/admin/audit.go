@@ -45,17 +45,15 @@ func newAudit(shard katakv.ShardID, report *internode.AuditReport, m *placement.
 
 // audit returns a handler for the last audit of a shard. With begin it starts a new one first.
 func (h *handler) audit(begin bool) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+	return asJSON(func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		m := h.backend.Topology().Map
 		if m == nil {
-			writeFailure(w, router.ErrNoCluster)
-			return
+			return nil, router.ErrNoCluster
 		}
 		id, err := strconv.ParseUint(r.URL.Query().Get("shard"), 10, 64)
 		shard := katakv.ShardID(id)
 		if err != nil || m.Shard(shard) == nil {
-			writeCode(w, katakv.CodeInvalid, "say which shard, as in ?shard=5: /v1/cluster lists them")
-			return
+			return nil, katakv.Errorf(katakv.CodeInvalid, "say which shard, as in ?shard=5: /v1/cluster lists them")
 		}
 		var begun katakv.Index
 		if begin {
@@ -66,14 +64,13 @@ func (h *handler) audit(begin bool) http.HandlerFunc {
 			report, err = h.backend.AuditReport(shard)
 		}
 		if err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		if report.Index < begun { // the leader is new and has not seen the audit yet
 			report.Index, report.Sums = begun, nil
 		}
-		writeJSON(w, http.StatusOK, newAudit(shard, &report, m))
-	}
+		return newAudit(shard, &report, m), nil
+	})
 }
 
 // writeFailure answers with an error.

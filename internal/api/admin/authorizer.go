@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -116,10 +117,7 @@ func requiredCommand(path string) string {
 	if strings.HasPrefix(path, profilesPath) {
 		return "debug"
 	}
-	if command := commandForPath[path]; command != "" {
-		return command
-	}
-	return defaultCommand
+	return cmp.Or(commandForPath[path], defaultCommand)
 }
 
 func mayUsePath(user *access.User, path string) bool {

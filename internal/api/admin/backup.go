@@ -129,26 +129,23 @@ func maxBody(r *http.Request) int64 {
 }
 
 // restore writes the records of one frame, which is the body of the request.
-func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
+func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	choice, err := parseChoice(r)
 	if err != nil {
-		writeCode(w, katakv.CodeInvalid, err.Error())
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
 	t := b.backend.Topology()
 	if t.Map == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	if r.ContentLength < 0 || r.ContentLength > backup.MaxFrameBytes {
-		writeCode(w, katakv.CodeTooLarge, "the body is one frame of a backup, whose length is told before")
-		return
+		return nil, katakv.Errorf(katakv.CodeTooLarge, "the body is one frame of a backup, whose length is told before")
 	}
 	select {
 	case b.room <- struct{}{}:
 		defer func() { <-b.room }()
 	case <-r.Context().Done():
-		return
+		return nil, r.Context().Err()
 	}
 	if r.ContentLength > smallFrameBytes {
 		b.large.Lock()
@@ -159,25 +156,21 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 	began := clock.Monotonic()
 	frame, err := backup.ReadFrame(r.Body, nil)
 	if err != nil {
-		writeCode(w, katakv.CodeInvalid, "read a frame of a backup: "+err.Error())
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "read a frame of a backup: %v", err)
 	}
 	liftDeadlines(w)
 	operations, written, err := frame.Writes(choice, clock.Wall().UnixMilli())
 	if err != nil {
-		writeCode(w, katakv.CodeInvalid, err.Error())
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
 	limits := command.DefaultLimits()
 	limits.MaxValueBytes = t.Map.Settings.MaxValueBytes
 	for i := range operations {
 		if err := limits.Check(&operations[i]); err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		if level := operations[i].FeatureLevel(); level > t.Map.FeatureLevel {
-			writeFailure(w, command.FeatureLevelError("what the backup holds", level, t.Map.FeatureLevel))
-			return
+			return nil, command.FeatureLevelError("what the backup holds", level, t.Map.FeatureLevel)
 		}
 	}
 	for _, batch := range backup.Batches(operations) {
@@ -185,11 +178,10 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 		if _, err := b.run(r.Context(), batch...); err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 	}
-	writeJSON(w, http.StatusOK, written)
+	return written, nil
 }
 
 // abandoned reports whether the client of a restore has disconnected. If this process was paused, the restore may have
@@ -197,10 +189,7 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) {
 // gives net/http time to notice a closed connection.
 func abandoned(ctx context.Context, began time.Duration) bool {
 	if clock.Monotonic()-began > adminapi.ProbeInterval {
-		select {
-		case <-ctx.Done():
-		case <-clock.After(adminapi.ProbeInterval / 4):
-		}
+		clock.SleepUnless(ctx.Done(), adminapi.ProbeInterval/4)
 	}
 	return ctx.Err() != nil
 }
@@ -220,25 +209,23 @@ func parseChoice(r *http.Request) (backup.Choice, error) {
 }
 
 // databases counts the keys of all databases.
-func (b *backups) databases(w http.ResponseWriter, r *http.Request) {
+func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error) {
 	t := b.backend.Topology()
 	if t.Map == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	liftDeadlines(w)
 	answer := adminapi.Databases{Databases: []adminapi.Database{}}
 	for database := range uint8(slot.Single + 1) {
 		keys, err := b.count(r.Context(), t, database)
 		if err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		if keys > 0 {
 			answer.Databases = append(answer.Databases, adminapi.Database{Number: database, Keys: keys})
 		}
 	}
-	writeJSON(w, http.StatusOK, answer)
+	return answer, nil
 }
 
 // count counts the keys of a database. A shard that was split meanwhile answers for fewer slots: the rest is then asked

@@ -23,12 +23,11 @@ func mayReadEverything(user *access.User) bool {
 }
 
 // takeSnapshot lets the leaders pin a consistent snapshot, and answers with the nodes that have it.
-func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) {
+func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, error) {
 	liftDeadlines(w)
 	id, pinned, err := b.backend.TakeSnapshot(r.Context())
 	if err != nil {
-		writeFailure(w, err)
-		return
+		return nil, err
 	}
 	addresses := make(map[katakv.NodeID]string)
 	nodes := b.backend.Topology().Map.Nodes
@@ -39,7 +38,7 @@ func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) {
 	for i, p := range pinned {
 		snapshot.Shards[i] = backup.PinnedShard{Shard: p.Shard, Index: p.Index, Address: addresses[p.Node]}
 	}
-	writeJSON(w, http.StatusOK, snapshot)
+	return snapshot, nil
 }
 
 // sendSnapshot streams the shards that this node has pinned, in the format of backup.SendSnapshot.

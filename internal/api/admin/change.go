@@ -14,6 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -21,15 +23,21 @@ import (
 // changeTimeout is how long a change of the cluster map may take.
 const changeTimeout = 15 * time.Second
 
-// postRoutes returns the routes for POST requests, which change something or plan a change.
+// postRoutes returns the handlers of POST requests, by path.
 func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 	backend := g.backend
 	h, b := &handler{backend: backend}, newBackups(backend)
 	return map[string]http.HandlerFunc{
-		restorePath: b.restore,
-		restoreExtrasPath: func(w http.ResponseWriter, r *http.Request) {
-			b.restoreExtras(w, r, g.auth)
-		},
+		standby.ChangesPath: g.sendChanges,
+		standby.CopyPath:    g.sendCopy,
+		standby.PromotePath: serveRole(backend, (*link.Replicator).Promote),
+		standby.DemotePath:  serveRole(backend, (*link.Replicator).Demote),
+		standby.FreezePath:  withTimeout(serveRole(backend, withoutRequest((*link.Replicator).Freeze))),
+		takeSnapshotPath:    asJSON(b.takeSnapshot),
+		restorePath:         asJSON(b.restore),
+		restoreExtrasPath: asJSON(func(w http.ResponseWriter, r *http.Request) (any, error) {
+			return b.restoreExtras(w, r, g.auth)
+		}),
 		"/v1/cluster/audit": h.audit(true),
 		"/v1/cluster/plan":  h.change(func(context.Context, placement.Change) error { return nil }),
 		"/v1/cluster/apply": h.change(func(ctx context.Context, c placement.Change) error {
@@ -44,28 +52,24 @@ func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 // change returns a handler that plans the change in the body, carries it out with carryOut, and answers with the plan.
 // A change without an epoch is applied even if the cluster map has changed since it was planned.
 func (h *handler) change(carryOut func(context.Context, placement.Change) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+	return asJSON(func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		if mapchange.Latest(r.Context(), h.backend, h.backend.Health()) == nil {
-			writeFailure(w, router.ErrNoCluster)
-			return
+			return nil, router.ErrNoCluster
 		}
 		change, plan, err := readPlan(r.Body, h.backend.Topology(), h.backend.Survey())
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			writeCode(w, katakv.CodeTooLarge, fmt.Sprintf("a change is at most %d KiB", maxBodyBytes>>10))
-			return
+			return nil, katakv.Errorf(katakv.CodeTooLarge, "a change is at most %d KiB", maxBodyBytes>>10)
 		}
 		if err != nil {
-			writeCode(w, katakv.CodeInvalid, err.Error())
-			return
+			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
 		if err := carryOut(ctx, change); err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
-		writeJSON(w, http.StatusOK, plan)
-	}
+		return plan, nil
+	})
 }
 
 // readPlan reads a change and makes its plan.

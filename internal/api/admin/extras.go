@@ -39,11 +39,10 @@ const (
 )
 
 // extras answers with users and scripts. The hashes of passwords are only for who may run ACL LIST.
-func (b *backups) extras(w http.ResponseWriter, r *http.Request) {
+func (b *backups) extras(_ http.ResponseWriter, r *http.Request) (any, error) {
 	m := mapchange.Latest(r.Context(), b.backend, b.backend.Health())
 	if m == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	extras := backup.Extras{Users: m.Users}
 	if user := auth.UserOf(r.Context()); !user.MayRun("acl|list") {
@@ -62,10 +61,9 @@ func (b *backups) extras(w http.ResponseWriter, r *http.Request) {
 		err, extras.Scripts = nil, nil
 	}
 	if err != nil {
-		writeFailure(w, err)
-		return
+		return nil, err
 	}
-	writeJSON(w, http.StatusOK, extras)
+	return extras, nil
 }
 
 var (
@@ -138,19 +136,17 @@ func (b *backups) run(ctx context.Context, operations ...command.Operation) ([]r
 }
 
 // restoreExtras adds the scripts of a backup, then its users if the cluster has none of its own.
-func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *auth.Authenticator) {
+func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *auth.Authenticator) (any, error) {
 	b.large.Lock()
 	defer b.large.Unlock()
 	_ = http.NewResponseController(w).SetReadDeadline(clock.Wall().Add(adminapi.BackupStall))
 	var extras backup.Extras
 	if err := json.NewDecoder(r.Body).Decode(&extras); err != nil {
-		writeCode(w, katakv.CodeInvalid, "read users and scripts: "+err.Error())
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "read users and scripts: %v", err)
 	}
 	t := b.backend.Topology()
 	if t.Map == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	liftDeadlines(w)
 	user, written := auth.UserOf(r.Context()), backup.ExtrasWritten{}
@@ -160,8 +156,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 		written.LeftOut = append(written.LeftOut, "scripts: "+lacks(user, "script|load"))
 	default:
 		if err := b.loadScripts(r.Context(), extras.Scripts); err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		written.Scripts = len(extras.Scripts)
 	}
@@ -188,8 +183,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	default:
 		err := b.addUsers(r.Context(), users, extras.Users, user.Name())
 		if _, failed := errors.AsType[*katakv.Error](err); failed {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		if err != nil {
 			written.LeftOut = append(written.LeftOut, "users: "+err.Error())
@@ -197,7 +191,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 			written.Users = len(extras.Users)
 		}
 	}
-	writeJSON(w, http.StatusOK, written)
+	return written, nil
 }
 
 func lacks(user *access.User, command string) string {

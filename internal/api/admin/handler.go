@@ -31,7 +31,7 @@ func (h *handler) port(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	for path, serve := range h.getRoutes(stopping) {
 		mux.HandleFunc(path, allowGet(serve))
 	}
-	for path, serve := range allPostRoutes(g) {
+	for path, serve := range postRoutes(g) {
 		mux.HandleFunc(path, allowPost(serve))
 	}
 	mux.HandleFunc(sessionPath, g.session)
@@ -62,7 +62,7 @@ func Routes() []string {
 	for path := range newHandler(&authorizer{}).getRoutes(nil) {
 		routes = append(routes, http.MethodGet+" "+path)
 	}
-	for path := range allPostRoutes(&authorizer{}) {
+	for path := range postRoutes(&authorizer{}) {
 		routes = append(routes, http.MethodPost+" "+path)
 	}
 	return routes
@@ -77,19 +77,19 @@ func (h *handler) getRoutes(stopping <-chan struct{}) map[string]http.HandlerFun
 		"/readyz":       h.ready,
 		"/openapi.json": serveOpenAPI,
 		"/v1/node":      h.node,
-		"/v1/cluster":   h.cluster,
+		"/v1/cluster":   asJSON(h.cluster),
 		"/v1/replicas":  h.replicas,
 		"/v1/load":      h.load,
 		"/v1/watch":     newWatch(h, stopping).serve,
 		"/v1/events":    h.observer.serveEvents,
-		historyPath:     h.history,
-		"/v1/locate":    h.locate,
-		"/v1/checksums": h.checksums,
+		historyPath:     asJSON(h.history),
+		"/v1/locate":    asJSON(h.locate),
+		"/v1/checksums": asJSON(h.checksums),
 		"/v1/audit":     h.audit(false),
 		"/v1/backup":    b.send,
-		"/v1/databases": b.databases,
+		"/v1/databases": asJSON(b.databases),
 
-		backupExtrasPath: b.extras,
+		backupExtrasPath: asJSON(b.extras),
 		sendSnapshotPath: b.sendSnapshot,
 		standby.RolePath: serveRole(h.backend, withoutRequest((*link.Replicator).Role)),
 
@@ -97,15 +97,15 @@ func (h *handler) getRoutes(stopping <-chan struct{}) map[string]http.HandlerFun
 	}
 }
 
-// allPostRoutes returns the routes that change something, and those that take a snapshot or serve a standby.
-func allPostRoutes(g *authorizer) map[string]http.HandlerFunc {
-	routes := postRoutes(g)
-	routes[takeSnapshotPath] = newBackups(g.backend).takeSnapshot
-	routes[standby.ChangesPath], routes[standby.CopyPath] = g.sendChanges, g.sendCopy
-	routes[standby.PromotePath] = serveRole(g.backend, (*link.Replicator).Promote)
-	routes[standby.DemotePath] = serveRole(g.backend, (*link.Replicator).Demote)
-	routes[standby.FreezePath] = withTimeout(serveRole(g.backend, withoutRequest((*link.Replicator).Freeze)))
-	return routes
+// asJSON returns a handler that answers with the result of serve, or with its error.
+func asJSON(serve func(http.ResponseWriter, *http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if body, err := serve(w, r); err != nil {
+			writeFailure(w, err)
+		} else {
+			writeJSON(w, http.StatusOK, body)
+		}
+	}
 }
 
 // allowGet refuses methods other than GET and HEAD.
@@ -193,13 +193,12 @@ func (h *handler) node(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, h.backend.NodeInfo())
 }
 
-func (h *handler) cluster(w http.ResponseWriter, _ *http.Request) {
+func (h *handler) cluster(_ http.ResponseWriter, _ *http.Request) (any, error) {
 	t := h.backend.Topology()
 	if t.Map == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
-	writeJSON(w, http.StatusOK, h.view(t))
+	return h.view(t), nil
 }
 
 func (h *handler) replicas(w http.ResponseWriter, _ *http.Request) {
@@ -208,23 +207,22 @@ func (h *handler) replicas(w http.ResponseWriter, _ *http.Request) {
 	}{newReplicaRows(h.backend.Replicas())})
 }
 
-func (h *handler) checksums(w http.ResponseWriter, _ *http.Request) {
+func (h *handler) checksums(_ http.ResponseWriter, _ *http.Request) (any, error) {
 	if !h.checksumming.TryLock() {
-		writeCode(w, katakv.CodeTryAgain, "checksums are being computed for another request: try again later")
-		return
+		return nil, katakv.Errorf(katakv.CodeTryAgain,
+			"checksums are being computed for another request: try again later")
 	}
 	defer h.checksumming.Unlock()
 	sums, err := h.backend.Checksums()
 	if err != nil {
-		writeFailure(w, err)
-		return
+		return nil, err
 	}
 	if sums == nil {
 		sums = []adminapi.Checksum{}
 	}
-	writeJSON(w, http.StatusOK, struct {
+	return struct {
 		Checksums []adminapi.Checksum `json:"checksums"`
-	}{sums})
+	}{sums}, nil
 }
 
 func writeCode(w http.ResponseWriter, code katakv.Code, message string) {

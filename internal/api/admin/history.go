@@ -40,17 +40,15 @@ type Series struct {
 }
 
 // history serves /v1/history?node=1&node=2&last=10m.
-func (h *handler) history(w http.ResponseWriter, r *http.Request) {
+func (h *handler) history(_ http.ResponseWriter, r *http.Request) (any, error) {
 	t := h.backend.Topology()
 	nodes, last, err := parseHistoryQuery(r.URL.Query(), t.Self)
 	if err != nil {
-		writeCode(w, katakv.CodeInvalid, err.Error())
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
 	ctx, ok := h.authorizer.peerContext(r)
 	if t.Map == nil || !ok {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
@@ -66,7 +64,7 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	group.Wait()
-	writeJSON(w, http.StatusOK, History{clock.Wall().Unix(), int(historyStep.Seconds()), series})
+	return History{clock.Wall().Unix(), int(historyStep.Seconds()), series}, nil
 }
 
 func parseHistoryQuery(query url.Values, self katakv.NodeID) (nodes []katakv.NodeID, last time.Duration, err error) {

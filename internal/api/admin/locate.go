@@ -43,28 +43,24 @@ type PlaceRow struct {
 }
 
 // locate answers /v1/locate?key=KEY&database=N.
-func (h *handler) locate(w http.ResponseWriter, r *http.Request) {
+func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	key := values.Get("key")
 	database, invalid := strconv.ParseUint(cmp.Or(values.Get("database"), "0"), 10, 8)
 	if invalid != nil || database >= slot.Single {
-		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("database must be a number from 0 to %d", slot.Single-1))
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "database must be a number from 0 to %d", slot.Single-1)
 	}
 	values.Del("database")
 	if err != nil || len(values) != 1 || len(values["key"]) != 1 || len(key) > katakv.MaxKeyBytes {
-		writeCode(w, katakv.CodeInvalid, "name one key, percent-encoded, as in /v1/locate?key=user:1")
-		return
+		return nil, katakv.Errorf(katakv.CodeInvalid, "name one key, percent-encoded, as in /v1/locate?key=user:1")
 	}
 	if !auth.UserOf(r.Context()).MayRead([]byte(key)) {
-		writeCode(w, katakv.CodeNoPermission, "No permissions to access a key")
-		return
+		return nil, katakv.Errorf(katakv.CodeNoPermission, "No permissions to access a key")
 	}
 	ctx, _ := h.authorizer.peerContext(r)
 	t := h.backend.Topology()
 	if t.Map == nil || ctx == nil {
-		writeFailure(w, router.ErrNoCluster)
-		return
+		return nil, router.ErrNoCluster
 	}
 	place := Place{Slot: slot.In(uint8(database), []byte(key))}
 	for i := range t.Map.Shards {
@@ -73,7 +69,7 @@ func (h *handler) locate(w http.ResponseWriter, r *http.Request) {
 			place.Replicas = askReplicas(ctx, t.Map, s, uint8(database), key)
 		}
 	}
-	writeJSON(w, http.StatusOK, place)
+	return place, nil
 }
 
 // askReplicas asks the nodes of all replicas at the same time.
@@ -112,11 +108,9 @@ func (row *PlaceRow) ask(ctx context.Context, address, key, query string) error 
 		return err
 	}
 	response, err := peerClient.Do(request)
-	if err != nil { // the caller knows the address
-		var failed *url.Error // the address is known already
-		if errors.As(err, &failed) {
-			return failed.Err
-		}
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err // the caller knows the address
+	} else if err != nil {
 		return err
 	}
 	defer response.Body.Close()

@@ -62,48 +62,25 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		}
 		out <- metric
 	}
-	send(Metric{
-		Name: "katakv_node_info", Help: "Always 1; identifies the node.", Value: 1,
-		Labels: []string{
-			"node", strconv.FormatUint(uint64(info.ID), 10), "cluster", info.Cluster, "version", info.Version,
-		},
-	})
-	send(Metric{
-		Name: "katakv_data_bytes", Help: "Bytes of files in the data directory.", Value: float64(info.Data.Bytes),
-	})
-	send(Metric{
-		Name: "katakv_data_free_bytes", Help: "Free bytes of the data directory's file system.",
-		Value: float64(info.Data.FreeBytes),
-	})
+	send(gauge("katakv_node_info", "Always 1; identifies the node.", 1,
+		"node", strconv.FormatUint(uint64(info.ID), 10), "cluster", info.Cluster, "version", info.Version))
+	send(gauge("katakv_data_bytes", "Bytes of files in the data directory.", info.Data.Bytes))
+	send(gauge("katakv_data_free_bytes", "Free bytes of the data directory's file system.", info.Data.FreeBytes))
 	ready, health := 0.0, c.backend.Health()
 	if health.Problem() == nil {
 		ready = 1
 	}
-	send(Metric{
-		Name: "katakv_ready", Help: "1 if the node is in a cluster and all shards accept writes.", Value: ready,
-	})
-	send(Metric{
-		Name: "katakv_shards_down", Help: "Shards that accept no writes.",
-		Value: float64(len(health.Down)),
-	})
-	send(Metric{
-		Name:  "katakv_shards_locked",
-		Help:  "Shards of the cluster in which a transaction has locked keys for more than five seconds.",
-		Value: float64(len(health.Locked)),
-	})
+	send(gauge("katakv_ready", "1 if the node is in a cluster and all shards accept writes.", ready))
+	send(gauge("katakv_shards_down", "Shards that accept no writes.", len(health.Down)))
+	send(gauge("katakv_shards_locked",
+		"Shards of the cluster in which a transaction has locked keys for more than five seconds.", len(health.Locked)))
 	if t := c.backend.Topology(); t.Map != nil {
 		sendProblems(send, c.observer.view(t).Problems)
-		send(Metric{
-			Name: "katakv_map_epoch", Help: "Version of the cluster map, which rises with each change of the cluster.",
-			Value: float64(t.Map.Epoch),
-		})
+		send(gauge("katakv_map_epoch", "Version of the cluster map, which rises with each change of the cluster.",
+			t.Map.Epoch))
 		for i := range t.Map.Nodes {
-			send(Metric{
-				Name: "katakv_member", Help: "Always 1; one series for each cluster member.", Value: 1,
-				Labels: []string{
-					"node", strconv.FormatUint(uint64(t.Map.Nodes[i].ID), 10), "cluster", t.Map.Cluster.String(),
-				},
-			})
+			send(gauge("katakv_member", "Always 1; one series for each cluster member.", 1,
+				"node", strconv.FormatUint(uint64(t.Map.Nodes[i].ID), 10), "cluster", t.Map.Cluster.String()))
 		}
 		moves := 0
 		for i := range t.Map.Shards {
@@ -111,10 +88,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 				moves++
 			}
 		}
-		send(Metric{
-			Name: "katakv_moves", Help: "Shards of the cluster with a move or a split under way.",
-			Value: float64(moves),
-		})
+		send(gauge("katakv_moves", "Shards of the cluster with a move or a split under way.", moves))
 	}
 	sendReplicas(send, c.backend.Replicas())
 	for _, m := range c.backend.Metrics() {
@@ -149,25 +123,13 @@ func sendReplicas(send func(Metric), rows []core.Status) {
 			leaderless++
 		}
 		shard := []string{"shard", strconv.FormatUint(uint64(r.Shard), 10)}
-		send(Metric{
-			Name: "katakv_replica_applied_index", Help: "Applied index of the node's replica.",
-			Labels: shard, Value: float64(r.Applied),
-		})
-		send(Metric{
-			Name: "katakv_replica_term", Help: "Raft term of the node's replica.",
-			Labels: shard, Value: float64(r.Term),
-		})
+		send(gauge("katakv_replica_applied_index", "Applied index of the node's replica.", r.Applied, shard...))
+		send(gauge("katakv_replica_term", "Raft term of the node's replica.", r.Term, shard...))
 	}
-	send(Metric{Name: "katakv_replicas", Help: "Replicas on this node.", Value: float64(len(rows))})
-	send(Metric{Name: "katakv_shards_led", Help: "Shards that this node leads.", Value: float64(leads)})
-	send(Metric{
-		Name: "katakv_shards_asleep", Help: "Idle shards led by this node, which send no heartbeats.",
-		Value: float64(asleep),
-	})
-	send(Metric{
-		Name: "katakv_replicas_without_leader", Help: "Replicas on this node that know no leader.",
-		Value: float64(leaderless),
-	})
+	send(gauge("katakv_replicas", "Replicas on this node.", len(rows)))
+	send(gauge("katakv_shards_led", "Shards that this node leads.", leads))
+	send(gauge("katakv_shards_asleep", "Idle shards led by this node, which send no heartbeats.", asleep))
+	send(gauge("katakv_replicas_without_leader", "Replicas on this node that know no leader.", leaderless))
 }
 
 func splitLabels(labels []string) (names, values []string) {
@@ -176,4 +138,8 @@ func splitLabels(labels []string) (names, values []string) {
 		values = append(values, labels[i+1])
 	}
 	return names, values
+}
+
+func gauge[N ~int | ~int64 | ~uint64 | ~float64](name, help string, value N, labels ...string) Metric {
+	return Metric{Name: name, Help: help, Value: float64(value), Labels: labels}
 }

@@ -31,14 +31,7 @@ type observer struct {
 
 // run observes the cluster until stopping closes, so that times are right although nobody has asked.
 func (o *observer) run(stopping <-chan struct{}) {
-	timer := clock.NewTimer(observePause)
-	defer timer.Stop()
-	for {
-		select {
-		case <-stopping:
-			return
-		case <-timer.C:
-		}
+	for pause := observePause; clock.SleepUnless(stopping, pause); {
 		t := o.backend.Topology()
 		if t.Map != nil {
 			view := o.view(t)
@@ -48,7 +41,7 @@ func (o *observer) run(stopping <-chan struct{}) {
 			})
 			o.mu.Unlock()
 		}
-		timer.Reset(observePause + time.Duration(len(t.Leaders))*observePausePerShard)
+		pause = observePause + time.Duration(len(t.Leaders))*observePausePerShard
 	}
 }
 

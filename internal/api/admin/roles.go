@@ -19,29 +19,26 @@ import (
 func serveRole[Request, Answer any](
 	backend Backend, call func(*link.Replicator, context.Context, Request) (Answer, error),
 ) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+	return asJSON(func(w http.ResponseWriter, r *http.Request) (any, error) {
 		var request Request
 		decoder := json.NewDecoder(r.Body)
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) {
-			writeCode(w, katakv.CodeInvalid, "decode the request: "+err.Error())
-			return
+			return nil, katakv.Errorf(katakv.CodeInvalid, "decode the request: %v", err)
 		}
 		if backend.Topology().Map == nil {
-			writeFailure(w, router.ErrNoCluster)
-			return
+			return nil, router.ErrNoCluster
 		}
 		liftDeadlines(w)
 		answer, err := call(backend.Replicator(), r.Context(), request)
 		if err != nil {
-			writeFailure(w, err)
-			return
+			return nil, err
 		}
 		if !auth.UserOf(r.Context()).MayRun("acl|list") {
 			hideUsers(&answer)
 		}
-		writeJSON(w, http.StatusOK, answer)
-	}
+		return answer, nil
+	})
 }
 
 // withTimeout bounds a handler by the query parameter timeout. It is not a field of the body, because older nodes

@@ -23,12 +23,7 @@ func whileResponsive(ctx context.Context, address string, call func(context.Cont
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-clock.After(ProbeInterval):
-			}
+		for clock.SleepUnless(ctx.Done(), ProbeInterval) {
 			probe, done := context.WithTimeout(ctx, probeTimeout)
 			if Fetch(probe, address, "/healthz", &struct{}{}) != nil && probe.Err() != nil {
 				cancel(errUnresponsive)

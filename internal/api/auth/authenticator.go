@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -160,10 +161,7 @@ func (a *Authenticator) attempt(
 			"client", address, "user", name)
 	}
 	if delay > 0 {
-		select {
-		case <-clock.After(delay):
-		case <-ctx.Done():
-		}
+		clock.SleepUnless(ctx.Done(), delay)
 	}
 	a.mu.Lock()
 	failed.delayed--
@@ -209,7 +207,7 @@ func (failed *failedAttempts) delay() time.Duration {
 	if failed.count <= undelayedAttempts {
 		return 0
 	}
-	return min(firstDelay<<min(failed.count-undelayedAttempts-1, 10), maxDelay)
+	return backoff.Exponential{First: firstDelay, Max: maxDelay}.Delay(failed.count - undelayedAttempts - 1)
 }
 
 // networkOf returns the address of "host:port", or its /64 network if it is IPv6.

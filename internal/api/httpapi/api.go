@@ -22,14 +22,24 @@ func Owns(r *http.Request) bool {
 
 // Routes returns the API's methods and paths, as OpenAPI writes them.
 func Routes() []string {
-	routes := []string{
-		http.MethodGet + " " + Path, http.MethodPost + " " + Path, http.MethodGet + " " + ChangesPath,
-		http.MethodGet + " " + ActivityPath,
+	var routes []string
+	for e := range endpoints {
+		routes = append(routes, e.method+" "+e.path)
 	}
 	for _, m := range keyMethods {
 		routes = append(routes, m.name+" "+Path+"/{key}")
 	}
 	return routes
+}
+
+type endpoint struct{ method, path string }
+
+// endpoints are the requests without a key in their path.
+var endpoints = map[endpoint]func(*exchange) *Problem{
+	{http.MethodGet, Path}:         (*exchange).list,
+	{http.MethodPost, Path}:        (*exchange).transact,
+	{http.MethodGet, ChangesPath}:  (*exchange).follow,
+	{http.MethodGet, ActivityPath}: (*exchange).summarize,
 }
 
 // keyMethods are the methods for a single key.
@@ -82,12 +92,7 @@ func (a *API) Stop() {
 		}
 	}
 	a.mu.Unlock()
-	grace := clock.NewTimer(a.config.StopGrace)
-	defer grace.Stop()
-	select {
-	case <-a.drained:
-	case <-grace.C:
-	}
+	clock.SleepUnless(a.drained, a.config.StopGrace)
 }
 
 func (a *API) beginRequest() bool {
@@ -139,31 +144,18 @@ func (a *API) readDeadline(more bool) time.Time {
 
 // route answers a request, or returns the problem to answer with.
 func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
-	if path := r.URL.EscapedPath(); path == ChangesPath || path == ActivityPath {
-		if r.Method != http.MethodGet {
-			return wrongMethod(w, "GET")
-		}
+	path := r.URL.EscapedPath()
+	switch serve := endpoints[endpoint{r.Method, path}]; {
+	case serve != nil:
 		x, problem := a.newExchange(w, r)
 		if problem != nil {
 			return problem
 		}
-		if path == ActivityPath {
-			return x.summarize()
-		}
-		return x.follow()
-	}
-	if r.URL.EscapedPath() == Path {
-		if r.Method != http.MethodGet && r.Method != http.MethodPost {
-			return wrongMethod(w, "GET, POST")
-		}
-		x, problem := a.newExchange(w, r)
-		switch {
-		case problem != nil:
-			return problem
-		case r.Method == http.MethodPost:
-			return x.transact()
-		}
-		return x.list()
+		return serve(x)
+	case path == ChangesPath, path == ActivityPath:
+		return wrongMethod(w, "GET")
+	case path == Path:
+		return wrongMethod(w, "GET, POST")
 	}
 	for _, m := range keyMethods {
 		if m.name != r.Method {

@@ -45,9 +45,7 @@ func (s *sharedCuts) next(ctx context.Context, backend Backend) (cuts.Cut, error
 	if s.began > called {
 		return s.cut, s.err
 	}
-	select {
-	case <-clock.After(s.ended + minCutInterval - clock.Monotonic()):
-	case <-ctx.Done():
+	if !clock.SleepUnless(ctx.Done(), s.ended+minCutInterval-clock.Monotonic()) {
 		return cuts.Cut{}, errFeedCanceled
 	}
 	s.began = clock.Monotonic()

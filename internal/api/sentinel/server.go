@@ -128,7 +128,7 @@ func (s *Server) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			<-clock.After(acceptRetry)
+			clock.SleepUnless(s.ctx.Done(), acceptRetry)
 		}
 	}
 }

@@ -103,7 +103,8 @@ func (c *clientStatus) Describe(now time.Time) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), c.net.descriptor(), s.name, age, max(idle, 0), c.flags(&s), s.database,
+		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), c.net.descriptor(), s.name, age, max(idle, 0),
+		c.flags(&s), s.database,
 		subscriptions(channels.Channel), subscriptions(channels.Pattern), subscriptions(channels.ShardChannel),
 		h.queued.Load()-1, h.watched.Load(), pending, buffer-pending, h.transactionBytes.Load(), waiting, output,
 		h.memory()+output, events, name, s.user, redirect, s.protocol, s.libName, s.libVersion)

@@ -177,14 +177,9 @@ type Backend interface {
 	parameters.Backend
 	pubsub.Backend
 
-	// Execute runs the calls and fills their replies; errors are replies too. It blocks until every call has one. When
-	// ctx ends it returns early, with replies that tell the outcome. Calls on the same shard run in order. The caller
-	// owns the slices of the calls. Execute may read those of the operations until it returns, and copies what it
-	// keeps. The slices of replies belong to the caller.
-	Execute(ctx context.Context, mode router.Mode, calls []router.Call)
-
-	// Run is Execute with options: consistency of reads, session, and others of [router.Batch]. It uses the session
-	// until it returns.
+	// Run executes the calls and fills their replies; errors are replies too. It blocks until every call has one. When
+	// ctx ends it returns early, with replies that tell the outcome. Calls on the same shard run in order. Run uses the
+	// operations and the session until it returns, and copies what it keeps. The replies belong to the caller.
 	Run(ctx context.Context, batch router.Batch)
 
 	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.

@@ -181,7 +181,8 @@ func (c *conn) accountInput() bool {
 		return true
 	}
 	if !c.server.input.resize(c.server.ctx, c.inputShare, held) {
-		c.net.writeRaw("-ERR this node holds too many bytes of unfinished commands: send fewer large values at a time\r\n")
+		c.net.writeRaw("-ERR this node holds too many bytes of unfinished commands: " +
+			"send fewer large values at a time\r\n")
 		c.net.linger()
 		return false
 	}

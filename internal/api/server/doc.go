@@ -7,7 +7,7 @@
 //
 // # The life of a pipeline
 //
-//	read ──> parse all complete commands ──> batch of calls ──> Backend.Execute ──> replies in order ──> write
+//	read ──> parse all complete commands ──> batch of calls ──> Backend.Run ──> replies in order ──> write
 //
 // Consecutive data commands form one batch, bounded in number and bytes. Commands about the connection or the
 // server stand between batches, so each sees the effects of what was sent before it. The replies of everything

@@ -98,19 +98,12 @@ func (r *request) writeRules(rules *access.Rules) {
 	r.W.Strings("commands", rules.Commands, "keys", rules.Keys, "channels", rules.Channels)
 }
 
-func (r *request) aclList() {
+// listUsers is ACL LIST and ACL USERS.
+func (r *request) listUsers(describe func(*access.User) string) {
 	all := r.latestUsers().All()
 	r.W.ArrayHeader(len(all))
 	for _, user := range all {
-		r.W.BulkString(user.String())
-	}
-}
-
-func (r *request) aclUsers() {
-	all := r.latestUsers().All()
-	r.W.ArrayHeader(len(all))
-	for _, user := range all {
-		r.W.BulkString(user.Name())
+		r.W.BulkString(describe(user))
 	}
 }
 

@@ -128,11 +128,8 @@ func (r *request) acceptOnOff() {
 
 // clientNoTouch is CLIENT NO-TOUCH <ON | OFF>.
 func (r *request) clientNoTouch() {
-	switch strings.ToLower(string(r.Args[2])) {
-	case "on":
-		r.noTouch = true
-	case "off":
-		r.noTouch = false
+	if on := control.EqualFold(r.Args[2], "on"); on || control.EqualFold(r.Args[2], "off") {
+		r.noTouch = on
 	}
 	r.acceptOnOff()
 }

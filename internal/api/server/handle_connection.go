@@ -66,14 +66,9 @@ func (r *request) reset() {
 	r.W.SimpleString("RESET")
 }
 
-// markReadOnly is READONLY: the connection may then read slots of which this node has a replica, see [conn.mode].
+// markReadOnly is READONLY and READWRITE. A read-only connection may read the local replicas: see [conn.mode].
 func (r *request) markReadOnly() {
-	r.setReadOnly(true)
-	r.OK()
-}
-
-func (r *request) markReadWrite() {
-	r.setReadOnly(false)
+	r.setReadOnly(r.Spec.Name == "readonly")
 	r.OK()
 }
 

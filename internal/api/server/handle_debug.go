@@ -5,10 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // maxSleep bounds DEBUG SLEEP.
@@ -94,33 +92,6 @@ func (r *request) bigNumber(digits string) {
 func (r *request) threeNumbers() {
 	for i := range 3 {
 		r.W.Int(int64(i))
-	}
-}
-
-// lastSave is LASTSAVE. It returns the present time, because acknowledged writes are on disk at once.
-func (r *request) lastSave() { r.W.Int(r.server.config.Now().Unix()) }
-
-// waitAOF is WAITAOF. It returns at once: acknowledged writes are on the disks of a majority, one of which counts as
-// the local one.
-func (r *request) waitAOF() {
-	local, ok1 := syntax.ParseInt(r.Args[1])
-	replicas, ok2 := syntax.ParseInt(r.Args[2])
-	timeout, ok3 := syntax.ParseInt(r.Args[3])
-	switch {
-	case !ok1:
-		r.Fail(control.NotInteger)
-	case local < 0 || local > 1:
-		r.Fail("value is out of range, value must between 0 and 1")
-	case !ok2 || replicas < 0:
-		r.Fail("value is out of range, must be positive")
-	case !ok3:
-		r.Fail("timeout is not an integer or out of range")
-	case timeout < 0:
-		r.Fail("timeout is negative")
-	default:
-		r.W.ArrayHeader(2)
-		r.W.Int(1)
-		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
 	}
 }
 

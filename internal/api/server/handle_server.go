@@ -14,26 +14,81 @@ func (r *request) time() {
 	r.W.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
 }
 
-// wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
-// Replicas / 2 replicas besides the leader.
-func (r *request) wait() {
-	_, ok1 := syntax.ParseInt(r.Args[1])
-	timeout, ok2 := syntax.ParseInt(r.Args[2])
-	switch {
-	case !ok1:
-		r.Fail(control.NotInteger)
-	case !ok2:
-		r.Fail("timeout is not an integer or out of range")
-	case timeout < 0:
-		r.Fail("timeout is negative")
-	default:
-		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
-	}
-}
-
 // publish is PUBLISH and SPUBLISH.
 func (r *request) publish() {
 	if r.CheckLevel() && !r.Failed(r.limits.CheckKey(r.Args[1])) {
 		r.push.Publish(&r.Request)
 	}
 }
+
+// lastSave is LASTSAVE. It returns the present time, because acknowledged writes are on disk at once.
+func (r *request) lastSave() { r.W.Int(r.server.config.Now().Unix()) }
+
+// wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
+// Replicas / 2 replicas besides the leader.
+func (r *request) wait() {
+	if _, ok := syntax.ParseInt(r.Args[1]); !ok {
+		r.Fail(control.NotInteger)
+	} else if _, ok := parseTimeout(&r.Request, r.Args[2]); ok {
+		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
+	}
+}
+
+// waitAOF is WAITAOF. It returns at once, like wait. One disk of the majority counts as the local one.
+func (r *request) waitAOF() {
+	local, ok1 := syntax.ParseInt(r.Args[1])
+	replicas, ok2 := syntax.ParseInt(r.Args[2])
+	switch {
+	case !ok1:
+		r.Fail(control.NotInteger)
+	case local < 0 || local > 1:
+		r.Fail("value is out of range, value must between 0 and 1")
+	case !ok2 || replicas < 0:
+		r.Fail("value is out of range, must be positive")
+	default:
+		if _, ok := parseTimeout(&r.Request, r.Args[3]); ok {
+			r.W.ArrayHeader(2)
+			r.W.Int(1)
+			r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
+		}
+	}
+}
+
+// parseTimeout parses a number of milliseconds, or writes the error.
+func parseTimeout(r *control.Request, arg []byte) (millis int64, ok bool) {
+	if millis, ok = syntax.ParseInt(arg); !ok {
+		r.Fail("timeout is not an integer or out of range")
+	} else if millis < 0 {
+		r.Fail("timeout is negative")
+	}
+	return millis, ok && millis >= 0
+}
+
+// onClusterPort wraps a handler so that it answers on the cluster port only. The plain port returns Redis's error for a
+// server without cluster support: clients recognize a cluster by these commands, and must treat the plain port as a
+// single server.
+func onClusterPort(answer func(*request)) func(*request) {
+	return func(r *request) {
+		if r.server.clustered() {
+			answer(r)
+			return
+		}
+		message := "This instance has cluster support disabled"
+		if self := r.Topology.Node(r.Topology.Self); self != nil {
+			message += ": this is the plain port, the cluster port is " + self.Addresses.Cluster
+		}
+		r.Fail(message)
+	}
+}
+
+// clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of
+// earlier releases asks for both, and gives up if one is refused.
+func (r *request) clusterInfo() {
+	answer := func(r *request) { r.server.cluster.Info(&r.Request) }
+	if !r.reads.usesSessions {
+		answer = onClusterPort(answer)
+	}
+	answer(r)
+}
+
+func (r *request) clusterSlots() { r.server.cluster.Slots(&r.Request, r.status.profile().libName) }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
@@ -23,7 +24,7 @@ type request struct {
 	recorded bool
 }
 
-// handlerNames has a handler for each command that the server answers itself, by full name.
+// handlerNames has the handlers of control commands, by full name. init adds those of the components.
 var handlerNames = map[string]func(*request){
 	"ping":     (*request).ping,
 	"echo":     (*request).echo,
@@ -32,7 +33,7 @@ var handlerNames = map[string]func(*request){
 	"select":   (*request).selectDatabase,
 	"quit":     (*request).quit,
 	"reset":    (*request).reset,
-	"readonly": (*request).markReadOnly, "readwrite": (*request).markReadWrite, "asking": (*request).OK,
+	"readonly": (*request).markReadOnly, "readwrite": (*request).markReadOnly, "asking": (*request).OK,
 
 	"multi":      (*request).multi,
 	"exec":       (*request).exec,
@@ -93,11 +94,11 @@ var handlerNames = map[string]func(*request){
 
 	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.db.current(), r.changedBy()...) },
 
-	"debug|sleep":             (*request).debugSleep,
-	"debug|error":             (*request).debugError,
-	"debug|protocol":          (*request).debugProtocol,
-	"debug|set-active-expire": (*request).OK,
+	"debug|sleep":    (*request).debugSleep,
+	"debug|error":    (*request).debugError,
+	"debug|protocol": (*request).debugProtocol,
 
+	"debug|set-active-expire":          (*request).OK,
 	"debug|quicklist-packed-threshold": (*request).OK,
 
 	"module|list": func(r *request) { r.W.ArrayHeader(0) },
@@ -105,8 +106,8 @@ var handlerNames = map[string]func(*request){
 	"acl|setuser": (*request).aclSetUser,
 	"acl|getuser": (*request).aclGetUser,
 	"acl|deluser": (*request).aclDelUser,
-	"acl|list":    (*request).aclList,
-	"acl|users":   (*request).aclUsers,
+	"acl|list":    func(r *request) { r.listUsers((*access.User).String) },
+	"acl|users":   func(r *request) { r.listUsers((*access.User).Name) },
 	"acl|whoami":  (*request).aclWhoAmI,
 	"acl|cat":     (*request).aclCat,
 	"acl|genpass": (*request).aclGenPass,

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // pause is the effect of a CLIENT PAUSE.
@@ -85,22 +83,16 @@ var pauseHandlers = control.Handlers[*pauses]{
 
 // clientPause is CLIENT PAUSE timeout [WRITE | ALL].
 func (p *pauses) clientPause(r *control.Request) {
-	millis, ok := syntax.ParseInt(r.Args[2])
-	all := true
-	if len(r.Args) > 3 {
-		all = strings.EqualFold(string(r.Args[3]), "all")
-	}
-	switch {
-	case len(r.Args) > 4 || len(r.Args) == 4 && !all && !strings.EqualFold(string(r.Args[3]), "write"):
+	all := len(r.Args) == 3 || control.EqualFold(r.Args[3], "all")
+	if len(r.Args) > 4 || !all && !control.EqualFold(r.Args[3], "write") {
 		r.Fail("syntax error")
 		return
-	case !ok:
-		r.Fail("timeout is not an integer or out of range")
+	}
+	millis, ok := parseTimeout(r, r.Args[2])
+	if !ok {
 		return
-	case millis < 0:
-		r.Fail("timeout is negative")
-		return
-	case millis > maxPause.Milliseconds():
+	}
+	if millis > maxPause.Milliseconds() {
 		r.Fail("timeout is out of range: a pause lasts a day at most")
 		return
 	}

@@ -41,7 +41,8 @@ func (p *picked) clear() {
 // pick adds a command to p if the hub wants it. args are those that the client has sent.
 func (c *conn) pick(p *picked, op *command.Operation, args [][]byte, at replyAt) {
 	if weight, wanted := c.server.config.Activity.Pick(c.lapStart, &c.dice); wanted {
-		p.commands = append(p.commands, activity.Command{Args: monitoring.RedactArgs(args), Operation: *op, Weight: weight})
+		p.commands = append(p.commands,
+			activity.Command{Args: monitoring.RedactArgs(args), Operation: *op, Weight: weight})
 		p.replies = append(p.replies, at)
 	}
 }
@@ -214,7 +215,8 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 
 // noteSlow logs a command if its batch took too long. others is the number of further commands in the batch.
 func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
-	if logged := c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), args, others); logged != nil {
+	logged := c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), args, others)
+	if logged != nil {
 		c.server.config.Activity.RecordSlow(c.lapStart, c.asClient(), op, logged, took)
 	}
 }

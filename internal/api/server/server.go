@@ -150,9 +150,7 @@ func (s *Server) await() {
 		defer close(ended)
 		s.group.Wait()
 	}()
-	select {
-	case <-ended:
-	case <-clock.After(s.config.StopGrace + stuckAfter):
+	if clock.SleepUnless(ended, s.config.StopGrace+stuckAfter) {
 		s.config.Logger.Error("some connections did not close in time: stopping without them",
 			"address", s.Addr().String())
 	}

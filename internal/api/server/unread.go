@@ -20,7 +20,7 @@ var errUnread = katakv.Errorf(katakv.CodeTryAgain,
 	"clients of this port are slow to take large replies, and there is no room for more; nothing was changed: "+
 		"try again later")
 
-// replyShare is one connection's share of that budget.
+// replyShare is one connection's share of the port's budget for large replies.
 type replyShare struct {
 	ctx    context.Context // ends waits for room
 	budget *inputBudget

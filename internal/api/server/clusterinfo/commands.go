@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -273,12 +274,8 @@ func (n *viewNode) line(flags, master string, epoch uint64) string {
 // links is CLUSTER LINKS, with the fields that are known here.
 func (c Cluster) links(r *control.Request) {
 	v := c.view(r.Topology)
-	var links []Peer
-	for _, p := range c.Backend.Peers() {
-		if p.Connected && v.find(p.Node) != nil {
-			links = append(links, p)
-		}
-	}
+	links := slices.DeleteFunc(slices.Clone(c.Backend.Peers()),
+		func(p Peer) bool { return !p.Connected || v.find(p.Node) == nil })
 	r.W.ArrayHeader(len(links))
 	for _, p := range links {
 		r.W.MapHeader(3)

@@ -236,13 +236,7 @@ func arguments(syntax string) []string {
 
 // offered returns the subcommands that are supported.
 func offered(s *command.Spec) []*command.Spec {
-	var subs []*command.Spec
-	for _, sub := range s.Subcommands {
-		if sub.Refusal == "" {
-			subs = append(subs, sub)
-		}
-	}
-	return subs
+	return slices.DeleteFunc(slices.Clone(s.Subcommands), func(sub *command.Spec) bool { return sub.Refusal != "" })
 }
 
 func writeSimpleSet(w *resp.Writer, words []string) {

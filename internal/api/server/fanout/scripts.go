@@ -81,7 +81,8 @@ func (d Database) scriptShow(r *control.Request) {
 
 // scriptFlush is SCRIPT FLUSH [ASYNC | SYNC].
 func (d Database) scriptFlush(r *control.Request) {
-	if len(r.Args) > 3 || len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
+	if len(r.Args) > 3 ||
+		len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
 		r.Fail("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}

@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -108,7 +109,7 @@ func (s *Info) Report(r *control.Request) {
 // fields with the same name the node's counts.
 func (s *Info) infoSections(shown func(name string) bool, recount bool) []InfoSection {
 	ofNode := s.Backend.Info()
-	sections := s.ownInfo(shown, recount, replicationOffset(ofNode))
+	sections := s.ownInfo(shown, recount, cmp.Or(valueOf(ofNode, "master_repl_offset"), "0"))
 	for _, theirs := range ofNode {
 		at := slices.IndexFunc(sections, func(own InfoSection) bool { return own.Name == theirs.Name })
 		if at < 0 {
@@ -168,16 +169,16 @@ func (s *Info) replicas() []string {
 	return clusterinfo.Cluster{Backend: s.Backend}.Replicas(topology)
 }
 
-// replicationOffset returns the master_repl_offset in the node's sections.
-func replicationOffset(sections []InfoSection) string {
+// valueOf returns the value of a field in any section, or an empty string.
+func valueOf(sections []InfoSection, name string) string {
 	for _, section := range sections {
 		for _, field := range section.Fields {
-			if field.Name == "master_repl_offset" {
+			if field.Name == name {
 				return field.Value
 			}
 		}
 	}
-	return "0"
+	return ""
 }
 
 // replicationInfo lists each replica with this node's own offset. The offsets of different nodes cover different

@@ -57,19 +57,16 @@ func human(n int64) string {
 // memoryStats is MEMORY STATS, with the fields that are known here.
 func (m *Recorder) memoryStats(r *control.Request) {
 	use := m.readMemory()
-	type row struct {
-		name  string
-		bytes int64
-	}
-	rows := []row{
-		{"peak.allocated", max(use.peak, use.used)}, {"total.allocated", use.used}, {"allocator.allocated", use.objects},
-	}
+	fields := 3
 	if use.resident > 0 {
-		rows = append(rows, row{"allocator.resident", use.resident})
+		fields++
 	}
-	r.W.MapHeader(len(rows))
-	for _, row := range rows {
-		r.W.IntField(row.name, row.bytes)
+	r.W.MapHeader(fields)
+	r.W.IntField("peak.allocated", max(use.peak, use.used))
+	r.W.IntField("total.allocated", use.used)
+	r.W.IntField("allocator.allocated", use.objects)
+	if use.resident > 0 {
+		r.W.IntField("allocator.resident", use.resident)
 	}
 }
 

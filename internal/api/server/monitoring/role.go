@@ -53,16 +53,11 @@ func (s *Info) Role(r *control.Request) {
 
 // linkState returns ROLE's name for the state of replication that INFO reports.
 func linkState(info []InfoSection) string {
-	state := "connected"
-	for _, section := range info {
-		for _, field := range section.Fields {
-			switch field {
-			case InfoField{"master_link_status", "down"}:
-				return "connect"
-			case InfoField{"master_sync_in_progress", "1"}:
-				state = "sync"
-			}
-		}
+	switch {
+	case valueOf(info, "master_link_status") == "down":
+		return "connect"
+	case valueOf(info, "master_sync_in_progress") == "1":
+		return "sync"
 	}
-	return state
+	return "connected"
 }

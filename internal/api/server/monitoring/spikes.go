@@ -2,6 +2,7 @@ package monitoring
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -138,26 +139,18 @@ func (m *Recorder) latencyHistogram(r *control.Request) {
 			}
 		}
 	}
-	type row struct {
-		name  string
-		count uint64
-		rows  []doubling
-	}
-	var commands []row
 	stats := m.stats.Load()
+	specs = slices.DeleteFunc(specs, func(s *command.Spec) bool { return stats.commands[s].latencies.Load() == nil })
+	r.W.MapHeader(len(specs))
 	for _, s := range specs {
-		if l := stats.commands[s].latencies.Load(); l != nil {
-			commands = append(commands, row{s.FullName(), l.total(), l.doublings()})
-		}
-	}
-	r.W.MapHeader(len(commands))
-	for _, t := range commands {
-		r.W.BulkString(t.name)
+		l := stats.commands[s].latencies.Load()
+		rows := l.doublings()
+		r.W.BulkString(s.FullName())
 		r.W.MapHeader(2)
-		r.W.IntField("calls", int64(t.count))
+		r.W.IntField("calls", int64(l.total()))
 		r.W.BulkString("histogram_usec")
-		r.W.MapHeader(len(t.rows))
-		for _, d := range t.rows {
+		r.W.MapHeader(len(rows))
+		for _, d := range rows {
 			r.W.Int(int64(d.limit))
 			r.W.Int(int64(d.count))
 		}

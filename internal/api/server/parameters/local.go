@@ -27,8 +27,9 @@ const (
 
 // localParameters keep their values until the node stops.
 func (c *Config) localParameters() []parameter {
-	m, logs := c.Recorder, &c.Recorder.Logs
-	slow, request, reply := &logs[monitoring.SlowLog], &logs[monitoring.LargeRequestLog], &logs[monitoring.LargeReplyLog]
+	m := c.Recorder
+	slow := &m.Logs[monitoring.SlowLog]
+	request, reply := &m.Logs[monitoring.LargeRequestLog], &m.Logs[monitoring.LargeReplyLog]
 	var trackedKeys atomic.Int64
 	trackedKeys.Store(tracking.MaxKeys)
 	return []parameter{

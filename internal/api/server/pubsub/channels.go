@@ -77,11 +77,11 @@ func (c *Client) confirm(r *control.Request, kind channels.Kind, name []byte) {
 	} else {
 		r.W.Bulk(name)
 	}
-	if c.subscriber.Load() == nil {
-		r.W.Int(0)
-		return
+	if kind == channels.ShardChannel {
+		r.W.Int(c.Subscriptions(kind))
+	} else {
+		r.W.Int(c.Subscriptions(channels.Channel) + c.Subscriptions(channels.Pattern))
 	}
-	r.W.Int(int64(c.subscriber.Load().total(kind)))
 }
 
 // Publish is PUBLISH and SPUBLISH.
@@ -93,10 +93,7 @@ func (c *Client) Publish(r *control.Request) {
 
 // pubsubKind returns whether a subcommand of PUBSUB is about channels or shard channels.
 func pubsubKind(r *control.Request) channels.Kind {
-	if r.Spec.Name[0] == 's' {
-		return channels.ShardChannel
-	}
-	return channels.Channel
+	return channels.ChannelKind(r.Spec.Name[0] == 's')
 }
 
 // pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS.

@@ -60,14 +60,6 @@ type subscriber struct {
 	deleted bool
 }
 
-// total returns the number of subscriptions: of shard channels, or of channels and patterns together.
-func (s *subscriber) total(kind channels.Kind) int {
-	if kind == channels.ShardChannel {
-		return len(s.names[kind])
-	}
-	return len(s.names[channels.Channel]) + len(s.names[channels.Pattern])
-}
-
 // Push implements [channels.Subscriber].
 func (s *subscriber) Push(m *channels.Message) bool {
 	s.mu.Lock()
