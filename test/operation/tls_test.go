@@ -169,7 +169,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	harness.WantFailure(t, 1, "certificate signed by unknown authority", "get", "user:101", "--addr", n.Plain, "--tls-ca", theirs.path("ca.crt"))
 	harness.WantFailure(t, 1, "TLS only", "status", "--addr", n.HTTP)
 	status := []string{"status", "--addr", n.HTTP, "--tls-ca", ours.path("ca.crt")}
-	harness.WantFailure(t, 1, "say who you are", status...)
+	harness.WantFailure(t, 1, "authentication required", status...)
 	if got := harness.RunKatakv(t, append(status, "--password-file", password)...); got.Code != 0 {
 		t.Errorf("status with a password: %+v", got)
 	}

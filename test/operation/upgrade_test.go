@@ -156,7 +156,7 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 
 	harness.Change(t, r.Cluster, "set", fmt.Sprint("max-feature-level=", previousLevel))
 	r.replace(t, r.Nodes[2], harness.Executable)
-	r.wantLevel(t, previousLevel, "max-feature-level holds it back")
+	r.wantLevel(t, previousLevel, "limited by max-feature-level")
 	r.replace(t, r.Nodes[2], previous)
 	harness.Change(t, r.Cluster, "set", "max-feature-level=0")
 	r.wantLevel(t, previousLevel, "n3 supports")

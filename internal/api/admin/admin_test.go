@@ -230,8 +230,8 @@ func TestAnswers(t *testing.T) {
 		{member, "GET", "/v1/checksums", 200, `"00000000000000ff"`},
 		{lame, "GET", "/v1/checksums", 500, `disk gone`},
 		{member, "GET", "/v1/audit?shard=1", 200, `"index": 0,\s*"complete": true`},
-		{member, "GET", "/v1/audit", 400, `say which shard`},
-		{member, "POST", "/v1/cluster/audit?shard=77", 400, `say which shard`},
+		{member, "GET", "/v1/audit", 400, `the parameter shard is missing or invalid`},
+		{member, "POST", "/v1/cluster/audit?shard=77", 400, `the parameter shard is missing or invalid`},
 		{lame, "POST", "/v1/cluster/audit?shard=1", 500, `disk gone`},
 		{waiting, "GET", "/v1/audit?shard=1", 503, `"loading"`},
 		{lame, "GET", "/v1/cluster", 200, `"ready": false,\s*"problem": "1 of 3 shards take no writes: s2"`},
@@ -268,8 +268,8 @@ func TestMalformedRequests(t *testing.T) {
 	address := serve(t, &fakeBackend{clusterMap: testMap(t)})
 	const good = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
 	for malformed, want := range map[string]string{
-		"GET /v1/kv/100% HTTP/1.1\r\nHost: x\r\n\r\n":                                       `400 invalid write a % as %25`,
-		"GET /v1/kv/a b HTTP/1.1\r\nHost: x\r\n\r\n":                                        `400 invalid a blank as %20`,
+		"GET /v1/kv/100% HTTP/1.1\r\nHost: x\r\n\r\n":                                       `400 invalid encode % as %25`,
+		"GET /v1/kv/a b HTTP/1.1\r\nHost: x\r\n\r\n":                                        `400 invalid a space as %20`,
 		"GET /v1/kv/a HTTP/1.1\r\n\r\n":                                                     `400 invalid Host header`,
 		"GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n": `431 too-large larger than`,
 		"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: gzip\r\n\r\n":               `501 unsupported Transfer-Encoding`,

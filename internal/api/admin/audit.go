@@ -53,7 +53,8 @@ func (h *handler) audit(begin bool) http.HandlerFunc {
 		id, err := strconv.ParseUint(r.URL.Query().Get("shard"), 10, 64)
 		shard := katakv.ShardID(id)
 		if err != nil || m.Shard(shard) == nil {
-			return nil, katakv.Errorf(katakv.CodeInvalid, "say which shard, as in ?shard=5: /v1/cluster lists them")
+			return nil, katakv.Errorf(katakv.CodeInvalid, "the parameter shard is missing or invalid: "+
+				"give one such as ?shard=5; /v1/cluster lists the shards")
 		}
 		var begun katakv.Index
 		if begin {

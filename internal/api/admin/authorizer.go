@@ -130,7 +130,7 @@ func mayUsePath(user *access.User, path string) bool {
 	return user.MayRun(requiredCommand(path))
 }
 
-var errNoUser = errors.New("say who you are: with a user and a password, " +
+var errNoUser = errors.New("authentication required: send a user and a password, " +
 	"or a password of 32 characters or more as a bearer token")
 
 // authenticate returns the user of a request: by its Authorization header, its session cookie, or the default user if

@@ -58,14 +58,15 @@ func sendShards(
 	for text := range strings.SplitSeq(r.URL.Query().Get("shards"), ",") {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || id == 0 {
-			writeCode(w, katakv.CodeInvalid, "say which shards, as in ?shards=1,5: /v1/cluster lists them")
+			writeCode(w, katakv.CodeInvalid, "the parameter shards is missing or invalid: "+
+				"give a list such as ?shards=1,5; /v1/cluster lists the shards")
 			return
 		}
 		shards = append(shards, katakv.ShardID(id))
 	}
 	rate, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("rate"), strconv.Itoa(math.MaxInt)))
 	if err != nil || rate < minRate {
-		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("rate is in bytes a second, and at least %d", minRate))
+		writeCode(w, katakv.CodeInvalid, fmt.Sprintf("rate must be at least %d bytes per second", minRate))
 		return
 	}
 	if r.Method == http.MethodHead {
@@ -139,7 +140,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, router.ErrNoCluster
 	}
 	if r.ContentLength < 0 || r.ContentLength > backup.MaxFrameBytes {
-		return nil, katakv.Errorf(katakv.CodeTooLarge, "the body is one frame of a backup, whose length is told before")
+		return nil, katakv.Errorf(katakv.CodeTooLarge, "the body has no Content-Length or is too large: "+
+			"send one backup frame per request")
 	}
 	select {
 	case b.room <- struct{}{}:
@@ -203,7 +205,7 @@ func parseChoice(r *http.Request) (backup.Choice, error) {
 	from, err1 := strconv.ParseUint(q.Get("from"), 10, 8)
 	into, err2 := strconv.ParseUint(q.Get("into"), 10, 8)
 	if err1 != nil || err2 != nil || from > slot.Single || into > slot.Single {
-		return backup.Choice{}, fmt.Errorf("from and into are numbers of databases, 0 to %d", slot.Single)
+		return backup.Choice{}, fmt.Errorf("from and into must be database numbers from 0 to %d", slot.Single)
 	}
 	return backup.Choice{One: true, From: uint8(from), Into: uint8(into)}, nil
 }

@@ -42,7 +42,8 @@ func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 		"/v1/cluster/plan":  h.change(func(context.Context, placement.Change) error { return nil }),
 		"/v1/cluster/apply": h.change(func(ctx context.Context, c placement.Change) error {
 			if c.AddNode != nil {
-				return katakv.Errorf(katakv.CodeInvalid, "a node adds itself: start it with --join")
+				return katakv.Errorf(katakv.CodeInvalid, "nodes cannot be added through this API: "+
+					"start the new node with --join")
 			}
 			return backend.Change(ctx, c)
 		}),
@@ -58,7 +59,7 @@ func (h *handler) change(carryOut func(context.Context, placement.Change) error)
 		}
 		change, plan, err := readPlan(r.Body, h.backend.Topology(), h.backend.Survey())
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			return nil, katakv.Errorf(katakv.CodeTooLarge, "a change is at most %d KiB", maxBodyBytes>>10)
+			return nil, katakv.Errorf(katakv.CodeTooLarge, "the change exceeds the limit of %d KiB", maxBodyBytes>>10)
 		}
 		if err != nil {
 			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
@@ -110,7 +111,7 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 		}
 	case c.UpdateNode != nil, c.PromoteMove != nil, c.FinishMove != nil, c.FinishSplit != nil,
 		c.RecordAudit != nil, c.RaiseFeatureLevel != nil, c.SetPreferred != nil:
-		return fmt.Errorf("%v: that is for the cluster itself to do", c)
+		return fmt.Errorf("%v: this change is internal to the cluster and cannot be requested", c)
 	case c.ChangeUsers != nil: // a permission of its own, which others who may change settings need not have
 		return fmt.Errorf("%v: use ACL SETUSER on a Redis port", c)
 	case c.AddNode != nil && c.AddNode.FeatureLevel == 0: // it can only be planned
@@ -185,7 +186,7 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	plan.Cost = e.cost(plan.Moves)
 	if plan.Spare == 0 && next.Settings.Replicas > 2 {
 		plan.Risks = append(plan.Risks,
-			"a shard would stop if one more node were lost now"+unreachableText(survey.Suspects))
+			"a shard would become unavailable if one more node failed now"+unreachableText(survey.Suspects))
 	}
 	return plan, nil
 }
@@ -205,9 +206,9 @@ func unreachableText(silent []katakv.NodeID) string {
 // lostWith says what is lost if the cluster ends to follow another one.
 func lostWith(survey usage.Survey) string {
 	if survey.FollowedUntil.IsZero() {
-		return "keys of the other cluster are missing, since they were still being copied"
+		return "keys of the primary cluster are missing, because the base copy is incomplete"
 	}
-	return fmt.Sprintf("what was written in the other cluster since %s UTC, %v ago, may be missing",
+	return fmt.Sprintf("writes to the primary cluster since %s UTC, %v ago, may be missing",
 		survey.FollowedUntil.UTC().Format("2006-01-02 15:04:05.0"),
 		clock.Wall().Sub(survey.FollowedUntil).Round(100*time.Millisecond))
 }
@@ -217,10 +218,10 @@ func risksOf(m *placement.Map) []string {
 	risks := []string{}
 	switch m.Settings.Replicas {
 	case 1:
-		risks = append(risks, "with one replica a shard, what a lost node held is lost, "+
-			"and a node that is down takes its shards with it")
+		risks = append(risks, "with one replica per shard, losing a node loses its data, "+
+			"and its shards are unavailable while it is down")
 	case 2:
-		risks = append(risks, "with two replicas a shard, a node that is down takes its shards with it")
+		risks = append(risks, "with two replicas per shard, a node's shards are unavailable while it is down")
 	}
 	short := 0
 	for i := range m.Shards {
@@ -239,11 +240,11 @@ func risksOf(m *placement.Map) []string {
 		}
 	}
 	if short > 0 {
-		risks = append(risks, fmt.Sprintf("%d shards have fewer replicas than they should until they are rebuilt: "+
-			"do not stop another node before", short))
+		risks = append(risks, fmt.Sprintf("%d shards are under-replicated: "+
+			"do not stop another node until they are rebuilt", short))
 	}
 	if m.Settings.Hold {
-		risks = append(risks, "moves are on hold: none begins before katakv set hold=false")
+		risks = append(risks, "moves are on hold: resume them with 'katakv set hold=false'")
 	}
 	return risks
 }

@@ -45,8 +45,8 @@ func TestNoChange(t *testing.T) {
 	address := serve(t, &fakeBackend{clusterMap: testMap(t)})
 	for _, test := range []struct{ kind, body, want string }{
 		{"", `[]`, "400 invalid decode map change: an array stands where an object belongs (byte 1)"},
-		{"", strings.Repeat(" ", 1<<17), "413 too-large a change is at most 64 KiB"},
-		{"multipart/form-data; boundary=x", "--x--", "400 invalid the body is a form with parts"},
+		{"", strings.Repeat(" ", 1<<17), "413 too-large the change exceeds the limit of 64 KiB"},
+		{"multipart/form-data; boundary=x", "--x--", "400 invalid multipart bodies are not supported"},
 	} {
 		response, err := http.Post("http://"+address+"/v1/cluster/plan", test.kind, strings.NewReader(test.body))
 		if err != nil {
@@ -106,7 +106,7 @@ func TestRefusedChanges(t *testing.T) {
 		want   string
 	}{
 		"no step":             {placement.Change{}, "0 steps"},
-		"the cluster's own":   {placement.Change{PromoteMove: &placement.PromoteMove{Shard: 1}}, "for the cluster itself"},
+		"the cluster's own":   {placement.Change{PromoteMove: &placement.PromoteMove{Shard: 1}}, "internal to the cluster"},
 		"users":               {placement.Change{ChangeUsers: &placement.ChangeUsers{Users: []placement.UserChange{{Name: "a"}}}}, "use ACL SETUSER"},
 		"too few would stay":  {placement.Change{SetNodeState: &placement.SetNodeState{ID: 1, State: placement.NodeDraining}}, "add a node"},
 		"no such node":        {placement.Change{RemoveNode: &placement.RemoveNode{ID: 9}}, "not in the map"},

@@ -67,8 +67,8 @@ func (b *backups) extras(_ http.ResponseWriter, r *http.Request) (any, error) {
 }
 
 var (
-	errManyScripts = errors.New("those of SCRIPT LOAD take too much space, and clients load them again")
-	errSlowScripts = errors.New("to read those of SCRIPT LOAD takes too long, and clients load them again")
+	errManyScripts = errors.New("the script cache is too large; clients must repeat SCRIPT LOAD")
+	errSlowScripts = errors.New("reading the script cache timed out; clients must repeat SCRIPT LOAD")
 )
 
 // scripts returns all loaded scripts.
@@ -163,7 +163,8 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	switch {
 	case len(extras.Functions) == 0:
 	case t.Map.FeatureLevel < feature.Level9:
-		written.LeftOut = append(written.LeftOut, "functions: not all nodes have the release that knows them")
+		written.LeftOut = append(written.LeftOut, "functions: not supported at this feature level; "+
+			"upgrade all nodes first")
 	case !user.MayRun("function|restore"):
 		written.LeftOut = append(written.LeftOut, "functions: "+lacks(user, "function|restore"))
 	default:
@@ -214,7 +215,7 @@ func (b *backups) loadScripts(ctx context.Context, sources [][]byte) error {
 	return nil
 }
 
-var errOwnUsers = errors.New("the cluster has users of its own, and keeps them")
+var errOwnUsers = errors.New("the cluster already has users, which were kept")
 
 // addUsers adds users to a cluster that has none. It succeeds if they are there already, so that it may be repeated.
 func (b *backups) addUsers(ctx context.Context, a *auth.Authenticator, users []placement.User, by string) error {

@@ -88,7 +88,7 @@ func TestExtras(t *testing.T) {
 
 	extras.Users = extras.Users[:1]
 	written, err := into.WriteExtras(as(t, "admin"), extras)
-	if err != nil || written.Users != 0 || !reflect.DeepEqual(written.LeftOut, []string{"users: the cluster has users of its own, and keeps them"}) || len(empty.clusterMap.Users) != 8 {
+	if err != nil || written.Users != 0 || !reflect.DeepEqual(written.LeftOut, []string{"users: the cluster already has users, which were kept"}) || len(empty.clusterMap.Users) != 8 {
 		t.Errorf("a cluster with other users: got %+v, %v", written, err)
 	}
 }

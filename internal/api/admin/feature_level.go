@@ -35,7 +35,7 @@ func levelNote(m *placement.Map) string {
 	case len(behind) > 0:
 		return describeBehind(behind, dead, m.FeatureLevel)
 	case limit != 0 && limit <= m.FeatureLevel:
-		return "max-feature-level holds it back: 'katakv set max-feature-level=0' lets it rise"
+		return "limited by max-feature-level: remove the limit with 'katakv set max-feature-level=0'"
 	default:
 		return "" // it will rise by itself
 	}
@@ -51,7 +51,7 @@ func describeBehind(names []string, dead bool, level katakv.FeatureLevel) string
 	}
 	note := fmt.Sprintf("%s %s %d only: start a newer katakv there", strings.Join(names, ", "), verb, level)
 	if dead {
-		note += ", or let the cluster forget who is dead with 'katakv remove'"
+		note += ", or remove dead nodes with 'katakv remove'"
 	}
 	return note
 }

@@ -22,8 +22,8 @@ func TestWhyTheLevelWaits(t *testing.T) {
 		{"about to rise", [3]katakv.FeatureLevel{2, 2, 2}, 0, false, ""},
 		{"one is newer", [3]katakv.FeatureLevel{2, 1, 1}, 0, false, "n2, n3 support 1 only: start a newer katakv there"},
 		{"one is older", [3]katakv.FeatureLevel{2, 2, 1}, 0, false, "n3 supports 1 only: start a newer katakv there"},
-		{"it is dead", [3]katakv.FeatureLevel{2, 2, 1}, 0, true, "n3 (dead) supports 1 only: start a newer katakv there, or let the cluster forget"},
-		{"held back", [3]katakv.FeatureLevel{2, 2, 2}, 1, false, "max-feature-level holds it back"},
+		{"it is dead", [3]katakv.FeatureLevel{2, 2, 1}, 0, true, "n3 (dead) supports 1 only: start a newer katakv there, or remove dead nodes"},
+		{"held back", [3]katakv.FeatureLevel{2, 2, 2}, 1, false, "limited by max-feature-level"},
 	} {
 		m := testMap(t)
 		m.FeatureLevel, m.Settings.MaxFeatureLevel = 1, c.limit

@@ -38,7 +38,7 @@ func (h *handler) port(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	handleConsole(mux)
 	handleProfiles(mux)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, http.StatusNotFound, "not-found", "there is nothing at "+r.URL.Path)
+		writeError(w, http.StatusNotFound, "not-found", "no such path: "+r.URL.Path)
 	})
 	route := func(r *http.Request) string { return routeOf(mux, r) }
 	serve := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -29,7 +29,7 @@ func malformedAnswer(data []byte) []byte {
 	if err != nil {
 		return nil
 	}
-	code, message := katakv.CodeInvalid, "the request cannot be read: in its path write a % as %25 and a blank as %20"
+	code, message := katakv.CodeInvalid, "malformed request: in the path, encode % as %25 and a space as %20"
 	switch _, reason, hasReason := strings.Cut(string(text), ": "); {
 	case status == http.StatusRequestHeaderFieldsTooLarge:
 		code, message = katakv.CodeTooLarge, fmt.Sprintf("path and headers are larger than %d KiB", maxHeaderBytes>>10)
@@ -37,7 +37,7 @@ func malformedAnswer(data []byte) []byte {
 		code, message = katakv.CodeUnsupported,
 			"the body's Transfer-Encoding is not supported: send it chunked, or with its Content-Length"
 	case hasReason:
-		message = "the request cannot be read: " + reason
+		message = "malformed request: " + reason
 	}
 	body, err := json.Marshal(httpapi.NewProblem(status, code.String(), message))
 	if err != nil {

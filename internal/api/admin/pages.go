@@ -28,9 +28,10 @@ func rejectForeignPages(backend Backend, next http.Handler) http.Handler {
 		switch {
 		case !knownHost(r, backend):
 			writeError(w, http.StatusForbidden, codeForeign,
-				"this node has no such name: use its address, or localhost")
+				"the Host header does not name this node: use its address, or localhost")
 		case origins.Check(r) != nil:
-			writeError(w, http.StatusForbidden, codeForeign, "a web page of another origin may change nothing here")
+			writeError(w, http.StatusForbidden, codeForeign, "cross-origin request rejected: "+
+				"send changes from the console or a client other than a browser")
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -35,7 +35,7 @@ func limitSeconds(serve http.HandlerFunc) http.HandlerFunc {
 		if text := r.FormValue("seconds"); text != "" {
 			seconds, err := strconv.ParseFloat(text, 64) // a trace may take less than a second
 			if err != nil || !(seconds >= 0 && seconds <= maxProfileSeconds) {
-				writeCode(w, katakv.CodeInvalid, fmt.Sprintf("seconds is a number up to %d", maxProfileSeconds))
+				writeCode(w, katakv.CodeInvalid, fmt.Sprintf("seconds must be a number up to %d", maxProfileSeconds))
 				return
 			}
 		}

@@ -175,7 +175,7 @@ func extrasRefusal(err error) string {
 	refused, ok := errors.AsType[*refusedError](err)
 	switch {
 	case ok && refused.status == http.StatusNotFound:
-		return "users and scripts: the node runs a release that does not know how"
+		return "users and scripts: not supported by the node's version; upgrade it"
 	case ok && refused.status == http.StatusForbidden:
 		return "users and scripts: " + refused.message
 	}
@@ -223,7 +223,7 @@ func markFinal(err error) error {
 		refused.status >= http.StatusInternalServerError && refused.status != http.StatusNotImplemented:
 		return err
 	case refused.status == http.StatusNotFound:
-		return &backup.FinalError{Err: errors.New("the node runs a release that knows no backups: upgrade it first")}
+		return &backup.FinalError{Err: errors.New("the node's version does not support backups: upgrade it first")}
 	}
 	return &backup.FinalError{Err: err}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-var errLockedOut = errors.New("then nobody could change users any more: " +
-	"first make one who may, as in ACL SETUSER admin on >PASSWORD allkeys +@all")
+var errLockedOut = errors.New("this change would leave no user who can manage users: create one first, " +
+	"as in ACL SETUSER admin on >PASSWORD allkeys +@all")
 
 // Cluster is what a change of users needs from the node.
 type Cluster interface {
@@ -56,7 +56,7 @@ func (a *Authenticator) ChangeWithSettings(
 	ctx context.Context, cluster Cluster, plan Plan, settings []placement.Change, by ...any,
 ) error {
 	if cluster.Topology().Map == nil {
-		return errors.New("this node is not part of a cluster yet, and users belong to one")
+		return errors.New("this node is not part of a cluster yet: create or join one before changing users")
 	}
 	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
 		if err := m.RequireLevel("users", feature.Level3); err != nil {

@@ -163,5 +163,5 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 	m.FeatureLevel = feature.Level12
 	set("admin", "on >secret +@all -@array", "")
 	c.rival = func() { set("default", "off", "") }
-	set("admin", "off", "nobody could change users")
+	set("admin", "off", "no user who can manage users")
 }

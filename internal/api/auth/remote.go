@@ -9,9 +9,9 @@ import (
 
 // ErrRemoteDenied is the error for clients on other machines that [Authenticator.DeniesRemote] refuses.
 var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
-	"nobody needs a password here yet, so only clients on the node's own machine are heard: "+
-		"set one there, as in CONFIG SET requirepass PASSWORD, "+
-		"or start the nodes with --insecure-listen in a network that you trust")
+	"protected mode: no password is set, so only local clients are accepted; "+
+		"run CONFIG SET requirepass PASSWORD on the node's machine, "+
+		"or start the nodes with --insecure-listen in a trusted network")
 
 // DeniesRemote reports whether user is refused to clients on other machines: if a user who may do everything needs no
 // password, anybody who reaches the port could control the cluster. The first refusal is logged.
@@ -22,8 +22,8 @@ func (a *Authenticator) DeniesRemote(user *access.User, address string) bool {
 		return false
 	}
 	if !a.loggedRemote.Swap(true) {
-		a.logger.Warn("a client on another machine was refused, since nobody needs a password here yet: "+
-			"set one on this machine", "client", address)
+		a.logger.Warn("protected mode: refused a remote client because no password is set; "+
+			"run CONFIG SET requirepass on this machine", "client", address)
 	}
 	return true
 }

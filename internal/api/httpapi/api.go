@@ -113,7 +113,7 @@ func (a *API) endRequest() {
 	}
 }
 
-var errStopping = &katakv.Error{Code: katakv.CodeTryAgain, Message: "this node is stopping: ask another"}
+var errStopping = &katakv.Error{Code: katakv.CodeTryAgain, Message: "this node is stopping: retry on another node"}
 
 // ServeHTTP answers a request that Owns reports.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -62,8 +62,8 @@ func RefuseForm(r *http.Request) *Problem {
 		return nil
 	}
 	return problemOf(katakv.Errorf(katakv.CodeInvalid,
-		"the body is a form with parts (%s): send the file alone, as curl does with -T FILE or "+
-			"--data-binary @FILE in place of -F", kind))
+		"multipart bodies are not supported (%s): send the raw file, "+
+			"with curl's -T FILE or --data-binary @FILE instead of -F", kind))
 }
 
 func bodyFailed(err error, limit int) *Problem {
@@ -75,7 +75,8 @@ func bodyFailed(err error, limit int) *Problem {
 			"the value is over the limit of %d bytes (setting max-value-bytes): %s",
 			limit, command.ValueLimitAdvice(limit+1)))
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return NewProblem(http.StatusRequestTimeout, codeTimeout, "the body came too slowly; nothing was changed")
+		return NewProblem(http.StatusRequestTimeout, codeTimeout, "timed out reading the body; nothing was changed: "+
+			"retry the request")
 	default:
 		return problemOf(katakv.Errorf(katakv.CodeInvalid, "read the body: %v; nothing was changed", err))
 	}

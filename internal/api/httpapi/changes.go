@@ -51,7 +51,7 @@ func (x *exchange) follow() *Problem {
 		defer func() { <-x.api.feeds }()
 	default:
 		return problemOf(katakv.Errorf(katakv.CodeTryAgain,
-			"%d clients follow the changes at this node: ask another", maxFeeds))
+			"this node has reached its limit of %d change feeds: connect to another node", maxFeeds))
 	}
 	defer f.held.shrink(0)
 	more, problem := f.read()
@@ -152,15 +152,15 @@ func gone(reason, message string) *Problem {
 }
 
 var (
-	errChangesGone = gone(GoneTrimmed, "the changes behind this position are not kept any more: "+
-		"begin again without a position, and then read the keys; 'katakv set history-bytes' keeps more")
+	errChangesGone = gone(GoneTrimmed, "the changes after this position are no longer retained: "+
+		"begin again without a position, and then read the keys; raise the retention with 'katakv set history-bytes'")
 	errAbandoned = gone(GoneAbandoned, "this position is on an abandoned timeline: the cluster was rolled back, and "+
 		"changes that you have received were undone. Keep your copy if you need them; then begin again without a "+
 		"position, and read the keys")
 	errOtherCluster = gone(GoneCluster, "this position belongs to another cluster, or is from before 'katakv "+
 		"recover'. Check the address; then begin again without a position, and read the keys")
 	errNoFeed = NewProblem(http.StatusConflict, codeNoFeed,
-		"the cluster keeps no changes for applications: use 'katakv set feed=true'")
+		"the change feed is disabled: enable it with 'katakv set feed=true'")
 )
 
 // refusal returns why the feed must end, or nil.

@@ -46,7 +46,8 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	position, cluster, ok := session.ParsePosition(after)
 	switch {
 	case !ok:
-		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid, "after is no position: take it from a line of changes"))
+		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid, "after is not a valid position: "+
+			"use one from a line of the feed"))
 	case cluster != x.topology.Map.Cluster: // also after 'katakv recover'
 		return nil, errOtherCluster
 	}
@@ -60,10 +61,10 @@ func (f *feed) set(name, value string) (wrong string) {
 	switch {
 	case known, name == "after":
 	case name != "follow" && name != "elements" && name != "dumps" && name != "atomic":
-		wrong = "there are the parameters " +
-			"after, prefix, database, type, values, elements, dumps, applied, atomic and follow"
+		wrong = "unknown parameter: use after, prefix, database, type, values, elements, dumps, applied, " +
+			"atomic or follow"
 	case value != "true" && value != "false":
-		wrong = "it is neither true nor false"
+		wrong = "must be true or false"
 	case name == "elements":
 		f.Query.Elements = value == "true"
 	case name == "atomic":

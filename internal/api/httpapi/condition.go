@@ -18,16 +18,17 @@ func conditionOf(h http.Header, deletes bool) (c kata.Condition, err *katakv.Err
 	switch {
 	case len(h.Values("If-Unmodified-Since")) > 0:
 		return c, katakv.Errorf(katakv.CodeUnsupported,
-			"records have no times for If-Unmodified-Since: use If-Match with the ETag of a GET")
+			"If-Unmodified-Since is not supported: use If-Match with the ETag of a GET")
 	case len(match)+len(noneMatch) > 1:
 		return c, katakv.Errorf(katakv.CodeInvalid, "more than one condition: send one If-Match or one If-None-Match")
 	case len(noneMatch) == 1 && !deletes && noneMatch[0] == "*":
 		c.Absent = true
 	case len(noneMatch) == 1 && !deletes:
 		return c, katakv.Errorf(katakv.CodeInvalid,
-			"If-None-Match of a PUT must be *, which stands for no record: to write over a known one, use If-Match")
+			"If-None-Match of a PUT must be *, which requires an absent key: to overwrite a known revision, "+
+				"use If-Match")
 	case len(noneMatch) == 1:
-		return c, katakv.Errorf(katakv.CodeInvalid, "If-None-Match means nothing for a DELETE: use If-Match")
+		return c, katakv.Errorf(katakv.CodeInvalid, "If-None-Match is not supported for DELETE: use If-Match")
 	case len(match) == 1 && match[0] == "*":
 		c.Present = true
 	case len(match) == 1:

@@ -21,7 +21,7 @@ func databaseOf(rawQuery string) (uint8, *katakv.Error) {
 	n, err := strconv.ParseUint(given[0], 10, 8)
 	if err != nil || n >= slot.Single || len(given) > 1 {
 		return 0, katakv.Errorf(katakv.CodeInvalid,
-			"%s is not understood: choose one, 0 to %d", paramDatabase, slot.Single-1)
+			"invalid %s: give one number from 0 to %d", paramDatabase, slot.Single-1)
 	}
 	return uint8(n), nil
 }

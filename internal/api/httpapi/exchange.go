@@ -80,7 +80,7 @@ func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *P
 		x.session = *given
 	default:
 		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid,
-			"%s is given %d times: send the last token, which holds what those before it held",
+			"%s is given %d times: send only the latest token, which includes the earlier ones",
 			headerSession, len(tokens)))
 	}
 	return x, nil

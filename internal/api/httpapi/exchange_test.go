@@ -89,7 +89,7 @@ func TestLevelsThatAreRefused(t *testing.T) {
 		{"/k?consistency=session&consistency=session", "2 times", nil},
 		{"/k?consistency=session", "2 times", []string{"Kata-Consistency", "session"}},
 		{"/k", "2 times", []string{"Kata-Consistency", "session", "Kata-Consistency", "eventual"}},
-		{"/k?consistency=session&size=1", "no parameter but", nil},
+		{"/k?consistency=session&size=1", "accepts only", nil},
 		{"?consistency=fresh", "no level", nil},
 		{"/k", "no level", []string{"Kata-Consistency", strings.Repeat("\xff", 1000)}},
 	} {
@@ -216,11 +216,11 @@ func TestIdempotencyKeysThatAreRefused(t *testing.T) {
 		{"1 to 128", []string{""}},
 		{"1 to 128", []string{`""`}},
 		{"1 to 128", []string{strings.Repeat("x", 129)}},
-		{"no string", []string{`"open`}},
-		{"no string", []string{`"a"b"`}},
-		{"no string", []string{`"a"; p=1`}},
-		{"no string", []string{`"a\b"`}},
-		{"no string", []string{"\"\xff\""}},
+		{"not a valid quoted string", []string{`"open`}},
+		{"not a valid quoted string", []string{`"a"b"`}},
+		{"not a valid quoted string", []string{`"a"; p=1`}},
+		{"not a valid quoted string", []string{`"a\b"`}},
+		{"not a valid quoted string", []string{"\"\xff\""}},
 		{"2 times", []string{"a", "a"}},
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {

@@ -51,12 +51,12 @@ func parseExpiry(ttl, expires string) (e kata.Expiry, failure *katakv.Error) {
 	case expires != "":
 		if e.At, err = time.Parse(time.RFC3339, expires); err != nil || e.At.UnixMilli() <= 0 {
 			return e, katakv.Errorf(katakv.CodeInvalid,
-				"%s %.40q is no time since 1970 such as 2030-01-31T12:00:00Z", paramExpires, expires)
+				"%s %.40q is invalid: use a time after 1970, such as 2030-01-31T12:00:00Z", paramExpires, expires)
 		}
 	default:
 		if e.In, err = time.ParseDuration(ttl); err != nil || e.In <= 0 {
 			return e, katakv.Errorf(katakv.CodeInvalid,
-				"%s %.40q is neither a time to live with its unit, such as 500ms, 30s or 24h, nor %s",
+				"%s %.40q is invalid: use a duration such as 500ms, 30s or 24h, or %s",
 				paramTTL, ttl, keepTTL)
 		}
 	}

@@ -36,7 +36,7 @@ func TestExpiry(t *testing.T) {
 	if a := d.ask("PUT", "/v1/kv/gone?expires=1970-01-01T00:00:00.001Z", "v"); a.status != 200 || a.header.Get("ETag") == "" {
 		t.Errorf("got %+v", a)
 	}
-	d.ask("GET", "/v1/kv/k?ttl=30s", "").want(t, "GET with a ttl", 400, "takes no parameter but consistency, database")
+	d.ask("GET", "/v1/kv/k?ttl=30s", "").want(t, "GET with a ttl", 400, "accepts only consistency, database")
 	d.ask("GET", "/v1/kv/k", "").want(t, "GET in the end", 200, "v")
 
 	d.node.topology.Map.FeatureLevel = 1
@@ -66,6 +66,6 @@ func TestDatabases(t *testing.T) {
 	d.ask("DELETE", "/v1/kv/k?database=3", "").want(t, "DELETE", 204, "")
 	d.ask("GET", "/v1/kv/k", "").want(t, "GET of the other one", 200, "zero")
 	for _, query := range []string{"database=16", "database=-1", "database=", "database=x", "database=1&database=1"} {
-		d.ask("GET", "/v1/kv/k?"+query, "").want(t, query, 400, "choose one, 0 to 15")
+		d.ask("GET", "/v1/kv/k?"+query, "").want(t, query, 400, "one number from 0 to 15")
 	}
 }

@@ -27,7 +27,7 @@ func requestIDOf(h http.Header) (*command.Once, *katakv.Error) {
 		var ok bool
 		if id, ok = unquote(id); !ok {
 			return nil, katakv.Errorf(katakv.CodeInvalid,
-				`%s %.40q begins with a quote and is no string: write "id", with \" and \\ within`,
+				`%s %.40q is not a valid quoted string: write "id", with the escapes \" and \\`,
 				headerRequestID, id)
 		}
 	}

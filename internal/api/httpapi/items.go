@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	errItemsOfRead = katakv.Errorf(katakv.CodeInvalid, "%s is for reads without conditions", paramItems)
-	errOtherType   = katakv.Errorf(katakv.CodeTryAgain, "the key has become something else meanwhile: ask again")
+	errItemsOfRead = katakv.Errorf(katakv.CodeInvalid, "%s is only allowed in reads without conditions", paramItems)
+	errOtherType   = katakv.Errorf(katakv.CodeTryAgain, "the key's type changed during the request: retry")
 )
 
 // itemsRange is the range of items that a client asks for.
@@ -38,7 +38,7 @@ func itemsOf(values url.Values) (ask itemsRange, failure *katakv.Error) {
 	count, err := strconv.ParseUint(values.Get(paramItems), 10, 32)
 	if err != nil || count == 0 || len(values[paramItems]) != 1 {
 		return ask, katakv.Errorf(katakv.CodeInvalid,
-			"%s %.40q: say how many are wanted, 1 to %d", paramItems, values.Get(paramItems), maxItems)
+			"%s %.40q is invalid: use a count from 1 to %d", paramItems, values.Get(paramItems), maxItems)
 	}
 	ask.count = int(min(count, maxItems))
 	if given := values[paramStart]; len(given) > 0 {
@@ -50,7 +50,8 @@ func itemsOf(values url.Values) (ask itemsRange, failure *katakv.Error) {
 }
 
 func errStart(start string) *katakv.Error {
-	return katakv.Errorf(katakv.CodeInvalid, "%s %.40q: take it from next of the page before", paramStart, start)
+	return katakv.Errorf(katakv.CodeInvalid, "%s %.40q is invalid: "+
+		"use the field next of the previous page", paramStart, start)
 }
 
 // items answers with a page of a collection. For a string it returns the length. HEAD reads no items.

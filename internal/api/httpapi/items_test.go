@@ -99,7 +99,7 @@ func TestItemsAreRefused(t *testing.T) {
 	}
 	d.ask("GET", "/v1/kv/k?items=1", "", "If-None-Match", `"1-0"`).want(t, "a condition", 400, "without conditions")
 	d.ask("GET", "/v1/kv/k?items=1&consistency=weak", "").want(t, "no level", 400, "bounded <age>")
-	d.ask("PUT", "/v1/kv/k?items=1", "").want(t, "a PUT", 400, "no parameter")
+	d.ask("PUT", "/v1/kv/k?items=1", "").want(t, "a PUT", 400, "unknown parameter")
 	d.node.before = func(op *command.Operation) *command.Reply {
 		if txn.Of(op) != nil {
 			d.node.before = nil
@@ -107,7 +107,7 @@ func TestItemsAreRefused(t *testing.T) {
 		}
 		return nil
 	}
-	d.ask("GET", "/v1/kv/k?items=1", "").want(t, "another type meanwhile", 503, "ask again")
+	d.ask("GET", "/v1/kv/k?items=1", "").want(t, "another type meanwhile", 503, "type changed")
 	d.node.topology.Map.FeatureLevel = 4
 	d.ask("GET", "/v1/kv/k?items=1", "").want(t, "an older cluster", 501, "needs feature level 5")
 }

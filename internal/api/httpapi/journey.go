@@ -29,7 +29,7 @@ func journeyOf(h http.Header) (*journey.Journey, *katakv.Error) {
 		return journey.New(), nil
 	}
 	return nil, katakv.Errorf(katakv.CodeInvalid,
-		"%s is not understood: send %q once, or leave it out", headerJourney, journeyOn)
+		"invalid %s: send %q once, or omit it", headerJourney, journeyOn)
 }
 
 // setJourney writes a journey into the headers of an answer, as a list of structured fields (RFC 9651). Each step is on

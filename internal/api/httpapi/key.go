@@ -93,7 +93,7 @@ func (x *exchange) put(key []byte) *Problem {
 	for _, name := range []string{"Content-Encoding", "Content-Range"} {
 		if x.r.Header.Get(name) != "" {
 			return problemOf(katakv.Errorf(katakv.CodeUnsupported,
-				"%s is not kept with a value: send the whole value as it is", name))
+				"%s is not supported: send the complete value without encoding", name))
 		}
 	}
 	held := share{memory: &x.api.memory}

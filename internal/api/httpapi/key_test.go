@@ -146,9 +146,9 @@ func TestConditionsThatAreRefused(t *testing.T) {
 		{"PUT", 400, "more than one", []string{"If-Match", tag, "If-Match", tag}},
 		{"PUT", 400, "more than one", []string{"If-Match", tag, "If-None-Match", "*"}},
 		{"PUT", 400, "must be *", []string{"If-None-Match", tag}},
-		{"DELETE", 400, "means nothing", []string{"If-None-Match", "*"}},
-		{"PUT", 501, "no times", []string{"If-Unmodified-Since", "Sat, 29 Oct 2094 19:43:31 GMT"}},
-		{"DELETE", 501, "no times", []string{"If-Unmodified-Since", ""}},
+		{"DELETE", 400, "not supported for DELETE", []string{"If-None-Match", "*"}},
+		{"PUT", 501, "If-Unmodified-Since is not supported", []string{"If-Unmodified-Since", "Sat, 29 Oct 2094 19:43:31 GMT"}},
+		{"DELETE", 501, "If-Unmodified-Since is not supported", []string{"If-Unmodified-Since", ""}},
 		{"PUT", 501, "Content-Encoding", []string{"Content-Encoding", "gzip"}},
 		{"PUT", 501, "Content-Range", []string{"Content-Range", "bytes 0-1/2"}},
 	} {
@@ -181,7 +181,7 @@ func TestKeysAreBytes(t *testing.T) {
 	d.ask("PUT", "/v1/kv/", "x").want(t, "no key", 400, "/v1/kv/?key=")
 	d.ask("GET", "/v1/kv/", "").want(t, "no key", 400, "/v1/kv/?key=")
 	d.ask("GET", "/v1/kv/"+long+"k", "").want(t, "long key", 413, "65537 bytes")
-	d.ask("PUT", "/v1/kv/k?size=10", "x").want(t, "parameters", 400, "no parameter but")
+	d.ask("PUT", "/v1/kv/k?size=10", "x").want(t, "parameters", 400, "accepts only")
 	for _, method := range []string{"POST", "PATCH", "OPTIONS"} {
 		a := d.ask(method, "/v1/kv/k", "x")
 		a.want(t, method, 405, "method")

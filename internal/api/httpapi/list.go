@@ -50,7 +50,8 @@ type lastLine struct {
 func (x *exchange) list() *Problem {
 	w := x.w
 	if x.journey != nil {
-		return problemOf(katakv.Errorf(katakv.CodeInvalid, "a listing has no %s: ask for that of a key", headerJourney))
+		return problemOf(katakv.Errorf(katakv.CodeInvalid, "a listing does not support %s: "+
+			"use it in a request for one key", headerJourney))
 	}
 	if err := x.checkScan(); err != nil {
 		return problemOf(err)

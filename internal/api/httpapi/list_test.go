@@ -213,12 +213,12 @@ func TestListingThatIsRefused(t *testing.T) {
 		status int
 		words  string
 	}{
-		"limit=0":                                {400, "no positive number"},
-		"limit=-1":                               {400, "no positive number"},
-		"limit=":                                 {400, "no positive number"},
-		"limit=ten":                              {400, "no positive number"},
-		"values=no":                              {400, "neither true nor false"},
-		"prefiks=a":                              {400, "no parameter"},
+		"limit=0":                                {400, "not a positive number"},
+		"limit=-1":                               {400, "not a positive number"},
+		"limit=":                                 {400, "not a positive number"},
+		"limit=ten":                              {400, "not a positive number"},
+		"values=no":                              {400, "must be true or false"},
+		"prefiks=a":                              {400, "unknown parameter"},
 		"prefix=a&prefix=b":                      {400, "2 times"},
 		"prefix=%zz":                             {400, "percent-encoded"},
 		"a;b":                                    {400, "percent-encoded"},

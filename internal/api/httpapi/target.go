@@ -24,7 +24,7 @@ func keyOf(u *url.URL, parameters []string) ([]byte, *katakv.Error) {
 	}
 	if err != nil || len(values) > 0 {
 		return nil, katakv.Errorf(katakv.CodeInvalid,
-			"this method of a key takes no parameter but %s: a ? that belongs to the key is written %%3F",
+			"unknown parameter: this method accepts only %s; encode a ? in the key as %%3F",
 			strings.Join(known, ", "))
 	}
 	key, err := url.PathUnescape(strings.TrimPrefix(u.EscapedPath(), Path+"/"))
@@ -87,12 +87,12 @@ func listingOf(rawQuery string) (*listing, *katakv.Error) {
 		case "limit":
 			if l.limit, err = strconv.ParseUint(value, 10, 63); err != nil || l.limit == 0 {
 				return nil, katakv.Errorf(katakv.CodeInvalid,
-					"limit %q is no positive number: leave it out to list everything", value)
+					"limit %q is not a positive number: omit it to list all keys", value)
 			}
 		case "values":
 			if value != "true" && value != "false" {
 				return nil, katakv.Errorf(katakv.CodeInvalid,
-					"values is neither true nor false: false lists keys without their values")
+					"values must be true or false: false lists keys without their values")
 			}
 			l.keysOnly = value == "false"
 		case paramConsistency:
@@ -100,8 +100,8 @@ func listingOf(rawQuery string) (*listing, *katakv.Error) {
 		case paramDatabase:
 			l.database = value
 		default:
-			return nil, katakv.Errorf(katakv.CodeInvalid, "there is no parameter %q: "+
-				"use prefix, match, start, limit, values, database and consistency", name)
+			return nil, katakv.Errorf(katakv.CodeInvalid, "unknown parameter %q: use prefix, match, start, limit, "+
+				"values, database and consistency", name)
 		}
 		if len(value) > katakv.MaxKeyBytes {
 			return nil, katakv.Errorf(katakv.CodeTooLarge,

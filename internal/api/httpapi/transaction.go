@@ -18,10 +18,11 @@ const maxTransactionBytes = katakv.MaxValueBytes / 2
 
 var (
 	errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
-		"a transaction is at most %d MiB of JSON: put large values by themselves", maxTransactionBytes>>20)
+		"the transaction exceeds %d MiB of JSON: "+
+			"write large values with separate PUT requests", maxTransactionBytes>>20)
 	errKeysInSeveralSlots = katakv.Errorf(katakv.CodeInvalid,
-		"the keys do not go together: give all of them one hash tag, as in {user1}:name and "+
-			"{user1}:mail, or choose %s=1, in which any keys do", paramDatabase)
+		"the keys are in different slots: give all of them one hash tag, as in {user1}:name and {user1}:mail, "+
+			"or use the single-slot %s=1", paramDatabase)
 )
 
 // transact answers POST: a transaction.

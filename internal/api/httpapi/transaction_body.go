@@ -42,11 +42,11 @@ type step struct {
 func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction, []step, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid,
-			"the body is no UTF-8: write other bytes as keyBase64 and valueBase64")
+			"the body is not valid UTF-8: send binary data as keyBase64 and valueBase64")
 	}
 	var body transactionBody
 	if err := strictjson.Decode(data, &body); err != nil {
-		return nil, nil, katakv.Errorf(katakv.CodeInvalid, "the body is no transaction: %.200v", err)
+		return nil, nil, katakv.Errorf(katakv.CodeInvalid, "the body is not a valid transaction: %.200v", err)
 	}
 	if len(body.If)+len(body.Do) == 0 {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid, `the transaction is empty: write its operations under "do"`)

@@ -94,8 +94,8 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	large := strings.Repeat("x", maxValueBytes+1)
 	for body, want := range map[string]string{
-		"": "400 the body is no transaction", "{}": "400 the transaction is empty", "[]": "400 the body is no transaction: an array stands", `{"do":[]} x`: "400 something follows its end",
-		`{"do":[{"get":{"key":"\xff"}}]}`:                                       "400 the body is no UTF-8",
+		"": "400 the body is not a valid transaction", "{}": "400 the transaction is empty", "[]": "400 the body is not a valid transaction: an array stands", `{"do":[]} x`: "400 something follows its end",
+		`{"do":[{"get":{"key":"\xff"}}]}`:                                       "400 the body is not valid UTF-8",
 		`{"do":[{"get":{"key":"a"}},{}]}`:                                       "400 operation 2: name one of",
 		`{"do":[{"get":{"key":"a"},"delete":{"key":"a"}}]}`:                     "400 operation 1: name one of",
 		`{"do":[{"get":{"key":"a","value":"1"}}]}`:                              "400 operation 1: unknown field",
@@ -103,8 +103,8 @@ func TestTransactionsAreRefused(t *testing.T) {
 		`{"do":[{"get":{}}]}`:                                                   "400 operation 1: give either key or keyBase64",
 		`{"do":[{"put":{"key":"a"}}]}`:                                          "400 operation 1: give either value or valueBase64",
 		`{"do":[{"put":{"key":"a","value":"1","ttl":"1"}}]}`:                    "400 operation 1: ttl",
-		`{"do":[{"expire":{"key":"a"}}]}`:                                       "400 operation 1: say when",
-		`{"do":[{"expire":{"key":"a","ttl":"keep"}}]}`:                          "400 operation 1: say when",
+		`{"do":[{"expire":{"key":"a"}}]}`:                                       "400 operation 1: the expiry is missing",
+		`{"do":[{"expire":{"key":"a","ttl":"keep"}}]}`:                          "400 operation 1: the expiry is missing",
 		`{"do":[{"add":{"key":"a","by":1.5}}]}`:                                 "400 operation 1: the number 1.5 stands",
 		`{"do":[{"put":{"key":"a","value":"1","if":"x"}}]}`:                     `400 unknown field`,
 		`{"if":[{"key":"a"}]}`:                                                  "400 condition 1: give either the revision",
@@ -117,13 +117,13 @@ func TestTransactionsAreRefused(t *testing.T) {
 		_, _ = fmt.Sscan(want, &status)
 		d.ask("POST", "/v1/kv", strings.ReplaceAll(body, `\xff`, "\xff")).want(t, clip(body), status, want[4:])
 	}
-	d.ask("POST", "/v1/kv", strings.Repeat(" ", katakv.MaxValueBytes/2+1)).want(t, "a large body", 413, "a transaction is at most 32 MiB of JSON")
+	d.ask("POST", "/v1/kv", strings.Repeat(" ", katakv.MaxValueBytes/2+1)).want(t, "a large body", 413, "the transaction exceeds 32 MiB of JSON")
 	d.ask("POST", "/v1/kv?ttl=1s", "").want(t, "a parameter", 400, "takes no parameter")
 	d.ask("POST", "/v1/kv", "", "If-Match", "*").want(t, "a header", 400, `under \"if\"`)
 
 	d.node.topology.Map.FeatureLevel = feature.Level10 - 1
 	for _, body := range []string{`{"do":[{"get":{"key":"a"}},{"get":{"key":"b"}}]}`, `{"if":[{"key":"b","absent":true}],"do":[{"get":{"key":"a"}}]}`} {
-		d.ask("POST", "/v1/kv", body).want(t, body, 400, "the keys do not go together")
+		d.ask("POST", "/v1/kv", body).want(t, body, 400, "the keys are in different slots")
 	}
 
 	const write = `{"do":[{"put":{"key":"a","value":"1"}}]}`

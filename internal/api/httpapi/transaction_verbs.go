@@ -43,7 +43,7 @@ var errVerb = func() *katakv.Error {
 		names[i] = verbs[i].name
 	}
 	last := len(names) - 1
-	return katakv.Errorf(katakv.CodeInvalid, "name one of %s and %s, each in braces of its own",
+	return katakv.Errorf(katakv.CodeInvalid, "name one of %s and %s, each in a separate JSON object",
 		strings.Join(names[:last], ", "), names[last])
 }()
 
@@ -180,7 +180,7 @@ func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv
 		return command.New("pexpireat", key, strconv.AppendInt(nil, expiry.At.UnixMilli(), 10)), nil
 	}
 	return command.Operation{}, katakv.Errorf(katakv.CodeInvalid,
-		"say when the key expires: %s, such as 30s, or %s", paramTTL, paramExpires)
+		"the expiry is missing: give %s, such as 30s, or %s", paramTTL, paramExpires)
 }
 
 func recordResult(out *bufio.Writer, op *command.Operation, reply *command.Reply) error {

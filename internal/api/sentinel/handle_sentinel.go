@@ -152,7 +152,7 @@ func (c *conn) help([]string) {
 		"SENTINEL MASTER <name>, SENTINEL MASTERS: state of the master",
 		"SENTINEL SENTINELS <name>: the sentinels of the other nodes",
 		"SENTINEL REPLICAS <name>: empty, except for StackExchange.Redis",
-		"SENTINEL CKQUORUM <name>: whether this node hears a majority",
+		"SENTINEL CKQUORUM <name>: whether this node can reach a majority",
 		"SENTINEL FAILOVER <name>: make another node the master",
 		"SENTINEL MYID: the id of this sentinel",
 	)

@@ -53,8 +53,8 @@ func (s *Server) monitor(published *view) {
 		dog.reset(isMaster && s.dispensable(v))
 		if v.isolated() && hadClients {
 			if !wasIsolated {
-				s.config.Logger.Warn("this node does not hear a majority: it closes the connections of its plain " +
-					"port, so that Sentinel clients look for another master")
+				s.config.Logger.Warn("this node cannot reach a majority: closing the connections of its plain port, " +
+					"so that Sentinel clients look for another master")
 			}
 			s.config.DisconnectClients()
 		}

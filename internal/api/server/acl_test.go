@@ -70,11 +70,11 @@ func TestUsers(t *testing.T) {
 		ACL DRYRUN alice GET app:1 => +OK
 		ACL DRYRUN bob GET app:1 => -ERR User 'bob' not found
 		ACL DRYRUN alice NOPE => -ERR Command 'NOPE' not found
-		ACL SETUSER default off => -ERR then nobody could change users any more: first make one who may, as in ACL SETUSER admin on >PASSWORD allkeys +@all
-		ACL SETUSER default resetpass => -ERR then nobody could change users any more: first make one who may, as in ACL SETUSER admin on >PASSWORD allkeys +@all
+		ACL SETUSER default off => -ERR this change would leave no user who can manage users: create one first, as in ACL SETUSER admin on >PASSWORD allkeys +@all
+		ACL SETUSER default resetpass => -ERR this change would leave no user who can manage users: create one first, as in ACL SETUSER admin on >PASSWORD allkeys +@all
 		ACL SETUSER root on >x +@admin => +OK
 		ACL SETUSER default off => +OK
-		ACL DELUSER root => -ERR then nobody could change users any more: first make one who may, as in ACL SETUSER admin on >PASSWORD allkeys +@all
+		ACL DELUSER root => -ERR this change would leave no user who can manage users: create one first, as in ACL SETUSER admin on >PASSWORD allkeys +@all
 		ACL SETUSER default on => +OK
 		ACL DELUSER default => -ERR The 'default' user cannot be removed
 		ACL DELUSER alice bob => :1

@@ -160,7 +160,7 @@ func TestSwapDatabases(t *testing.T) {
 		{"SWAPDB 1 16", "-ERR DB index is out of range"},
 	})
 	runSteps(t, watcher, []step{{"EXEC", "nil"}})
-	if got := c.do("SWAPDB", "0", "1"); !strings.Contains(got, "database 0 is spread") {
+	if got := c.do("SWAPDB", "0", "1"); !strings.Contains(got, "database 0 is sharded") {
 		t.Errorf("database 0: got %s", got)
 	}
 }

@@ -61,7 +61,7 @@ func TestBacklogIsBounded(t *testing.T) {
 			}
 			answered++
 		}
-		if !strings.Contains(string(got.Bytes), "were not executed: more than 1 MiB of commands waited") || answered == 0 || answered == commands {
+		if !strings.Contains(string(got.Bytes), "were not executed: more than 1 MiB of commands were buffered") || answered == 0 || answered == commands {
 			t.Errorf("after %d replies: got %s, %v", answered, got.Bytes, err)
 		}
 		if _, err := io.ReadAll(c.conn); err != nil {

@@ -16,7 +16,7 @@ const maxSleep = time.Minute
 func (r *request) debugSleep() {
 	seconds, err := strconv.ParseFloat(string(r.Args[2]), 64)
 	if err != nil || !(seconds >= 0 && seconds <= maxSleep.Seconds()) {
-		r.Fail("seconds are a number from 0 to 60")
+		r.Fail("seconds must be a number from 0 to 60")
 		return
 	}
 	clock.SleepUnless(r.server.ctx.Done(), time.Duration(seconds*float64(time.Second)))

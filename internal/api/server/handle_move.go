@@ -9,7 +9,7 @@ import (
 )
 
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
-	"only the plain port has more than one database, from feature level %d of the cluster on", feature.Level10)
+	"multiple databases require the plain port and feature level %d", feature.Level10)
 
 // move is MOVE key db.
 func (r *request) move() {
@@ -58,8 +58,8 @@ func (r *request) runAcrossDatabases(op command.Operation) {
 	}
 }
 
-var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB takes the databases 1 to 15: "+
-	"database 0 is spread over all nodes, unless plain-database-0=single is set")
+var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB supports only databases 1 to 15: "+
+	"database 0 is sharded, unless plain-database-0=single is set")
 
 // swapDatabases is SWAPDB index1 index2.
 func (r *request) swapDatabases() {

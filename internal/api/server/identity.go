@@ -30,7 +30,7 @@ const (
 
 var (
 	errNoAuth = katakv.Errorf(katakv.CodeAuth, "Authentication required.")
-	errGone   = katakv.Errorf(katakv.CodeAuth, "this user was removed")
+	errGone   = katakv.Errorf(katakv.CodeAuth, "this user was removed: reconnect as another user")
 )
 
 // signedOut reports whether the client must sign in first.

@@ -93,7 +93,7 @@ func (p *pauses) clientPause(r *control.Request) {
 		return
 	}
 	if millis > maxPause.Milliseconds() {
-		r.Fail("timeout is out of range: a pause lasts a day at most")
+		r.Fail("timeout is out of range: the maximum is 24 hours")
 		return
 	}
 	now := clock.Monotonic()

@@ -14,8 +14,8 @@ var (
 	errCrossSlot = katakv.Errorf(katakv.CodeCrossSlot,
 		"Keys in request don't hash to the same slot")
 	errCrossSlotPlain = katakv.Errorf(katakv.CodeCrossSlot,
-		"Keys in request don't hash to the same slot: give them one hash tag, "+
-			"as in {user1}:name and {user1}:mail, or SELECT 1, a database in which any keys go together")
+		"Keys in request don't hash to the same slot: give them one hash tag, as in {user1}:name and {user1}:mail, "+
+			"or SELECT 1, a database with all keys in one slot")
 )
 
 // crossSlot returns the error for keys in different slots. Cluster clients know Redis's sentence, so it stands alone

@@ -228,8 +228,8 @@ func (s *Server) logFull() {
 	s.mu.full = true
 	s.mu.Unlock()
 	if !logged {
-		s.config.Logger.Warn(fmt.Sprintf("too many clients: more are refused until some leave; "+
-			"with enough open files (ulimit -n) it takes %d",
+		s.config.Logger.Warn(fmt.Sprintf("too many clients: refusing new connections; "+
+			"raise the open file limit (ulimit -n) to allow up to %d",
 			DefaultMaxConnections), "address", s.Addr().String(), "maxclients", s.config.MaxConnections)
 	}
 }

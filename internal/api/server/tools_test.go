@@ -200,7 +200,7 @@ func TestCommandsOfTools(t *testing.T) {
 		{"FUNCTION FLUSH NOW", "-ERR FUNCTION FLUSH only supports SYNC|ASYNC option"},
 		{"FUNCTION LIST", "[]"},
 		{"DEBUG ERROR MINE", "-MINE"},
-		{"DEBUG SLEEP -1", "-ERR seconds are a number from 0 to 60"},
+		{"DEBUG SLEEP -1", "-ERR seconds must be a number from 0 to 60"},
 		{"COMMAND GETKEYSANDFLAGS MSET a 1 b 2", `[["a" [+OW +update]] ["b" [+OW +update]]]`},
 		{"COMMAND GETKEYSANDFLAGS PING", "-ERR The command has no key arguments"},
 	})

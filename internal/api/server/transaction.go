@@ -46,10 +46,10 @@ const (
 var (
 	errInTransaction    = katakv.Errorf(katakv.CodeInvalid, "Command not allowed inside a transaction")
 	errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
-		"the transaction takes more than %d MiB or %d arguments: use several",
+		"the transaction exceeds %d MiB or %d arguments: split it into smaller ones",
 		katakv.MaxCommandBytes>>20, maxTransactionArgs)
 	errManyWatched = katakv.Errorf(katakv.CodeTooLarge,
-		"the connection watches more than %d MiB of keys: UNWATCH those that are settled",
+		"the connection watches more than %d MiB of keys: watch fewer keys",
 		maxWatchedBytes>>20)
 )
 

@@ -19,7 +19,7 @@ func TestTransactionKeysGoTogether(t *testing.T) {
 	})
 	c := connect(t, n.address())
 	const apart = "-CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, " +
-		"as in {user1}:name and {user1}:mail, or SELECT 1, a database in which any keys go together"
+		"as in {user1}:name and {user1}:mail, or SELECT 1, a database with all keys in one slot"
 	const databases = "-CROSSSLOT the commands and the watched keys of a transaction must be in one database: SELECT it before WATCH and MULTI"
 	runSteps(t, c, []step{
 		{"WATCH a b", apart},
@@ -182,7 +182,7 @@ func TestTransactionMemoryIsBounded(t *testing.T) {
 			t.Fatal("there is no limit")
 		}
 	}
-	if !strings.HasPrefix(got, "-ERR the transaction takes more than 64 MiB") {
+	if !strings.HasPrefix(got, "-ERR the transaction exceeds 64 MiB") {
 		t.Errorf("got %s", got)
 	}
 	if got := c.do("EXEC"); !strings.HasPrefix(got, "-EXECABORT") {

@@ -17,8 +17,7 @@ import (
 // and take none do not fill the memory, and small replies never wait.
 
 var errUnread = katakv.Errorf(katakv.CodeTryAgain,
-	"clients of this port are slow to take large replies, and there is no room for more; nothing was changed: "+
-		"try again later")
+	"the reply buffer of this port is full because clients read slowly; nothing was changed: try again later")
 
 // replyShare is one connection's share of the port's budget for large replies.
 type replyShare struct {

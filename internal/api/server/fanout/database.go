@@ -176,7 +176,7 @@ func (d Database) keys(r *control.Request) {
 	case listings <- struct{}{}:
 		defer func() { <-listings }()
 	case <-d.Port.Context.Done():
-		r.Fail("this node is stopping: ask another")
+		r.Fail("this node is stopping: retry on another node")
 		return
 	}
 	var lists []keyspace.KeyList
@@ -291,7 +291,7 @@ func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	answers, err := d.forwardAll(d.shardRanges(slots, false), partsAtOnce, operationFor, func(keyspace.KeyPage) {})
 	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
-			"some shards have deleted their keys and others have not (%s): send it again", err.Message)
+			"only some shards have deleted their keys (%s): retry the command", err.Message)
 	}
 	if !r.Failed(err) {
 		r.OK()

@@ -98,7 +98,7 @@ func (d Database) scriptKill(r *control.Request) {
 }
 
 var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
-	"the cluster takes no writes until 'katakv set read-only=false'")
+	"the cluster is read-only: allow writes with 'katakv set read-only=false'")
 
 // function runs a subcommand of FUNCTION on the internal database of functions. Changes are acknowledged once no node
 // calls the old functions any more.

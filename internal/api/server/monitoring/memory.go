@@ -74,11 +74,11 @@ func (m *Recorder) memoryDoctor(r *control.Request) {
 	use := m.readMemory()
 	text := fmt.Sprintf("The node uses %s. ", human(use.used))
 	if use.limit > 0 && use.used > use.limit {
-		text += fmt.Sprintf("That is more than the %s that it is to stay below, and slows it down: "+
-			"give it more with --memory, or add nodes.", human(use.limit))
+		text += fmt.Sprintf("That exceeds its limit of %s and slows it down: raise --memory, "+
+			"or add nodes.", human(use.limit))
 	} else {
-		text += fmt.Sprintf("That is within the %s that it is to stay below. "+
-			"Data is on disk: its size is no matter of memory.", human(use.limit))
+		text += fmt.Sprintf("That is within its limit of %s. Data is stored on disk, "+
+			"so the limit does not restrict its size.", human(use.limit))
 	}
 	r.W.Verbatim("txt", text)
 }

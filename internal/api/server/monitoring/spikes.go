@@ -112,14 +112,14 @@ func (m *Recorder) latencyDoctor(r *control.Request) {
 	text := ""
 	switch {
 	case threshold == 0:
-		text = "Nothing is watched: CONFIG SET latency-monitor-threshold MILLISECONDS says what is too long."
+		text = "Latency monitoring is disabled: enable it with CONFIG SET latency-monitor-threshold MILLISECONDS."
 	case len(l.list) == 0:
 		text = fmt.Sprintf("No request took %d ms or longer.", threshold)
 	default:
 		last := l.list[len(l.list)-1]
-		text = fmt.Sprintf("In %d seconds requests took %d ms or longer, the longest %d ms; the last one in %s. "+
-			"Writes wait for the disks of a majority, and for a leader when one is lost. "+
-			"SLOWLOG GET shows which requests those were, KATA JOURNEY where one spends its time.",
+		text = fmt.Sprintf("Latency spikes recorded: %d. These requests took %d ms or longer, the longest %d ms. "+
+			"The latest was at %s. Writes wait for the disks of a majority, and for elections. "+
+			"Use SLOWLOG GET to find the requests, and KATA JOURNEY to trace one.",
 			len(l.list), threshold, l.longest.Milliseconds(), time.Unix(last.second, 0).UTC().Format(time.RFC3339))
 	}
 	r.W.Verbatim("txt", text)

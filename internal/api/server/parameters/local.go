@@ -68,7 +68,7 @@ func (c *Config) fixedParameters() []parameter {
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
 		fixed("maxclients", strconv.Itoa(c.MaxConnections),
-			"it follows from how many files the node may open: see ulimit -n"),
+			"it is derived from the open file limit: raise ulimit -n"),
 		fixed("port", strconv.Itoa(c.TCPPort), "start the node with another --cluster-listen or --plain-listen"),
 	}
 }

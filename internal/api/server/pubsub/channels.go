@@ -29,7 +29,7 @@ func (c *Client) Subscribe(r *control.Request) {
 	s.unannounced = true
 	for _, name := range r.Args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
-			r.Fail("the name of a channel is over the limit of 64 KiB")
+			r.Fail("the channel name is over the limit of 64 KiB: use a shorter one")
 			continue
 		}
 		if _, had := s.names[kind][string(name)]; !had {

@@ -22,8 +22,8 @@ func (c *Client) clientTracking(r *control.Request) {
 	case choice != "on":
 		problem = "syntax error"
 	case r.Topology.Map == nil || r.Topology.Map.FeatureLevel < feature.Level9:
-		problem = "CLIENT TRACKING is not supported before all nodes run a release that knows it; " +
-			"disable the cache in the client"
+		problem = "CLIENT TRACKING is not supported at this feature level: upgrade all nodes, " +
+			"or disable the cache in the client"
 	default:
 		problem = c.checkTracking(t)
 	}
@@ -52,7 +52,7 @@ func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) 
 			case id != 0 && !connected:
 				return t, "The client ID you want redirect to does not exist"
 			case id != 0 && target == nil:
-				return t, "The client that you want redirect to must SUBSCRIBE to " + invalidationChannel + " first"
+				return t, "The redirect target must SUBSCRIBE to " + invalidationChannel + " first"
 			}
 			t.redirect = uint64(id)
 		case option == "prefix" && len(rest) > 1:
