@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -16,33 +17,29 @@ import (
 // redisBackend implements server.Backend, which the Redis ports use, with a node.
 type redisBackend struct{ *node.Node }
 
-func (b redisBackend) Info() []server.InfoSection {
+func (b redisBackend) Info() []monitoring.InfoSection {
 	sections := b.Node.Info()
-	out := make([]server.InfoSection, len(sections))
+	out := make([]monitoring.InfoSection, len(sections))
 	for i, s := range sections {
 		out[i].Name = s.Name
 		for _, f := range s.Fields {
-			out[i].Fields = append(out[i].Fields, server.InfoField{Name: f.Key, Value: f.Value})
+			out[i].Fields = append(out[i].Fields, monitoring.InfoField{Name: f.Key, Value: f.Value})
 		}
 	}
 	return out
 }
 
-func (b redisBackend) Peers() []server.Peer {
+func (b redisBackend) Peers() []clusterinfo.Peer {
 	statuses := b.PeerStatuses()
-	peers := make([]server.Peer, len(statuses))
+	peers := make([]clusterinfo.Peer, len(statuses))
 	for i, s := range statuses {
-		peers[i] = server.Peer(s)
+		peers[i] = clusterinfo.Peer(s)
 	}
 	return peers
 }
 
 // plainBackend is the backend of the plain port. It counts operations, so that leaders can follow them.
 type plainBackend struct{ redisBackend }
-
-func (b plainBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
-	b.Run(ctx, router.Batch{Mode: mode, Calls: calls})
-}
 
 func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
 	b.Node.Run(ctx, batch)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 )
 
 // portMetrics returns the connections, traffic and commands of each Redis port.
@@ -32,7 +33,7 @@ func portMetrics(redis map[string]*server.Server) []admin.Metric {
 }
 
 // commandMetrics returns the metrics of one command that clients of a port have sent.
-func commandMetrics(port string, c *server.CommandFigures) []admin.Metric {
+func commandMetrics(port string, c *monitoring.CommandFigures) []admin.Metric {
 	labels := []string{"port", port, "command", c.Name}
 	waits := &admin.Histogram{
 		Count: c.Waits.Count, Sum: c.Waits.Sum.Seconds(),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -267,9 +268,9 @@ func TestPlainPortIsNoCluster(t *testing.T) {
 
 func TestInfoSections(t *testing.T) {
 	n := startNode(t, router.Redirect, func(_ *server.Config, b *fakeBackend) {
-		b.info = []server.InfoSection{
-			{Name: "Replication", Fields: []server.InfoField{{Name: "connected_slaves", Value: "2"}}},
-			{Name: "Shards", Fields: []server.InfoField{{Name: "shards_led", Value: "16"}}},
+		b.info = []monitoring.InfoSection{
+			{Name: "Replication", Fields: []monitoring.InfoField{{Name: "connected_slaves", Value: "2"}}},
+			{Name: "Shards", Fields: []monitoring.InfoField{{Name: "shards_led", Value: "16"}}},
 		}
 	})
 	c := connect(t, n.address())

@@ -14,6 +14,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -43,7 +45,7 @@ type fakeBackend struct {
 	written func(*command.Operation)
 	// room, if set, is how many calls of a batch have room for their replies.
 	room   int
-	info   []server.InfoSection
+	info   []monitoring.InfoSection
 	silent katakv.NodeID                      // of which it hears nothing
 	down   []katakv.ShardID                   // which take no writes
 	index  atomic.Uint64                      // counts what Run executed
@@ -101,12 +103,12 @@ func (b *fakeBackend) Health() machine.Health {
 	return machine.Health{Map: b.topo.Map, Down: b.down}
 }
 
-func (b *fakeBackend) Info() []server.InfoSection { return b.info }
+func (b *fakeBackend) Info() []monitoring.InfoSection { return b.info }
 
-func (b *fakeBackend) Peers() []server.Peer {
+func (b *fakeBackend) Peers() []clusterinfo.Peer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return []server.Peer{{Node: 2, Connected: true, QueuedBytes: 5, Suspected: b.silent == 2}, {Node: 3, Suspected: b.silent == 3}}
+	return []clusterinfo.Peer{{Node: 2, Connected: true, QueuedBytes: 5, Suspected: b.silent == 2}, {Node: 3, Suspected: b.silent == 3}}
 }
 
 func (b *fakeBackend) AwaitEpoch(context.Context, katakv.Epoch) error { return nil }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -38,7 +39,7 @@ func TestFigures(t *testing.T) {
 	if f.Connections != 1 || f.Accepted != 1 || f.Hits != 1 || f.Misses != 1 || f.ReceivedBytes == 0 || f.SentBytes == 0 {
 		t.Errorf("got %+v", f)
 	}
-	rows := map[string]server.CommandFigures{}
+	rows := map[string]monitoring.CommandFigures{}
 	for _, row := range f.Commands {
 		rows[row.Name] = row
 	}

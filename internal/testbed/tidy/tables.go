@@ -65,7 +65,7 @@ var Packages = map[string]Rule{
 	"internal/base/strictjson":    {Pure: true},
 	"internal/base/socket": {OnlyFrom: []string{
 		"internal/base/secure", "internal/raft/transport",
-		"internal/api/server", "client",
+		"internal/api/server", "internal/api/server/pubsub", "client",
 	}},
 
 	"client": {Goroutines: true},
@@ -221,7 +221,7 @@ var osOwners = []string{
 // full disk, which the simulator causes.
 var kernelOwners = []string{
 	"internal/testbed/sim", "internal/base/clock", "internal/base/socket", "internal/api/admin",
-	"internal/raft/transport", "internal/api/server", "internal/store/disk",
+	"internal/raft/transport", "internal/api/server", "internal/api/server/monitoring", "internal/store/disk",
 }
 
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
@@ -267,7 +267,7 @@ var Owners = []Owner{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
-		"internal/base/freeport", "cmd/katakv/daemon",
+		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
