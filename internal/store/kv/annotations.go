@@ -1,22 +1,14 @@
 package kv
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
-	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
-
-// maxEditsBytes bounds the edits of one entry, which repeat the pushed elements. An entry with more has none, and its
-// readers read the changed lists and streams whole.
-const maxEditsBytes = 8 << 20
 
 // annotations say what change feeds need to know of an entry, and its effects do not show. Replicas ignore them. All
 // numbers are uvarints:
@@ -41,75 +33,9 @@ type effectCount struct{ records, ranges int }
 
 // valueEdits is the journal of the change that has given a revision to a list or stream.
 type valueEdits struct {
-	of       creationID
+	of       ValueID
 	revision katakv.Revision
 	collection.Journal
-}
-
-func (w *writes) count() effectCount {
-	n := effectCount{ranges: len(w.cleared)}
-	for i := range w.list {
-		if isRecordKey(w.list[i].key) {
-			n.records++
-		}
-	}
-	return n
-}
-
-// annotatePart calls apply, and notes that its effects are those of a part. Later writes do not replace its records.
-func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
-	if p.Writers < 2 || !e.shard.meta.History.On() {
-		apply()
-		return
-	}
-	d := &e.draft
-	part := appliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, from: d.count()}
-	apply()
-	part.to, d.sealed = d.count(), len(d.list)
-	d.annotations.parts = append(d.annotations.parts, part)
-}
-
-func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
-
-// wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
-func (t *tx) wantsEdits(r *record) bool {
-	return t.writer != nil && t.writer.journals() && r.hasEdits() && r.creation.Index() != t.writer.draft.index
-}
-
-func (r *record) hasEdits() bool { return r.dataType().Journaled }
-
-// Journal implements [collection.Journaled].
-func (c *elements) Journal() *collection.Journal {
-	if c.journal == nil && c.tx.wantsEdits(c.load()) {
-		c.journal = &collection.Journal{}
-	}
-	return c.journal
-}
-
-// annotateEdits notes the change that has written a key's record. A nil journal stands for an unknown change.
-func (t *tx) annotateEdits(key []byte, r *record, j *collection.Journal) {
-	if !t.wantsEdits(r) {
-		return
-	}
-	e := valueEdits{of: creationID{t.database, slot.In(t.database, key), r.creation}, revision: r.revision}
-	if e.Incomplete = true; j != nil {
-		e.Journal, *j = *j, collection.Journal{}
-	}
-	a := &t.writer.draft.annotations
-	a.edits = append(a.edits, e)
-}
-
-// finalAnnotations returns the annotations of the draft, without edits if there is no room for them.
-func (e *Evaluator) finalAnnotations() annotations {
-	const overhead = 32
-	a, size := e.draft.annotations, 0
-	for i := range a.edits {
-		size += overhead + len(a.edits[i].Edits)
-	}
-	if a.journaled = e.journals() && size <= maxEditsBytes && e.draft.bytes <= largeEntryBytes; !a.journaled {
-		a.edits = nil
-	}
-	return a
 }
 
 // encode returns nil if the annotations say nothing.
@@ -131,27 +57,13 @@ func (a *annotations) encode() []byte {
 	return data
 }
 
-func appendUvarints(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
-func appendFlag(dst []byte, set bool) []byte {
-	if set {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
-}
-
 // decodeAnnotations returns annotations that alias data.
 func decodeAnnotations(data []byte) (a annotations, err error) {
 	if len(data) == 0 {
 		return a, nil
 	}
 	const any64 = 1<<64 - 1
-	r := reader{data: data}
+	r := Decoder{data: data}
 	count := func() int { return int(r.uvarint(katakv.MaxEntryBytes)) }
 	for n := count(); n > 0 && !r.failed; n-- {
 		var p appliedPart
@@ -189,7 +101,7 @@ func (a *annotations) partOf(at *effectCount, kind effect, key []byte) cdc.Cross
 }
 
 // editsByValue has the edits of an entry that were not taken yet. It is nil unless the entry is journaled.
-type editsByValue map[creationID][]valueEdits
+type editsByValue map[ValueID][]valueEdits
 
 func (a *annotations) byValue() editsByValue {
 	if !a.journaled {
@@ -208,21 +120,11 @@ func (all editsByValue) take(index katakv.Index, database uint8, key []byte, r *
 		return nil, false
 	}
 	var edits collection.Edits
-	of, ok := creationID{database, slot.In(database, key), r.creation}, true
+	of, ok := r.valueID(database, slot.In(database, key)), true
 	left := all[of]
 	for ; len(left) > 0 && left[0].revision <= r.revision; left = left[1:] {
 		edits, ok = append(edits, left[0].Edits...), ok && !left[0].Incomplete
 	}
 	all[of] = left
 	return edits, ok
-}
-
-// addEdits gives the draft's edits to its patches, of which the last ones belong to the records.
-func (e *Evaluator) addEdits(patches []patch.Patch, records []writtenRecord) {
-	all := new(e.finalAnnotations()).byValue()
-	for i, w := range records {
-		if p := &patches[len(patches)-len(records)+i]; p.Kind == patch.KindUpdate {
-			p.Edits, p.HasEdits = all.take(e.draft.index, w.database, w.key, w.record)
-		}
-	}
 }

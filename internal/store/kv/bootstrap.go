@@ -90,14 +90,3 @@ func MakeEmpty(e engine.Engine, shard katakv.ShardID, replica katakv.ReplicaID, 
 	}
 	return nil
 }
-
-// Destroy deletes the replica whose state is m, with all its data. The deletion is durable after the engine's next
-// flush.
-func Destroy(e engine.Engine, m *ShardState) error {
-	b := e.NewBatch()
-	DeleteShard(b, m.shard, m.meta.Slots)
-	if err := e.Commit(b); err != nil {
-		return fmt.Errorf("destroy replica %v of %v: %w", m.meta.Replica, m.shard, err)
-	}
-	return nil
-}

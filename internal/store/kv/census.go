@@ -97,7 +97,7 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 	var counted census.Record
 	pace := walker{tx: t}
 	t.fail(t.reader.Scan(span, func(key, data []byte) bool {
-		name := t.clientKey(key)
+		name := clientKey(key)
 		r, err := decodeRecord(data)
 		if err != nil {
 			t.refuseDamaged(name, err)
@@ -105,7 +105,7 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 		}
 		counted = censusRecord(name, valueOf(&r))
 		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, slotOf(key), &r)
-		if at := nextField(&r); at != 0 && (r.expireAt == 0 || at < r.expireAt) {
+		if at := NextFieldExpiry(&r); at != 0 && (r.expireAt == 0 || at < r.expireAt) {
 			counted.RecheckAt = at
 		}
 		visit(&counted)

@@ -28,18 +28,10 @@ func (w *writtenParts) add(name, value []byte) {
 // partsIn returns the parts that an entry has written. They alias its data.
 func partsIn(e *entry) (partsWritten, error) {
 	all := partsWritten{}
-	for data := e.data; len(data) > 0; {
-		kind, key, value, rest, err := takeEffect(data)
-		if err != nil {
-			return nil, err
-		}
-		data = rest
-		head := creationBytes
-		if key[0] == prefixPart-capital {
-			head++
-		}
-		if key[0] != prefixPart && key[0] != prefixPart-capital || len(key) < head {
-			continue
+	return all, e.eachEffect(func(kind effect, key, value []byte) error {
+		head := partPrefixBytes(key)
+		if !isPart(key) || len(key) < head {
+			return nil
 		}
 		w := all[string(key[:head])]
 		if w == nil {
@@ -54,8 +46,8 @@ func partsIn(e *entry) (partsWritten, error) {
 		default:
 			w.ranges = true
 		}
-	}
-	return all, nil
+		return nil
+	})
 }
 
 // describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
@@ -65,7 +57,7 @@ func (p partsWritten) describe(c *cdc.KeyChange, r *record) {
 	if kind == nil || r.creation.Index() == c.Index || !kind.HasParts(r.payload) {
 		return
 	}
-	w := p[string(appendCreation(nil, c.Database, slot.In(c.Database, c.Key), r.creation))]
+	w := p[string(AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.creation))]
 	if w == nil { // only its expiry
 		w = &writtenParts{}
 	}

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -18,10 +17,6 @@ import (
 // The entries in a history hold effects on engine keys. What became of the clients' keys follows from them: whatever a
 // command changes of a value, it writes the key's record, which has the revision. So parts need not be looked at.
 
-// maxChangesValues is the size of a page from which on it has no more values, which the reader then must ask for. An
-// entry may be as large as a message between nodes, and a page never divides it.
-const maxChangesValues = 4 << 20
-
 // changesOf calls visit for every change of a key that the entry at index has made, in order. The changes alias the
 // payload, and are valid only during the call.
 //
@@ -29,10 +24,7 @@ const maxChangesValues = 4 << 20
 func changesOf(
 	index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange),
 ) error {
-	if commandlog.HoldsCommands(payload) {
-		return errors.New("the entry holds commands, as those of old releases")
-	}
-	e, err := takeEntryHead(payload)
+	e, err := decodeEffects(payload)
 	if err != nil {
 		return err
 	}
@@ -44,7 +36,7 @@ func changesOf(
 		visit(&cdc.KeyChange{Effect: cdc.ShardSplit, Index: index, Child: s.Child})
 		return nil
 	}
-	d := describer{index: index, time: e.stamp.Time, query: q}
+	d := describer{index: index, time: e.stamp.Time, query: q, visit: visit}
 	if d.expired, err = expiredIn(&e); err != nil {
 		return err
 	}
@@ -59,7 +51,13 @@ func changesOf(
 	if q.Elements && q.Dumps {
 		d.edits = d.annotations.byValue()
 	}
-	return d.each(e.data, visit)
+	if err := e.eachEffect(d.add); err != nil {
+		return err
+	}
+	for _, p := range d.annotations.parts {
+		visit(&cdc.KeyChange{Effect: cdc.PartApplied, Index: index, CrossShard: p.CrossShard})
+	}
+	return nil
 }
 
 // describer turns the effects of one entry into changes of keys.
@@ -71,42 +69,37 @@ type describer struct {
 	annotations annotations
 	parts       partsWritten
 	edits       editsByValue
+	seen        effectCount
+	visit       func(*cdc.KeyChange)
 }
 
-func (d *describer) each(effects []byte, visit func(*cdc.KeyChange)) error {
-	for at := (effectCount{}); len(effects) > 0; {
-		kind, key, value, rest, err := takeEffect(effects)
-		if err != nil {
+func (d *describer) add(kind effect, key, value []byte) (err error) {
+	part := d.annotations.partOf(&d.seen, kind, key)
+	if !isRecordKey(key) {
+		return nil
+	}
+	c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: part}
+	if kind == effectDeleteRange {
+		c.Effect = cdc.KeysFlushed
+		return eachFlushed(engine.Span{Start: key, End: value}, slot.Single, func(database uint8, slots slot.Range) {
+			c.Database, c.Slots = database, slots
+			d.visit(&c)
+		})
+	}
+	if c.Database, c.Key, err = SplitRecordKey(key); err != nil {
+		return err
+	}
+	switch {
+	case slot.Internal(c.Database), command.IsStaging(c.Key):
+		return nil
+	case kind == effectPut:
+		if err := d.describe(&c, value); err != nil {
 			return err
 		}
-		effects = rest
-		part := d.annotations.partOf(&at, kind, key)
-		if !isRecordKey(key) {
-			continue
-		}
-		c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: part}
-		if kind == effectDeleteRange {
-			flushedBy(c, key, value, visit)
-			continue
-		}
-		if c.Database, c.Key, err = splitAnyRecordKey(key); err != nil {
-			return err
-		}
-		switch {
-		case slot.Internal(c.Database), command.IsStaging(c.Key):
-			continue
-		case kind == effectPut:
-			if err := d.describe(&c, value); err != nil {
-				return err
-			}
-		case d.expired[string(expiredKey(nil, c.Database, c.Key))]:
-			c.Effect = cdc.KeyExpired
-		}
-		visit(&c)
+	case d.expired[string(expiredKey(nil, c.Database, c.Key))]:
+		c.Effect = cdc.KeyExpired
 	}
-	for _, p := range d.annotations.parts {
-		visit(&cdc.KeyChange{Effect: cdc.PartApplied, Index: d.index, CrossShard: p.CrossShard})
-	}
+	d.visit(&c)
 	return nil
 }
 
@@ -128,54 +121,32 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 
 // expiredIn returns the keys whose expiry notes an entry deletes after their time.
 func expiredIn(e *entry) (keys map[string]bool, err error) {
-	for data := e.data; len(data) > 0; {
-		kind, key, _, rest, err := takeEffect(data)
-		if err != nil {
-			return nil, err
-		}
-		data = rest
-		if kind != effectDelete || key[0] != prefixExpiry && key[0] != prefixExpiry-capital {
-			continue
+	err = e.eachEffect(func(kind effect, key, _ []byte) error {
+		if kind != effectDelete || prefixOf(key) != prefixExpiry {
+			return nil
 		}
 		database, expireAt, client, err := splitExpiryKey(key)
-		if err != nil {
-			return nil, err
-		}
-		if expireAt > e.stamp.Time {
-			continue
+		if err != nil || expireAt > e.stamp.Time {
+			return err
 		}
 		if keys == nil {
 			keys = make(map[string]bool)
 		}
 		keys[string(expiredKey(nil, database, client))] = true
-	}
-	return keys, nil
+		return nil
+	})
+	return keys, err
 }
 
 func expiredKey(dst []byte, database uint8, key []byte) []byte {
 	return append(append(dst, database), key...)
 }
 
-// splitAnyRecordKey returns the database and the client's key from the engine key of a record.
-func splitAnyRecordKey(key []byte) (database uint8, client []byte, err error) {
-	head := slotKeyBytes
-	if key[0] != prefixRecord {
-		head = databaseKeyBytes
-	}
-	if len(key) < head {
-		return 0, nil, fmt.Errorf("key %x of a record", key)
-	}
-	if key[0] != prefixRecord {
-		database = key[slotKeyBytes]
-	}
-	return database, key[head:], nil
-}
-
 // describeRecord completes a change that has written a record. One that has expired by then is as good as deleted: it
 // is the first piece of a collection that is being restored, for example.
 func describeRecord(c *cdc.KeyChange, data []byte, now int64) (record, error) {
 	r, err := decodeRecord(data)
-	if err != nil || r.expireAt != 0 && r.expireAt <= now {
+	if err != nil || r.expiredAt(now) {
 		return r, err
 	}
 	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = cdc.KeySet, r.revision, r.valueType(), r.size, r.expireAt
@@ -196,94 +167,51 @@ func dumpOf(r *record, now int64) []byte {
 	return patch.DumpSmall(r.valueType(), r.size, r.payload, now)
 }
 
-// flushedBy calls visit for each database whose records lie in a range that was deleted.
-func flushedBy(c cdc.KeyChange, start, end []byte, visit func(*cdc.KeyChange)) {
-	c.Effect = cdc.KeysFlushed
-	if start[0] == prefixRecord {
-		c.Slots = slot.Range{
-			First: katakv.Slot(binary.BigEndian.Uint16(start[1:])),
-			Last:  katakv.Slot(binary.BigEndian.Uint16(end[1:]) - 1),
-		}
-		visit(&c)
-		return
+// eachFlushed calls visit for each database, up to last, whose records lie in a deleted span.
+func eachFlushed(span engine.Span, last uint8, visit func(database uint8, slots slot.Range)) error {
+	if len(span.Start) < slotKeyBytes || len(span.End) < slotKeyBytes {
+		return fmt.Errorf("malformed range deletion from %x to %x", span.Start, span.End)
 	}
-	span := engine.Span{Start: start, End: end}
-	for c.Database = 1; c.Database <= slot.Single; c.Database++ {
-		home := slot.In(c.Database, nil)
-		if span.Contains(appendSlotKey(nil, prefixRecord, c.Database, home)) {
-			c.Slots = slot.Range{First: home, Last: home}
-			visit(&c)
+	if span.Start[0] == prefixRecord {
+		visit(0, slot.Range{First: slotOf(span.Start), Last: slotOf(span.End) - 1})
+		return nil
+	}
+	for database := uint8(1); database <= last; database++ {
+		if home := slot.In(database, nil); span.Contains(appendSlotKey(nil, prefixRecord, database, home)) {
+			visit(database, slot.Range{First: home, Last: home})
 		}
 	}
+	return nil
 }
 
-// Changes implements [command.Tx].
-func (t *tx) Changes(q cdc.Query) command.Reply {
-	meta := &t.shard.meta
-	switch {
-	case t.writer != nil:
-		return command.ErrorReply(errScanBesideWrites)
-	case meta.Slots == nil:
-		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
+// decodeEffects decodes the head of a payload that must not be empty, and rejects legacy entries that hold commands.
+func decodeEffects(payload []byte) (entry, error) {
+	if commandlog.HoldsCommands(payload) {
+		return entry{}, errors.New("cannot decode a log entry from before feature level 1")
 	}
-	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
-	timelines := OnlyTimelineZero()
-	if timelines.End = meta.Applied; q.Timelines {
-		var err error
-		if timelines, err = ReadTimelines(t.reader, t.shard.shard, meta.Applied); err != nil {
-			t.fail(err, "read changes")
-			return command.Reply{}
-		}
-	}
-	page := cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
-	switch {
-	case q.Locate:
-		page.Timeline, _, page.Kept = timelines.At(q.From)
-	case q.From == 0:
-		page.Timeline, _, page.Kept = timelines.At(meta.Applied)
-		page.Kept, page.Next = page.Kept && meta.History.On(), meta.Applied+1
-	case !timelines.mayContain(q.From, q.Timeline):
-		page.Foreign = true
-	case q.From > timelines.End && t.hasChangesFrom(q.From):
-		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
-			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))
-	case q.Entries:
-		t.readEntries(&q, timelines, &page)
-	default:
-		t.readChanges(&q, timelines, &page)
-	}
-	return page.Reply(&q)
+	return DecodeEntry(payload)
 }
 
-// hasChangesFrom reports whether the history has an applied change at or after an index.
-func (t *tx) hasChangesFrom(from katakv.Index) bool {
-	meta := &t.shard.meta
-	if from > meta.Applied {
+// WrittenKeys calls visit for each key that an entry has written or deleted; it may call it twice for one key. It
+// returns false if the entry may have changed any key of the shard.
+func WrittenKeys(payload []byte, visit func(key []byte)) bool {
+	if len(payload) == 0 {
+		return true
+	}
+	e, err := decodeEffects(payload)
+	if err != nil || e.flags&entrySplit != 0 {
 		return false
 	}
-	first, _, err := KeptHistory(t.reader, t.shard.shard, meta.History, from)
-	t.fail(err, "read changes")
-	return first != 0
-}
-
-// readChanges fills a page with the changes that a query asks for.
-func (t *tx) readChanges(q *cdc.Query, timelines Timelines, page *cdc.Page) {
-	var failure, err error
-	add := func(index katakv.Index, data []byte) bool {
-		failure = changesOf(index, data, q, func(c *cdc.KeyChange) {
-			if q.Wants(c) {
-				if len(page.Changes) >= maxChangesValues {
-					c.Dump = nil
-				}
-				c.HasValue = c.HasValue && q.Values && len(page.Changes) < maxChangesValues
-				page.Changes = page.Changes.Append(c)
-			}
-		})
-		return failure == nil && len(page.Changes) < q.MaxBytes
-	}
-	page.Timeline, page.Next, err = ReadTimeline(t.reader, t.shard.shard, timelines, q.From, maxPageBytes, add)
-	if page.Kept = !errors.Is(err, ErrHistoryGone); page.Kept {
-		t.fail(errors.Join(err, failure), "read changes")
-	}
-	t.own += len(page.Changes)
+	flushed := false
+	err = e.eachEffect(func(kind effect, key, _ []byte) error {
+		if flushed = flushed || isRecordKey(key) && kind == effectDeleteRange; flushed || !isRecordKey(key) {
+			return nil
+		}
+		database, client, err := SplitRecordKey(key)
+		if err == nil && !slot.Internal(database) {
+			visit(client)
+		}
+		return err
+	})
+	return err == nil && !flushed
 }

@@ -92,7 +92,7 @@ func TestFingerprint(t *testing.T) {
 	} {
 		name, rest, _ := strings.Cut(words, " ")
 		op := command.New(name, bytes.Split([]byte(rest), []byte(" "))...)
-		sum := fingerprint(&op)
+		sum := commandFingerprint(&op)
 		if before, ok := seen[sum]; ok {
 			t.Errorf("operations %d and %d have one fingerprint", before, i)
 		}

@@ -139,7 +139,7 @@ func (c *elements) Head() []byte {
 func (c *elements) Expired(at int64) bool {
 	expired := c.tx.timeReached(at)
 	if w := c.tx.workspace(); w != nil {
-		w.noteFieldTime(creationID{c.tx.database, c.slot, c.record.creation}, at, expired)
+		w.noteFieldTime(c.record.valueID(c.tx.database, c.slot), at, expired)
 	}
 	return expired
 }
@@ -157,7 +157,7 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 	if r.written == 0 || t.refusal != nil {
 		return nil, false
 	}
-	t.key = append(appendCreation(t.key[:0], t.database, c.slot, r.creation), name...)
+	t.key = append(AppendPartPrefix(t.key[:0], t.database, c.slot, r.creation), name...)
 	p, ok := t.drafted(t.key)
 	switch {
 	case ok:
@@ -204,7 +204,7 @@ func (c *elements) Set(size int, head []byte) {
 		}
 		t.writer.deleteParts(c.slot, &r)
 		t.forgetExpiry(c.key, expireAt)
-		t.writer.draft.put(write{effect: effectDelete, key: t.writer.draft.recordKey(t.database, c.key)})
+		t.writer.draft.deleteRecord(t.database, c.key)
 		return
 	}
 	if r.creation == 0 {
@@ -214,13 +214,11 @@ func (c *elements) Set(size int, head []byte) {
 	if !t.needs(&r) {
 		return
 	}
-	t.writer.draft.put(write{
-		effect: effectPut, key: t.writer.draft.recordKey(t.database, c.key), record: t.writer.draft.newRecord(r),
-	})
+	t.writer.draft.setRecord(t.database, c.key, r)
 	if expireAt != 0 && beside != r.mayHaveParts() {
 		t.writer.expires(t.database, c.key, &r)
 	}
-	if nextField(&old.record) != nextField(&r) {
+	if NextFieldExpiry(&old.record) != NextFieldExpiry(&r) {
 		t.noteFields(c.key, &r)
 	}
 	t.annotateEdits(c.key, &r, c.journal)
@@ -237,12 +235,12 @@ func (c *elements) SetPart(name, value []byte) {
 		return
 	}
 	if l := t.writer.limited; l != nil && r.written == manyParts-1 && r.isCollection() {
-		l.noteFew(creationID{t.database, c.slot, r.creation}) // in case this entry also deletes it
+		l.noteFew(r.valueID(t.database, c.slot)) // in case this entry also deletes it
 	}
 	c.changing, r.written = true, min(r.written+1, manyParts)
 	*t.writer.extraKeys.at(t.shard, c.slot) = extraKeysSome
 	t.step()
-	t.writer.draft.put(write{effect: effectPut, key: c.draftKey(name), value: value})
+	t.writer.draft.set(c.draftKey(name), value)
 }
 
 // DeletePart implements [collection.Store].
@@ -252,7 +250,7 @@ func (c *elements) DeletePart(name []byte) {
 	}
 	c.changing = true
 	c.tx.step()
-	c.tx.writer.draft.put(write{effect: effectDelete, key: c.draftKey(name)})
+	c.tx.writer.draft.delete(c.draftKey(name))
 }
 
 // DeleteParts implements [collection.Store].
@@ -263,7 +261,7 @@ func (c *elements) DeleteParts(from, to []byte) {
 	}
 	if r.written == manyParts {
 		c.changing = true
-		c.tx.writer.draft.put(write{effect: effectDeleteRange, key: c.draftKey(from), value: c.draftKey(to)})
+		c.tx.writer.draft.deleteRange(c.draftKey(from), c.draftKey(to))
 		return
 	}
 	var names [][]byte
@@ -345,12 +343,12 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 // spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede
 // the names.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
-	prefix := appendCreation(nil, c.tx.database, c.slot, c.record.creation)
+	prefix := AppendPartPrefix(nil, c.tx.database, c.slot, c.record.creation)
 	span = engine.Span{
 		Start: append(prefix[:len(prefix):len(prefix)], from...), End: append(prefix[:len(prefix):len(prefix)], to...),
 	}
 	if to == nil {
-		span.End = appendCreation(nil, c.tx.database, c.slot, c.record.creation+1)
+		span.End = AppendPartPrefix(nil, c.tx.database, c.slot, c.record.creation+1)
 	}
 	return span, len(prefix)
 }

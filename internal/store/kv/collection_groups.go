@@ -23,7 +23,7 @@ func (c *elements) Kept(g collection.Group) []byte {
 	if !ok || t.writer != nil || r.written == 0 || t.refusal != nil {
 		return nil
 	}
-	t.key = append(append(appendCreation(t.key[:0], t.database, c.slot, r.creation), g.First), g.From...)
+	t.key = append(append(AppendPartPrefix(t.key[:0], t.database, c.slot, r.creation), g.First), g.From...)
 	t.key[0] |= engine.DerivedBit
 	reads := 1
 	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.revision {

@@ -11,15 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-const (
-	// renameMarkCreation is the creation revision, which no value has, under which an entry logs the source of a rename
-	// for [PatchesOf]. It deletes a part whose name is the real creation revision (u64) and the source key.
-	renameMarkCreation katakv.Revision = 0
-
-	// maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
-	// delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a [Workspace].
-	maxInlineCopyBytes = 2 << 20
-)
+// maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
+// delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a [Workspace].
+const maxInlineCopyBytes = 2 << 20
 
 // Copy implements [command.Tx].
 func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
@@ -48,7 +42,7 @@ func (t *tx) InDatabase(database uint8, do func()) {
 func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
-	source := creationID{t.database, slot.In(t.database, from), r.creation}
+	source := r.valueID(t.database, slot.In(t.database, from))
 	value := r.payload
 	if r.kind == kindLong {
 		value = t.readLong(from, source.slot, &r, 0, r.size)
@@ -71,7 +65,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 }
 
 // copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
-func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
+func (t *tx) copyCollection(source ValueID, r record, to []byte, move bool) {
 	if t.refusal != nil || !t.needs(&r) {
 		return
 	}
@@ -100,7 +94,7 @@ func (t *tx) copyCollection(source creationID, r record, to []byte, move bool) {
 
 // copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
-func (t *tx) copyParts(source creationID, s katakv.Slot, r *record, bounded bool) bool {
+func (t *tx) copyParts(source ValueID, s katakv.Slot, r *record, bounded bool) bool {
 	if !bounded && !r.dataType().SharesParts && !t.canRead(r.size) {
 		return true
 	}
@@ -111,7 +105,7 @@ func (t *tx) copyParts(source creationID, s katakv.Slot, r *record, bounded bool
 			return false
 		}
 		copied := t.writer.draft.partKey(t.database, s, r.creation, key[len(span.Start):])
-		t.writer.draft.put(write{effect: effectPut, key: copied, value: bytes.Clone(value)})
+		t.writer.draft.set(copied, bytes.Clone(value))
 		r.written = min(r.written+1, manyParts)
 		return t.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
@@ -126,13 +120,13 @@ func (t *tx) detach(key []byte, r *record) {
 	d, s := &t.writer.draft, slot.In(t.database, key)
 	t.forgetExpiry(key, r.expireAt)
 	t.last = found{}
-	d.put(write{effect: effectDelete, key: d.recordKey(t.database, key)})
+	d.deleteRecord(t.database, key)
 	if r.isCollection() && r.mayHaveParts() { // see partsWritten
-		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, r.creation, nil)})
+		d.delete(d.partKey(t.database, s, r.creation, nil))
 	}
 	if r.kind != kindString && (t.writer.FeatureLevel >= feature.Level11 || t.workspace() != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.creation)), key...)
-		d.put(write{effect: effectDelete, key: d.partKey(t.database, s, renameMarkCreation, name)})
+		d.delete(d.partKey(t.database, s, renameMarkCreation, name))
 	}
 }
 

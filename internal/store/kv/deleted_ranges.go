@@ -15,12 +15,12 @@ import (
 
 // noteRange must be called before the deletion of a range of parts is appended to the list.
 func (w *writes) noteRange(span engine.Span) {
-	if _, name := creationOf(span.Start); len(name) == 0 { // nobody reads a deleted value again
+	if _, name := SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
 	w.ordered().AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
 		if w.list[p.at].effect == effectPut {
-			w.put(write{effect: effectDelete, key: p.key})
+			w.delete(p.key)
 		}
 		return true
 	})

@@ -8,7 +8,6 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/commandlog"
 )
 
 // The payload of a Raft entry lists the effects that the leader's evaluation of commands has on the engine:
@@ -47,6 +46,10 @@ const (
 
 	// maxStamp limits clocks that are read. It is far beyond any date, and sums with it do not overflow.
 	maxStamp = 1 << 60
+	// sweepEnd is the end (exclusive) of the values of [Meta.SweepSlot].
+	sweepEnd = 2 * katakv.SlotCount
+	// maxMemoryBytes is the highest value of [Meta.Remembered] that an entry can hold.
+	maxMemoryBytes = katakv.MaxRememberedBytes * 2
 )
 
 // effect is the kind of a change to the engine.
@@ -85,9 +88,7 @@ func appendEntryHead(dst []byte, e *entry) []byte {
 		dst = AppendSlots(dst, e.slots)
 	}
 	if e.flags&entryMemory != 0 {
-		dst = binary.AppendUvarint(dst, uint64(e.memory.remembered))
-		dst = binary.AppendUvarint(dst, uint64(e.memory.sweepAt))
-		dst = binary.AppendUvarint(dst, uint64(e.memory.sweepSlot))
+		dst = appendUvarints(dst, uint64(e.memory.remembered), uint64(e.memory.sweepAt), uint64(e.memory.sweepSlot))
 	}
 	if e.flags&entryTransactions != 0 {
 		dst = binary.AppendUvarint(dst, uint64(e.transactions))
@@ -98,9 +99,9 @@ func appendEntryHead(dst []byte, e *entry) []byte {
 	return dst
 }
 
-// takeEntryHead decodes the head of a payload, which must not be empty. The result aliases data. A payload that needs a
+// DecodeEntry decodes the head of a payload, which must not be empty. The result aliases data. A payload that needs a
 // newer program is refused.
-func takeEntryHead(data []byte) (e entry, err error) {
+func DecodeEntry(data []byte) (e entry, err error) {
 	if len(data) < 4 || data[0] != entryVersion {
 		return e, fmt.Errorf("entry of version %d: a newer katakv wrote it: start that one", data[0])
 	}
@@ -111,7 +112,7 @@ func takeEntryHead(data []byte) (e entry, err error) {
 	if e.flags&^(entrySlots|entryMemory|entryAudit|entrySplit|entryHistory|entryTransactions|entryAnnotated) != 0 {
 		return e, fmt.Errorf("entry with flags %#x", e.flags)
 	}
-	r := reader{data: data[3:]}
+	r := Decoder{data: data[3:]}
 	e.stamp.Clock = int64(r.uvarint(maxStamp))
 	e.stamp.Time = e.stamp.Clock + r.varint(maxStamp)
 	if e.flags&entrySlots != 0 {
@@ -150,7 +151,7 @@ func appendEffect(dst []byte, kind effect, key, value []byte) []byte {
 
 // takeEffect decodes the effect at the front of data, which must not be empty. The results alias data.
 func takeEffect(data []byte) (kind effect, key, value, rest []byte, err error) {
-	r := reader{data: data[1:]}
+	r := Decoder{data: data[1:]}
 	kind = effect(data[0])
 	key = r.bytes()
 	if kind != effectDelete {
@@ -163,53 +164,43 @@ func takeEffect(data []byte) (kind effect, key, value, rest []byte, err error) {
 	return kind, key, value, r.data, nil
 }
 
-// reader decodes numbers and bytes from the front of data. After the first value that is cut short or over its limit,
-// failed is set and all further values are zero.
-type reader struct {
-	data   []byte
-	failed bool
+// Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Neither ever goes back.
+type Stamp struct {
+	// Clock decides when requests are forgotten. It runs evenly, even when wall clocks jump.
+	Clock int64
+	// Time decides when keys expire. It follows the wall clocks of nodes whose clocks agree.
+	Time int64
 }
 
-// uvarint reads a number of at most limit. After any failure it returns 0, and failed is set.
-func (r *reader) uvarint(limit uint64) uint64 {
-	if len(r.data) > 0 && r.data[0] < 0x80 { // fast path for one byte, the usual case
-		n := uint64(r.data[0])
-		r.data = r.data[1:]
-		return n
-	}
-	n, size := binary.Uvarint(r.data)
-	if size <= 0 || n > limit {
-		r.failed, r.data = true, nil
-		return 0
-	}
-	r.data = r.data[size:]
-	return n
+// write is one effect. Its slices may alias the operation that caused it.
+type write struct {
+	effect effect
+	key    []byte
+	value  []byte // unused for a record
+	// record is the value of a client's key, else nil. It is encoded with the entry. A pointer keeps the writes small:
+	// a large collection has very many, of which one is a record.
+	record *record
 }
 
-// varint reads a number between -limit and limit.
-func (r *reader) varint(limit int64) int64 {
-	n, size := binary.Varint(r.data)
-	if size <= 0 || n > limit || n < -limit {
-		r.failed, r.data = true, nil
-		return 0
+// size returns the approximate size of the write in the encoded entry.
+func (w *write) size() int {
+	if w.record != nil {
+		return len(w.key) + w.record.bytes() + 2*binary.MaxVarintLen32
 	}
-	r.data = r.data[size:]
-	return n
+	return len(w.key) + len(w.value) + 2*binary.MaxVarintLen32
 }
 
-func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.data)) {
-		r.failed, r.data = true, nil
-		return nil
+// eachEffect calls visit for the effects of an entry in order, and stops at the first error.
+func (e *entry) eachEffect(visit func(kind effect, key, value []byte) error) error {
+	for data := e.data; len(data) > 0; {
+		kind, key, value, rest, err := takeEffect(data)
+		if err == nil {
+			err = visit(kind, key, value)
+		}
+		if err != nil {
+			return err
+		}
+		data = rest
 	}
-	b := r.data[:n:n]
-	r.data = r.data[n:]
-	return b
-}
-
-func (r *reader) bytes() []byte { return r.take(r.uvarint(1 << 62)) }
-
-// IsSplit reports whether an entry's payload is a split.
-func IsSplit(data []byte) bool {
-	return len(data) > 2 && data[0] == entryVersion && data[2]&entrySplit != 0 || commandlog.IsSplit(data)
+	return nil
 }

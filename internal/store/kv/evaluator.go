@@ -117,23 +117,7 @@ type state struct {
 	Stamp
 	memory
 	transactions int64 // [Meta.Transactions]
-	locks        locks
-}
-
-// Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Neither ever goes back.
-type Stamp struct {
-	// Clock decides when requests are forgotten. It runs evenly, even when wall clocks jump.
-	Clock int64
-	// Time decides when keys expire. It follows the wall clocks of nodes whose clocks agree.
-	Time int64
-}
-
-func (m *Meta) state() state {
-	return state{
-		Stamp:        Stamp{m.Clock, m.Time},
-		memory:       memory{remembered: m.Remembered, sweepAt: m.SweepAt, sweepSlot: m.SweepSlot},
-		transactions: m.Transactions,
-	}
+	locks        lockTable
 }
 
 // NewEvaluator returns an evaluator for the shard of m. r must hold everything that is applied, now and at every call
@@ -167,9 +151,12 @@ func (e *Evaluator) latest() state {
 	if last, ok := e.overlay.last(); ok {
 		return last.state
 	}
-	applied := e.shard.meta.state()
-	applied.locks = e.shard.recent.locks
-	return applied
+	m := &e.shard.meta
+	return state{
+		Stamp:        Stamp{Clock: m.Clock, Time: m.Time},
+		memory:       memory{remembered: m.Remembered, sweepAt: m.SweepAt, sweepSlot: m.SweepSlot},
+		transactions: m.Transactions, locks: e.shard.recent.locks,
+	}
 }
 
 // Execute executes the operations of one request in order and returns their replies. If the replies or changes would be
@@ -285,7 +272,7 @@ const entryHeadBytes = 48
 // Proposed must be called when the log has accepted data, which Entry returned. Later requests then see its effects. It
 // returns the key events to publish once the entry is applied.
 func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
-	head, err := takeEntryHead(data)
+	head, err := DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
 	d := &e.draft
 	effects := head.data
@@ -341,22 +328,16 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 	return creation, creation
 }
 
-const (
-	// maxPosition is the highest position that a revision can hold. All further records of an entry share it. They are
-	// small and of one request, of which others see only the last write of a key, so they need no position of their
-	// own. [tx.creation] refuses all others.
-	maxPosition = katakv.MaxCommandArgs - 1
-	// fullPosition is the position after which an entry takes no further command, so that none is refused for what
-	// others have written. Few entries have a thousand writes.
-	fullPosition = maxPosition / 16
-)
+// fullPosition is the position after which an entry takes no further command, so that none is refused for what
+// others have written. Few entries have a thousand writes.
+const fullPosition = maxPosition / 16
 
 // deleteParts deletes the parts of a long string or a collection in the command's database. r is its record, which is
 // being deleted or replaced, so that nobody reads the parts any more. It does nothing for other records.
 func (e *Evaluator) deleteParts(s katakv.Slot, r *record) {
 	var parts [][]byte
 	size := 0
-	end := appendCreation(nil, e.tx.database, s, r.creation+1)
+	end := AppendPartPrefix(nil, e.tx.database, s, r.creation+1)
 	switch {
 	case !r.mayHaveParts(), e.workspace != nil: // the shard that applies the patch deletes them
 		return
@@ -367,7 +348,7 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *record) {
 			parts = append(parts, appendPartKey(nil, e.tx.database, s, r.creation, n))
 		}
 	case r.written < manyParts:
-		span := engine.Span{Start: appendCreation(nil, e.tx.database, s, r.creation), End: end}
+		span := engine.Span{Start: AppendPartPrefix(nil, e.tx.database, s, r.creation), End: end}
 		e.tx.fail(e.tx.merge(span, false, r.creation.Index(), func(key, _ []byte) bool {
 			parts = append(parts, bytes.Clone(key))
 			size += len(key)
@@ -376,22 +357,15 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *record) {
 	}
 	if len(parts) == manyParts || r.written == manyParts || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.isLarge() {
-			e.limited.noteFew(creationID{e.tx.database, s, r.creation})
+			e.limited.noteFew(r.valueID(e.tx.database, s))
 		}
-		e.draft.put(write{
-			effect: effectDeleteRange, key: appendCreation(nil, e.tx.database, s, r.creation), value: end,
-		})
+		e.draft.deleteRange(AppendPartPrefix(nil, e.tx.database, s, r.creation), end)
 		return
 	}
 	for _, key := range parts {
-		e.draft.put(write{effect: effectDelete, key: key})
+		e.draft.delete(key)
 	}
 }
 
-const (
-	// maxSingleDeletes is how many parts are deleted one by one. On Pebble, a range deletion is cheaper from about a
-	// hundred keys on.
-	maxSingleDeletes = 100
-	// maxSingleDeleteBytes limits their keys, which contain the elements of a set: an entry has no room for large ones.
-	maxSingleDeleteBytes = 64 << 10
-)
+// maxSingleDeleteBytes limits their keys, which contain the elements of a set: an entry has no room for large ones.
+const maxSingleDeleteBytes = 64 << 10

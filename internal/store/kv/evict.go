@@ -194,7 +194,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 		if _, expireAt, c.key, err = splitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsNote}) {
 			return c, false
 		}
-	} else if _, c.key, _ = splitAnyRecordKey(key); c.key == nil {
+	} else if _, c.key, _ = SplitRecordKey(key); c.key == nil {
 		return c, false
 	}
 	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {

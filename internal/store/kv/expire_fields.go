@@ -12,14 +12,6 @@ import (
 // when the hash is deleted or changed, so that writes need not look for it. It only says when to look at the key.
 const fieldsNote = 2
 
-// nextField returns when the next field of a hash expires; zero if none does, or if the record is no hash.
-func nextField(r *record) int64 {
-	if r.kind != kindHash {
-		return 0
-	}
-	return collection.NextExpiry(r.payload)
-}
-
 // maxLooked is the largest number of fields for which a hash becomes absent as soon as all of them have expired. A
 // larger hash stays until enough fields are deleted: looking at all of them would delay every command that names the
 // key.
@@ -28,7 +20,7 @@ const maxLooked = 1024
 // allFieldsExpired reports whether all fields of a hash have expired: then its key counts as absent, although the
 // record is still stored.
 func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *record) bool {
-	if at := nextField(r); at == 0 || r.size > maxLooked || !t.timeReached(at) {
+	if at := NextFieldExpiry(r); at == 0 || r.size > maxLooked || !t.timeReached(at) {
 		return false
 	}
 	h := &elements{tx: t, key: key, kind: kindHash, slot: s, record: *r, changing: true, looking: true}
@@ -37,12 +29,12 @@ func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *record) bool {
 
 // noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
 func (t *tx) noteFields(key []byte, r *record) {
-	at := nextField(r)
-	if at == 0 || r.expireAt != 0 && r.expireAt <= at || command.IsStaging(key) { // its parts may be incomplete
+	at := NextFieldExpiry(r)
+	if at == 0 || r.expiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
 		return
 	}
 	e := t.writer
-	e.draft.put(write{effect: effectPut, key: appendExpiryKey(nil, t.database, at, key), value: []byte{fieldsNote}})
+	e.draft.set(appendExpiryKey(nil, t.database, at, key), []byte{fieldsNote})
 	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(t.database, key), at})
 }
 
@@ -55,7 +47,7 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 	t := &e.tx
 	t.begin()
 	t.database = database
-	e.draft.put(write{effect: effectDelete, key: note})
+	e.draft.delete(note)
 	if f := t.lookup(key); !f.stored || f.record.kind != kindHash || t.expired(&f.record) {
 		return true
 	} else if !f.present {
@@ -86,6 +78,6 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 		return true
 	}
 	t.noteFields(key, &f.record)
-	next := nextField(&f.record)
+	next := NextFieldExpiry(&f.record)
 	return next == 0 || next > e.draft.state.Time
 }

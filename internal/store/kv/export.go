@@ -1,10 +1,13 @@
 package kv
 
 import (
+	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -22,8 +25,8 @@ type Exported struct {
 
 // Export visits every key of a shard in a view of an engine, except for those that have expired by the shard's time.
 type Export struct {
-	tx  tx
-	now int64
+	view engine.Reader
+	now  int64
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
 	// opened is the collection whose remaining pieces come next; nil if there is none.
@@ -34,14 +37,13 @@ type Export struct {
 
 // NewExport returns an export of the shard whose replica has this Meta in the view.
 func NewExport(view engine.Reader, meta *Meta) *Export {
-	return &Export{tx: tx{reader: view}, now: meta.Time, spans: []engine.Span{
-		slotSpan(prefixRecord-capital, *meta.Slots), slotSpan(prefixRecord, *meta.Slots),
-	}}
+	all := recordSpans(*meta.Slots)
+	return &Export{view: view, now: meta.Time, spans: all[:]}
 }
 
 // NewScriptsExport is like NewExport, but visits only the databases [slot.Scripts] and [slot.Functions].
 func NewScriptsExport(view engine.Reader, meta *Meta) *Export {
-	e := &Export{tx: tx{reader: view}, now: meta.Time, scripts: true}
+	e := &Export{view: view, now: meta.Time, scripts: true}
 	if home := slot.In(slot.Scripts, nil); meta.Slots.Contains(home) {
 		e.spans = []engine.Span{
 			databaseSpan(prefixRecord, slot.Scripts, home), databaseSpan(prefixRecord, slot.Functions, home),
@@ -62,20 +64,18 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 		}
 		stopped := false
 		var failure error
-		err := e.tx.reader.Scan(e.spans[0], func(key, data []byte) bool {
-			out := Exported{}
-			if key[0] != prefixRecord {
-				out.Database = key[slotKeyBytes]
-			}
+		err := e.view.Scan(e.spans[0], func(key, data []byte) bool {
+			out := Exported{Database: databaseOf(key), Key: clientKey(key), Ends: true}
 			if slot.Internal(out.Database) && !e.scripts {
 				return true // they are in the manifest of a backup
 			}
 			r, err := decodeRecord(data)
-			if err == nil && r.expireAt != 0 && r.expireAt <= e.now {
+			if err == nil && r.expiredAt(e.now) {
 				return true
 			}
-			if err == nil {
-				err = e.fill(&out, key, &r)
+			out.Value, out.ExpireAt, out.Collects = r.payload, r.expireAt, r.isCollection()
+			if r.kind == kindLong {
+				out.Value, err = e.readLong(r.valueID(out.Database, slotOf(key)), r.size)
 			}
 			if err != nil {
 				failure = fmt.Errorf("key %x: %w", key, err)
@@ -94,11 +94,9 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 			}
 			return !stopped
 		})
-		switch {
+		switch err := cmp.Or(err, failure); {
 		case err != nil:
 			return false, fmt.Errorf("read all keys: %w", err)
-		case failure != nil:
-			return false, fmt.Errorf("read all keys: %w", failure)
 		case stopped:
 			return true, nil
 		case e.opened == nil:
@@ -107,19 +105,59 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	}
 }
 
-// fill sets all fields of out except for the database, and the value of a collection.
-func (e *Export) fill(out *Exported, key []byte, r *record) error {
-	e.tx.database = out.Database
-	out.Key, out.ExpireAt, out.Collects, out.Ends = e.tx.clientKey(key), r.expireAt, r.isCollection(), true
-	switch {
-	case out.Collects:
-	case r.kind == kindLong:
-		value, err := e.tx.join(katakv.Slot(uint16(key[1])<<8|uint16(key[2])), r, 0, r.size)
-		if out.Value = value; e.tx.failure == nil && err != nil {
-			return err
-		}
-	default:
-		out.Value = r.payload
+// readLong returns the value of a long string.
+func (e *Export) readLong(of ValueID, size int) ([]byte, error) {
+	var failure error
+	value, err := joinParts(0, size, func(number int) (part []byte) {
+		part, failure = e.view.Get(appendPartKey(nil, of.database, of.slot, of.creation, uint32(number)))
+		return part
+	})
+	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
+		return nil, failure
 	}
-	return e.tx.failure
+	return value, err
+}
+
+// pieceBytes is the size at which a piece ends. Only a piece with a single large part is larger.
+const pieceBytes = 64 << 10
+
+// opened is a collection of which an export has not visited all pieces yet.
+type opened struct {
+	out   Exported
+	piece patch.Piece
+	parts engine.Span // the parts that are still to be read
+	head  int         // length before the name in the engine key of a part
+}
+
+// open starts to visit a collection that has parts.
+func (e *Export) open(out *Exported, p *patch.Piece, at []byte, r *record) {
+	e.opened = &opened{out: *out, piece: *p, parts: r.valueID(out.Database, slotOf(at)).span()}
+	e.opened.head = len(e.opened.parts.Start)
+	e.opened.out.Key, e.opened.piece.Head = bytes.Clone(out.Key), bytes.Clone(p.Head)
+	e.spans[0].Start = append(bytes.Clone(at), 0) // the next possible key
+}
+
+// pieces visits the remaining pieces of the open collection until visit returns false.
+func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
+	for goOn = true; goOn && e.opened != nil; {
+		o := e.opened
+		o.piece.Parts, o.piece.Last = nil, true
+		err := e.view.Scan(o.parts, func(key, value []byte) bool {
+			if len(o.piece.Parts) > 0 && len(o.piece.Parts)+len(key)+len(value) > pieceBytes {
+				o.piece.Last, o.parts.Start = false, bytes.Clone(key)
+				return false
+			}
+			o.piece.Parts = command.AppendBytes(command.AppendBytes(o.piece.Parts, key[o.head:]), value)
+			return true
+		})
+		if err != nil {
+			return false, err
+		}
+		o.out.Value, o.out.Ends = o.piece.Append(nil), o.piece.Last
+		if o.piece.First = false; o.piece.Last {
+			e.opened = nil
+		}
+		goOn = visit(&o.out)
+	}
+	return goOn, nil
 }

@@ -60,7 +60,7 @@ func (r *fetchRange) span(all engine.Span) engine.Span {
 
 // Fetch implements [command.Tx].
 func (t *tx) Fetch(key, query []byte) command.Reply {
-	q := reader{data: query}
+	q := Decoder{data: query}
 	revision, f := katakv.Revision(q.uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
 	if !f.present || revision != 0 && revision != f.record.revision {
 		return command.Reply{}
@@ -70,7 +70,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 	if revision == 0 {
 		replies[0].Bulk = appendRecord(make([]byte, 0, f.record.bytes()), &f.record)
 	}
-	of := creationID{t.database, slot.In(t.database, key), f.record.creation}
+	of := f.record.valueID(t.database, slot.In(t.database, key))
 	for left := maxFetchBytes; left > 0 && len(q.data) > 0 && t.refusal == nil; {
 		r := fetchRange{flags: q.uvarint(fetchDown | fetchNeeded | fetchFew), budget: int(q.uvarint(maxFetchBytes))}
 		if r.from, r.to = q.bytes(), q.bytes(); q.failed {
@@ -89,7 +89,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 }
 
 // fetchParts returns the encoded parts of one range, and how much of the budget they take.
-func (t *tx) fetchParts(of creationID, r *fetchRange) (page []byte, cost int) {
+func (t *tx) fetchParts(of ValueID, r *fetchRange) (page []byte, cost int) {
 	all := of.span()
 	page, span := []byte{1}, r.span(all)
 	if string(span.Start) >= string(span.End) || !t.mayReadMore(0) {
@@ -113,7 +113,7 @@ func (t *tx) fetchParts(of creationID, r *fetchRange) (page []byte, cost int) {
 
 // decodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
 func decodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
-	d := reader{data: page}
+	d := Decoder{data: page}
 	complete = d.uvarint(1) == 1
 	for len(d.data) > 0 {
 		if name, value := d.bytes(), d.bytes(); !d.failed {

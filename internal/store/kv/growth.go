@@ -12,10 +12,10 @@ type counter struct {
 	ranges  int // how many of them are in [writes.ranges]
 	// parts has how much the entry changes the parts of each string or collection, and large those of them that are
 	// large.
-	parts map[creationID]int64
-	large map[creationID]bool
+	parts map[ValueID]int64
+	large map[ValueID]bool
 	// few are collections that are deleted as a range although they were not large before the entry.
-	few map[creationID]bool
+	few map[ValueID]bool
 }
 
 // maxSummedParts limits how many parts are read to count what the deletion of some parts frees. After a larger one,
@@ -26,9 +26,9 @@ const maxSummedParts = 1 << 16
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
 // noteFew must be called before a collection that was not large before the entry is deleted as a range.
-func (l *limited) noteFew(of creationID) {
+func (l *limited) noteFew(of ValueID) {
 	if l.counter.few == nil {
-		l.counter.few = map[creationID]bool{}
+		l.counter.few = map[ValueID]bool{}
 	}
 	l.counter.few[of] = true
 }
@@ -46,7 +46,7 @@ func (e *Evaluator) countGrowth() {
 	for ; l.counter.counted < len(d.list); l.counter.counted++ {
 		at := l.counter.counted
 		w := &d.list[at]
-		record := w.key[0] == prefixRecord || w.key[0] == prefixRecord-capital
+		record := isRecordKey(w.key)
 		if c := &l.counter; c.ranges < len(d.ranges) && w.effect == effectDeleteRange &&
 			bytes.Equal(w.key, d.ranges[c.ranges].Start) {
 			c.ranges++
@@ -105,9 +105,9 @@ func (e *Evaluator) countRecord(w *write) {
 	if !w.record.isLarge() {
 		return
 	}
-	of := creationID{database, slotOf(w.key), w.record.creation}
+	of := w.record.valueID(database, slotOf(w.key))
 	if l.counter.large == nil {
-		l.counter.large = map[creationID]bool{}
+		l.counter.large = map[ValueID]bool{}
 	}
 	l.counter.large[of] = true
 	if was.creation == of.creation && !was.isLarge() { // it has just become large
@@ -117,7 +117,7 @@ func (e *Evaluator) countRecord(w *write) {
 
 // countPart counts a write or deletion of a part.
 func (e *Evaluator) countPart(w *write) {
-	of, _ := creationOf(w.key)
+	of, _ := SplitPartKey(w.key)
 	change := int64(0)
 	if w.effect == effectPut {
 		change = int64(len(w.key) + len(w.value))
@@ -130,10 +130,10 @@ func (e *Evaluator) countPart(w *write) {
 	e.limited.addParts(of, change)
 }
 
-func (l *limited) addParts(of creationID, change int64) {
+func (l *limited) addParts(of ValueID, change int64) {
 	l.growth.bytes[of.database] += change
 	if l.counter.parts == nil {
-		l.counter.parts = map[creationID]int64{}
+		l.counter.parts = map[ValueID]int64{}
 	}
 	l.counter.parts[of] += change
 }
@@ -141,7 +141,7 @@ func (l *limited) addParts(of creationID, change int64) {
 // countRange counts a deletion of all parts of a string or collection, or of some of them.
 func (e *Evaluator) countRange(w *write) {
 	l := e.limited
-	of, name := creationOf(w.key)
+	of, name := SplitPartKey(w.key)
 	if len(name) > 0 {
 		l.addParts(of, -e.partsBefore(of, w.key, w.value))
 		return
@@ -157,13 +157,13 @@ func (e *Evaluator) countRange(w *write) {
 
 // partsBefore returns the bytes of the parts of a collection before the entry that is being made, or those between two
 // engine keys that no earlier range of the entry has deleted.
-func (e *Evaluator) partsBefore(of creationID, from, to []byte) (sum int64) {
+func (e *Evaluator) partsBefore(of ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	if from != nil {
 		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
 	} else {
-		from = appendCreation(nil, of.database, of.slot, of.creation)
-		to = appendCreation(nil, of.database, of.slot, of.creation+1)
+		from = AppendPartPrefix(nil, of.database, of.slot, of.creation)
+		to = AppendPartPrefix(nil, of.database, of.slot, of.creation+1)
 	}
 	left := maxSummedParts
 	count := func(key, value []byte) bool {

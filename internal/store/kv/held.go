@@ -1,11 +1,9 @@
 package kv
 
 import (
-	"encoding/binary"
 	"maps"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -14,9 +12,6 @@ import (
 // adds what each of its own entries changes. For that it reads the old value of whatever it writes.
 //
 // Nothing of this is stored. A new leader counts anew.
-
-// databases is the number of databases that clients can see.
-const databases = slot.Single + 1
 
 // limited is what a leader knows of the databases with a limit. A nil one belongs to a shard without any.
 type limited struct {
@@ -40,19 +35,12 @@ type held struct {
 	bytes, keys [databases]int64
 	// large has the bytes of the parts of long strings and collections whose parts are deleted as one range: nobody
 	// reads them then.
-	large map[creationID]int64
+	large map[ValueID]int64
 	// gone are large ones that were deleted while somebody counts, and flushed such databases. The count has them.
-	gone    map[creationID]bool
+	gone    map[ValueID]bool
 	flushed [databases]bool
 	// known is set once the first count is there. Before that, the sizes are only what has changed since the snapshot.
 	known bool
-}
-
-// creationID names a long string or collection, as the keys of its parts do.
-type creationID struct {
-	database uint8
-	slot     katakv.Slot
-	creation katakv.Revision
 }
 
 // growth is what one entry changes.
@@ -65,7 +53,7 @@ type growth struct {
 
 // largeChange changes the bytes of the parts of a large string or collection, or deletes it.
 type largeChange struct {
-	of    creationID
+	of    ValueID
 	bytes int64
 	gone  bool
 }
@@ -75,7 +63,7 @@ func (h *held) add(g *growth) {
 	for database, flushed := range g.flushed {
 		if flushed {
 			h.bytes[database], h.keys[database], h.flushed[database] = 0, 0, true
-			maps.DeleteFunc(h.large, func(of creationID, _ int64) bool { return int(of.database) == database })
+			maps.DeleteFunc(h.large, func(of ValueID, _ int64) bool { return int(of.database) == database })
 		}
 		h.bytes[database] += g.bytes[database]
 		h.keys[database] += g.keys[database]
@@ -113,34 +101,7 @@ func (h *held) complete(first *Measured) {
 	h.known, h.gone = true, nil
 }
 
-func newHeld() held { return held{large: map[creationID]int64{}, gone: map[creationID]bool{}} }
-
-// isLarge reports whether the parts of a record are deleted as one range, whatever their size.
-func (r *record) isLarge() bool {
-	return r.written == manyParts || r.kind == kindLong && r.parts() >= manyParts
-}
-
-// databaseOf returns the database of an engine key whose prefix is followed by a slot.
-func databaseOf(key []byte) uint8 {
-	if key[0] >= 'a' {
-		return 0
-	}
-	return key[slotKeyBytes]
-}
-
-// creationOf returns to which string or collection a part belongs, and the rest of its key.
-func creationOf(key []byte) (of creationID, name []byte) {
-	head := slotKeyBytes
-	if of.database = databaseOf(key); of.database != 0 {
-		head++
-	}
-	of.slot = slotOf(key)
-	of.creation = katakv.Revision(binary.BigEndian.Uint64(key[head:]))
-	return of, key[head+8:]
-}
-
-// slotOf returns the slot in an engine key.
-func slotOf(key []byte) katakv.Slot { return katakv.Slot(binary.BigEndian.Uint16(key[1:])) }
+func newHeld() held { return held{large: map[ValueID]int64{}, gone: map[ValueID]bool{}} }
 
 // counts reports whether the sizes of a database are counted.
 func (l *limited) counts(database uint8) bool {

@@ -1,10 +1,12 @@
 package kv
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"sort"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -22,20 +24,6 @@ import (
 // epoch of the cluster map that asks for it (uvarints). A third uvarint, if present, is the id of a new timeline. After
 // a split, the history of the new shard begins behind the entry that made it.
 
-// History is the part of a shard's Meta about its history of changes.
-type History struct {
-	// From is the first index of the history: it holds all changes from there on. Zero means that there is no history.
-	From katakv.Index
-	// Total is the size of all payloads since the history was switched on, including those that were deleted since.
-	Total uint64
-	// Since is the epoch of the cluster map for which the history was switched on. A leader with an older map cannot
-	// end it.
-	Since katakv.Epoch
-}
-
-// On reports whether the shard has a history.
-func (h History) On() bool { return h.From != 0 }
-
 // ErrHistoryGone is wrapped by errors about changes that the history does not have any more. A reader then begins again
 // from a copy of the shard.
 var ErrHistoryGone = errors.New("the history of changes does not go back that far")
@@ -44,16 +32,16 @@ var ErrHistoryGone = errors.New("the history of changes does not go back that fa
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
 // leader's cluster map.
 func HistoryEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
-	return historyEntry(feature.Level9, slots, from, epoch)
+	return encodeChange(feature.Level9, slots, from, epoch)
 }
 
 // TimelineEntry returns the payload of the entry that starts a timeline, whose id must not be zero. It also switches
 // the history on if there is none.
 func TimelineEntry(slots *slot.Range, id katakv.TimelineID, epoch katakv.Epoch) []byte {
-	return binary.AppendUvarint(historyEntry(feature.Level11, slots, 1, epoch), uint64(id))
+	return binary.AppendUvarint(encodeChange(feature.Level11, slots, 1, epoch), uint64(id))
 }
 
-func historyEntry(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
+func encodeChange(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
 	head := entry{level: byte(level), flags: entrySlots | entryHistory, slots: slots}
 	return binary.AppendUvarint(binary.AppendUvarint(appendEntryHead(nil, &head), uint64(from)), uint64(epoch))
 }
@@ -61,39 +49,6 @@ func historyEntry(level katakv.FeatureLevel, slots *slot.Range, from katakv.Inde
 // ChangesHistory reports whether an entry's payload changes the history, and no data.
 func ChangesHistory(data []byte) bool {
 	return len(data) > 2 && data[0] == entryVersion && data[2]&entryHistory != 0
-}
-
-// changeHistory applies what HistoryEntry or TimelineEntry has made, in the entry at index.
-func (w *Writer) changeHistory(m *ShardState, index katakv.Index, data []byte) error {
-	r := reader{data: data}
-	from, epoch := katakv.Index(r.uvarint(1<<64-1)), katakv.Epoch(r.uvarint(1<<64-1))
-	timeline := katakv.TimelineID(0)
-	if len(r.data) > 0 {
-		timeline = katakv.TimelineID(r.uvarint(1<<64 - 1))
-	}
-	if r.failed || len(r.data) > 0 {
-		return fmt.Errorf("change of the history in %d bytes", len(data))
-	}
-	if timeline != 0 {
-		if err := w.startTimeline(m, index, timeline); err != nil {
-			return err
-		}
-	}
-	h := &m.meta.History
-	switch {
-	case from == 0 && epoch < h.Since:
-	case from == 0:
-		w.batch.DeleteRange(historySpan(m.shard))
-		*h, m.block = History{}, historyBlock{known: true}
-	case !h.On():
-		*h = History{From: index + 1, Since: epoch}
-	case from > h.From:
-		if err := w.trimHistory(m, from, index); err != nil {
-			return err
-		}
-		h.From = min(from, index+1)
-	}
-	return nil
 }
 
 // ReadHistory calls visit for each change of a shard from an index on, in order, with the payload of its log entry. It
@@ -115,7 +70,7 @@ func ReadHistory(
 	if from > meta.Applied {
 		return from, nil
 	}
-	if first, err := meta.History.holds(shard, from); err != nil {
+	if first, err := holds(meta.History, shard, from); err != nil {
 		return first, err
 	}
 	next, size := meta.Applied+1, 0
@@ -136,7 +91,7 @@ func ReadHistory(
 	if err != nil {
 		return 0, fmt.Errorf("read history of %v: %w", shard, err)
 	}
-	if first, err := meta.History.holds(shard, from); err != nil {
+	if first, err := holds(meta.History, shard, from); err != nil {
 		return first, err
 	}
 	return next, nil
@@ -144,7 +99,7 @@ func ReadHistory(
 
 // holds returns an error that wraps ErrHistoryGone, and the first index that is left, if the history of a shard begins
 // behind an index.
-func (h History) holds(shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
+func holds(h History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
 		return 0, fmt.Errorf("%v has no history of changes any more: %w", shard, ErrHistoryGone)
@@ -184,4 +139,18 @@ func FitHistory(r engine.Reader, shard katakv.ShardID, meta *Meta, maxBytes uint
 		return from - 1, errors.Join(err, problem)
 	}
 	return from, err
+}
+
+// HistoryTime returns when the first change was made that the history of a shard has from an index on, by the clock of
+// the shard's leader. The zero time stands for none, or for an unknown one.
+func HistoryTime(r engine.Reader, shard katakv.ShardID, from katakv.Index) (made time.Time, err error) {
+	var damaged error
+	_, err = ReadHistory(r, shard, from, 1, func(_ katakv.Index, payload []byte) bool {
+		head, err := DecodeEntry(payload)
+		if damaged = err; err == nil && head.stamp.Clock != 0 {
+			made = time.UnixMilli(head.stamp.Clock)
+		}
+		return false
+	})
+	return made, cmp.Or(err, damaged)
 }

@@ -31,8 +31,7 @@ type historyBlock struct {
 }
 
 const (
-	historyKeyBytes = 1 + 8 + 8
-	beforeBytes     = 8
+	beforeBytes = 8
 
 	// historyBlockBytes is the size up to which a block gets more entries. Each block that has grown is written to disk
 	// with every flush.
@@ -42,61 +41,9 @@ const (
 	// maxBlockDeletions is how many blocks are deleted one by one. The engine never writes them to disk if they are
 	// deleted soon, whereas a deleted range makes it flush early.
 	maxBlockDeletions = 512
+	// maxStreamBlockBytes is the size of the largest block: it has one entry of the largest size.
+	maxStreamBlockBytes = beforeBytes + 2*binary.MaxVarintLen64 + katakv.MaxEntryBytes
 )
-
-func putHistoryKey(dst []byte, shard katakv.ShardID, first katakv.Index) {
-	dst[0] = prefixHistory
-	binary.BigEndian.PutUint64(dst[1:], uint64(shard))
-	binary.BigEndian.PutUint64(dst[9:], uint64(first))
-}
-
-func historyKey(shard katakv.ShardID, first katakv.Index) []byte {
-	key := make([]byte, historyKeyBytes)
-	putHistoryKey(key, shard, first)
-	return key
-}
-
-// historySpan returns the span of the whole history of a shard. No index is as large as its end.
-func historySpan(shard katakv.ShardID) engine.Span {
-	return engine.Span{Start: historyKey(shard, 0), End: historyKey(shard, 1<<64-1)}
-}
-
-func withoutHistory(spans []engine.Span) []engine.Span {
-	return slices.DeleteFunc(spans, func(s engine.Span) bool { return s.Start[0] == prefixHistory })
-}
-
-// addToHistory adds the applied entry at index to m's history.
-func (w *Writer) addToHistory(m *ShardState, index katakv.Index, data []byte) error {
-	if len(data) == 0 || ChangesHistory(data) {
-		return nil
-	}
-	b := &m.block
-	if !b.known {
-		if err := b.load(w.engine, m.shard); err != nil {
-			return err
-		}
-	}
-	if b.record == nil || len(b.record)+2*binary.MaxVarintLen64+len(data) > historyBlockBytes {
-		w.writeBlock(m)
-		b.begin(m.shard, index, m.meta.History.Total, len(data))
-	}
-	b.add(index, data)
-	m.meta.History.Total += uint64(len(data))
-	return nil
-}
-
-// writeBlock adds m's newest block to the batch if it has changed. It keeps no large one in memory: the next entry
-// begins a new block in any case.
-func (w *Writer) writeBlock(m *ShardState) {
-	b := &m.block
-	if b.changed {
-		w.batch.SetShared(b.record, historyKeyBytes)
-		b.changed = false
-	}
-	if len(b.record) > historyBlockBytes {
-		b.record = nil
-	}
-}
 
 // load continues the newest block that the engine has.
 func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
@@ -113,7 +60,7 @@ func (b *historyBlock) begin(shard katakv.ShardID, first katakv.Index, before ui
 	const head = historyKeyBytes + beforeBytes
 	room := max(smallBlockBytes, min(cap(b.record), historyBlockBytes), head+2*binary.MaxVarintLen64+payloadBytes)
 	b.record = make([]byte, head, room)
-	putHistoryKey(b.record, shard, first)
+	copy(b.record, historyKey(shard, first))
 	binary.BigEndian.PutUint64(b.record[historyKeyBytes:], before)
 	b.first = first
 }
@@ -126,41 +73,6 @@ func (b *historyBlock) add(index katakv.Index, payload []byte) {
 	b.record = binary.AppendUvarint(b.record, uint64(len(payload)))
 	b.record = append(b.record, payload...)
 	b.changed = true
-}
-
-// trimHistory deletes the blocks of m that have only entries below from. applied is the index of the entry that asks
-// for it.
-func (w *Writer) trimHistory(m *ShardState, from, applied katakv.Index) error {
-	if err := w.Commit(); err != nil { // the engine must have all blocks
-		return err
-	}
-	old := engine.Span{Start: historyKey(m.shard, 0), End: historyKey(m.shard, from)}
-	end := m.meta.History.Total // the size of all payloads in front of what remains
-	if from > applied {
-		m.block = historyBlock{known: true}
-	} else if err := blockOf(w.engine, m.shard, from, func(key []byte, before uint64) {
-		old.End, end = key, before
-	}); err != nil {
-		return err
-	}
-	var keys [][]byte
-	many := false
-	err := w.engine.Scan(old, func(key, value []byte) bool {
-		if len(keys) == 0 { // without reading them all, which may be on the disk by now
-			many = end > binary.BigEndian.Uint64(value)+maxBlockDeletions*historyBlockBytes
-		}
-		keys = append(keys, bytes.Clone(key))
-		many = many || len(keys) > maxBlockDeletions
-		return !many
-	})
-	if many {
-		w.batch.DeleteRange(old)
-		return err
-	}
-	for _, key := range keys {
-		w.batch.Delete(key)
-	}
-	return err
 }
 
 // blockOf calls visit for the block that has the entry at index, or would have it, if there is one. before is the size
@@ -205,7 +117,7 @@ func visitBlock(
 		return fmt.Errorf("block %x of the history in %d bytes", key, len(value))
 	}
 	first, before := katakv.Index(binary.BigEndian.Uint64(key[9:])), binary.BigEndian.Uint64(value)
-	r := reader{data: value[beforeBytes:]}
+	r := Decoder{data: value[beforeBytes:]}
 	for len(r.data) > 0 {
 		index := first + katakv.Index(r.uvarint(1<<64-1))
 		payload := r.bytes()

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
@@ -17,8 +16,6 @@ import (
 const (
 	maxStreamKeyBytes   = slotKeyBytes + 9 + katakv.MaxValueBytes + 64
 	maxStreamValueBytes = recordHeaderBytes + collectionBytes + katakv.MaxValueBytes + 64
-	// A block of the history has one entry of the largest size, or several small ones.
-	maxStreamBlockBytes = beforeBytes + 2*binary.MaxVarintLen64 + katakv.MaxEntryBytes
 )
 
 // Installer receives a snapshot stream, stages it in the engine, and then replaces the whole state of a replica.
@@ -51,7 +48,7 @@ func NewInstaller(
 		own := *slots
 		in.slots = &own
 	}
-	ingestion, err := e.NewIngestion(spans(shard, in.slots))
+	ingestion, err := e.NewIngestion(ShardSpans(shard, in.slots))
 	if err != nil {
 		return nil, fmt.Errorf("install snapshot of %v: %w", shard, err)
 	}
@@ -146,7 +143,7 @@ func (in *Installer) take(data []byte) (int, error) {
 			return 0, fmt.Errorf("stream of version %d, want %d", data[0], streamVersion)
 		}
 		in.started = true
-		in.sum = crc64.Update(0, crcTable, data[:1])
+		in.sum = crc64.Update(0, CRCTable, data[:1])
 		return 1, nil
 	}
 	keyBytes, n, err := takeLength(data, maxStreamKeyBytes)
@@ -174,7 +171,7 @@ func (in *Installer) take(data []byte) (int, error) {
 		return 0, err
 	}
 	n += valueBytes
-	in.sum = crc64.Update(in.sum, crcTable, data[:n])
+	in.sum = crc64.Update(in.sum, CRCTable, data[:n])
 	return n, nil
 }
 
@@ -183,7 +180,7 @@ func (in *Installer) takeEnd(data []byte, n int) (int, error) {
 	if len(data) < n+sumBytes {
 		return 0, nil
 	}
-	sum := crc64.Update(in.sum, crcTable, data[:n])
+	sum := crc64.Update(in.sum, CRCTable, data[:n])
 	if got := binary.BigEndian.Uint64(data[n:]); got != sum {
 		return 0, fmt.Errorf("checksum %016x of the stream, want %016x", got, sum)
 	}
@@ -203,24 +200,24 @@ func takeLength(data []byte, limit uint64) (length, n int, err error) {
 // record checks that a record is valid and belongs to the shard, and stages it. The ingestion checks spans and order.
 func (in *Installer) record(key, value []byte) error {
 	switch {
-	case key[0] == prefixRecord || key[0] == prefixRecord-capital:
-		if !rightSlot(key) {
+	case isRecordKey(key):
+		if db, name, err := SplitRecordKey(key); err != nil || slot.In(db, name) != slotOf(key) {
 			return fmt.Errorf("key %x is stored under another slot than its own", key)
 		}
 		if _, err := decodeRecord(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
-	case key[0] == prefixExpiry || key[0] == prefixExpiry-capital:
+	case prefixOf(key) == prefixExpiry:
 		if _, _, _, err := splitExpiryKey(key); err != nil {
 			return err
 		}
-	case key[0] == prefixPart && len(key) < creationBytes, key[0] == prefixPart-capital && len(key) < creationBytes+1:
+	case isPart(key) && len(key) < partPrefixBytes(key):
 		return fmt.Errorf("key %x is not one of a part", key)
-	case key[0] == prefixRequest || key[0] == prefixRequest-capital:
+	case prefixOf(key) == prefixRequest:
 		if _, err := decodeRequest(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
-	case key[0] == prefixForget || key[0] == prefixForget-capital:
+	case prefixOf(key) == prefixForget:
 		if _, _, err := splitForgetKey(key); err != nil {
 			return err
 		}
@@ -236,7 +233,7 @@ func (in *Installer) record(key, value []byte) error {
 		if err != nil {
 			return err
 		}
-		if (meta.Slots == nil) != (in.slots == nil) || (meta.Slots != nil && *meta.Slots != *in.slots) {
+		if !sameSlots(meta.Slots, in.slots) {
 			return fmt.Errorf("the snapshot is of other slots")
 		}
 		meta.Replica = in.replica
@@ -244,13 +241,4 @@ func (in *Installer) record(key, value []byte) error {
 		value = encodeMeta(&meta)
 	}
 	return in.ingestion.Set(key, value)
-}
-
-// rightSlot reports whether a record is stored under the slot of its key.
-func rightSlot(key []byte) bool {
-	database, head := uint8(0), slotKeyBytes
-	if key[0] != prefixRecord && len(key) > slotKeyBytes {
-		database, head = key[slotKeyBytes], slotKeyBytes+1+crc32.Size
-	}
-	return len(key) >= head && slot.In(database, key[head:]) == katakv.Slot(binary.BigEndian.Uint16(key[1:]))
 }

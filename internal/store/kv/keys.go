@@ -1,11 +1,9 @@
 package kv
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -51,8 +49,9 @@ const (
 	subTimelines = 2
 	subStandby   = 3
 
-	slotKeyBytes = 3  // a prefix and a slot
-	metaKeyBytes = 10 // a prefix, a shard and a sub byte
+	slotKeyBytes    = 3  // a prefix and a slot
+	metaKeyBytes    = 10 // a prefix, a shard and a sub byte
+	historyKeyBytes = 17 // a prefix, a shard and an index
 	// databaseKeyBytes is the length of what precedes the client's key in a record's key, in databases other than 0: a
 	// prefix, a slot, the database and a CRC-32C.
 	databaseKeyBytes = slotKeyBytes + 1 + crc32.Size
@@ -110,20 +109,15 @@ func splitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, e
 	return database, int64(binary.BigEndian.Uint64(key[head:])), key[head+8:], nil
 }
 
-// splitRecordKey returns the slot and the client's key from the engine key of a record in database 0.
-func splitRecordKey(key []byte) (katakv.Slot, []byte) {
-	return katakv.Slot(binary.BigEndian.Uint16(key[1:])), key[slotKeyBytes:]
-}
-
-// appendCreation appends the common beginning of the keys of all parts of one string or collection, which was created
+// AppendPartPrefix appends the common beginning of the keys of all parts of one string or collection, which was created
 // at the revision creation.
-func appendCreation(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
+func AppendPartPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
 	return binary.BigEndian.AppendUint64(appendSlotKey(dst, prefixPart, database, s), uint64(creation))
 }
 
 // appendPartKey appends the engine key of one part of the long string that was created at the revision creation.
 func appendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(appendCreation(dst, database, s, creation), number)
+	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
 }
 
 func metaKey(shard katakv.ShardID, sub byte) []byte {
@@ -138,56 +132,78 @@ func putMetaKey(dst []byte, shard katakv.ShardID, sub byte) {
 	dst[9] = sub
 }
 
-// slotSpan returns the span of all keys with a prefix in the slots of r. Slots end below 16384, so Last+1 never
-// overflows.
-func slotSpan(prefix byte, r slot.Range) engine.Span {
-	start := binary.BigEndian.AppendUint16([]byte{prefix}, uint16(r.First))
-	end := binary.BigEndian.AppendUint16([]byte{prefix}, uint16(r.Last)+1)
-	return engine.Span{Start: start, End: end}
-}
+// prefixOf returns the prefix that an engine key would have in database 0.
+func prefixOf(key []byte) byte { return key[0] | capital }
 
-func metaSpan(shard katakv.ShardID) engine.Span {
-	return engine.Span{Start: metaKey(shard, 0), End: append(metaKey(shard, 0xff), 0)}
-}
+// isRecordKey reports whether an engine key is that of a record.
+func isRecordKey(key []byte) bool { return prefixOf(key) == prefixRecord }
 
-// spans returns the spans, ascending, of everything that a replica of shard stores. slots is nil for the meta shard.
-func spans(shard katakv.ShardID, slots *slot.Range) []engine.Span {
-	if slots == nil {
-		return []engine.Span{metaSpan(shard)}
+// isPart reports whether an engine key is that of a part of a collection or long string.
+func isPart(key []byte) bool { return prefixOf(key) == prefixPart }
+
+// clientKey returns the client's key from a valid engine key of a record.
+func clientKey(key []byte) []byte { return key[recordKeyHeadBytes(key):] }
+
+func recordKeyHeadBytes(key []byte) int {
+	if key[0] == prefixRecord {
+		return slotKeyBytes
 	}
-	all := append(slotSpans(*slots), historySpan(shard), metaSpan(shard))
-	slices.SortFunc(all, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
-	return all
+	return databaseKeyBytes
 }
 
-// slotSpans returns the spans of everything that is stored for some slots, ascending.
-func slotSpans(slots slot.Range) []engine.Span {
-	all := make([]engine.Span, 0, len(slotPrefixes)+1)
-	for _, prefix := range slotPrefixes {
-		all = append(all, slotSpan(prefix, slots))
+// SplitRecordKey returns the database and the client's key from the engine key of a record.
+func SplitRecordKey(key []byte) (database uint8, client []byte, err error) {
+	if len(key) < recordKeyHeadBytes(key) {
+		return 0, nil, fmt.Errorf("record key %x is truncated", key)
 	}
-	return all
+	return databaseOf(key), clientKey(key), nil
 }
 
-// DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
-// the meta shard.
-func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
-	for _, span := range spans(shard, slots) {
-		b.DeleteRange(span)
+// databases is the number of databases that clients can see.
+const databases = slot.Single + 1
+
+// databaseOf returns the database of an engine key whose prefix is followed by a slot.
+func databaseOf(key []byte) uint8 {
+	if key[0] >= 'a' {
+		return 0
+	}
+	return key[slotKeyBytes]
+}
+
+// slotOf returns the slot in an engine key.
+func slotOf(key []byte) katakv.Slot { return katakv.Slot(binary.BigEndian.Uint16(key[1:])) }
+
+// ValueID names a long string or collection, as the keys of its parts do.
+type ValueID struct {
+	database uint8
+	slot     katakv.Slot
+	creation katakv.Revision
+}
+
+// span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
+func (of ValueID) span() engine.Span {
+	return engine.Span{
+		Start: AppendPartPrefix(nil, of.database, of.slot, of.creation),
+		End:   AppendPartPrefix(nil, of.database, of.slot, of.creation+1),
 	}
 }
 
-// FirstKey returns the first engine key in r that belongs to a shard with these slots, its Meta included, or nil if
-// there is none.
-func FirstKey(r engine.Reader, shard katakv.ShardID, slots *slot.Range) (first []byte, err error) {
-	for _, span := range spans(shard, slots) {
-		err := r.Scan(span, func(key, _ []byte) bool {
-			first = append([]byte{}, key...)
-			return false
-		})
-		if err != nil || first != nil {
-			return first, err
-		}
+// SplitPartKey returns to which string or collection a part belongs, and the rest of its key.
+func SplitPartKey(key []byte) (of ValueID, name []byte) {
+	head := partPrefixBytes(key)
+	return ValueID{databaseOf(key), slotOf(key), katakv.Revision(binary.BigEndian.Uint64(key[head-8:]))}, key[head:]
+}
+
+// partPrefixBytes returns the length of what precedes the name in the engine key of a part.
+func partPrefixBytes(key []byte) int {
+	if key[0] == prefixPart {
+		return creationBytes
 	}
-	return nil, nil
+	return creationBytes + 1
+}
+
+// historyKey returns the key of the block of a shard's history that begins at an index.
+func historyKey(shard katakv.ShardID, first katakv.Index) []byte {
+	key := append(make([]byte, 0, historyKeyBytes), prefixHistory)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, uint64(shard)), uint64(first))
 }

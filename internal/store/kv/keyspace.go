@@ -69,13 +69,6 @@ func recordSpan(database uint8, w *command.Walk) (engine.Span, bool) {
 	return span, w.First <= home && home <= w.Last
 }
 
-// databaseSpan returns the span of all keys with a prefix in a database other than 0. prefix is that of database 0.
-func databaseSpan(prefix, database byte, home katakv.Slot) engine.Span {
-	return engine.Span{
-		Start: appendSlotKey(nil, prefix, database, home), End: appendSlotKey(nil, prefix, database+1, home),
-	}
-}
-
 // walker visits the records of a span, including writes that are not applied yet.
 type walker struct {
 	tx        *tx
@@ -98,11 +91,11 @@ func (k *walker) stored(key, data []byte) bool {
 	}
 	r, err := decodeRecord(data)
 	if err != nil {
-		k.tx.refuseDamaged(k.tx.clientKey(key), err)
+		k.tx.refuseDamaged(clientKey(key), err)
 		return false
 	}
-	s := katakv.Slot(binary.BigEndian.Uint16(key[1:]))
-	return k.take(key, &r, !k.tx.gone(k.tx.clientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
+	s := slotOf(key)
+	return k.take(key, &r, !k.tx.gone(clientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
 }
 
 // goesOn accounts for what was read, and reports whether the walk continues.
@@ -124,25 +117,17 @@ func (k *walker) upTo(key []byte) bool {
 	for len(k.unapplied) > 0 && !k.stopped && k.failure == nil && (key == nil || k.unapplied[0] < string(key)) {
 		next := []byte(k.unapplied[0])
 		k.unapplied = k.unapplied[1:]
-		f := k.tx.lookup(k.tx.clientKey(next))
+		f := k.tx.lookup(clientKey(next))
 		k.take(next, &f.record, f.present)
 	}
 	return !k.stopped && k.failure == nil
 }
 
 func (k *walker) take(key []byte, r *record, present bool) bool {
-	if present && !command.IsStaging(k.tx.clientKey(key)) {
-		k.stopped = !k.visit(katakv.Slot(binary.BigEndian.Uint16(key[1:])), k.tx.clientKey(key), valueOf(r))
+	if present && !command.IsStaging(clientKey(key)) {
+		k.stopped = !k.visit(slotOf(key), clientKey(key), valueOf(r))
 	}
 	return !k.stopped
-}
-
-// clientKey returns the client's key from the engine key of a record in the command's database.
-func (t *tx) clientKey(key []byte) []byte {
-	if t.database == 0 {
-		return key[slotKeyBytes:]
-	}
-	return key[databaseKeyBytes:]
 }
 
 // unapplied returns the engine keys in a span that have unapplied writes, ascending.

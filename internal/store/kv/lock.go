@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -79,13 +78,13 @@ func (l *lock) mayBeAwaitedBy(id txn.ID, repeats uint64) bool {
 	return id.Number < l.holder.Number
 }
 
-// locks are those of all parts that a shard has logged and not ended. A list never changes: with and without return
+// lockTable are those of all parts that a shard has logged and not ended. A list never changes: with and without return
 // new ones. So savepoints, proposed entries and readers on other goroutines can each keep the list of their moment.
-type locks []*lock
+type lockTable []*lock
 
-func (all locks) with(l *lock) locks { return append(all[:len(all):len(all)], l) }
+func (all lockTable) with(l *lock) lockTable { return append(all[:len(all):len(all)], l) }
 
-func (all locks) without(home katakv.Slot, id txn.ID) locks {
+func (all lockTable) without(home katakv.Slot, id txn.ID) lockTable {
 	at := all.position(home, id)
 	if at < 0 {
 		return all
@@ -94,12 +93,12 @@ func (all locks) without(home katakv.Slot, id txn.ID) locks {
 }
 
 // position returns where the lock of a part is, or -1.
-func (all locks) position(home katakv.Slot, id txn.ID) int {
+func (all lockTable) position(home katakv.Slot, id txn.ID) int {
 	return slices.IndexFunc(all, func(l *lock) bool { return l.home == home && l.holder == id })
 }
 
 // ofKey returns the lock of a key, or nil. It goes through all parts: there is one for each transaction under way.
-func (all locks) ofKey(database uint8, key []byte) *lock {
+func (all lockTable) ofKey(database uint8, key []byte) *lock {
 	hash := lockHash(database, key)
 	for _, l := range all {
 		if _, found := slices.BinarySearch(l.keys, hash); found || l.databases>>database&1 != 0 {
@@ -110,7 +109,7 @@ func (all locks) ofKey(database uint8, key []byte) *lock {
 }
 
 // inSlots returns a lock that may have keys in some slots, or nil.
-func (all locks) inSlots(slots slot.Range) *lock {
+func (all lockTable) inSlots(slots slot.Range) *lock {
 	for _, l := range all {
 		if l.slots.First <= slots.Last && slots.First <= l.slots.Last {
 			return l
@@ -120,22 +119,21 @@ func (all locks) inSlots(slots slot.Range) *lock {
 }
 
 // from reports whether keys are locked in a slot or a higher one.
-func (all locks) from(s katakv.Slot) bool {
+func (all lockTable) from(s katakv.Slot) bool {
 	return all.inSlots(slot.Range{First: s, Last: katakv.SlotCount - 1}) != nil
 }
 
 // readLocks reads the locks of all parts that the engine holds for some slots.
-func readLocks(r engine.Reader, slots slot.Range) (all locks, err error) {
-	var failure error
-	err = r.Scan(slotSpan(prefixTransaction, slots), func(key, value []byte) bool {
-		if key[slotKeyBytes] == subPart {
-			var p loggedPart
-			p, failure = decodeLoggedPart(key, value)
-			all = append(all, p.lock)
+func readLocks(r engine.Reader, slots slot.Range) (all lockTable, err error) {
+	err = scanAll(r, slotSpan(prefixTransaction, slots), func(key, value []byte) error {
+		if key[slotKeyBytes] != subPart {
+			return nil
 		}
-		return failure == nil
+		p, err := decodeLoggedPart(key, value)
+		all = append(all, p.lock)
+		return err
 	})
-	if err = errors.Join(err, failure); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("read the locks of slots %v: %w", slots, err)
 	}
 	return all, nil

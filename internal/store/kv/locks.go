@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -39,7 +38,7 @@ type locking struct {
 
 // heldLocks returns the locks that the present command must not pass. A part that is being applied meets none: its keys
 // are its own.
-func (t *tx) heldLocks() locks {
+func (t *tx) heldLocks() lockTable {
 	switch {
 	case t.writer == nil:
 		return t.recent.locks
@@ -125,9 +124,8 @@ type Transaction struct {
 // Transactions returns all transactions over several slots that the shard has anything of, by the order of their
 // records.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
-	var failure error
 	known := make(map[txn.ID]int)
-	err = r.Scan(slotSpan(prefixTransaction, *m.meta.Slots), func(key, value []byte) bool {
+	err = scanAll(r, slotSpan(prefixTransaction, *m.meta.Slots), func(key, value []byte) (failure error) {
 		sub := key[slotKeyBytes]
 		s, id := splitTransactionKey(key)
 		t := Transaction{ID: id, Anchor: s}
@@ -143,9 +141,9 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 		}
 		all[at].Slots = append(all[at].Slots, s)
 		all[at].Locks = all[at].Locks || sub == subPart
-		return failure == nil
+		return failure
 	})
-	return all, errors.Join(err, failure)
+	return all, err
 }
 
 // AskLeader returns the reply to a read that only the leader can answer: see [NeedsLeader].

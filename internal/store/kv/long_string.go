@@ -1,8 +1,6 @@
 package kv
 
 import (
-	"fmt"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 )
@@ -11,26 +9,11 @@ import (
 
 // readLong returns the bytes of a long string between two positions. If a part is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *record, from, to int) []byte {
-	value, err := t.join(s, r, from, to)
+	value, err := joinParts(from, to, func(number int) []byte { return t.part(s, r.creation, number) })
 	if err != nil && t.failure == nil {
 		t.refuseDamaged(key, err)
 	}
 	return value
-}
-
-// join is readLong for callers that handle damage themselves.
-func (t *tx) join(s katakv.Slot, r *record, from, to int) ([]byte, error) {
-	value := make([]byte, 0, to-from)
-	for at := from; at < to; {
-		part, begin := t.part(s, r.creation, at/partBytes), at%partBytes
-		end := min(begin+to-at, partBytes)
-		if len(part) < end {
-			return nil, shortPart(at/partBytes, len(part), end)
-		}
-		value = append(value, part[begin:end]...)
-		at += end - begin
-	}
-	return value, nil
 }
 
 // part returns a part of a long string, or nil if it does not exist.
@@ -45,13 +28,9 @@ func (t *tx) part(s katakv.Slot, creation katakv.Revision, number int) []byte {
 func (t *tx) oldPart(key []byte, s katakv.Slot, r *record, number int) []byte {
 	part := t.part(s, r.creation, number)
 	if want := min(partBytes, r.size-number*partBytes); len(part) < want && t.failure == nil {
-		t.refuseDamaged(key, shortPart(number, len(part), want))
+		t.refuseDamaged(key, ShortPartError(number, len(part), want))
 	}
 	return part
-}
-
-func shortPart(number, size, want int) error {
-	return fmt.Errorf("part %d of a long string has %d bytes, not %d", number, size, want)
 }
 
 // writeParts writes whole parts of a long string. value begins at the position at, the start of a part. The entry keeps
@@ -60,10 +39,7 @@ func (t *tx) writeParts(s katakv.Slot, creation katakv.Revision, at int, value [
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
 	for len(value) > 0 {
 		n := min(partBytes, len(value))
-		t.writer.draft.put(write{
-			effect: effectPut, key: appendPartKey(nil, t.database, s, creation, uint32(at/partBytes)),
-			value: value[:n:n],
-		})
+		t.writer.draft.set(appendPartKey(nil, t.database, s, creation, uint32(at/partBytes)), value[:n:n])
 		value, at = value[n:], at+n
 	}
 }
@@ -105,8 +81,6 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	t.last.key = nil
 	next := longRecord(t.writer.revision(), old.creation, size)
 	next.expireAt = old.expireAt
-	t.writer.draft.put(write{
-		effect: effectPut, key: t.writer.draft.recordKey(t.database, key), record: t.writer.draft.newRecord(next),
-	})
+	t.writer.draft.setRecord(t.database, key, next)
 	t.writeParts(s, old.creation, first, changed)
 }

@@ -30,7 +30,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	case refusal != nil:
 		return command.ErrorReply(refusal)
 	case next != nil:
-		t.writer.draft.put(write{effect: effectPut, key: key, value: next})
+		t.writer.draft.set(key, next)
 	}
 	return command.IntReply(int64(epoch))
 }

@@ -23,7 +23,7 @@ type Measured struct {
 	Shard       katakv.ShardID
 	number      uint64
 	bytes, keys [databases]int64
-	large       map[creationID]int64
+	large       map[ValueID]int64
 }
 
 // BeginMeasure returns the request to count what databases hold, if a limit needs that and nobody counts yet. The
@@ -56,7 +56,7 @@ const measuredAtOnce = 4096
 
 // Run counts. It stops with an error soon after goOn has returned false.
 func (m *Measure) Run(goOn func() bool) (*Measured, error) {
-	done := &Measured{Shard: m.Shard, number: m.number, large: map[creationID]int64{}}
+	done := &Measured{Shard: m.Shard, number: m.number, large: map[ValueID]int64{}}
 	seen := 0
 	var failed error
 	step := func() bool {
@@ -66,19 +66,19 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 		return failed == nil
 	}
 	for _, database := range m.of {
-		err := m.view.Scan(m.span(prefixRecord, database), func(key, value []byte) bool {
+		err := m.view.Scan(databaseIn(m.slots, prefixRecord, database), func(key, value []byte) bool {
 			done.bytes[database] += int64(len(key) + len(value))
 			done.keys[database]++
 			if r, err := decodeRecord(value); err == nil && r.isLarge() {
-				done.large[creationID{database, slotOf(key), r.creation}] = 0
+				done.large[r.valueID(database, slotOf(key))] = 0
 			}
 			return step()
 		})
 		failed = errors.Join(failed, err)
-		err = m.view.Scan(m.span(prefixPart, database), func(key, value []byte) bool {
+		err = m.view.Scan(databaseIn(m.slots, prefixPart, database), func(key, value []byte) bool {
 			size := int64(len(key) + len(value))
 			done.bytes[database] += size
-			if of, _ := creationOf(key); len(done.large) > 0 {
+			if of, _ := SplitPartKey(key); len(done.large) > 0 {
 				if bytes, large := done.large[of]; large {
 					done.large[of] = bytes + size
 				}
@@ -92,19 +92,6 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 
 // Drop is for a Measure that nobody runs.
 func (m *Measure) Drop() { _ = m.view.Close() } // nothing was read
-
-// span returns the span of all keys with a prefix in a database of the shard.
-func (m *Measure) span(prefix, database byte) engine.Span {
-	return databaseIn(m.slots, prefix, database)
-}
-
-// databaseIn returns the span of all keys with a prefix in a database, within the slots of a shard.
-func databaseIn(slots slot.Range, prefix, database byte) engine.Span {
-	if database == 0 {
-		return slotSpan(prefix, slots)
-	}
-	return databaseSpan(prefix, database, slot.In(database, nil))
-}
 
 // Measured takes the result of the last Measure. Others are ignored.
 func (e *Evaluator) Measured(m *Measured) {

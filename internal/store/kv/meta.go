@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -95,12 +96,6 @@ var metaHeaders = map[byte]int{
 	1: 38, 2: 56, 3: 64, metaPlainVersion: metaPlainBytes, metaHistoryVersion: metaHistoryBytes, metaVersion: metaBytes,
 }
 
-// ShardMeta is a shard's id with the Meta of its replica.
-type ShardMeta struct {
-	Shard katakv.ShardID
-	Meta
-}
-
 // headerBytes returns the length of the fixed part.
 func (m *Meta) headerBytes() int {
 	switch {
@@ -152,14 +147,9 @@ func appendConf(dst []byte, cs *raftpb.ConfState) []byte {
 	}
 	for _, ids := range [][]uint64{cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext()} {
 		dst = binary.AppendUvarint(dst, uint64(len(ids)))
-		for _, id := range slices.Sorted(slices.Values(ids)) {
-			dst = binary.AppendUvarint(dst, id)
-		}
+		dst = appendUvarints(dst, slices.Sorted(slices.Values(ids))...)
 	}
-	if cs.GetAutoLeave() {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
+	return appendFlag(dst, cs.GetAutoLeave())
 }
 
 func encodeMeta(m *Meta) []byte {
@@ -237,67 +227,19 @@ func decodeMeta(data []byte) (Meta, error) {
 }
 
 func decodeConf(data []byte) (*raftpb.ConfState, []byte, error) {
-	cs := &raftpb.ConfState{}
+	cs, r := &raftpb.ConfState{}, Decoder{data: data}
 	for _, ids := range []*[]uint64{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext} {
-		count, size := binary.Uvarint(data)
-		if size <= 0 || count > maxConfMembers {
-			return nil, nil, fmt.Errorf("meta record with a configuration that is cut short or too large")
-		}
-		data = data[size:]
-		for range count {
-			id, size := binary.Uvarint(data)
-			if size <= 0 {
-				return nil, nil, fmt.Errorf("meta record with a configuration that is cut short")
-			}
-			*ids = append(*ids, id)
-			data = data[size:]
+		for range r.uvarint(maxConfMembers) {
+			*ids = append(*ids, r.uvarint(math.MaxUint64))
 		}
 	}
-	if len(data) == 0 || data[0] > 1 {
-		return nil, nil, fmt.Errorf("meta record with a configuration that does not end")
+	if data = r.data; len(data) == 0 || data[0] > 1 { // a failed decoder has no data left
+		return nil, nil, errors.New("meta record has a malformed Raft configuration")
 	}
 	if data[0] == 1 {
 		cs.AutoLeave = new(true)
 	}
 	return cs, data[1:], nil
-}
-
-// ListMetas returns the Meta of every replica in the engine, by ascending shard id.
-func ListMetas(r engine.Reader) ([]ShardMeta, error) {
-	var metas []ShardMeta
-	var failed error
-	all := engine.Span{Start: []byte{prefixMeta}, End: []byte{prefixMeta + 1}}
-	err := r.Scan(all, func(key, value []byte) bool {
-		if len(key) != metaKeyBytes || key[9] != subMeta {
-			return true
-		}
-		shard := katakv.ShardID(binary.BigEndian.Uint64(key[1:]))
-		meta, err := decodeMeta(value)
-		if err != nil {
-			failed = fmt.Errorf("%v: %w", shard, err)
-			return false
-		}
-		metas = append(metas, ShardMeta{Shard: shard, Meta: meta})
-		return true
-	})
-	if err == nil {
-		err = failed
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list replicas: %w", err)
-	}
-	return metas, nil
-}
-
-// ListDurableMetas returns what ListMetas would return after a crash at this moment. It decides which entries the log
-// may drop.
-func ListDurableMetas(e engine.Engine) ([]ShardMeta, error) {
-	view, err := e.Durable()
-	if err != nil {
-		return nil, fmt.Errorf("view durable state: %w", err)
-	}
-	metas, err := ListMetas(view)
-	return metas, errors.Join(err, view.Close())
 }
 
 // ReadMeta returns the Meta of shard's replica. The error wraps engine.ErrNotFound if there is no replica.
@@ -328,20 +270,21 @@ func ReadMap(r engine.Reader) ([]byte, error) {
 	return data, nil
 }
 
-// NewestMap returns the map with which a node starts: the one in the meta shard's replica if this node has it and it is
-// newer, else cached.
-func NewestMap(r engine.Reader, cached *placement.Map) *placement.Map {
-	encoded, err := ReadMap(r)
-	if err != nil {
-		return cached
-	}
-	if own, err := placement.Decode(encoded); err == nil && own.Epoch > cached.Epoch {
-		return own
-	}
-	return cached
-}
-
 // WriteMap adds an encoded cluster map to b. It is stored with the meta shard's replica.
 func WriteMap(b engine.Batch, encoded []byte) {
 	b.Set(metaKey(katakv.MetaShard, subMap), encoded)
 }
+
+// History is the part of a shard's Meta about its history of changes.
+type History struct {
+	// From is the first index of the history: it holds all changes from there on. Zero means that there is no history.
+	From katakv.Index
+	// Total is the size of all payloads since the history was switched on, including those that were deleted since.
+	Total uint64
+	// Since is the epoch of the cluster map for which the history was switched on. A leader with an older map cannot
+	// end it.
+	Since katakv.Epoch
+}
+
+// On reports whether the shard has a history.
+func (h History) On() bool { return h.From != 0 }

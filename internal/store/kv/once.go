@@ -21,9 +21,6 @@ const (
 	// its operations. So a shard forgets requests faster than clients can add them.
 	sweepSteps             = 16
 	sweepStepsPerOperation = 2
-	// sweepEnd is the end (exclusive) of the positions of a round: first the slots of database 0, then, from SlotCount
-	// on, those of the other databases.
-	sweepEnd = 2 * katakv.SlotCount
 )
 
 var (
@@ -48,10 +45,9 @@ const (
 	// maxOwnBytes bounds what a shard remembers before it refuses requests whose ids come from nodes. Those are
 	// forgotten so soon that hardly any load gets there.
 	maxOwnBytes = katakv.MaxRememberedBytes * 3 / 2
-	// maxMemoryBytes is the most that an entry can say of a shard's memory. What lies between is for clients that have
-	// waited in vain, which take less than vainBytes each.
-	maxMemoryBytes = katakv.MaxRememberedBytes * 2
-	vainBytes      = 1 << 10
+	// vainBytes bounds what is remembered for a blocked client that has timed out. Only those use the room above
+	// maxOwnBytes.
+	vainBytes = 1 << 10
 	// From maxOwnReplies on, the shard remembers no replies to such requests that are over smallReplyBytes, so that
 	// there is room for the requests to which clients have given ids.
 	maxOwnReplies   = katakv.MaxRememberedBytes / 2
@@ -118,7 +114,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && !e.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
-	e.rememberReply(id, op.Once, fingerprint(op), &kept)
+	e.rememberReply(id, op.Once, commandFingerprint(op), &kept)
 	return reply
 }
 
@@ -145,7 +141,7 @@ func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 	if !op.Once.MayHaveOtherAttempts() || e.draft.state.remembered > maxMemoryBytes-vainBytes {
 		return
 	}
-	e.rememberReply(requestID{database: op.DB, slot: op.Slot(), id: op.Once.ID}, op.Once, fingerprint(op), reply)
+	e.rememberReply(requestID{database: op.DB, slot: op.Slot(), id: op.Once.ID}, op.Once, commandFingerprint(op), reply)
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
@@ -194,8 +190,8 @@ func (e *Evaluator) remember(id requestID, r *request) {
 	invariant.Check(len(data) <= requestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
 	cost := len(key) + len(data) + len(forget)
-	e.draft.put(write{effect: effectPut, key: key, value: data})
-	e.draft.put(write{effect: effectPut, key: forget, value: binary.AppendUvarint(nil, uint64(cost))})
+	e.draft.set(key, data)
+	e.draft.set(forget, binary.AppendUvarint(nil, uint64(cost)))
 	e.draft.state.remembered += int64(cost)
 }
 
@@ -209,8 +205,8 @@ func (e *Evaluator) forget(id requestID, until int64) bool {
 	}
 	cost, err := decodeCost(value)
 	e.tx.fail(err, fmt.Sprintf("forget request %q", id.id))
-	e.draft.put(write{effect: effectDelete, key: id.key()})
-	e.draft.put(write{effect: effectDelete, key: key})
+	e.draft.delete(id.key())
+	e.draft.delete(key)
 	e.draft.state.remembered -= cost
 	invariant.Check(e.draft.state.remembered >= 0,
 		"%v remembers %d bytes of requests", e.shard.shard, e.draft.state.remembered)

@@ -36,13 +36,13 @@ func transactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
 // splitTransactionKey decodes the result of transactionKey.
 func splitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 	id := key[slotKeyBytes+1:]
-	return katakv.Slot(binary.BigEndian.Uint16(key[1:])), txn.ID{
+	return slotOf(key), txn.ID{
 		Node: katakv.NodeID(binary.BigEndian.Uint64(id)), Number: binary.BigEndian.Uint64(id[8:]),
 	}
 }
 
-// isPartKey reports whether an engine key is that of a transaction's part.
-func isPartKey(key []byte) bool {
+// isPreparedKey reports whether an engine key is that of a transaction's part.
+func isPreparedKey(key []byte) bool {
 	return key[0] == prefixTransaction && len(key) == transactionKeyBytes && key[slotKeyBytes] == subPart
 }
 
@@ -56,8 +56,8 @@ type trial struct {
 	index    katakv.Index
 	position int // of the first write in the entry
 	time     int64
-	random   random
-	maxValue int // the limit for the size of values
+	random   uint64 // state of the generator
+	maxValue int    // the limit for the size of values
 	// level12 is set if the leader was at feature level 12, which changes the results of some commands.
 	level12 bool
 }
@@ -100,13 +100,10 @@ func (p *loggedPart) encode(op *command.Operation) []byte {
 		changes |= level12Mark
 	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), partVersion)
-	for _, n := range [...]uint64{
-		uint64(p.index), uint64(p.position), uint64(p.time), uint64(p.random), uint64(p.maxValue), uint64(p.anchor),
+	data = appendUvarints(data,
+		uint64(p.index), uint64(p.position), uint64(p.time), p.random, uint64(p.maxValue), uint64(p.anchor),
 		changes, l.repeats, uint64(l.slots.First), uint64(l.slots.Last), uint64(l.databases),
-		uint64(len(l.keys)),
-	} {
-		data = binary.AppendUvarint(data, n)
-	}
+		uint64(len(l.keys)))
 	for _, hash := range l.keys {
 		data = binary.BigEndian.AppendUint32(data, hash)
 	}
@@ -117,13 +114,13 @@ var errNoLoggedPart = errors.New("logged part of a transaction that cannot be un
 
 // decodeLoggedPart decodes the record of a part. Only the operation aliases data.
 func decodeLoggedPart(key, data []byte) (p loggedPart, err error) {
-	if !isPartKey(key) || len(data) == 0 || data[0] != partVersion {
+	if !isPreparedKey(key) || len(data) == 0 || data[0] != partVersion {
 		return p, errNoLoggedPart
 	}
 	const any64, lastSlot = 1<<64 - 1, katakv.SlotCount - 1
-	r := reader{data: data[1:]}
+	r := Decoder{data: data[1:]}
 	p.index, p.position = katakv.Index(r.uvarint(any64)), int(r.uvarint(maxPosition))
-	p.time, p.random = int64(r.uvarint(maxStamp)), random(r.uvarint(any64))
+	p.time, p.random = int64(r.uvarint(maxStamp)), r.uvarint(any64)
 	p.maxValue, p.anchor = int(r.uvarint(katakv.MaxValueBytes)), katakv.Slot(r.uvarint(lastSlot))
 	changes := r.uvarint(1 << 62)
 	p.changes, p.level12 = int(changes&^level12Mark), changes&level12Mark != 0

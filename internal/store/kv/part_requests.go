@@ -32,7 +32,7 @@ func sharesOf(p *txn.Part) []slotShare {
 		op := &p.Commands[i]
 		share := of(op.Slot())
 		share.commands = append(share.commands, i)
-		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + fingerprint(op)
+		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + commandFingerprint(op)
 	}
 	for _, w := range p.Watched {
 		of(slot.In(w.DB, w.Key))

@@ -25,7 +25,7 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 func (t *tx) stepTransaction(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	if made, found := t.decision(id, s); found {
 		if step == txn.StepForget || step == txn.StepForgetOld && t.old(&made) {
-			t.writer.draft.put(write{effect: effectDelete, key: transactionKey(subDecision, s, id)})
+			t.writer.draft.delete(transactionKey(subDecision, s, id))
 			t.writer.draft.transactions--
 			return txn.State{}
 		}
@@ -86,7 +86,7 @@ func (t *tx) decide(
 		return txn.State{Outcome: txn.Aborted}
 	}
 	made := decision{clock: t.writer.draft.state.Clock, slots: t.slotsOf(logged)}
-	t.writer.draft.put(write{effect: effectPut, key: transactionKey(subDecision, s, id), value: made.encode()})
+	t.writer.draft.set(transactionKey(subDecision, s, id), made.encode())
 	t.writer.draft.transactions++
 	return txn.State{Outcome: txn.Committed, Slots: made.slots}
 }

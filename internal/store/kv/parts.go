@@ -67,7 +67,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		}
 	}
 	logged := loggedPart{anchor: p.Anchor, trial: trial{
-		index: e.draft.index, position: e.draft.position, time: e.draft.state.Time, random: t.random,
+		index: e.draft.index, position: e.draft.position, time: e.draft.state.Time, random: uint64(t.random),
 		maxValue: e.MaxValueBytes, level12: e.FeatureLevel >= feature.Level12,
 	}}
 	for i := range p.Commands {
@@ -160,7 +160,7 @@ func (t *tx) logPart(p *txn.Part, logged *loggedPart, changed int) {
 		return
 	}
 	logged.lock.seal()
-	d.put(write{effect: effectPut, key: transactionKey(subPart, p.Slot, p.Transaction), value: logged.encode(t.op)})
+	d.set(transactionKey(subPart, p.Slot, p.Transaction), logged.encode(t.op))
 	d.locks = d.locks.with(logged.lock)
 	d.transactions++
 	d.level = max(d.level, byte(feature.Level10))
@@ -184,7 +184,7 @@ func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *loggedPart, commit bool) 
 			t.rememberPart(p, replies)
 		}
 	}
-	e.draft.put(write{effect: effectDelete, key: transactionKey(subPart, s, id)})
+	e.draft.delete(transactionKey(subPart, s, id))
 	e.draft.locks = e.draft.locks.without(s, id)
 	e.draft.transactions--
 	e.releases++
@@ -194,15 +194,15 @@ func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *loggedPart, commit bool) 
 func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *loggedPart) []command.Reply {
 	e := t.writer
 	d := &e.draft
-	present, time, random, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
-	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.time, logged.random, logged.maxValue
+	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
+	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.time, random(logged.random), logged.maxValue
 	level := e.FeatureLevel
 	d.trial, e.FeatureLevel = &logged.trial, logged.featureLevel(level)
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	replies, _ := t.executePart(&commands)
 	d.trial, e.FeatureLevel = nil, level
-	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, random, maxValue
+	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
 	return replies
 }

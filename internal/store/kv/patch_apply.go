@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -71,8 +73,8 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	}
 	t.last = found{}
 	t.annotateEdits(p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
-	if r.expireAt == was.expireAt && r.mayHaveParts() == was.mayHaveParts() && nextField(&r) == nextField(&was) {
-		t.putRecordOnly(p.Key, r)
+	if r.expireAt == was.expireAt && r.mayHaveParts() == was.mayHaveParts() && NextFieldExpiry(&r) == NextFieldExpiry(&was) {
+		t.writer.draft.setRecord(t.database, p.Key, r)
 		return r.revision
 	}
 	t.forgetExpiry(p.Key, was.expireAt)
@@ -152,7 +154,41 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 // forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
 // a shard with [Evaluator.KeepExpired] has no sweep.
 func (t *tx) forgetFields(key []byte, r *record) {
-	if at := nextField(r); r.expireAt == 0 || at < r.expireAt {
+	if at := NextFieldExpiry(r); r.expireAt == 0 || at < r.expireAt {
 		t.forgetExpiry(key, at)
 	}
+}
+
+// AddPiece implements [command.Tx].
+func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
+	if !t.mayWrite(key) {
+		return
+	}
+	t.allowRollback()
+	s, old := slot.In(t.database, key), *t.lookupEvenDamaged(key)
+	r := old.record
+	if p.First {
+		t.clear(key, &old)
+		r = record{kind: kindOf(p.Type), size: p.Size, payload: p.Head, creation: t.creation()}
+	} else if !old.stored || r.expireAt != unfinished || r.kind != kindOf(p.Type) || r.size != p.Size ||
+		!bytes.Equal(r.payload, p.Head) {
+		return
+	}
+	t.last = found{}
+	r.revision, r.expireAt = t.writer.revision(), unfinished
+	p.Each(func(name, value []byte) {
+		t.writer.draft.set(append(AppendPartPrefix(nil, t.database, s, r.creation), name...), value)
+		r.written = min(r.written+1, manyParts)
+	})
+	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
+	if !t.needs(&r) {
+		return
+	}
+	if p.Last {
+		r.expireAt = expireAt
+		t.annotateEdits(key, &r, nil)
+		t.putRecord(key, r)
+		return
+	}
+	t.writer.draft.setRecord(t.database, key, r)
 }

@@ -23,14 +23,13 @@ func CopyPatches(
 	// record has been copied already.
 	var from, part []byte
 	if len(cursor) > 0 {
-		d := reader{data: cursor}
+		d := Decoder{data: cursor}
 		if from, part = d.bytes(), d.data; d.failed {
 			return nil, nil, fmt.Errorf("cursor %x of a copy", cursor)
 		}
 	}
 	c := patchCopier{reader: r, left: max(maxBytes, 1)}
-	for _, prefix := range []byte{prefixRecord - capital, prefixRecord} {
-		span := slotSpan(prefix, slots)
+	for _, span := range recordSpans(slots) {
 		if bytes.Compare(from, span.End) >= 0 {
 			continue
 		}
@@ -68,7 +67,7 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		c.next = command.AppendBytes(nil, engineKey)
 		return false
 	}
-	database, key, err := splitAnyRecordKey(bytes.Clone(engineKey))
+	database, key, err := SplitRecordKey(bytes.Clone(engineKey))
 	r, damage := decodeRecord(bytes.Clone(data))
 	if err := errors.Join(err, damage); err != nil {
 		c.failure = fmt.Errorf("key %.100q: %w", key, err)
@@ -79,7 +78,7 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		p.Kind = patch.KindUpdate
 	}
 	if r.mayHaveParts() {
-		span := creationID{database, p.Slot(), r.creation}.span()
+		span := r.valueID(database, p.Slot()).span()
 		prefixBytes := len(span.Start)
 		span.Start = append(span.Start, part...)
 		c.failure = c.reader.Scan(span, func(key, value []byte) bool {
@@ -97,12 +96,4 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 	}
 	c.patches = append(c.patches, p)
 	return c.failure == nil && c.next == nil
-}
-
-// span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
-func (of creationID) span() engine.Span {
-	return engine.Span{
-		Start: appendCreation(nil, of.database, of.slot, of.creation),
-		End:   appendCreation(nil, of.database, of.slot, of.creation+1),
-	}
 }

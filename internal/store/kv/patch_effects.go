@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -19,25 +18,19 @@ var ErrUnknownSource = errors.New("the entry renames a collection without naming
 // PatchesOf returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
 // payload, and include staging keys, unfinished collections and the internal databases.
 func PatchesOf(index katakv.Index, payload []byte) ([]patch.Patch, error) {
-	switch {
-	case len(payload) == 0:
+	if len(payload) == 0 {
 		return nil, nil
-	case commandlog.HoldsCommands(payload):
-		return nil, errors.New("the entry holds commands, as those of old releases")
 	}
-	e, err := takeEntryHead(payload)
+	e, err := decodeEffects(payload)
 	if err != nil || e.flags&(entrySplit|entryHistory) != 0 {
 		return nil, err
 	}
 	c := newConverter(index)
-	for data := e.data; len(data) > 0; {
-		var w write
-		if w.effect, w.key, w.value, data, err = takeEffect(data); err != nil {
-			return nil, err
-		}
-		if err := c.add(&w); err != nil {
-			return nil, err
-		}
+	err = e.eachEffect(func(kind effect, key, value []byte) error {
+		return c.add(&write{effect: kind, key: key, value: value})
+	})
+	if err != nil {
+		return nil, err
 	}
 	return c.patches()
 }
@@ -51,7 +44,7 @@ type converter struct {
 	// records are the last writes of the keys, in the order of the first ones. at has their positions by engine key.
 	records []writtenRecord
 	at      map[string]int
-	values  map[creationID]*changedValue
+	values  map[ValueID]*changedValue
 }
 
 // writtenRecord is the state of a key after an entry. record is nil if the key was deleted.
@@ -70,52 +63,27 @@ type changedValue struct {
 }
 
 func newConverter(index katakv.Index) *converter {
-	return &converter{index: index, at: make(map[string]int), values: make(map[creationID]*changedValue)}
+	return &converter{index: index, at: make(map[string]int), values: make(map[ValueID]*changedValue)}
 }
 
 // add takes the next effect. The converter keeps its slices.
 func (c *converter) add(w *write) error {
 	switch {
 	case isRecordKey(w.key) && w.effect == effectDeleteRange:
-		return c.addFlush(engine.Span{Start: w.key, End: w.value})
+		// An entry has these before all other effects.
+		return eachFlushed(engine.Span{Start: w.key, End: w.value}, slot.Followed, func(db uint8, slots slot.Range) {
+			c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, DB: db, Slots: slots})
+		})
 	case isRecordKey(w.key):
 		return c.addRecord(w)
-	case isPart(w.key) && len(w.key) > slotKeyBytes && len(w.key) >= partPrefixBytes(databaseOf(w.key)):
+	case isPart(w.key) && len(w.key) >= partPrefixBytes(w.key):
 		c.addPart(w)
 	}
 	return nil
 }
 
-// partPrefixBytes returns the length of what precedes the name in the engine key of a part.
-func partPrefixBytes(database uint8) int {
-	if database == 0 {
-		return creationBytes
-	}
-	return creationBytes + 1
-}
-
-// addFlush takes the deletion of a range of records. An entry has those before all other effects.
-func (c *converter) addFlush(span engine.Span) error {
-	if len(span.Start) < slotKeyBytes || len(span.End) < slotKeyBytes {
-		return fmt.Errorf("deletion of the records from %x to %x", span.Start, span.End)
-	}
-	if span.Start[0] == prefixRecord {
-		slots := slot.Range{First: slotOf(span.Start), Last: slotOf(span.End) - 1}
-		c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, Slots: slots})
-		return nil
-	}
-	for database := uint8(1); database <= slot.Followed; database++ {
-		if home := slot.In(database, nil); span.Contains(appendSlotKey(nil, prefixRecord, database, home)) {
-			c.flushes = append(c.flushes, patch.Patch{
-				Kind: patch.KindFlush, DB: database, Slots: slot.Range{First: home, Last: home},
-			})
-		}
-	}
-	return nil
-}
-
 func (c *converter) addRecord(w *write) error {
-	database, key, err := splitAnyRecordKey(w.key)
+	database, key, err := SplitRecordKey(w.key)
 	if err != nil {
 		return err
 	}
@@ -136,7 +104,7 @@ func (c *converter) addRecord(w *write) error {
 }
 
 func (c *converter) addPart(w *write) {
-	of, name := creationOf(w.key)
+	of, name := SplitPartKey(w.key)
 	if of.creation == renameMarkCreation && len(name) >= 8 {
 		of.creation = katakv.Revision(binary.BigEndian.Uint64(name))
 		if v := c.value(of); !v.hasSource {
@@ -157,7 +125,7 @@ func (c *converter) addPart(w *write) {
 	}
 }
 
-func (c *converter) value(of creationID) *changedValue {
+func (c *converter) value(of ValueID) *changedValue {
 	v := c.values[of]
 	if v == nil {
 		v = &changedValue{}
@@ -169,14 +137,14 @@ func (c *converter) value(of creationID) *changedValue {
 // patches returns the flushes, then the renames of each slot, and then one patch for each of c.records, in their order.
 func (c *converter) patches() ([]patch.Patch, error) {
 	first, rest := c.flushes, make([]patch.Patch, len(c.records))
-	renames := make(map[creationID]int) // positions in first, by database and slot
+	renames := make(map[ValueID]int) // positions in first, by database and slot
 	for i, w := range c.records {
 		p := &rest[i]
 		if *p = patchOfRecord(w.database, w.key, w.record); w.record == nil || !w.record.mayHaveParts() {
 			continue
 		}
-		place := creationID{database: w.database, slot: p.Slot()}
-		v := c.value(creationID{w.database, place.slot, w.record.creation})
+		place := ValueID{database: w.database, slot: p.Slot()}
+		v := c.value(w.record.valueID(w.database, place.slot))
 		if p.Parts = v.parts; w.record.creation.Index() == c.index {
 			continue
 		}
@@ -213,4 +181,26 @@ func patchOfRecord(database uint8, key []byte, r *record) patch.Patch {
 		p.Head = r.payload
 	}
 	return p
+}
+
+// draftPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits in
+// its annotations. The last patches belong to the returned records, in their order.
+func draftPatches(index katakv.Index, list []write, a annotations) ([]patch.Patch, []writtenRecord, error) {
+	c := newConverter(index)
+	for i := range list {
+		if err := c.add(&list[i]); err != nil {
+			return nil, nil, err
+		}
+	}
+	patches, err := c.patches()
+	if err != nil {
+		return nil, nil, err
+	}
+	edits := a.byValue()
+	for i, w := range c.records {
+		if p := &patches[len(patches)-len(c.records)+i]; p.Kind == patch.KindUpdate {
+			p.Edits, p.HasEdits = edits.take(index, w.database, w.key, w.record)
+		}
+	}
+	return patches, c.records, nil
 }

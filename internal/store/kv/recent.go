@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -13,7 +12,7 @@ import (
 // on any goroutine.
 type Recent struct {
 	applied katakv.Index
-	locks   locks
+	locks   lockTable
 	// deletions are ordered by index, and only appended to. They tell a dated read since when a key may be absent.
 	// Deletions up to the index forgotten may be missing.
 	deletions []deletion
@@ -47,12 +46,12 @@ func (r *Recent) note(index katakv.Index, kind effect, key, value []byte) error 
 	}
 	switch {
 	case isRecord && kind == effectDelete && len(key) >= slotKeyBytes:
-		r.noteDeletion(deletion{index, katakv.Slot(binary.BigEndian.Uint16(key[1:]))})
+		r.noteDeletion(deletion{index, slotOf(key)})
 	case isRecord && kind == effectDeleteRange:
 		r.deletions, r.forgotten = nil, index
-	case isPartKey(key) && kind == effectDelete:
+	case isPreparedKey(key) && kind == effectDelete:
 		r.locks = r.locks.without(splitTransactionKey(key))
-	case isPartKey(key) && kind == effectPut:
+	case isPreparedKey(key) && kind == effectPut:
 		p, err := decodeLoggedPart(key, value)
 		if err != nil {
 			return err
@@ -61,9 +60,6 @@ func (r *Recent) note(index katakv.Index, kind effect, key, value []byte) error 
 	}
 	return nil
 }
-
-// isRecordKey reports whether an engine key is that of a record.
-func isRecordKey(key []byte) bool { return key[0] == prefixRecord || key[0] == prefixRecord-capital }
 
 func (r *Recent) noteDeletion(d deletion) {
 	if len(r.deletions) == maxDeletions {
@@ -105,7 +101,7 @@ func (t *tx) versionOf(s katakv.Slot, f *found) command.Version {
 // answered. The writes of a part have the revisions of its trial, so the version ends before the oldest open part.
 func (t *tx) settled() command.Version {
 	var v command.Version
-	var open locks
+	var open lockTable
 	if t.writer == nil {
 		v, open = command.Version{Index: t.recent.applied, Time: t.time()}, t.recent.locks
 	} else {

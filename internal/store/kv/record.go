@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
@@ -51,8 +52,20 @@ const (
 
 	// collectionBytes is the length of what precedes the head in the payload of a collection.
 	collectionBytes = 13
-	// manyParts is the number of parts from which on they are deleted as a range.
-	manyParts = maxSingleDeletes + 1
+	// manyParts is the number of parts from which on they are deleted as a range. On Pebble, that is cheaper
+	// than single deletions from about a hundred keys on.
+	manyParts = 101
+
+	// unfinished is the expiry time of a collection whose last piece is still to come. It makes the collection count as
+	// expired, so that nobody sees it. There is no expiry note, so it is not deleted either.
+	unfinished = 1
+	// maxPosition is the highest position that a revision can hold. All further records of an entry share it. They are
+	// small and of one request, of which others see only the last write of a key, so they need no position of their
+	// own. The evaluator refuses all others.
+	maxPosition = katakv.MaxCommandArgs - 1
+	// renameMarkCreation is the creation revision, which no value has, under which an entry logs the source of a rename
+	// for logical decoding. It deletes a part whose name is the real creation revision (u64) and the source key.
+	renameMarkCreation katakv.Revision = 0
 )
 
 // valueType returns the type that commands see.
@@ -148,4 +161,46 @@ func decodeRecord(data []byte) (record, error) {
 		r.size, r.creation = int(size), katakv.Revision(binary.BigEndian.Uint64(r.payload[8:]))
 	}
 	return r, nil
+}
+
+// isLarge reports whether the parts of a record are deleted as one range, whatever their size.
+func (r *record) isLarge() bool {
+	return r.written == manyParts || r.kind == kindLong && r.parts() >= manyParts
+}
+
+func (r *record) hasEdits() bool { return r.dataType().Journaled }
+
+// NextFieldExpiry returns when the next field of a hash expires; zero if none does, or if the record is no hash.
+func NextFieldExpiry(r *record) int64 {
+	if r.kind != kindHash {
+		return 0
+	}
+	return collection.NextExpiry(r.payload)
+}
+
+// valueID identifies the parts of a record that is stored in a database and slot.
+func (r *record) valueID(database uint8, s katakv.Slot) ValueID {
+	return ValueID{database, s, r.creation}
+}
+
+// expiredAt reports whether the record has expired at a time of the shard.
+func (r *record) expiredAt(now int64) bool { return r.expireAt != 0 && r.expireAt <= now }
+
+// joinParts returns the bytes of a long string between two positions. read returns one of its parts, or nil.
+func joinParts(from, to int, read func(number int) []byte) ([]byte, error) {
+	value := make([]byte, 0, to-from)
+	for at := from; at < to; {
+		part, begin := read(at/partBytes), at%partBytes
+		end := min(begin+to-at, partBytes)
+		if len(part) < end {
+			return nil, ShortPartError(at/partBytes, len(part), end)
+		}
+		value = append(value, part[begin:end]...)
+		at += end - begin
+	}
+	return value, nil
+}
+
+func ShortPartError(number, size, want int) error {
+	return fmt.Errorf("part %d of a long string has %d bytes, not %d", number, size, want)
 }

@@ -57,9 +57,9 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 // Fingerprint returns a checksum of commands that take effect together, to detect that a client uses one request id for
 // different ones. For a single command it is the one that a shard remembers.
 func Fingerprint(commands []command.Operation) uint64 {
-	sum := fingerprint(&commands[0])
+	sum := commandFingerprint(&commands[0])
 	for i := range commands[1:] {
-		sum = sum*fingerprintStep + fingerprint(&commands[1+i])
+		sum = sum*fingerprintStep + commandFingerprint(&commands[1+i])
 	}
 	return sum
 }

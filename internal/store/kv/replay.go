@@ -1,9 +1,7 @@
 package kv
 
 import (
-	"errors"
 	"fmt"
-	"hash/crc64"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -85,9 +83,12 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 		return 0, nil
 	}
 	if IsSplit(payload) {
-		if err := takePartInSplit(m, payload); err != nil {
+		s, err := SplitOf(payload)
+		if err != nil {
 			return 0, fmt.Errorf("apply entry %d of %v: %w", index, shard, err)
 		}
+		// Act as a replica that has a child: on a node without one, the split would delete the child's keys.
+		m.meta.Replica = s.Replicas[0].Parent
 	}
 	m.meta.Applied = index - 1 // a history leaves out entries without effects
 	effective, err := r.writer.Apply(m, index, m.meta.AppliedTerm, payload)
@@ -110,21 +111,6 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 		}
 	}
 	return child, nil
-}
-
-// takePartInSplit gives m the id of a replica that has a child: on a node without one, the split would delete the
-// child's keys.
-func takePartInSplit(m *ShardState, payload []byte) error {
-	e, err := takeEntryHead(payload)
-	if err != nil {
-		return err
-	}
-	s, err := decodeSplit(e.data)
-	if err != nil {
-		return err
-	}
-	m.meta.Replica = s.Replicas[0].Parent
-	return nil
 }
 
 // Advance records that the shard's log has no more changes up to index.
@@ -156,35 +142,3 @@ func (r *Replay) Drop(shard katakv.ShardID) error {
 
 // Commit makes everything that was applied visible in the engine, for a look at it before the end.
 func (r *Replay) Commit() error { return r.writer.Commit() }
-
-// ContentDigest is like [NewDigest], but leaves out what only replicas need: their ids, the Raft term and
-// configuration, the feature level, and the stored history. So a copy with the changes behind it has the same digest as
-// a later copy.
-func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
-	meta, err := ReadMeta(r, shard)
-	if err != nil {
-		return Digest{}, fmt.Errorf("checksum: %w", err)
-	}
-	if meta.Slots == nil {
-		return Digest{}, errors.New("checksum: the meta shard has no keys")
-	}
-	content := encodeMeta(&Meta{
-		Applied: meta.Applied, Slots: meta.Slots, Clock: meta.Clock, Time: meta.Time,
-		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
-		Transactions: meta.Transactions,
-	})
-	d := Digest{Applied: meta.Applied, Sum: crc64.Update(0, crcTable, content), Bytes: int64(len(content))}
-	var room []byte
-	for _, span := range slotSpans(*meta.Slots) {
-		err := r.Scan(span, func(key, value []byte) bool {
-			room = appendStreamRecord(room[:0], key, value)
-			d.Sum = crc64.Update(d.Sum, crcTable, room)
-			d.Bytes += int64(len(room))
-			return true
-		})
-		if err != nil {
-			return Digest{}, fmt.Errorf("checksum of %v: %w", shard, err)
-		}
-	}
-	return d, nil
-}

@@ -6,9 +6,11 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/commandlog"
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // A remembered request is the value under a 'd' key:
@@ -55,7 +57,7 @@ func splitForgetKey(key []byte) (r requestID, until int64, err error) {
 	if len(key) <= head+8 || len(key) > head+8+katakv.MaxRequestIDBytes {
 		return r, 0, fmt.Errorf("key %x is not one of a request to forget", key)
 	}
-	r.slot, r.id = katakv.Slot(binary.BigEndian.Uint16(key[1:])), key[head+8:]
+	r.slot, r.id = slotOf(key), key[head+8:]
 	return r, int64(binary.BigEndian.Uint64(key[head:])), nil
 }
 
@@ -121,20 +123,36 @@ func (r *request) isOf(op *command.Operation) bool {
 		sum, ok := commandlog.Fingerprint(op.Args)
 		return ok && sum == r.fingerprint
 	}
-	return fingerprint(op) == r.fingerprint
+	return commandFingerprint(op) == r.fingerprint
 }
 
-// fingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
+// commandFingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
 // is 0 for ids that nodes make up, which are unique.
-func fingerprint(op *command.Operation) uint64 {
+func commandFingerprint(op *command.Operation) uint64 {
 	if op.Once != nil && op.Once.FromNode() {
 		return 0
 	}
-	sum := crc64.Update(0, crcTable, []byte(op.Spec.FullName()))
+	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))
 	var room [binary.MaxVarintLen64]byte
 	for _, arg := range txn.Identity(op) {
-		sum = crc64.Update(sum, crcTable, binary.AppendUvarint(room[:0], uint64(len(arg))))
-		sum = crc64.Update(sum, crcTable, arg)
+		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(room[:0], uint64(len(arg))))
+		sum = crc64.Update(sum, CRCTable, arg)
 	}
 	return sum
+}
+
+// rememberedIn returns how many bytes the remembered requests of some slots take.
+func rememberedIn(r engine.Reader, slots slot.Range) (int64, error) {
+	total := int64(0)
+	count := func(_, value []byte) error {
+		cost, err := decodeCost(value)
+		total += cost
+		return err
+	}
+	for _, prefix := range []byte{prefixForget, prefixForget - capital} {
+		if err := scanAll(r, slotSpan(prefix, slots), count); err != nil {
+			return 0, fmt.Errorf("count the remembered requests of slots %v: %w", slots, err)
+		}
+	}
+	return total, nil
 }

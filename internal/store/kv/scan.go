@@ -2,11 +2,13 @@ package kv
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
 )
@@ -80,7 +82,7 @@ func (s *scanner) seek(last katakv.Slot) {
 	}
 	ended := true
 	err := s.tx.reader.Scan(span, func(engineKey, data []byte) bool {
-		at, key := splitRecordKey(engineKey)
+		at, key := slotOf(engineKey), clientKey(engineKey)
 		if !bytes.HasPrefix(key, s.prefix) {
 			s.skip(at, key)
 			ended = false
@@ -95,7 +97,7 @@ func (s *scanner) seek(last katakv.Slot) {
 			return false
 		}
 		late := s.tx.needsLaterClock // scans go by the time in the state, and are never late
-		if record.expireAt != 0 && record.expireAt <= s.tx.Now() || s.tx.allFieldsExpired(key, at, &record) {
+		if record.expiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
 			s.tx.needsLaterClock = late
 			return true
 		}
@@ -143,4 +145,27 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *record) {
 	s.page.Records = append(s.page.Records, kata.Record{
 		Key: bytes.Clone(key), Revision: r.revision, Value: value, ExpireAt: r.expireAt,
 	})
+}
+
+// Changes implements [command.Tx].
+func (t *tx) Changes(q cdc.Query) command.Reply {
+	meta := &t.shard.meta
+	switch {
+	case t.writer != nil:
+		return command.ErrorReply(errScanBesideWrites)
+	case meta.Slots == nil:
+		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
+	}
+	page, err := readHistoryPage(t.reader, t.shard.shard, meta, &q)
+	if errors.Is(err, ErrNoTimeline) {
+		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
+			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))
+	}
+	t.fail(err, "read changes")
+	if !q.Entries {
+		t.own += len(page.Changes)
+	} else if !t.addToReply(min(len(page.Changes), maxOperationReplyBytes)) {
+		page.Changes = nil
+	}
+	return page.Reply(&q)
 }

@@ -25,8 +25,8 @@ type ShardState struct {
 	// recent holds the locks and the latest deletions.
 	recent Recent
 
-	// block is the newest part of the history of changes, which the Writer continues.
-	block historyBlock
+	// history is the end of the history of changes, which the Writer continues.
+	history historyLog
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -59,6 +59,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	}
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
+	m.history = historyLog{shard: shard, meta: &m.meta}
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = readLocks(r, *meta.Slots); err != nil {
@@ -130,4 +131,15 @@ func (m *ShardState) checkSlot(s katakv.Slot) *katakv.Error {
 		return nil
 	}
 	return katakv.Errorf(katakv.CodeNotLeader, "slot %d is not in %v: refresh the map and ask again", s, m.shard)
+}
+
+// Destroy deletes the replica whose state is m, with all its data. The deletion is durable after the engine's next
+// flush.
+func Destroy(e engine.Engine, m *ShardState) error {
+	b := e.NewBatch()
+	DeleteShard(b, m.shard, m.meta.Slots)
+	if err := e.Commit(b); err != nil {
+		return fmt.Errorf("destroy replica %v of %v: %w", m.meta.Replica, m.shard, err)
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ import (
 // shard that is split because of its size would keep that. slots is nil for the meta shard.
 func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64, error) {
 	total := int64(0)
-	for _, span := range withoutHistory(spans(shard, slots)) {
+	for _, span := range withoutHistory(ShardSpans(shard, slots)) {
 		bytes, err := e.DiskUsage(span)
 		if err != nil {
 			return 0, fmt.Errorf("size of %v: %w", shard, err)

@@ -6,7 +6,6 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -20,8 +19,6 @@ import (
 // The checksum (ECMA polynomial) covers everything before it. The Meta record is among the records, with the
 // sender's replica id, which the receiver replaces by its own.
 const streamVersion = 1
-
-var crcTable = crc64.MakeTable(crc64.ECMA)
 
 // SnapshotReader produces the stream of one shard from an engine snapshot, chunk by chunk.
 type SnapshotReader struct {
@@ -55,43 +52,15 @@ func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*SnapshotR
 	if err != nil {
 		return nil, fmt.Errorf("read snapshot: %w", err)
 	}
-	r := &SnapshotReader{snapshot: s, meta: meta, spans: spans(shard, meta.Slots), isCopy: isCopy}
+	r := &SnapshotReader{snapshot: s, meta: meta, spans: ShardSpans(shard, meta.Slots), isCopy: isCopy}
 	if isCopy {
 		r.meta.History = History{}
 		r.spans = withoutHistory(r.spans)
 	}
 	r.pending = append(r.pending, streamVersion)
-	r.sum = crc64.Update(0, crcTable, r.pending)
+	r.sum = crc64.Update(0, CRCTable, r.pending)
 	return r, nil
 }
-
-// AppendSlots appends the encoded slots of a shard; nil, for the meta shard, takes no bytes. The announcement of a
-// snapshot contains them, since sender and receiver may not have applied the same splits.
-func AppendSlots(dst []byte, slots *slot.Range) []byte {
-	if slots == nil {
-		return dst
-	}
-	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(dst, uint16(slots.First)), uint16(slots.Last))
-}
-
-// DecodeSlots decodes what AppendSlots has appended to an empty slice.
-func DecodeSlots(data []byte) (*slot.Range, error) {
-	if len(data) == 0 {
-		return nil, nil
-	}
-	if len(data) != slotsBytes {
-		return nil, fmt.Errorf("range of slots in %d bytes", len(data))
-	}
-	r := &slot.Range{
-		First: katakv.Slot(binary.BigEndian.Uint16(data)), Last: katakv.Slot(binary.BigEndian.Uint16(data[2:])),
-	}
-	if !r.Valid() {
-		return nil, fmt.Errorf("snapshot of slots %v", r)
-	}
-	return r, nil
-}
-
-const slotsBytes = 4
 
 // Meta returns the Meta in the snapshot, which is that of the sender's replica.
 func (r *SnapshotReader) Meta() Meta { return r.meta }
@@ -117,7 +86,7 @@ func (r *SnapshotReader) Next(maxBytes int) (data []byte, final bool, err error)
 func (r *SnapshotReader) fill(maxBytes int) error {
 	if len(r.spans) == 0 {
 		r.pending = append(r.pending, 0)
-		r.sum = crc64.Update(r.sum, crcTable, r.pending[len(r.pending)-1:])
+		r.sum = crc64.Update(r.sum, CRCTable, r.pending[len(r.pending)-1:])
 		r.pending = binary.BigEndian.AppendUint64(r.pending, r.sum)
 		r.ended = true
 		return nil
@@ -132,7 +101,7 @@ func (r *SnapshotReader) fill(maxBytes int) error {
 			value = encodeMeta(&r.meta)
 		}
 		r.pending = appendStreamRecord(r.pending, key, value)
-		r.sum = crc64.Update(r.sum, crcTable, r.pending[before:])
+		r.sum = crc64.Update(r.sum, CRCTable, r.pending[before:])
 		if len(r.pending) < maxBytes {
 			return true
 		}
@@ -151,47 +120,4 @@ func appendStreamRecord(dst, key, value []byte) []byte {
 	dst = append(dst, key...)
 	dst = binary.AppendUvarint(dst, uint64(len(value)))
 	return append(dst, value...)
-}
-
-// Digest describes a shard's state at an applied index.
-type Digest struct {
-	Applied katakv.Index
-	// Sum is a checksum of everything, equal on all replicas at equal applied index: the replica's own id is left out.
-	Sum uint64
-	// Bytes is the size of the snapshot stream, without its version and end.
-	Bytes int64
-}
-
-// NewDigest reads the whole state of shard from r, which should be a snapshot.
-func NewDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
-	meta, err := ReadMeta(r, shard)
-	if err != nil {
-		return Digest{}, fmt.Errorf("checksum: %w", err)
-	}
-	d := Digest{Applied: meta.Applied}
-	neutral := meta
-	neutral.Replica = 0
-	own := string(metaKey(shard, subMeta))
-	var room []byte
-	for _, span := range spans(shard, meta.Slots) {
-		err := r.Scan(span, func(key, value []byte) bool {
-			if string(key) == own {
-				value = encodeMeta(&neutral)
-			}
-			room = appendStreamRecord(room[:0], key, value)
-			d.Sum = crc64.Update(d.Sum, crcTable, room)
-			d.Bytes += int64(len(room))
-			return true
-		})
-		if err != nil {
-			return Digest{}, fmt.Errorf("checksum of %v: %w", shard, err)
-		}
-	}
-	return d, nil
-}
-
-// Checksum returns the Sum and the applied index of a shard's Digest.
-func Checksum(r engine.Reader, shard katakv.ShardID) (sum uint64, applied katakv.Index, err error) {
-	d, err := NewDigest(r, shard)
-	return d.Sum, d.Applied, err
 }

@@ -3,15 +3,13 @@ package kv
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/commandlog"
 )
 
 // Split divides a shard: its slots from At on go to a new shard, the child. It has a log entry of its own, with this
@@ -39,10 +37,7 @@ type SplitReplica struct{ Parent, Child katakv.ReplicaID }
 // Entry returns the payload of the entry that splits a shard with these slots.
 func (s *Split) Entry(slots *slot.Range) []byte {
 	b := appendEntryHead(nil, &entry{flags: entrySlots | entrySplit, slots: slots})
-	b = binary.AppendUvarint(b, uint64(s.Child))
-	b = binary.AppendUvarint(b, uint64(s.At))
-	b = binary.AppendUvarint(b, uint64(s.Configured))
-	b = binary.AppendUvarint(b, uint64(len(s.Replicas)))
+	b = appendUvarints(b, uint64(s.Child), uint64(s.At), uint64(s.Configured), uint64(len(s.Replicas)))
 	for _, h := range s.Replicas {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.Parent)), uint64(h.Child))
 	}
@@ -52,16 +47,8 @@ func (s *Split) Entry(slots *slot.Range) []byte {
 var errSplit = errors.New("split that cannot be understood")
 
 func decodeSplit(data []byte) (*Split, error) {
-	ok := true
-	next := func(limit uint64) uint64 {
-		n, size := binary.Uvarint(data)
-		if size <= 0 || n > limit {
-			ok, data = false, nil
-			return 0
-		}
-		data = data[size:]
-		return n
-	}
+	r := Decoder{data: data}
+	next := r.uvarint
 	const anyID = 1<<64 - 1
 	s := &Split{
 		Child: katakv.ShardID(next(anyID)), At: katakv.Slot(next(katakv.SlotCount - 1)),
@@ -70,7 +57,7 @@ func decodeSplit(data []byte) (*Split, error) {
 	for range next(katakv.MaxReplicas) {
 		s.Replicas = append(s.Replicas, SplitReplica{katakv.ReplicaID(next(anyID)), katakv.ReplicaID(next(anyID))})
 	}
-	if !ok || len(data) > 0 || len(s.Replicas) == 0 {
+	if r.failed || len(r.data) > 0 || len(s.Replicas) > katakv.MaxReplicas || len(s.Replicas) == 0 {
 		return nil, errSplit
 	}
 	return s, nil
@@ -79,62 +66,6 @@ func decodeSplit(data []byte) (*Split, error) {
 // Divides reports whether a shard with these slots is still to be split: false once it has applied the split.
 func (s *Split) Divides(slots *slot.Range) bool {
 	return slots != nil && s.At > slots.First && s.At <= slots.Last
-}
-
-// split applies the split in the entry at index. A split that was applied before changes nothing: a new leader that
-// does not know of it proposes it again.
-func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
-	s, err := decodeSplit(data)
-	if err != nil {
-		return err
-	}
-	meta := &m.meta
-	if !s.Divides(meta.Slots) {
-		return nil
-	}
-	if err := w.Commit(); err != nil { // rememberedIn reads the engine, which must hold all earlier entries
-		return err
-	}
-	slots := slot.Range{First: s.At, Last: meta.Slots.Last}
-	remembered := int64(0)
-	if meta.Remembered > 0 {
-		if remembered, err = rememberedIn(w.engine, slots); err != nil {
-			return err
-		}
-	}
-	transactions := int64(0)
-	if meta.Transactions > 0 {
-		if transactions, err = transactionsIn(w.engine, slots); err != nil {
-			return err
-		}
-	}
-	if _, err := ReadMeta(w.engine, s.Child); err == nil {
-		return fmt.Errorf("%v is here before it was split from %v", s.Child, m.shard)
-	} else if !errors.Is(err, engine.ErrNotFound) {
-		return err
-	}
-	if m.LocksFrom(s.At) {
-		return fmt.Errorf("%v is split at slot %d while a transaction locks keys from there on", m.shard, s.At)
-	}
-	meta.Remembered -= remembered
-	invariant.Check(meta.Remembered >= 0, "%v remembers %d bytes of requests after a split", m.shard, meta.Remembered)
-	meta.Transactions -= transactions
-	invariant.Check(meta.Transactions >= 0, "%v has %d transactions after a split", m.shard, meta.Transactions)
-	meta.Slots = &slot.Range{First: meta.Slots.First, Last: s.At - 1}
-	child := s.childMeta(meta.Replica)
-	if child == nil { // the child has no replica on this node
-		deleteSlots(w.batch, slots)
-		return nil
-	}
-	child.Applied, child.AppliedTerm, child.Slots, child.Level = index, term, &slots, meta.Level
-	child.Clock, child.Time, child.Remembered, child.SweepAt = meta.Clock, meta.Time, remembered, meta.SweepAt
-	child.Transactions = transactions
-	if meta.History.On() {
-		child.History = History{From: index + 1, Since: meta.History.Since}
-	}
-	WriteMeta(w.batch, s.Child, child)
-	w.openSplits = append(w.openSplits, s.Child)
-	return nil
 }
 
 // childMeta returns the first Meta of the child's replica that is on the same node as a replica of the parent; nil:
@@ -151,20 +82,16 @@ func (s *Split) childMeta(parent katakv.ReplicaID) *Meta {
 	return m
 }
 
-// rememberedIn returns how many bytes the remembered requests of some slots take.
-func rememberedIn(r engine.Reader, slots slot.Range) (int64, error) {
-	total := int64(0)
-	var failure error
-	count := func(_, value []byte) bool {
-		var cost int64
-		cost, failure = decodeCost(value)
-		total += cost
-		return failure == nil
+// IsSplit reports whether an entry's payload is a split.
+func IsSplit(data []byte) bool {
+	return len(data) > 2 && data[0] == entryVersion && data[2]&entrySplit != 0 || commandlog.IsSplit(data)
+}
+
+// SplitOf decodes an entry for which [IsSplit] is true.
+func SplitOf(payload []byte) (*Split, error) {
+	e, err := DecodeEntry(payload)
+	if err != nil {
+		return nil, err
 	}
-	for _, prefix := range []byte{prefixForget, prefixForget - capital} {
-		if err := errors.Join(r.Scan(slotSpan(prefix, slots), count), failure); err != nil {
-			return 0, fmt.Errorf("count the remembered requests of slots %v: %w", slots, err)
-		}
-	}
-	return total, nil
+	return decodeSplit(e.data)
 }

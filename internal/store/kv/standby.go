@@ -2,8 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/katakv/katakv"
@@ -14,7 +12,6 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // standbyRecord is how far a shard of a standby cluster has applied the changes of its primary. The entry that applies
@@ -32,13 +29,7 @@ type standbyRecord struct {
 }
 
 func (s *standbyRecord) encode() []byte {
-	data := []byte{0}
-	if s.following {
-		data[0] = 1
-	}
-	for _, n := range [...]uint64{s.position.Batch, s.position.Step, uint64(s.stale)} {
-		data = binary.AppendUvarint(data, n)
-	}
+	data := appendUvarints(appendFlag(nil, s.following), s.position.Batch, s.position.Step, uint64(s.stale))
 	return append(data, s.sweep...)
 }
 
@@ -49,7 +40,7 @@ func (t *tx) standby() (s standbyRecord) {
 		return s
 	}
 	const most = 1<<63 - 1
-	r := reader{data: data}
+	r := Decoder{data: data}
 	s.following = r.uvarint(1) == 1
 	s.position = internode.StandbyPosition{Batch: r.uvarint(most), Step: r.uvarint(most)}
 	s.stale = katakv.Index(r.uvarint(most))
@@ -57,18 +48,6 @@ func (t *tx) standby() (s standbyRecord) {
 		t.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
 	}
 	return s
-}
-
-// splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.
-func (w *Writer) splitStandby(parent, child katakv.ShardID) error {
-	data, err := w.engine.Get(metaKey(parent, subStandby))
-	if errors.Is(err, engine.ErrNotFound) {
-		return nil
-	}
-	if err == nil {
-		w.batch.Set(metaKey(child, subStandby), data)
-	}
-	return err
 }
 
 // hideExpired takes the place of the expiry sweep in a standby. It only advances the shard's time, by which KEYS and
@@ -116,7 +95,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 			break
 		}
 	}
-	e.draft.put(write{effect: effectPut, key: metaKey(t.shard.shard, subStandby), value: s.encode()})
+	e.draft.set(metaKey(t.shard.shard, subStandby), s.encode())
 	e.draft.level = max(e.draft.level, byte(feature.Level11))
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
@@ -138,11 +117,6 @@ func (t *tx) applyStandbyStep(step *internode.StandbyStep, s *standbyRecord) (fi
 		return s.sweep == nil
 	}
 	return true
-}
-
-// recordSpans returns the spans of the records of all databases in some slots, ascending.
-func recordSpans(slots slot.Range) [2]engine.Span {
-	return [2]engine.Span{slotSpan(prefixRecord-capital, slots), slotSpan(prefixRecord, slots)}
 }
 
 func (t *tx) hasRecords(slots slot.Range) (found bool) {
@@ -180,7 +154,7 @@ func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8)
 }
 
 func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
-	database, key, err := splitAnyRecordKey(at)
+	database, key, err := SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase || database == slot.Scripts ||
 		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {

@@ -87,9 +87,3 @@ func deleteStrays(r engine.Reader, b engine.Batch, slots slot.Range) error {
 	}
 	return nil
 }
-
-func deleteSlots(b engine.Batch, slots slot.Range) {
-	for _, span := range slotSpans(slots) {
-		b.DeleteRange(span)
-	}
-}

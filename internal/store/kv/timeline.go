@@ -8,7 +8,6 @@ import (
 	"sort"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -176,54 +175,3 @@ func ReadTimeline(
 	}
 	return id, min(next, last+1), nil
 }
-
-// timelinesOf returns the record of m's timelines, including the changes of the open batch, which it commits.
-func (w *Writer) timelinesOf(m *ShardState) (t Timelines, found bool, err error) {
-	if err := w.Commit(); err != nil {
-		return Timelines{}, false, err
-	}
-	return storedTimelines(w.engine, m.shard)
-}
-
-// startTimeline applies the start of a timeline by the entry at index.
-func (w *Writer) startTimeline(m *ShardState, index katakv.Index, id katakv.TimelineID) error {
-	t, _, err := w.timelinesOf(m)
-	if err != nil {
-		return err
-	}
-	if t.End != 0 {
-		index = t.End + 1
-	}
-	list := append(t.List, Timeline{ID: id, Start: index})
-	w.batch.Set(metaKey(m.shard, subTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
-	return nil
-}
-
-// endTimeline ends m's timeline before the first entry of a new term is applied.
-func (w *Writer) endTimeline(m *ShardState, term katakv.Term) error {
-	if term == m.meta.AppliedTerm || !m.meta.mayHaveTimelines() {
-		return nil
-	}
-	t, found, err := w.timelinesOf(m)
-	if found && t.End == 0 {
-		t.End = m.meta.Applied
-		w.batch.Set(metaKey(m.shard, subTimelines), t.Encode())
-		w.touch(m)
-	}
-	return err
-}
-
-// splitTimelines makes the shard that the entry at index has split off wait for a timeline of its own, if the parent
-// has timelines. The split has committed all earlier entries.
-func (w *Writer) splitTimelines(parent, child katakv.ShardID, index katakv.Index) error {
-	_, found, err := storedTimelines(w.engine, parent)
-	if found {
-		t := OnlyTimelineZero()
-		t.End = index
-		w.batch.Set(metaKey(child, subTimelines), t.Encode())
-	}
-	return err
-}
-
-// mayHaveTimelines reports whether the shard has applied an entry of the feature level that introduced timelines.
-func (m *Meta) mayHaveTimelines() bool { return katakv.FeatureLevel(m.Level) >= feature.Level11 }

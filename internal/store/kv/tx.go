@@ -437,7 +437,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	t.addNewEvent(key)
 	t.last = found{}
 	if expireAt != 0 && expireAt <= t.Now() {
-		e.draft.put(write{effect: effectDelete, key: e.draft.recordKey(t.database, key)})
+		e.draft.deleteRecord(t.database, key)
 		return revision
 	}
 	r := stringRecord(revision, value)
@@ -476,7 +476,7 @@ func (t *tx) Delete(key []byte) {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, t.deleted, t.deletes = found{}, key, true
-	t.writer.draft.put(write{effect: effectDelete, key: t.writer.draft.recordKey(t.database, key)})
+	t.writer.draft.deleteRecord(t.database, key)
 }
 
 // clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
@@ -500,7 +500,7 @@ func (t *tx) clear(key []byte, old *found) {
 
 // putRecord writes a record and its expiry notes.
 func (t *tx) putRecord(key []byte, r record) {
-	if t.putRecordOnly(key, r); r.expireAt == unfinished {
+	if t.writer.draft.setRecord(t.database, key, r); r.expireAt == unfinished {
 		return
 	}
 	if r.expireAt != 0 {
@@ -510,17 +510,10 @@ func (t *tx) putRecord(key []byte, r record) {
 	t.noteFields(key, &r)
 }
 
-// putRecordOnly writes a record whose expiry notes are up to date.
-func (t *tx) putRecordOnly(key []byte, r record) {
-	t.writer.draft.put(write{
-		effect: effectPut, key: t.writer.draft.recordKey(t.database, key), record: t.writer.draft.newRecord(r),
-	})
-}
-
 // forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.
 func (t *tx) forgetExpiry(key []byte, expireAt int64) {
 	if expireAt != 0 {
-		t.writer.draft.put(write{effect: effectDelete, key: appendExpiryKey(nil, t.database, expireAt, key)})
+		t.writer.draft.delete(appendExpiryKey(nil, t.database, expireAt, key))
 	}
 }
 

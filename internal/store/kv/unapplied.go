@@ -27,9 +27,6 @@ func newUnapplied() *unapplied {
 	return btree.NewG(unappliedDegree, func(a, b unappliedPart) bool { return bytes.Compare(a.key, b.key) < 0 })
 }
 
-// isPart reports whether an engine key is that of a part.
-func isPart(key []byte) bool { return key[0] == prefixPart || key[0] == prefixPart-capital }
-
 // ordered returns the parts that the entry being made has written or deleted, sorted.
 func (w *writes) ordered() *unapplied {
 	if w.unapplied == nil {

@@ -157,7 +157,7 @@ func (w *Workspace) beginGroup() {
 	w.evaluator.shard.meta.Applied = w.index
 	w.index++
 	w.evaluator.Begin(w.index, Stamp{})
-	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[creationID]*cachedKey)
+	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[ValueID]*cachedKey)
 }
 
 // Bytes returns the approximate size of the open group's changes.
@@ -285,7 +285,7 @@ func (w *Workspace) noteHidden(database uint8, key []byte) {
 }
 
 // noteFieldTime records that a command depends on whether a field of a hash, which expires at a time, has expired.
-func (w *Workspace) noteFieldTime(of creationID, at int64, expired bool) {
+func (w *Workspace) noteFieldTime(of ValueID, at int64, expired bool) {
 	owner := w.cache.owners[of]
 	if owner == nil { // the group has created the hash
 		return
@@ -318,7 +318,7 @@ func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInf
 		if !isRecordKey(engineKey) || databaseOf(engineKey) != t.database {
 			continue
 		}
-		key := bytes.Clone(t.clientKey(engineKey))
+		key := bytes.Clone(clientKey(engineKey))
 		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
 			continue
 		}

@@ -16,7 +16,7 @@ import (
 type keyCache struct {
 	keys map[UsedKey]*cachedKey
 	// owners has the key of each collection and long string that the open group has read.
-	owners map[creationID]*cachedKey
+	owners map[ValueID]*cachedKey
 	runs   uint64 // calls of Execute
 	// sweepAt is the number of keys at which old ones are dropped next.
 	sweepAt int
@@ -72,8 +72,8 @@ func newCachedKey(id UsedKey, data []byte) (*cachedKey, error) {
 }
 
 // value names the key's collection or long string.
-func (k *cachedKey) value() creationID {
-	return creationID{k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)), k.record.creation}
+func (k *cachedKey) value() ValueID {
+	return k.record.valueID(k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)))
 }
 
 // putPart stores a part, or that it is absent. It keeps the slices.
@@ -235,7 +235,7 @@ func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
 	if !isRecordKey(key) {
 		return nil, engine.ErrNotFound
 	}
-	database, client, err := splitAnyRecordKey(key)
+	database, client, err := SplitRecordKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (w workspaceReader) Get(key []byte) ([]byte, error) {
 }
 
 func (w workspaceReader) part(key []byte) ([]byte, error) {
-	of, name := creationOf(key)
+	of, name := SplitPartKey(key)
 	k := w.cache.owners[of]
 	if k == nil || !k.record.mayHaveParts() {
 		return nil, engine.ErrNotFound
@@ -298,7 +298,7 @@ func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value
 	if !isPart(span.Start) || len(span.Start) < creationBytes {
 		return nil
 	}
-	of, _ := creationOf(span.Start)
+	of, _ := SplitPartKey(span.Start)
 	k := w.cache.owners[of]
 	if k == nil || !k.record.mayHaveParts() {
 		return nil

@@ -33,7 +33,7 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
 		return reply.Err
 	}
-	patches, records, err := draftPatches(&e.draft)
+	patches, records, err := draftPatches(e.draft.index, e.draft.list, annotations{})
 	if err != nil || len(records) != 1 || records[0].record == nil {
 		return errFetchReply
 	}

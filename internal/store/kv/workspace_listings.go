@@ -33,7 +33,7 @@ func (t *tx) withoutAbsentKeys(listing command.Reply) command.Reply {
 	for key := range page.Keys.All() {
 		k, err := t.workspace().newest(UsedKey{t.database, string(key)}, appendRecordKey(nil, t.database, key))
 		t.fail(err, "look up a listed key")
-		if k == nil || k.record != nil && !t.expired(k.record) && nextField(k.record) == 0 || t.Exists(key) {
+		if k == nil || k.record != nil && !t.expired(k.record) && NextFieldExpiry(k.record) == 0 || t.Exists(key) {
 			kept = command.AppendBytes(kept, key)
 		}
 	}

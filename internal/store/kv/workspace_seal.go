@@ -78,26 +78,13 @@ func (r *keyRead) watched() txn.WatchedIn {
 	return txn.WatchedIn{DB: r.key.id.DB, Watched: watched}
 }
 
-// draftPatches returns the patches of a draft without flushes. The last ones belong to the records, in their order.
-func draftPatches(d *draft) ([]patch.Patch, []writtenRecord, error) {
-	c := newConverter(d.index)
-	for i := range d.list {
-		if err := c.add(&d.list[i]); err != nil {
-			return nil, nil, err
-		}
-	}
-	patches, err := c.patches()
-	return patches, c.records, err
-}
-
 // patches is draftPatches for the open group, with its events.
 func (w *Workspace) patches() ([]patch.Patch, []writtenRecord, error) {
 	d := &w.evaluator.draft
-	patches, records, err := draftPatches(d)
+	patches, records, err := draftPatches(d.index, d.list, w.evaluator.finalAnnotations())
 	if err != nil {
 		return nil, nil, err
 	}
-	w.evaluator.addEdits(patches, records)
 	byKey := make(map[UsedKey]*patch.Patch, len(records))
 	for i := len(patches) - len(records); i < len(patches); i++ {
 		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]

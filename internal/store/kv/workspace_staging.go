@@ -19,11 +19,9 @@ import (
 // page is read at the same revision of the source. The group then renames the staging key, which moves no parts, and
 // its commit validates both keys. So readers see the target change at once.
 
-const (
-	// stagingLife is for how long, in milliseconds, an abandoned staging key stays. Each page extends it by
-	// stagingLifePerPage, so a copy that makes progress does not expire.
-	stagingLife, stagingLifePerPage = 60_000, 1000
-)
+// stagingLife is for how long, in milliseconds, an abandoned staging key stays. Each page extends it by
+// stagingLifePerPage, so a copy that makes progress does not expire.
+const stagingLife, stagingLifePerPage = 60_000, 1000
 
 // stagedCopy is the copy of one collection to a staging key.
 type stagedCopy struct {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -18,8 +17,9 @@ import (
 // entries that older releases wrote. Before such an entry it commits the batch, which is allowed between any two
 // entries.
 type Writer struct {
-	engine engine.Engine
-	batch  engine.Batch
+	engine  engine.Engine
+	batch   engine.Batch
+	history historyWriter
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -37,7 +37,9 @@ type Writer struct {
 
 // NewWriter returns a writer into e. While it is used, nobody else may commit changes to the keys of its shards.
 func NewWriter(e engine.Engine) *Writer {
-	return &Writer{engine: e, batch: e.NewBatch()}
+	w := &Writer{engine: e, batch: e.NewBatch()}
+	w.history = newHistoryWriter(e, w.batch, w.Commit)
+	return w
 }
 
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.
@@ -49,11 +51,7 @@ func (w *Writer) ExpectReads(on bool) { w.expectReads = on }
 // requests must then be executed again. An error means that the entry or the engine cannot be trusted: the open batch
 // is never committed, and the node must stop.
 func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data []byte) (bool, error) {
-	checkNext(m, index, term)
-	if w.failed != nil {
-		return false, w.failed
-	}
-	if w.failed = w.endTimeline(m, term); w.failed != nil {
+	if w.failed = w.beginEntry(m, index, term); w.failed != nil {
 		return false, w.failed
 	}
 	effective, err := w.applyEntry(m, index, term, data)
@@ -62,7 +60,7 @@ func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data
 		return false, w.failed
 	}
 	if effective && m.meta.History.On() {
-		if w.failed = w.addToHistory(m, index, data); w.failed != nil {
+		if w.failed = w.history.Append(&m.history, index, data); w.failed != nil {
 			return false, w.failed
 		}
 	}
@@ -76,11 +74,7 @@ func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data
 func (w *Writer) ApplyConf(
 	m *ShardState, index katakv.Index, term katakv.Term, cs *raftpb.ConfState, configured katakv.Epoch,
 ) error {
-	checkNext(m, index, term)
-	if w.failed != nil {
-		return w.failed
-	}
-	if w.failed = w.endTimeline(m, term); w.failed != nil {
+	if w.failed = w.beginEntry(m, index, term); w.failed != nil {
 		return w.failed
 	}
 	m.meta.ConfState, m.meta.Configured = cs, configured
@@ -98,7 +92,7 @@ func (w *Writer) Commit() error {
 		return nil
 	}
 	for _, m := range w.touched {
-		w.writeBlock(m)
+		w.history.Flush(&m.history)
 		w.writeMeta(m)
 	}
 	if err := w.engine.Commit(w.batch); err != nil {
@@ -133,12 +127,20 @@ func (w *Writer) MapChanged() []byte {
 	return encoded
 }
 
-// checkNext stops the node unless the entry is the next one of the shard.
-func checkNext(m *ShardState, index katakv.Index, term katakv.Term) {
+// beginEntry stops the node unless the entry is the next one of the shard, and ends the timeline of an earlier term.
+func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term) error {
 	if index > katakv.MaxRevision.Index() || index != m.meta.Applied+1 || term < m.meta.AppliedTerm {
 		invariant.Check(false, "%v: apply entry %d of term %d after entry %d of term %d; no index is above %d",
 			m.shard, index, term, m.meta.Applied, m.meta.AppliedTerm, katakv.MaxRevision.Index())
 	}
+	if w.failed != nil {
+		return w.failed
+	}
+	ended, err := w.history.endTimeline(&m.history, term)
+	if ended {
+		w.touch(m) // the entry may need to commit the batch before it is applied
+	}
+	return err
 }
 
 // advance records that m has applied the entry at index.
@@ -177,7 +179,7 @@ func (w *Writer) applyEntry(
 	case commandlog.HoldsCommands(data):
 		return true, w.applyCommands(m, index, term, data)
 	}
-	e, err := takeEntryHead(data)
+	e, err := DecodeEntry(data)
 	if err != nil || !sameSlots(e.slots, m.meta.Slots) {
 		return false, err
 	}
@@ -188,7 +190,7 @@ func (w *Writer) applyEntry(
 		return true, w.applySplit(m, index, term, e.data)
 	}
 	if e.flags&entryHistory != 0 {
-		return true, w.changeHistory(m, index, e.data)
+		return true, w.history.Change(&m.history, index, e.data)
 	}
 	if e.flags&entryMemory != 0 {
 		m.meta.Remembered, m.meta.SweepAt, m.meta.SweepSlot = e.memory.remembered, e.memory.sweepAt, e.memory.sweepSlot
@@ -201,19 +203,6 @@ func (w *Writer) applyEntry(
 	}
 	return true, w.applyEffects(m, index, e.data)
 }
-
-// applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
-func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
-	slots := m.meta.Slots
-	m.censuses = nil
-	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
-		return err
-	}
-	child := w.openSplits[len(w.openSplits)-1]
-	return errors.Join(w.splitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
-}
-
-func sameSlots(a, b *slot.Range) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // applyEffects adds the writes of an entry to the batch. A write of the cluster map is also kept for MapChanged.
 func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) error {
@@ -231,7 +220,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 			k, v := w.batch.SetDeferred(len(key), len(value))
 			copy(k, key)
 			copy(v, value)
-			if w.expectReads && (key[0] == prefixRecord || key[0] == prefixRecord-capital) {
+			if w.expectReads && isRecordKey(key) {
 				w.batch.ExpectReads()
 			}
 			if key[0] == prefixMeta && key[len(key)-1] == subMap {

@@ -44,7 +44,7 @@ type writes struct {
 	// transactions is by how much the entry changes [Meta.Transactions].
 	transactions int
 	// locks are those of the shard after the entry.
-	locks locks
+	locks lockTable
 	// sealed is the length of list after the last annotated part. Records below it are not replaced.
 	sealed      int
 	annotations annotations
@@ -65,16 +65,6 @@ func (x *index) clear() {
 type replaced struct {
 	at  int
 	was write
-}
-
-// write is one effect. Its slices may alias the operation that caused it.
-type write struct {
-	effect effect
-	key    []byte
-	value  []byte // unused for a record
-	// record is the value of a client's key, else nil. It is encoded with the entry. A pointer keeps the writes small:
-	// a large collection has very many, of which one is a record.
-	record *record
 }
 
 // maxKeptWrites is the largest capacity of the list that is kept for the next entry. Few entries need more.
@@ -190,7 +180,7 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
 	w.makeRoom(creationBytes + 1 + len(name))
 	from := len(w.keys)
-	w.keys = append(appendCreation(w.keys, database, s, creation), name...)
+	w.keys = append(AppendPartPrefix(w.keys, database, s, creation), name...)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
@@ -201,21 +191,23 @@ func (w *writes) makeRoom(size int) {
 	}
 }
 
-// newRecord returns a copy of a record for a write, valid until the next clear.
-func (w *writes) newRecord(r record) *record {
+// setRecord writes the record of a client's key, without expiry notes.
+func (w *writes) setRecord(database uint8, key []byte, r record) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
 		w.records = make([]record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
 	}
 	w.records = append(w.records, r)
-	return &w.records[len(w.records)-1]
+	w.put(write{effect: effectPut, key: w.recordKey(database, key), record: &w.records[len(w.records)-1]})
 }
 
-// size returns the approximate size of the write in the encoded entry.
-func (w *write) size() int {
-	if w.record != nil {
-		return len(w.key) + w.record.bytes() + 2*binary.MaxVarintLen32
-	}
-	return len(w.key) + len(w.value) + 2*binary.MaxVarintLen32
+func (w *writes) deleteRecord(database uint8, key []byte) { w.delete(w.recordKey(database, key)) }
+
+func (w *writes) set(key, value []byte) { w.put(write{effect: effectPut, key: key, value: value}) }
+
+func (w *writes) delete(key []byte) { w.put(write{effect: effectDelete, key: key}) }
+
+func (w *writes) deleteRange(start, end []byte) {
+	w.put(write{effect: effectDeleteRange, key: start, value: end})
 }
 
 // put adds a write. It replaces an earlier write of the same key if keys have been looked up. A range deletion is

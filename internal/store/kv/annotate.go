@@ -1,0 +1,77 @@
+package kv
+
+import (
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/txn"
+)
+
+// maxEditsBytes bounds the edits of one entry, which repeat the pushed elements. An entry with more has none, and its
+// readers read the changed lists and streams whole.
+const maxEditsBytes = 8 << 20
+
+func (w *writes) count() effectCount {
+	n := effectCount{ranges: len(w.cleared)}
+	for i := range w.list {
+		if isRecordKey(w.list[i].key) {
+			n.records++
+		}
+	}
+	return n
+}
+
+// annotatePart calls apply, and notes that its effects are those of a part. Later writes do not replace its records.
+func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
+	if p.Writers < 2 || !e.shard.meta.History.On() {
+		apply()
+		return
+	}
+	d := &e.draft
+	part := appliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, from: d.count()}
+	apply()
+	part.to, d.sealed = d.count(), len(d.list)
+	d.annotations.parts = append(d.annotations.parts, part)
+}
+
+func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
+
+// wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
+func (t *tx) wantsEdits(r *record) bool {
+	return t.writer != nil && t.writer.journals() && r.hasEdits() && r.creation.Index() != t.writer.draft.index
+}
+
+// Journal implements [collection.Journaled].
+func (c *elements) Journal() *collection.Journal {
+	if c.journal == nil && c.tx.wantsEdits(c.load()) {
+		c.journal = &collection.Journal{}
+	}
+	return c.journal
+}
+
+// annotateEdits notes the change that has written a key's record. A nil journal stands for an unknown change.
+func (t *tx) annotateEdits(key []byte, r *record, j *collection.Journal) {
+	if !t.wantsEdits(r) {
+		return
+	}
+	e := valueEdits{of: r.valueID(t.database, slot.In(t.database, key)), revision: r.revision}
+	if e.Incomplete = true; j != nil {
+		e.Journal, *j = *j, collection.Journal{}
+	}
+	a := &t.writer.draft.annotations
+	a.edits = append(a.edits, e)
+}
+
+// finalAnnotations returns the annotations of the draft, without edits if there is no room for them.
+func (e *Evaluator) finalAnnotations() annotations {
+	const overhead = 32
+	a, size := e.draft.annotations, 0
+	for i := range a.edits {
+		size += overhead + len(a.edits[i].Edits)
+	}
+	if a.journaled = e.journals() && size <= maxEditsBytes && e.draft.bytes <= largeEntryBytes; !a.journaled {
+		a.edits = nil
+	}
+	return a
+}

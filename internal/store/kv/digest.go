@@ -1,0 +1,77 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc64"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// Digest describes a shard's state at an applied index.
+type Digest struct {
+	Applied katakv.Index
+	// Sum is a checksum of everything, equal on all replicas at equal applied index: the replica's own id is left out.
+	Sum uint64
+	// Bytes is the size of the snapshot stream, without its version and end.
+	Bytes int64
+}
+
+// NewDigest reads the whole state of shard from r, which should be a snapshot.
+func NewDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
+	meta, err := ReadMeta(r, shard)
+	if err != nil {
+		return Digest{}, fmt.Errorf("checksum: %w", err)
+	}
+	meta.Replica = 0
+	return Digest{Applied: meta.Applied}.add(r, shard, &meta, ShardSpans(shard, meta.Slots))
+}
+
+// Checksum returns the Sum and the applied index of a shard's Digest.
+func Checksum(r engine.Reader, shard katakv.ShardID) (sum uint64, applied katakv.Index, err error) {
+	d, err := NewDigest(r, shard)
+	return d.Sum, d.Applied, err
+}
+
+// ContentDigest is like [NewDigest], but leaves out what only replicas need: their ids, the Raft term and
+// configuration, the feature level, and the stored history. So a copy with the changes behind it has the same digest as
+// a later copy.
+func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
+	meta, err := ReadMeta(r, shard)
+	if err != nil {
+		return Digest{}, fmt.Errorf("checksum: %w", err)
+	}
+	if meta.Slots == nil {
+		return Digest{}, errors.New("checksum: the meta shard has no keys")
+	}
+	content := encodeMeta(&Meta{
+		Applied: meta.Applied, Slots: meta.Slots, Clock: meta.Clock, Time: meta.Time,
+		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
+		Transactions: meta.Transactions,
+	})
+	d := Digest{Applied: meta.Applied, Sum: crc64.Update(0, CRCTable, content), Bytes: int64(len(content))}
+	return d.add(r, shard, &meta, slotSpans(*meta.Slots))
+}
+
+// add returns d extended by the keys in some spans, with meta in place of the shard's stored Meta.
+func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *Meta, spans []engine.Span) (Digest, error) {
+	own := metaKey(shard, subMeta)
+	var room []byte
+	for _, span := range spans {
+		err := r.Scan(span, func(key, value []byte) bool {
+			if bytes.Equal(key, own) {
+				value = encodeMeta(meta)
+			}
+			room = appendStreamRecord(room[:0], key, value)
+			d.Sum = crc64.Update(d.Sum, CRCTable, room)
+			d.Bytes += int64(len(room))
+			return true
+		})
+		if err != nil {
+			return Digest{}, fmt.Errorf("checksum of %v: %w", shard, err)
+		}
+	}
+	return d, nil
+}

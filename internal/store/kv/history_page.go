@@ -1,0 +1,110 @@
+package kv
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// maxChangesValues is the size of a page from which on it has no more values, which the reader then must ask for. An
+// entry may be as large as a message between nodes, and a page never divides it.
+const maxChangesValues = 4 << 20
+
+// maxDecodedBytes limits the entries that are decoded for one page of key changes, while other shards wait.
+const maxDecodedBytes = 256 << 10
+
+// ErrNoTimeline means that the requested changes cannot be read until the new leader has started its timeline.
+var ErrNoTimeline = errors.New("the timeline has not started yet")
+
+// readHistoryPage answers a query from the history of the replica that has this Meta in r.
+func readHistoryPage(
+	r engine.Reader, shard katakv.ShardID, meta *Meta, q *cdc.Query,
+) (page cdc.Page, err error) {
+	page = cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
+	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
+	timelines := OnlyTimelineZero()
+	if timelines.End = meta.Applied; q.Timelines {
+		if timelines, err = ReadTimelines(r, shard, meta.Applied); err != nil {
+			return page, err
+		}
+	}
+	switch {
+	case q.Locate:
+		page.Timeline, _, page.Kept = timelines.At(q.From)
+	case q.From == 0:
+		page.Timeline, _, page.Kept = timelines.At(meta.Applied)
+		page.Kept, page.Next = page.Kept && meta.History.On(), meta.Applied+1
+	case !timelines.mayContain(q.From, q.Timeline):
+		page.Foreign = true
+	default:
+		if timelines.End < q.From && q.From <= meta.Applied {
+			// An empty page would tell the reader that it has caught up, although there are changes.
+			if first, _, err := KeptHistory(r, shard, meta.History, q.From); first != 0 || err != nil {
+				return page, cmp.Or(err, ErrNoTimeline)
+			}
+		}
+		b := pageBuilder{query: q}
+		add, maxBytes := b.addKeyChanges, maxDecodedBytes
+		if q.Entries {
+			add, maxBytes = b.addEntry, q.MaxBytes
+		}
+		page.Timeline, page.Next, err = ReadTimeline(r, shard, timelines, q.From, maxBytes, add)
+		page.Changes, page.Next = b.changes, cmp.Or(b.deferred, page.Next)
+		if page.Kept = !errors.Is(err, ErrHistoryGone); page.Kept {
+			return page, errors.Join(err, b.failure)
+		}
+	}
+	return page, nil
+}
+
+// pageBuilder collects the content of a page. Its methods report whether there is room for more.
+type pageBuilder struct {
+	query    *cdc.Query
+	changes  cdc.KeyChanges
+	deferred katakv.Index // the entry that did not fit, or zero
+	failure  error
+}
+
+// addEntry adds an entry as its index (uvarint), length (uvarint) and payload.
+func (b *pageBuilder) addEntry(index katakv.Index, payload []byte) bool {
+	if len(b.changes) > 0 && len(b.changes)+len(payload) > b.query.MaxBytes {
+		b.deferred = index // so a page is never larger than the largest entry
+		return false
+	}
+	b.changes = command.AppendBytes(binary.AppendUvarint(b.changes, uint64(index)), payload)
+	return true
+}
+
+// addKeyChanges adds the changes of an entry that the query asks for.
+func (b *pageBuilder) addKeyChanges(index katakv.Index, payload []byte) bool {
+	b.failure = changesOf(index, payload, b.query, func(c *cdc.KeyChange) {
+		if b.query.Wants(c) {
+			if c.HasValue = c.HasValue && b.query.Values; len(b.changes) >= maxChangesValues {
+				c.Dump, c.HasValue = nil, false
+			}
+			b.changes = b.changes.Append(c)
+		}
+	})
+	return b.failure == nil && len(b.changes) < b.query.MaxBytes
+}
+
+// EachEntry calls visit for the entries in the answer to a [cdc.Query] with Entries, until visit returns an
+// error. The payloads alias the page.
+func EachEntry(page *cdc.Page, visit func(index katakv.Index, payload []byte) error) error {
+	for r := (Decoder{data: page.Changes}); len(r.data) > 0; {
+		index, payload := katakv.Index(r.uvarint(1<<64-1)), r.bytes()
+		if r.failed {
+			return fmt.Errorf("page of the history in %d bytes is cut short", len(page.Changes))
+		}
+		if err := visit(index, payload); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// historyWriter adds the changes of histories and timelines to the batch in which log entries are applied.
+type historyWriter struct {
+	engine engine.Reader
+	batch  engine.Batch
+	// commit commits the batch, so that the engine has all earlier entries.
+	commit func() error
+}
+
+// newHistoryWriter returns a writer into b. commit must flush all logs and commit b to the engine that r reads.
+func newHistoryWriter(r engine.Reader, b engine.Batch, commit func() error) historyWriter {
+	return historyWriter{engine: r, batch: b, commit: commit}
+}
+
+// historyLog is the writable end of one replica's history.
+type historyLog struct {
+	shard katakv.ShardID
+	// meta is that of the replica. The writer updates its History.
+	meta  *Meta
+	block historyBlock
+}
+
+// Append adds the applied entry at index to m's history.
+func (w *historyWriter) Append(m *historyLog, index katakv.Index, data []byte) error {
+	if len(data) == 0 || ChangesHistory(data) {
+		return nil
+	}
+	b := &m.block
+	if !b.known {
+		if err := b.load(w.engine, m.shard); err != nil {
+			return err
+		}
+	}
+	if b.record == nil || len(b.record)+2*binary.MaxVarintLen64+len(data) > historyBlockBytes {
+		w.Flush(m)
+		b.begin(m.shard, index, m.meta.History.Total, len(data))
+	}
+	b.add(index, data)
+	m.meta.History.Total += uint64(len(data))
+	return nil
+}
+
+// Flush adds m's newest block to the batch if it has changed. It keeps no large one in memory: the next entry
+// begins a new block in any case.
+func (w *historyWriter) Flush(m *historyLog) {
+	b := &m.block
+	if b.changed {
+		w.batch.SetShared(b.record, historyKeyBytes)
+		b.changed = false
+	}
+	if len(b.record) > historyBlockBytes {
+		b.record = nil
+	}
+}
+
+// Change applies what HistoryEntry or TimelineEntry has made, in the entry at index.
+func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) error {
+	r := Decoder{data: data}
+	from, epoch := katakv.Index(r.uvarint(1<<64-1)), katakv.Epoch(r.uvarint(1<<64-1))
+	timeline := katakv.TimelineID(0)
+	if len(r.data) > 0 {
+		timeline = katakv.TimelineID(r.uvarint(1<<64 - 1))
+	}
+	if r.failed || len(r.data) > 0 {
+		return fmt.Errorf("change of the history in %d bytes", len(data))
+	}
+	if timeline != 0 {
+		if err := w.startTimeline(m, index, timeline); err != nil {
+			return err
+		}
+	}
+	h := &m.meta.History
+	switch {
+	case from == 0 && epoch < h.Since:
+	case from == 0:
+		w.batch.DeleteRange(historySpan(m.shard))
+		*h, m.block = History{}, historyBlock{known: true}
+	case !h.On():
+		*h = History{From: index + 1, Since: epoch}
+	case from > h.From:
+		if err := w.trimHistory(m, from, index); err != nil {
+			return err
+		}
+		h.From = min(from, index+1)
+	}
+	return nil
+}
+
+// trimHistory deletes the blocks of m that have only entries below from. applied is the index of the entry that asks
+// for it.
+func (w *historyWriter) trimHistory(m *historyLog, from, applied katakv.Index) error {
+	if err := w.commit(); err != nil { // the engine must have all blocks
+		return err
+	}
+	old := engine.Span{Start: historyKey(m.shard, 0), End: historyKey(m.shard, from)}
+	end := m.meta.History.Total // the size of all payloads in front of what remains
+	if from > applied {
+		m.block = historyBlock{known: true}
+	} else if err := blockOf(w.engine, m.shard, from, func(key []byte, before uint64) {
+		old.End, end = key, before
+	}); err != nil {
+		return err
+	}
+	var keys [][]byte
+	many := false
+	err := w.engine.Scan(old, func(key, value []byte) bool {
+		if len(keys) == 0 { // without reading them all, which may be on the disk by now
+			many = end > binary.BigEndian.Uint64(value)+maxBlockDeletions*historyBlockBytes
+		}
+		keys = append(keys, bytes.Clone(key))
+		many = many || len(keys) > maxBlockDeletions
+		return !many
+	})
+	if many {
+		w.batch.DeleteRange(old)
+		return err
+	}
+	for _, key := range keys {
+		w.batch.Delete(key)
+	}
+	return err
+}
+
+// timelinesOf returns the record of m's timelines, including the changes of the open batch, which it commits.
+func (w *historyWriter) timelinesOf(m *historyLog) (t Timelines, found bool, err error) {
+	if err := w.commit(); err != nil {
+		return Timelines{}, false, err
+	}
+	return storedTimelines(w.engine, m.shard)
+}
+
+// startTimeline applies the start of a timeline by the entry at index.
+func (w *historyWriter) startTimeline(m *historyLog, index katakv.Index, id katakv.TimelineID) error {
+	t, _, err := w.timelinesOf(m)
+	if err != nil {
+		return err
+	}
+	if t.End != 0 {
+		index = t.End + 1
+	}
+	list := append(t.List, Timeline{ID: id, Start: index})
+	w.batch.Set(metaKey(m.shard, subTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
+	return nil
+}
+
+// endTimeline ends m's timeline before the first entry of a new term is applied. It reports whether it has added to
+// the batch.
+func (w *historyWriter) endTimeline(m *historyLog, term katakv.Term) (ended bool, err error) {
+	if term == m.meta.AppliedTerm || katakv.FeatureLevel(m.meta.Level) < feature.Level11 {
+		return false, nil
+	}
+	t, found, err := w.timelinesOf(m)
+	if ended = found && t.End == 0; ended {
+		t.End = m.meta.Applied
+		w.batch.Set(metaKey(m.shard, subTimelines), t.Encode())
+	}
+	return ended, err
+}
+
+// splitTimelines makes the shard that the entry at index has split off wait for a timeline of its own, if the parent
+// has timelines. The split has committed all earlier entries.
+func (w *historyWriter) splitTimelines(parent, child katakv.ShardID, index katakv.Index) error {
+	_, found, err := storedTimelines(w.engine, parent)
+	if found {
+		t := OnlyTimelineZero()
+		t.End = index
+		w.batch.Set(metaKey(child, subTimelines), t.Encode())
+	}
+	return err
+}
