@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -148,7 +149,7 @@ func writeCollections(e engine.Engine, kind string, size int) error {
 			add()
 		}
 		index := m.Meta().Applied + 1
-		evaluator.Begin(index, kv.Stamp{})
+		evaluator.Begin(index, layout.Stamp{})
 		replies, err := evaluator.Execute(operations)
 		if err != nil {
 			return err

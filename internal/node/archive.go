@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -134,7 +134,7 @@ func (n archiveSource) Led() []archiver.Shard {
 		if s.Slots == nil || t.Leaders[i] != t.Self {
 			continue
 		}
-		if meta, err := kv.ReadMeta(e, s.ID); err == nil { // else the replica is not here yet, or not any more
+		if meta, err := layout.ReadMeta(e, s.ID); err == nil { // else the replica is not here yet, or not any more
 			led = append(led, archiver.Shard{ID: s.ID, Applied: meta.Applied})
 		}
 	}

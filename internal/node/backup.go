@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -159,7 +159,7 @@ func trusted(s *placement.Shard, node katakv.NodeID) bool {
 // lagging returns a shard for which the view is older than the read of it; nil: there is none.
 func lagging(view engine.Reader, shards []katakv.ShardID, reads []router.Call) (*katakv.ShardID, error) {
 	for i := range shards {
-		meta, err := kv.ReadMeta(view, shards[i])
+		meta, err := layout.ReadMeta(view, shards[i])
 		if err != nil {
 			return nil, err
 		}

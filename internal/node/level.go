@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A node whose program does not support the feature level of its cluster must not take part. It learns that from its
@@ -44,7 +44,7 @@ func (n *Node) stopIfOutdated(err error) bool {
 // checkOwnMap returns an error if this program does not support the newest map, which is in the meta shard's replica.
 // The copy of the map in the data directory may be older.
 func checkOwnMap(e engine.Engine) error {
-	encoded, err := kv.ReadMap(e)
+	encoded, err := layout.ReadMap(e)
 	if err != nil {
 		return nil //nolint:nilerr // there is no replica of the meta shard here
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -41,7 +42,7 @@ func newCluster(t *testing.T) *cluster {
 	c.View, c.writer = newFixture(t).View, kv.NewWriter(c.engine)
 	for i, shard := range c.View.Map.Shards {
 		b := c.engine.NewBatch()
-		kv.WriteMeta(b, shard.ID, &kv.Meta{
+		layout.WriteMeta(b, shard.ID, &layout.Meta{
 			Replica: 1, Slots: shard.Slots, Applied: 1, AppliedTerm: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 		})
 		c.check(c.engine.Commit(b))
@@ -87,7 +88,7 @@ func (c *cluster) propose(op command.Operation) []command.Reply {
 	e, shard := c.leaders[op.Slot()/halfSlots], c.shards[op.Slot()/halfSlots]
 	now, _ := c.ClusterTime()
 	index := shard.Meta().Applied + 1
-	e.Begin(index, kv.Stamp{Clock: now, Time: now})
+	e.Begin(index, layout.Stamp{Clock: now, Time: now})
 	replies, err := e.Execute([]command.Operation{op})
 	c.check(err)
 	entry, err := e.Entry()

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -74,7 +75,7 @@ func (l *Lane) localReplicas(snapshot engine.Reader) kv.Source {
 	if snapshot == nil || l.conflicts > maxLocalConflicts {
 		return nil
 	}
-	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*kv.Meta)
+	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*layout.Meta)
 	return func(s katakv.Slot) engine.Reader {
 		shard, _ := topology.ShardAt(s)
 		replica, found := shard.ReplicaOn(topology.Self)
@@ -83,7 +84,7 @@ func (l *Lane) localReplicas(snapshot engine.Reader) kv.Source {
 		}
 		meta := metas[shard.ID]
 		if meta == nil {
-			read, _ := kv.ReadMeta(snapshot, shard.ID) // empty if the replica does not exist yet
+			read, _ := layout.ReadMeta(snapshot, shard.ID) // empty if the replica does not exist yet
 			meta, metas[shard.ID] = &read, &read
 		}
 		if meta.Replica != replica.ID || meta.Slots == nil || !meta.Slots.Contains(s) {

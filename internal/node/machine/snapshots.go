@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Outgoing divides a snapshot into the chunks of a stream.
@@ -98,7 +99,7 @@ func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*
 	if here, ok := s.ReplicaOn(t.Self); !ok || here.ID != c.To {
 		return nil, fmt.Errorf("replica %v of %v does not live here", c.To, c.Shard)
 	}
-	slots, err := kv.DecodeSlots(c.Message.GetSnapshot().GetData())
+	slots, err := layout.DecodeSlots(c.Message.GetSnapshot().GetData())
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // rebuilt is the state of a plan as a source of backups.
@@ -41,7 +42,7 @@ func (r *rebuilt) Extras(context.Context) (*backup.Extras, error) {
 	extras.Users = r.plan.Users
 	size := 0
 	for _, p := range r.plan.Shards {
-		meta, err := kv.ReadMeta(r.view, p.Shard)
+		meta, err := layout.ReadMeta(r.view, p.Shard)
 		if err != nil {
 			return nil, err
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // archived is a cluster of one node without Raft, whose changes and copies are put into an archive.
@@ -58,7 +59,7 @@ func newArchived(t testing.TB, seed uint64, store archive.Store) *archived {
 		cuts: archive.NewCutWriter(a), now: time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC),
 	}
 	b := e.NewBatch()
-	kv.WriteMeta(b, 1, &kv.Meta{Replica: 10, Slots: &slot.Range{First: 0, Last: katakv.SlotCount - 1}, Applied: 10, AppliedTerm: 1})
+	layout.WriteMeta(b, 1, &layout.Meta{Replica: 10, Slots: &slot.Range{First: 0, Last: katakv.SlotCount - 1}, Applied: 10, AppliedTerm: 1})
 	must(t, e.Commit(b))
 	c.follow(1)
 	return c
@@ -106,7 +107,7 @@ func (c *archived) execute(s *archivedShard, ops ...command.Operation) {
 	c.t.Helper()
 	stamp := c.now.UnixMilli()
 	e := kv.NewEvaluator(c.engine, s.state)
-	e.Begin(s.state.Meta().Applied+1, kv.Stamp{Clock: stamp, Time: stamp})
+	e.Begin(s.state.Meta().Applied+1, layout.Stamp{Clock: stamp, Time: stamp})
 	_, err := e.Execute(ops)
 	must(c.t, err)
 	data, err := e.Entry()
@@ -120,9 +121,9 @@ func (c *archived) split(s *archivedShard) {
 		return
 	}
 	child := katakv.ShardID(len(c.shards) + 1)
-	split := kv.Split{
+	split := layout.Split{
 		Child: child, At: slots.First + 1 + katakv.Slot(c.rng.IntN(slots.Len()-1)), Configured: 1,
-		Replicas: []kv.SplitReplica{{Parent: 999, Child: 1000}, {Parent: meta.Replica, Child: katakv.ReplicaID(child) * 10}},
+		Replicas: []layout.SplitReplica{{Parent: 999, Child: 1000}, {Parent: meta.Replica, Child: katakv.ReplicaID(child) * 10}},
 	}
 	c.apply(s, split.Entry(meta.Slots))
 	c.writer.Splits()

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // maxWriters is how many pieces are written at a time: enough to write those of a hundred shards every second if the
@@ -94,8 +95,8 @@ func New(cfg Config) *Archiver {
 }
 
 // timelines returns the timelines of a shard up to what this node has applied.
-func timelines(r engine.Reader, shard katakv.ShardID) (kv.Meta, kv.Timelines, error) {
-	meta, err := kv.ReadMeta(r, shard)
+func timelines(r engine.Reader, shard katakv.ShardID) (layout.Meta, kv.Timelines, error) {
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		return meta, kv.Timelines{}, err
 	}

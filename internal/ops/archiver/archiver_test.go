@@ -23,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 func must(t testing.TB, err error) {
@@ -55,7 +56,7 @@ func newLeader(t testing.TB) *leader {
 	l := &leader{t: t, engine: engine.NewMemory(), term: 1}
 	l.writer = kv.NewWriter(l.engine)
 	b := l.engine.NewBatch()
-	kv.WriteMeta(b, shard, &kv.Meta{
+	layout.WriteMeta(b, shard, &layout.Meta{
 		Replica: 1, Slots: &slots, Applied: 10, AppliedTerm: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 	})
 	must(t, l.engine.Commit(b))
@@ -84,7 +85,7 @@ func (l *leader) write(key, value string) {
 	}
 	e := l.evaluator
 	now := time.Now().UnixMilli()
-	e.Begin(l.shard.Meta().Applied+1, kv.Stamp{Clock: now, Time: now})
+	e.Begin(l.shard.Meta().Applied+1, layout.Stamp{Clock: now, Time: now})
 	_, err := e.Execute([]command.Operation{op})
 	must(l.t, err)
 	entry, err := e.Entry()

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Progress is how far the archive has come with the shards that a node leads.
@@ -70,7 +71,7 @@ func (a *Archiver) noteFirstMissing(s *shard) {
 		return
 	}
 	defer func() { _ = view.Close() }() // it was only read
-	meta, err := kv.ReadMeta(view, s.id)
+	meta, err := layout.ReadMeta(view, s.id)
 	if err != nil {
 		return // then nothing can be archived either, and that is reported
 	}

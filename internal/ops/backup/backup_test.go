@@ -25,6 +25,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // source is a cluster of a few nodes that share an engine, with so many shards.
@@ -45,7 +46,7 @@ func newSource(t *testing.T, shards int) *source {
 	s := &source{engine: e, writer: kv.NewWriter(e), settings: placement.Settings{MaxValueBytes: katakv.MaxValueBytes}}
 	for i, slots := range slot.Split(shards) {
 		b := e.NewBatch()
-		kv.WriteMeta(b, katakv.ShardID(i+1), &kv.Meta{Replica: 1, Slots: &slots, Applied: 10, AppliedTerm: 1})
+		layout.WriteMeta(b, katakv.ShardID(i+1), &layout.Meta{Replica: 1, Slots: &slots, Applied: 10, AppliedTerm: 1})
 		if err := e.Commit(b); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +78,7 @@ func (s *source) execute(t *testing.T, op command.Operation) {
 		}
 		index := m.Meta().Applied + 1
 		e := kv.NewEvaluator(s.engine, m)
-		e.Begin(index, kv.Stamp{Clock: 1000, Time: 1000})
+		e.Begin(index, layout.Stamp{Clock: 1000, Time: 1000})
 		_, err := e.Execute([]command.Operation{op})
 		data, err2 := e.Entry()
 		_, err3 := s.writer.Apply(m, index, 1, data)
@@ -529,7 +530,7 @@ func TestSplitMeanwhile(t *testing.T) {
 			slots.Last = 5460
 		}
 		b := s.engine.NewBatch()
-		kv.WriteMeta(b, 1, &kv.Meta{Replica: 1, Slots: &slots, Applied: 10, AppliedTerm: 1})
+		layout.WriteMeta(b, 1, &layout.Meta{Replica: 1, Slots: &slots, Applied: 10, AppliedTerm: 1})
 		if err := s.engine.Commit(b); err != nil {
 			t.Error(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Head says which shard follows, and from when its state is.
@@ -120,15 +121,15 @@ func SendSome(
 // sending is the stream of a node that is being written. metas and heads have one element for each view.
 type sending struct {
 	views []ShardView
-	metas []kv.Meta
+	metas []layout.Meta
 	heads []Head
 	emit  func(frame []byte) error
 }
 
 func newSending(views []ShardView, now time.Time, emit func(frame []byte) error) (*sending, error) {
-	s := &sending{views: views, metas: make([]kv.Meta, len(views)), heads: make([]Head, len(views)), emit: emit}
+	s := &sending{views: views, metas: make([]layout.Meta, len(views)), heads: make([]Head, len(views)), emit: emit}
 	for i, v := range views {
-		meta, err := kv.ReadMeta(v.View, v.Shard)
+		meta, err := layout.ReadMeta(v.View, v.Shard)
 		if err != nil {
 			return nil, err
 		}
@@ -158,7 +159,7 @@ func (s *sending) sendShards(keep func(database uint8, key []byte) bool) error {
 
 // sendShard emits the frames of one shard: its head, its records, and its counts.
 func sendShard(
-	view engine.Reader, meta *kv.Meta, head *Head, keep func(database uint8, key []byte) bool,
+	view engine.Reader, meta *layout.Meta, head *Head, keep func(database uint8, key []byte) bool,
 	emit func(frame []byte) error,
 ) error {
 	frame, err := jsonFrame(kindHead, head)

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Snapshot says where the shards of a consistent snapshot are pinned.
@@ -71,7 +72,7 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 }
 
 // readFunctions returns the function libraries as FUNCTION DUMP does, or nil if the shard stores none.
-func readFunctions(view engine.Reader, meta *kv.Meta) (functions []byte, err error) {
+func readFunctions(view engine.Reader, meta *layout.Meta) (functions []byte, err error) {
 	_, err = kv.NewScriptsExport(view, meta).Next(func(r *kv.Exported) bool {
 		if r.Database == slot.Functions && bytes.Equal(r.Key, scripting.LibrariesKey) {
 			functions = bytes.Clone(r.Value)

@@ -20,6 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // cluster has real shard states in memory, without Raft. It can be a primary or a standby.
@@ -47,7 +48,7 @@ func newCluster(t *testing.T, id katakv.ClusterID, shards int) *cluster {
 	c.writer = kv.NewWriter(c.engine)
 	for _, s := range m.Shards[1:] {
 		b := c.engine.NewBatch()
-		kv.WriteMeta(b, s.ID, &kv.Meta{
+		layout.WriteMeta(b, s.ID, &layout.Meta{
 			Replica: 1, Slots: s.Slots, Applied: 10, AppliedTerm: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 		})
 		must(t, c.engine.Commit(b))
@@ -81,7 +82,7 @@ func (c *cluster) shardAt(at katakv.Slot) *kv.ShardState {
 
 func (c *cluster) split(at katakv.Slot) {
 	if s := c.shardAt(at); s.Meta().Slots.First < at {
-		split := kv.Split{Child: katakv.ShardID(len(c.shards) + 1), At: at, Replicas: []kv.SplitReplica{{Parent: 1, Child: 1}}}
+		split := layout.Split{Child: katakv.ShardID(len(c.shards) + 1), At: at, Replicas: []layout.SplitReplica{{Parent: 1, Child: 1}}}
 		c.apply(s, split.Entry(s.Meta().Slots))
 		c.open(split.Child)
 	}
@@ -96,7 +97,7 @@ func (c *cluster) trim(at katakv.Slot) {
 // write executes operations of one shard as one entry, which also deletes what has expired.
 func (c *cluster) write(s *kv.ShardState, ops ...command.Operation) []command.Reply {
 	e := kv.NewEvaluator(c.engine, s)
-	e.Begin(s.Meta().Applied+1, kv.Stamp{Clock: c.now, Time: c.now})
+	e.Begin(s.Meta().Applied+1, layout.Stamp{Clock: c.now, Time: c.now})
 	replies, err := e.Execute(ops)
 	must(c.t, err)
 	entry, err := e.Entry()

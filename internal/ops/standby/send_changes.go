@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -197,10 +198,10 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		if index > until {
 			return nil
 		}
-		if !kv.IsSplit(payload) {
+		if !layout.IsSplit(payload) {
 			return s.batch.addEntry(index, payload)
 		}
-		split, err := kv.SplitOf(payload)
+		split, err := layout.SplitOf(payload)
 		if parent := s.cursor(shard); err == nil && split.Divides(&parent.Slots) {
 			child := Cursor{
 				Shard: split.Child, Next: index + 1, Slots: slot.Range{First: split.At, Last: parent.Slots.Last},

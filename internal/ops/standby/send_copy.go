@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // SendCopy emits a base copy of the shard that starts at the request's slot. open returns that shard, and an engine
@@ -47,7 +48,7 @@ func SendCopy(
 
 // cursorOf returns the cursor after a shard's state in a snapshot.
 func cursorOf(view engine.Reader, shard katakv.ShardID, first katakv.Slot) (Cursor, error) {
-	meta, err := kv.ReadMeta(view, shard)
+	meta, err := layout.ReadMeta(view, shard)
 	if err != nil {
 		return Cursor{}, err
 	}

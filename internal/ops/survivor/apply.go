@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Done is the result of [Apply].
@@ -95,14 +96,14 @@ func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 	}
 	b := s.NewBatch()
 	for i := range plan.Shards {
-		shard, meta := &plan.Shards[i], kv.Meta{}
+		shard, meta := &plan.Shards[i], layout.Meta{}
 		if continuesFrom(shard, self) {
 			var err error
-			if meta, err = kv.ReadMeta(s, shard.Copies[0].Shard); err != nil {
+			if meta, err = layout.ReadMeta(s, shard.Copies[0].Shard); err != nil {
 				return err
 			}
 		} else {
-			kv.DeleteShard(b, shard.ID, shard.Slots)
+			layout.DeleteShard(b, shard.ID, shard.Slots)
 		}
 		if shard.Node == self {
 			if err := kv.Reseed(s, b, recoverySeed(shard, plan), meta); err != nil {
@@ -111,7 +112,7 @@ func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 		}
 	}
 	if plan.Map.Shards[0].Leader == self {
-		kv.WriteMap(b, plan.Map.Encode())
+		layout.WriteMap(b, plan.Map.Encode())
 	}
 	return s.Commit(b)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -27,10 +28,10 @@ func split(t *testing.T, m *placement.Map, index, term uint64) (*placement.Map, 
 	divided, err := m.Apply(placement.Change{SplitShard: &placement.SplitShard{Shard: 1, Configured: m.Shards[1].Configured, At: middle}})
 	must(t, err)
 	child := divided.Shard(2)
-	s := kv.Split{Child: child.ID, At: middle, Configured: child.Configured}
+	s := layout.Split{Child: child.ID, At: middle, Configured: child.Configured}
 	for _, r := range divided.Shard(1).Replicas {
 		here, _ := child.ReplicaOn(r.Node)
-		s.Replicas = append(s.Replicas, kv.SplitReplica{Parent: r.ID, Child: here.ID})
+		s.Replicas = append(s.Replicas, layout.SplitReplica{Parent: r.ID, Child: here.ID})
 	}
 	return divided, &raftpb.Entry{Index: &index, Term: &term, Data: s.Entry(m.Shard(1).Slots)}
 }

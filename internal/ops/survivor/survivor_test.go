@@ -22,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -74,7 +75,7 @@ func evaluate(t *testing.T, m *placement.Map, shard katakv.ShardID, index, term 
 	machine, err := kv.Open(e, shard)
 	must(t, err)
 	leader := kv.NewEvaluator(e, machine)
-	leader.Begin(katakv.Index(index), kv.Stamp{Clock: 1, Time: 1})
+	leader.Begin(katakv.Index(index), layout.Stamp{Clock: 1, Time: 1})
 	replies, err := leader.Execute([]command.Operation{op})
 	must(t, err)
 	if replies[0].Err != nil {
@@ -123,7 +124,7 @@ func decide(t *testing.T, dirs ...string) *recovery.Plan {
 }
 
 // read returns what a directory holds of s1: its records, and the replica.
-func read(t *testing.T, path string, keys ...string) (values []string, meta kv.Meta, found bool) {
+func read(t *testing.T, path string, keys ...string) (values []string, meta layout.Meta, found bool) {
 	t.Helper()
 	dir, err := datadir.Open(path)
 	must(t, err)

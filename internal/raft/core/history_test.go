@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // archived returns cores that lead, with a cluster map that has an archive.
@@ -34,7 +35,7 @@ func archived(t *testing.T) *harness {
 // history returns where a core's history of shard 1 begins, and how many changes it has.
 func (h *harness) history(i int) (from katakv.Index, changes int) {
 	h.t.Helper()
-	meta, err := kv.ReadMeta(h.engines[i], 1)
+	meta, err := layout.ReadMeta(h.engines[i], 1)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -82,7 +83,7 @@ func TestHistoryFollowsTheMap(t *testing.T) {
 	h.settle()
 	h.wantHistory("once 3 are read", first+3, 2)
 	for range 3 { // a reader that has read everything, also the entries that trim
-		meta, err := kv.ReadMeta(h.engines[leader], 1)
+		meta, err := layout.ReadMeta(h.engines[leader], 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +92,7 @@ func TestHistoryFollowsTheMap(t *testing.T) {
 	}
 	// Index first+5 has trimmed before, first+6 has now, and nothing after that.
 	h.wantHistory("once all are read", first+6, 0)
-	if meta, _ := kv.ReadMeta(h.engines[leader], 1); meta.Applied != first+6 {
+	if meta, _ := layout.ReadMeta(h.engines[leader], 1); meta.Applied != first+6 {
 		t.Errorf("an idle shard goes on to trim: index %d, want %d", meta.Applied, first+6)
 	}
 
@@ -141,7 +142,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	if changes*len(value) < placement.MinHistoryBytes/2 {
 		t.Errorf("only %d changes are kept", changes)
 	}
-	meta, err := kv.ReadMeta(h.engines[leader], 1)
+	meta, err := layout.ReadMeta(h.engines[leader], 1)
 	if trims := meta.Applied + 1 - first - writes; err != nil || trims > writes/20 {
 		t.Errorf("%d writes made %d other entries, %v", writes, trims, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -61,14 +62,14 @@ func (h *harness) streamTo(from int, s core.SnapshotSend) {
 func (h *harness) snapshot(shard katakv.ShardID, from, to int, term katakv.Term) core.SnapshotSend {
 	h.t.Helper()
 	view := h.engines[from].NewSnapshot()
-	meta, err := kv.ReadMeta(view, shard)
+	meta, err := layout.ReadMeta(view, shard)
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	send := core.SnapshotSend{To: h.m.Nodes[to].ID}
 	send.Shard, send.View, send.Message = shard, view, &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(h.replicaOn(from, shard))), To: new(uint64(h.replicaOn(to, shard))), Term: new(uint64(term)),
-		Snapshot: &raftpb.Snapshot{Data: kv.AppendSlots(nil, meta.Slots), Metadata: &raftpb.SnapshotMetadata{
+		Snapshot: &raftpb.Snapshot{Data: layout.AppendSlots(nil, meta.Slots), Metadata: &raftpb.SnapshotMetadata{
 			ConfState: meta.ConfState, Index: new(uint64(meta.Applied)), Term: new(uint64(meta.AppliedTerm)),
 		}},
 	}

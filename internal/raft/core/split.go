@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -83,17 +84,17 @@ func (c *Core) dropStrays() error {
 }
 
 // splitsOf returns how the shards that are being split are to be divided, by the id of the old shard.
-func splitsOf(m *placement.Map) map[katakv.ShardID]*kv.Split {
-	splits := make(map[katakv.ShardID]*kv.Split)
+func splitsOf(m *placement.Map) map[katakv.ShardID]*layout.Split {
+	splits := make(map[katakv.ShardID]*layout.Split)
 	for i := range m.Shards {
 		child := &m.Shards[i]
 		if !child.Splitting {
 			continue
 		}
-		s := &kv.Split{Child: child.ID, At: child.Slots.First, Configured: child.Configured}
+		s := &layout.Split{Child: child.ID, At: child.Slots.First, Configured: child.Configured}
 		for _, r := range m.Shard(child.Parent).Replicas {
 			here, _ := child.ReplicaOn(r.Node)
-			s.Replicas = append(s.Replicas, kv.SplitReplica{Parent: r.ID, Child: here.ID})
+			s.Replicas = append(s.Replicas, layout.SplitReplica{Parent: r.ID, Child: here.ID})
 		}
 		splits[child.Parent] = s
 	}

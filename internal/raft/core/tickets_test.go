@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // ticketBox keeps the tickets of a core, and holds each against what the engine has.
@@ -24,7 +24,7 @@ type ticketBox struct {
 // tells.
 func (b *ticketBox) Put(shard katakv.ShardID, ticket *replica.Ticket) {
 	b.puts++
-	meta, err := kv.ReadMeta(b.engine, shard)
+	meta, err := layout.ReadMeta(b.engine, shard)
 	for _, t := range []*replica.Ticket{b.tickets[shard], ticket} {
 		if err != nil || t != nil && t.Applied() != meta.Applied {
 			b.t.Errorf("a ticket tells index %d, and the engine holds %d (%v)", t.Applied(), meta.Applied, err)

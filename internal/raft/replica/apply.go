@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A follower lets committed entries wait and applies several at a time, which costs less, above all in the engine. A
@@ -37,7 +38,7 @@ func (c *committed) add(m *raftpb.Message) bool {
 	c.entries += len(m.GetEntries())
 	for _, e := range m.GetEntries() {
 		c.bytes += len(e.GetData())
-		urgent = urgent || e.GetType() != raftpb.EntryNormal || kv.IsSplit(e.GetData()) // the new shard waits for it
+		urgent = urgent || e.GetType() != raftpb.EntryNormal || layout.IsSplit(e.GetData()) // the new shard waits for it
 	}
 	return urgent || c.bytes >= lazyApplyBytes || c.entries >= lazyApplyEntries
 }

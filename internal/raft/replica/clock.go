@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Time holds what a node's clocks show at one moment.
@@ -74,7 +74,7 @@ type clocks struct {
 }
 
 // note records the shard's clocks after an entry was applied.
-func (c *clocks) note(meta *kv.Meta, now Time) {
+func (c *clocks) note(meta *layout.Meta, now Time) {
 	c.requests.note(meta.Clock, now)
 	c.keys.note(meta.Time, now)
 }
@@ -86,8 +86,8 @@ func (c *clocks) beginTerm() {
 }
 
 // stamp returns the stamps of an entry that is proposed now.
-func (c *clocks) stamp(now Time) kv.Stamp {
-	return kv.Stamp{Clock: c.requests.stamp(now), Time: c.keys.stamp(now)}
+func (c *clocks) stamp(now Time) layout.Stamp {
+	return layout.Stamp{Clock: c.requests.stamp(now), Time: c.keys.stamp(now)}
 }
 
 // pace computes the stamps of a leader's entries. Stamps set the shard's clock, and move it towards the leader's wall

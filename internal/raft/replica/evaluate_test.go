@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // alone is a shard's only replica. It leads, and its disk is moved by hand.
@@ -255,8 +256,8 @@ func TestVeryLargeEntryIsProposedBehindASmallOne(t *testing.T) {
 }
 
 // aSplit gives the last slot to a new shard.
-var aSplit = Members{Voters: []katakv.ReplicaID{11}, Split: &kv.Split{
-	Child: 2, At: slot.All.Last, Replicas: []kv.SplitReplica{{Parent: 11, Child: 12}},
+var aSplit = Members{Voters: []katakv.ReplicaID{11}, Split: &layout.Split{
+	Child: 2, At: slot.All.Last, Replicas: []layout.SplitReplica{{Parent: 11, Child: 12}},
 }}
 
 // A revision tells the index of its entry before that has one.

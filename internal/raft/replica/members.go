@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A shard's leader makes Raft's configuration follow the cluster map: it compares the two, and proposes one change at a
@@ -36,7 +37,7 @@ type Members struct {
 	// IsVoter is set if this replica is a voter in the map, even if it is about to leave.
 	IsVoter bool
 	// Split describes how to divide the shard; nil: not at all.
-	Split *kv.Split
+	Split *layout.Split
 	// MaxValueBytes is the cluster's limit on values.
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster.

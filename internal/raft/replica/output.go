@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -90,7 +91,7 @@ type Installation interface {
 	// Slots returns the slots of the snapshot; nil for the meta shard.
 	Slots() *slot.Range
 	// Commit makes the snapshot the engine's state of the shard, and returns once that is durable. It blocks.
-	Commit() (kv.Meta, error)
+	Commit() (layout.Meta, error)
 	// Abort discards the snapshot. It is safe after Commit.
 	Abort()
 }

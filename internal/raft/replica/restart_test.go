@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -55,7 +56,7 @@ func machineAt(t *testing.T, applied katakv.Index, voters ...uint64) *kv.ShardSt
 	e := engine.NewMemory()
 	b := e.NewBatch()
 	all := slot.All
-	kv.WriteMeta(b, 1, &kv.Meta{
+	layout.WriteMeta(b, 1, &layout.Meta{
 		Replica: 11, Applied: applied, AppliedTerm: 2, Slots: &all, ConfState: &raftpb.ConfState{Voters: voters},
 	})
 	if err := e.Commit(b); err != nil {

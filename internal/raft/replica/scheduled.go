@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // planEntry returns the stamp of the next entry, and the prefix of the queue that the entry may take.
@@ -11,7 +11,7 @@ import (
 // A scheduled part that is due goes first, in an entry of its own with the time for which it was computed; see
 // [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply that shows
 // a key as expired needs an entry, and so comes after this one.
-func (r *Replica) planEntry() (kv.Stamp, []*Request) {
+func (r *Replica) planEntry() (layout.Stamp, []*Request) {
 	stamp, b, p := r.clocks.stamp(r.now()), &r.blocked, &r.proposals
 	if !b.scheduled {
 		return stamp, p.queue

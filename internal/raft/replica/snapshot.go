@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -52,13 +53,13 @@ func (r *Replica) takeSnapshot() (*raftpb.Snapshot, error) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	view := r.cfg.Engine.NewSnapshot()
-	meta, err := kv.ReadMeta(view, r.shard)
+	meta, err := layout.ReadMeta(view, r.shard)
 	if err != nil || meta.Replica != r.id || uint64(meta.Applied) < r.window.base || meta.Applied < r.members.changed {
 		_ = view.Close()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	r.snapshots.view = view
-	return &raftpb.Snapshot{Data: kv.AppendSlots(nil, meta.Slots), Metadata: &raftpb.SnapshotMetadata{
+	return &raftpb.Snapshot{Data: layout.AppendSlots(nil, meta.Slots), Metadata: &raftpb.SnapshotMetadata{
 		ConfState: meta.ConfState,
 		Index:     new(uint64(meta.Applied)),
 		Term:      new(uint64(meta.AppliedTerm)),

@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A shard's leader splits the shard when the cluster map says that some of its slots belong to a new shard. It proposes
@@ -29,7 +29,7 @@ func (r *Replica) noteSplit(entries []*raftpb.Entry) {
 		r.members.splitAt = 0
 	}
 	for _, e := range entries {
-		if kv.IsSplit(e.GetData()) {
+		if layout.IsSplit(e.GetData()) {
 			r.members.splitAt = katakv.Index(e.GetIndex())
 		}
 	}

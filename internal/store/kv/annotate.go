@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // maxEditsBytes bounds the edits of one entry, which repeat the pushed elements. An entry with more has none, and its
@@ -15,7 +16,7 @@ const maxEditsBytes = 8 << 20
 func (w *writes) count() effectCount {
 	n := effectCount{ranges: len(w.cleared)}
 	for i := range w.list {
-		if isRecordKey(w.list[i].key) {
+		if layout.IsRecordKey(w.list[i].Key) {
 			n.records++
 		}
 	}
@@ -38,8 +39,8 @@ func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
 
 // wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
-func (t *tx) wantsEdits(r *record) bool {
-	return t.writer != nil && t.writer.journals() && r.hasEdits() && r.creation.Index() != t.writer.draft.index
+func (t *tx) wantsEdits(r *layout.Record) bool {
+	return t.writer != nil && t.writer.journals() && r.HasEdits() && r.Creation.Index() != t.writer.draft.index
 }
 
 // Journal implements [collection.Journaled].
@@ -51,11 +52,11 @@ func (c *elements) Journal() *collection.Journal {
 }
 
 // annotateEdits notes the change that has written a key's record. A nil journal stands for an unknown change.
-func (t *tx) annotateEdits(key []byte, r *record, j *collection.Journal) {
+func (t *tx) annotateEdits(key []byte, r *layout.Record, j *collection.Journal) {
 	if !t.wantsEdits(r) {
 		return
 	}
-	e := valueEdits{of: r.valueID(t.database, slot.In(t.database, key)), revision: r.revision}
+	e := valueEdits{of: r.ValueID(t.database, slot.In(t.database, key)), revision: r.Revision}
 	if e.Incomplete = true; j != nil {
 		e.Journal, *j = *j, collection.Journal{}
 	}

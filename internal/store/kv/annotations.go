@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // annotations say what change feeds need to know of an entry, and its effects do not show. Replicas ignore them. All
@@ -33,7 +34,7 @@ type effectCount struct{ records, ranges int }
 
 // valueEdits is the journal of the change that has given a revision to a list or stream.
 type valueEdits struct {
-	of       ValueID
+	of       layout.ValueID
 	revision katakv.Revision
 	collection.Journal
 }
@@ -43,16 +44,16 @@ func (a *annotations) encode() []byte {
 	if len(a.parts) == 0 && !a.journaled {
 		return nil
 	}
-	data := appendUvarints(nil, uint64(len(a.parts)))
+	data := layout.AppendUvarints(nil, uint64(len(a.parts)))
 	for _, p := range a.parts {
-		data = appendUvarints(data, uint64(p.ID.Node), p.ID.Number, uint64(p.Shards),
+		data = layout.AppendUvarints(data, uint64(p.ID.Node), p.ID.Number, uint64(p.Shards),
 			uint64(p.from.records), uint64(p.to.records), uint64(p.from.ranges), uint64(p.to.ranges))
 	}
-	data = appendFlag(data, a.journaled)
+	data = layout.AppendFlag(data, a.journaled)
 	for i := range a.edits {
 		e := &a.edits[i]
-		data = appendUvarints(data, uint64(e.of.database), uint64(e.of.slot), uint64(e.of.creation), uint64(e.revision))
-		data = command.AppendBytes(appendFlag(data, e.Incomplete), e.Edits)
+		data = layout.AppendUvarints(data, uint64(e.of.Database), uint64(e.of.Slot), uint64(e.of.Creation), uint64(e.revision))
+		data = command.AppendBytes(layout.AppendFlag(data, e.Incomplete), e.Edits)
 	}
 	return data
 }
@@ -63,37 +64,37 @@ func decodeAnnotations(data []byte) (a annotations, err error) {
 		return a, nil
 	}
 	const any64 = 1<<64 - 1
-	r := Decoder{data: data}
-	count := func() int { return int(r.uvarint(katakv.MaxEntryBytes)) }
-	for n := count(); n > 0 && !r.failed; n-- {
+	r := layout.Decoder{Data: data}
+	count := func() int { return int(r.Uvarint(katakv.MaxEntryBytes)) }
+	for n := count(); n > 0 && !r.Failed; n-- {
 		var p appliedPart
-		p.ID.Node, p.ID.Number, p.Shards = katakv.NodeID(r.uvarint(any64)), r.uvarint(any64), count()
+		p.ID.Node, p.ID.Number, p.Shards = katakv.NodeID(r.Uvarint(any64)), r.Uvarint(any64), count()
 		p.from.records, p.to.records, p.from.ranges, p.to.ranges = count(), count(), count(), count()
 		a.parts = append(a.parts, p)
 	}
-	for a.journaled = r.uvarint(1) == 1; len(r.data) > 0; {
+	for a.journaled = r.Uvarint(1) == 1; len(r.Data) > 0; {
 		var e valueEdits
-		e.of.database, e.of.slot = uint8(r.uvarint(slot.Followed)), katakv.Slot(r.uvarint(katakv.SlotCount-1))
-		e.of.creation, e.revision = katakv.Revision(r.uvarint(any64)), katakv.Revision(r.uvarint(any64))
-		e.Incomplete, e.Edits = r.uvarint(1) == 1, r.bytes()
+		e.of.Database, e.of.Slot = uint8(r.Uvarint(slot.Followed)), katakv.Slot(r.Uvarint(katakv.SlotCount-1))
+		e.of.Creation, e.revision = katakv.Revision(r.Uvarint(any64)), katakv.Revision(r.Uvarint(any64))
+		e.Incomplete, e.Edits = r.Uvarint(1) == 1, r.Bytes()
 		a.edits = append(a.edits, e)
 	}
-	if r.failed {
+	if r.Failed {
 		return a, fmt.Errorf("annotations of an entry in %d bytes", len(data))
 	}
 	return a, nil
 }
 
 // partOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
-func (a *annotations) partOf(at *effectCount, kind effect, key []byte) cdc.CrossShard {
-	if kind == effectDeleteRange {
+func (a *annotations) partOf(at *effectCount, kind layout.Effect, key []byte) cdc.CrossShard {
+	if kind == layout.EffectDeleteRange {
 		at.ranges++
-	} else if isRecordKey(key) {
+	} else if layout.IsRecordKey(key) {
 		at.records++
 	}
 	for _, p := range a.parts {
-		if kind == effectDeleteRange && p.from.ranges < at.ranges && at.ranges <= p.to.ranges ||
-			kind != effectDeleteRange && p.from.records < at.records && at.records <= p.to.records {
+		if kind == layout.EffectDeleteRange && p.from.ranges < at.ranges && at.ranges <= p.to.ranges ||
+			kind != layout.EffectDeleteRange && p.from.records < at.records && at.records <= p.to.records {
 			return p.CrossShard
 		}
 	}
@@ -101,7 +102,7 @@ func (a *annotations) partOf(at *effectCount, kind effect, key []byte) cdc.Cross
 }
 
 // editsByValue has the edits of an entry that were not taken yet. It is nil unless the entry is journaled.
-type editsByValue map[ValueID][]valueEdits
+type editsByValue map[layout.ValueID][]valueEdits
 
 func (a *annotations) byValue() editsByValue {
 	if !a.journaled {
@@ -115,14 +116,14 @@ func (a *annotations) byValue() editsByValue {
 }
 
 // take returns the edits that lead to a record of the entry at index. ok is false if they are not known.
-func (all editsByValue) take(index katakv.Index, database uint8, key []byte, r *record) (_ collection.Edits, ok bool) {
-	if all == nil || !r.hasEdits() || r.creation.Index() == index {
+func (all editsByValue) take(index katakv.Index, database uint8, key []byte, r *layout.Record) (_ collection.Edits, ok bool) {
+	if all == nil || !r.HasEdits() || r.Creation.Index() == index {
 		return nil, false
 	}
 	var edits collection.Edits
-	of, ok := r.valueID(database, slot.In(database, key)), true
+	of, ok := r.ValueID(database, slot.In(database, key)), true
 	left := all[of]
-	for ; len(left) > 0 && left[0].revision <= r.revision; left = left[1:] {
+	for ; len(left) > 0 && left[0].revision <= r.Revision; left = left[1:] {
 		edits, ok = append(edits, left[0].Edits...), ok && !left[0].Incomplete
 	}
 	all[of] = left

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Awaited are the keys for which clients wait, named as by [WaitedKey].
@@ -23,7 +24,9 @@ type Changed struct {
 }
 
 // WaitedKey returns the name that [Changed] has for a key of a database.
-func WaitedKey(database uint8, key []byte) string { return string(appendRecordKey(nil, database, key)) }
+func WaitedKey(database uint8, key []byte) string {
+	return string(layout.AppendRecordKey(nil, database, key))
+}
 
 // Changed returns the keys for which clients wait, by [Evaluator.Awaited], and that were written since the last call,
 // in that order. A key may be there several times. After [Evaluator.Entry] it also returns keys that the entry deletes
@@ -32,8 +35,8 @@ func (e *Evaluator) Changed() []Changed {
 	changed := make([]Changed, len(e.draft.changed))
 	for i, key := range e.draft.changed {
 		changed[i].Key = key
-		if at, ok := e.draft.find([]byte(key)); ok && e.draft.list[at].record != nil {
-			changed[i].Type = e.draft.list[at].record.valueType()
+		if at, ok := e.draft.find([]byte(key)); ok && e.draft.list[at].Record != nil {
+			changed[i].Type = e.draft.list[at].Record.ValueType()
 		}
 	}
 	e.draft.changed = nil
@@ -44,17 +47,17 @@ func (e *Evaluator) Changed() []Changed {
 // something new. That is not so if the entry that is being made leaves the stream its last id, as XACK and XDEL do.
 func (e *Evaluator) MayHaveNewEntries(key string) bool {
 	at, ok := e.draft.find([]byte(key))
-	if !ok || e.draft.list[at].record == nil || e.draft.list[at].record.dataType().Grew == nil {
+	if !ok || e.draft.list[at].Record == nil || e.draft.list[at].Record.DataType().Grew == nil {
 		return true
 	}
-	now := e.draft.list[at].record
+	now := e.draft.list[at].Record
 	data, present := e.tx.readBeforeDraft([]byte(key), engine.Reader.GetShared)
 	if !present {
 		return true
 	}
-	before, err := decodeRecord(data)
-	return err != nil || before.kind != now.kind || before.creation != now.creation ||
-		now.dataType().Grew(before.payload, now.payload)
+	before, err := layout.DecodeRecord(data)
+	return err != nil || before.Kind != now.Kind || before.Creation != now.Creation ||
+		now.DataType().Grew(before.Payload, now.Payload)
 }
 
 // PendingChange returns the index of the newest entry that changes a key, named as by [WaitedKey], among those that

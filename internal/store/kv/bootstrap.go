@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Every replica of a new cluster's shards starts as if it had installed a snapshot at this position. A replica without
@@ -29,12 +30,12 @@ func WriteInitialState(e engine.Engine, self katakv.NodeID, m *placement.Map) er
 		if !ok || r.Learner {
 			continue
 		}
-		WriteMeta(b, s.ID, &Meta{
+		layout.WriteMeta(b, s.ID, &layout.Meta{
 			Replica: r.ID, Applied: initialIndex, AppliedTerm: initialTerm,
 			ConfState: initialConf(s), Slots: s.Slots, Configured: s.Configured,
 		})
 		if s.ID == katakv.MetaShard {
-			WriteMap(b, m.Encode())
+			layout.WriteMap(b, m.Encode())
 		}
 	}
 	if err := e.Commit(b); err != nil {
@@ -82,9 +83,9 @@ func CheckReplicas(m *placement.Map, self katakv.NodeID, metas []ShardMeta) erro
 func MakeEmpty(e engine.Engine, shard katakv.ShardID, replica katakv.ReplicaID, slots *slot.Range) error {
 	b := e.NewBatch()
 	if slots != nil {
-		deleteSlots(b, *slots)
+		layout.DeleteSlots(b, *slots)
 	}
-	WriteMeta(b, shard, &Meta{Replica: replica, ConfState: &raftpb.ConfState{}, Slots: slots})
+	layout.WriteMeta(b, shard, &layout.Meta{Replica: replica, ConfState: &raftpb.ConfState{}, Slots: slots})
 	if err := e.Commit(b); err != nil {
 		return fmt.Errorf("make an empty replica %v of %v: %w", replica, shard, err)
 	}

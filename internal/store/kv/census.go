@@ -6,21 +6,22 @@ import (
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // censuses has an index for each database whose keys were counted lately. Writes to other databases cost nothing.
 type censuses [slot.Single + 1]*census.Index
 
 // note records an effect. c may be nil.
-func (c *censuses) note(kind effect, key []byte) {
+func (c *censuses) note(kind layout.Effect, key []byte) {
 	switch {
-	case c == nil || !isRecordKey(key):
-	case kind == effectDeleteRange && key[0] == prefixRecord:
+	case c == nil || !layout.IsRecordKey(key):
+	case kind == layout.EffectDeleteRange && key[0] == layout.PrefixRecord:
 		c[0] = nil
-	case kind == effectDeleteRange:
+	case kind == layout.EffectDeleteRange:
 		clear(c[1:])
 	default:
-		if db := databaseOf(key); !slot.Internal(db) && c[db] != nil && !c[db].Written(key) {
+		if db := layout.DatabaseOf(key); !slot.Internal(db) && c[db] != nil && !c[db].Written(key) {
 			c[db] = nil
 		}
 	}
@@ -87,7 +88,7 @@ func censusRecord(name []byte, v command.KeyInfo) census.Record {
 
 // scanForCensus is a [census.Scan] of the shard's records in the command's database.
 func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
-	span := databaseIn(*t.shard.meta.Slots, prefixRecord, t.database)
+	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {
 		span.Start = []byte(start)
 	}
@@ -97,15 +98,15 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 	var counted census.Record
 	pace := walker{tx: t}
 	t.fail(t.reader.Scan(span, func(key, data []byte) bool {
-		name := clientKey(key)
-		r, err := decodeRecord(data)
+		name := layout.ClientKey(key)
+		r, err := layout.DecodeRecord(data)
 		if err != nil {
 			t.refuseDamaged(name, err)
 			return false
 		}
 		counted = censusRecord(name, valueOf(&r))
-		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, slotOf(key), &r)
-		if at := NextFieldExpiry(&r); at != 0 && (r.expireAt == 0 || at < r.expireAt) {
+		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, layout.SlotOf(key), &r)
+		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
 			counted.RecheckAt = at
 		}
 		visit(&counted)

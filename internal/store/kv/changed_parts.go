@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // partsWritten has the parts that an entry has written or deleted, by the beginning of their keys, which names the
@@ -26,11 +27,11 @@ func (w *writtenParts) add(name, value []byte) {
 }
 
 // partsIn returns the parts that an entry has written. They alias its data.
-func partsIn(e *entry) (partsWritten, error) {
+func partsIn(e *layout.Entry) (partsWritten, error) {
 	all := partsWritten{}
-	return all, e.eachEffect(func(kind effect, key, value []byte) error {
-		head := partPrefixBytes(key)
-		if !isPart(key) || len(key) < head {
+	return all, e.EachEffect(func(kind layout.Effect, key, value []byte) error {
+		head := layout.PartPrefixBytes(key)
+		if !layout.IsPart(key) || len(key) < head {
 			return nil
 		}
 		w := all[string(key[:head])]
@@ -39,9 +40,9 @@ func partsIn(e *entry) (partsWritten, error) {
 			all[string(key[:head])] = w
 		}
 		switch kind {
-		case effectPut:
+		case layout.EffectPut:
 			w.add(key[head:], append([]byte{}, value...))
-		case effectDelete:
+		case layout.EffectDelete:
 			w.add(key[head:], nil)
 		default:
 			w.ranges = true
@@ -52,16 +53,16 @@ func partsIn(e *entry) (partsWritten, error) {
 
 // describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
 // anyway. It leaves out collections that are new or packed, or have just become so large that they have parts.
-func (p partsWritten) describe(c *cdc.KeyChange, r *record) {
-	kind := r.dataType().Elements
-	if kind == nil || r.creation.Index() == c.Index || !kind.HasParts(r.payload) {
+func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
+	kind := r.DataType().Elements
+	if kind == nil || r.Creation.Index() == c.Index || !kind.HasParts(r.Payload) {
 		return
 	}
-	w := p[string(AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.creation))]
+	w := p[string(layout.AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.Creation))]
 	if w == nil { // only its expiry
 		w = &writtenParts{}
 	}
-	if w.ranges || len(w.names) >= r.size {
+	if w.ranges || len(w.names) >= r.Size {
 		return
 	}
 	var changed []cdc.ElementChange

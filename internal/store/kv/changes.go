@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // The entries in a history hold effects on engine keys. What became of the clients' keys follows from them: whatever a
@@ -28,19 +29,19 @@ func changesOf(
 	if err != nil {
 		return err
 	}
-	if e.flags&entrySplit != 0 {
-		s, err := decodeSplit(e.data)
+	if e.Flags&layout.EntrySplit != 0 {
+		s, err := layout.DecodeSplit(e.Data)
 		if err != nil {
 			return err
 		}
 		visit(&cdc.KeyChange{Effect: cdc.ShardSplit, Index: index, Child: s.Child})
 		return nil
 	}
-	d := describer{index: index, time: e.stamp.Time, query: q, visit: visit}
+	d := describer{index: index, time: e.Stamp.Time, query: q, visit: visit}
 	if d.expired, err = expiredIn(&e); err != nil {
 		return err
 	}
-	if d.annotations, err = decodeAnnotations(e.annotations); err != nil {
+	if d.annotations, err = decodeAnnotations(e.Annotations); err != nil {
 		return err
 	}
 	if q.Elements {
@@ -51,7 +52,7 @@ func changesOf(
 	if q.Elements && q.Dumps {
 		d.edits = d.annotations.byValue()
 	}
-	if err := e.eachEffect(d.add); err != nil {
+	if err := e.EachEffect(d.add); err != nil {
 		return err
 	}
 	for _, p := range d.annotations.parts {
@@ -73,26 +74,26 @@ type describer struct {
 	visit       func(*cdc.KeyChange)
 }
 
-func (d *describer) add(kind effect, key, value []byte) (err error) {
+func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
 	part := d.annotations.partOf(&d.seen, kind, key)
-	if !isRecordKey(key) {
+	if !layout.IsRecordKey(key) {
 		return nil
 	}
 	c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: part}
-	if kind == effectDeleteRange {
+	if kind == layout.EffectDeleteRange {
 		c.Effect = cdc.KeysFlushed
 		return eachFlushed(engine.Span{Start: key, End: value}, slot.Single, func(database uint8, slots slot.Range) {
 			c.Database, c.Slots = database, slots
 			d.visit(&c)
 		})
 	}
-	if c.Database, c.Key, err = SplitRecordKey(key); err != nil {
+	if c.Database, c.Key, err = layout.SplitRecordKey(key); err != nil {
 		return err
 	}
 	switch {
 	case slot.Internal(c.Database), command.IsStaging(c.Key):
 		return nil
-	case kind == effectPut:
+	case kind == layout.EffectPut:
 		if err := d.describe(&c, value); err != nil {
 			return err
 		}
@@ -120,13 +121,13 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 }
 
 // expiredIn returns the keys whose expiry notes an entry deletes after their time.
-func expiredIn(e *entry) (keys map[string]bool, err error) {
-	err = e.eachEffect(func(kind effect, key, _ []byte) error {
-		if kind != effectDelete || prefixOf(key) != prefixExpiry {
+func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
+	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
+		if kind != layout.EffectDelete || layout.PrefixOf(key) != layout.PrefixExpiry {
 			return nil
 		}
-		database, expireAt, client, err := splitExpiryKey(key)
-		if err != nil || expireAt > e.stamp.Time {
+		database, expireAt, client, err := layout.SplitExpiryKey(key)
+		if err != nil || expireAt > e.Stamp.Time {
 			return err
 		}
 		if keys == nil {
@@ -144,40 +145,40 @@ func expiredKey(dst []byte, database uint8, key []byte) []byte {
 
 // describeRecord completes a change that has written a record. One that has expired by then is as good as deleted: it
 // is the first piece of a collection that is being restored, for example.
-func describeRecord(c *cdc.KeyChange, data []byte, now int64) (record, error) {
-	r, err := decodeRecord(data)
-	if err != nil || r.expiredAt(now) {
+func describeRecord(c *cdc.KeyChange, data []byte, now int64) (layout.Record, error) {
+	r, err := layout.DecodeRecord(data)
+	if err != nil || r.ExpiredAt(now) {
 		return r, err
 	}
-	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = cdc.KeySet, r.revision, r.valueType(), r.size, r.expireAt
-	if r.kind == kindString {
-		c.Value, c.HasValue = r.payload, true
+	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = cdc.KeySet, r.Revision, r.ValueType(), r.Size, r.ExpireAt
+	if r.Kind == layout.KindString {
+		c.Value, c.HasValue = r.Payload, true
 	}
 	return r, nil
 }
 
 // dumpOf returns the value of a record as by DUMP, or nil if it is not in the record alone.
-func dumpOf(r *record, now int64) []byte {
+func dumpOf(r *layout.Record, now int64) []byte {
 	switch {
-	case r.kind == kindString:
-		return keyspace.DumpString(r.payload)
-	case r.mayHaveParts(), r.dataType().SharesParts:
+	case r.Kind == layout.KindString:
+		return keyspace.DumpString(r.Payload)
+	case r.MayHaveParts(), r.DataType().SharesParts:
 		return nil
 	}
-	return patch.DumpSmall(r.valueType(), r.size, r.payload, now)
+	return patch.DumpSmall(r.ValueType(), r.Size, r.Payload, now)
 }
 
 // eachFlushed calls visit for each database, up to last, whose records lie in a deleted span.
 func eachFlushed(span engine.Span, last uint8, visit func(database uint8, slots slot.Range)) error {
-	if len(span.Start) < slotKeyBytes || len(span.End) < slotKeyBytes {
+	if len(span.Start) < layout.SlotKeyBytes || len(span.End) < layout.SlotKeyBytes {
 		return fmt.Errorf("malformed range deletion from %x to %x", span.Start, span.End)
 	}
-	if span.Start[0] == prefixRecord {
-		visit(0, slot.Range{First: slotOf(span.Start), Last: slotOf(span.End) - 1})
+	if span.Start[0] == layout.PrefixRecord {
+		visit(0, slot.Range{First: layout.SlotOf(span.Start), Last: layout.SlotOf(span.End) - 1})
 		return nil
 	}
 	for database := uint8(1); database <= last; database++ {
-		if home := slot.In(database, nil); span.Contains(appendSlotKey(nil, prefixRecord, database, home)) {
+		if home := slot.In(database, nil); span.Contains(layout.AppendSlotKey(nil, layout.PrefixRecord, database, home)) {
 			visit(database, slot.Range{First: home, Last: home})
 		}
 	}
@@ -185,11 +186,11 @@ func eachFlushed(span engine.Span, last uint8, visit func(database uint8, slots 
 }
 
 // decodeEffects decodes the head of a payload that must not be empty, and rejects legacy entries that hold commands.
-func decodeEffects(payload []byte) (entry, error) {
+func decodeEffects(payload []byte) (layout.Entry, error) {
 	if commandlog.HoldsCommands(payload) {
-		return entry{}, errors.New("cannot decode a log entry from before feature level 1")
+		return layout.Entry{}, errors.New("cannot decode a log entry from before feature level 1")
 	}
-	return DecodeEntry(payload)
+	return layout.DecodeEntry(payload)
 }
 
 // WrittenKeys calls visit for each key that an entry has written or deleted; it may call it twice for one key. It
@@ -199,15 +200,15 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 		return true
 	}
 	e, err := decodeEffects(payload)
-	if err != nil || e.flags&entrySplit != 0 {
+	if err != nil || e.Flags&layout.EntrySplit != 0 {
 		return false
 	}
 	flushed := false
-	err = e.eachEffect(func(kind effect, key, _ []byte) error {
-		if flushed = flushed || isRecordKey(key) && kind == effectDeleteRange; flushed || !isRecordKey(key) {
+	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
+		if flushed = flushed || layout.IsRecordKey(key) && kind == layout.EffectDeleteRange; flushed || !layout.IsRecordKey(key) {
 			return nil
 		}
-		database, client, err := SplitRecordKey(key)
+		database, client, err := layout.SplitRecordKey(key)
 		if err == nil && !slot.Internal(database) {
 			visit(client)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -38,7 +39,7 @@ var (
 		"the command changes more than %d MiB: nothing was changed; take fewer elements at a time",
 		maxChangeBytes>>20)}
 	errManyWrites = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"more than %d writes at a time: nothing was changed; use several commands", maxPosition)}
+		"more than %d writes at a time: nothing was changed; use several commands", layout.MaxPosition)}
 )
 
 // elements is a collection as commands see it. It implements [collection.Store].
@@ -49,7 +50,7 @@ type elements struct {
 	slot katakv.Slot
 	// record caches the record of the key, with the parts that were written since it was read. It is up to date if
 	// changes equals tx.changes, or while changing is set: then the command has written parts, and will call Set.
-	record   record
+	record   layout.Record
 	changes  int
 	changing bool
 	// looking is set if the elements are read only to see whether they have expired. Damage is then only recorded in
@@ -63,29 +64,29 @@ type elements struct {
 func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	t.allowRollback()
 	t.opened = true
-	c := &elements{tx: t, key: key, kind: kindOf(of), slot: slot.In(t.database, key), changes: -1}
+	c := &elements{tx: t, key: key, kind: layout.KindOf(of), slot: slot.In(t.database, key), changes: -1}
 	c.load()
 	return c
 }
 
 // load returns the key's record, which it reads unless the cached one is up to date.
-func (c *elements) load() *record {
+func (c *elements) load() *layout.Record {
 	if c.changing || c.changes == c.tx.changes {
 		return &c.record
 	}
-	c.record, c.changes = record{}, c.tx.changes
+	c.record, c.changes = layout.Record{}, c.tx.changes
 	f := c.tx.lookup(c.key)
 	if !f.present {
 		return &c.record
 	}
-	if f.record.kind != c.kind { // a read outside the core may have seen another type before
+	if f.record.Kind != c.kind { // a read outside the core may have seen another type before
 		c.tx.refuse(errWrongType)
 		return &c.record
 	}
 	if c.record = f.record; f.borrowed {
-		c.record.payload = append([]byte{}, f.record.payload...)
+		c.record.Payload = append([]byte{}, f.record.Payload...)
 	}
-	c.tx.mayReadMore(len(c.record.payload))
+	c.tx.mayReadMore(len(c.record.Payload))
 	return &c.record
 }
 
@@ -122,7 +123,7 @@ func (t *tx) mayReadMore(n int) bool {
 // Size implements [collection.Store].
 func (c *elements) Size() int {
 	if r := c.load(); c.tx.refusal == nil {
-		return r.size
+		return r.Size
 	}
 	return 0
 }
@@ -130,7 +131,7 @@ func (c *elements) Size() int {
 // Head implements [collection.Store].
 func (c *elements) Head() []byte {
 	if r := c.load(); c.tx.refusal == nil {
-		return r.payload
+		return r.Payload
 	}
 	return nil
 }
@@ -139,7 +140,7 @@ func (c *elements) Head() []byte {
 func (c *elements) Expired(at int64) bool {
 	expired := c.tx.timeReached(at)
 	if w := c.tx.workspace(); w != nil {
-		w.noteFieldTime(c.record.valueID(c.tx.database, c.slot), at, expired)
+		w.noteFieldTime(c.record.ValueID(c.tx.database, c.slot), at, expired)
 	}
 	return expired
 }
@@ -154,15 +155,15 @@ func (c *elements) Damaged(what string) {
 // Part implements [collection.Store].
 func (c *elements) Part(name []byte) (value []byte, found bool) {
 	t, r := c.tx, c.load()
-	if r.written == 0 || t.refusal != nil {
+	if r.Written == 0 || t.refusal != nil {
 		return nil, false
 	}
-	t.key = append(AppendPartPrefix(t.key[:0], t.database, c.slot, r.creation), name...)
+	t.key = append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
 	p, ok := t.drafted(t.key)
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
+	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
 	default:
 		value, found = t.readBeforeDraft(t.key, t.partGetter())
 	}
@@ -191,15 +192,15 @@ func (c *elements) Set(size int, head []byte) {
 	old := *t.lookup(c.key)
 	if !old.present {
 		t.clear(c.key, &old) // it has expired
-		old.record = record{}
+		old.record = layout.Record{}
 	}
 	if size > 0 || head != nil {
 		t.addNewEvent(c.key)
 	}
-	absent, beside, expireAt := !old.stored, old.record.mayHaveParts(), old.record.expireAt
+	absent, beside, expireAt := !old.stored, old.record.MayHaveParts(), old.record.ExpireAt
 	t.last, c.changing, c.changes = found{}, false, t.changes
 	if size == 0 && head == nil {
-		if c.record = (record{}); absent && r.written == 0 {
+		if c.record = (layout.Record{}); absent && r.Written == 0 {
 			return
 		}
 		t.writer.deleteParts(c.slot, &r)
@@ -207,18 +208,18 @@ func (c *elements) Set(size int, head []byte) {
 		t.writer.draft.deleteRecord(t.database, c.key)
 		return
 	}
-	if r.creation == 0 {
-		r.creation = t.creation()
+	if r.Creation == 0 {
+		r.Creation = t.creation()
 	}
-	r.kind, r.revision, r.expireAt, r.size, r.payload = c.kind, t.writer.revision(), expireAt, size, head
+	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.writer.revision(), expireAt, size, head
 	if !t.needs(&r) {
 		return
 	}
 	t.writer.draft.setRecord(t.database, c.key, r)
-	if expireAt != 0 && beside != r.mayHaveParts() {
+	if expireAt != 0 && beside != r.MayHaveParts() {
 		t.writer.expires(t.database, c.key, &r)
 	}
-	if NextFieldExpiry(&old.record) != NextFieldExpiry(&r) {
+	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
 		t.noteFields(c.key, &r)
 	}
 	t.annotateEdits(c.key, &r, c.journal)
@@ -228,16 +229,16 @@ func (c *elements) Set(size int, head []byte) {
 // SetPart implements [collection.Store].
 func (c *elements) SetPart(name, value []byte) {
 	t, r := c.tx, c.load()
-	if r.creation == 0 && t.refusal == nil {
-		r.creation = t.creation()
+	if r.Creation == 0 && t.refusal == nil {
+		r.Creation = t.creation()
 	}
 	if t.refusal != nil {
 		return
 	}
-	if l := t.writer.limited; l != nil && r.written == manyParts-1 && r.isCollection() {
-		l.noteFew(r.valueID(t.database, c.slot)) // in case this entry also deletes it
+	if l := t.writer.limited; l != nil && r.Written == layout.ManyParts-1 && r.IsCollection() {
+		l.noteFew(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
 	}
-	c.changing, r.written = true, min(r.written+1, manyParts)
+	c.changing, r.Written = true, min(r.Written+1, layout.ManyParts)
 	*t.writer.extraKeys.at(t.shard, c.slot) = extraKeysSome
 	t.step()
 	t.writer.draft.set(c.draftKey(name), value)
@@ -245,7 +246,7 @@ func (c *elements) SetPart(name, value []byte) {
 
 // DeletePart implements [collection.Store].
 func (c *elements) DeletePart(name []byte) {
-	if r := c.load(); r.written == 0 || c.tx.refusal != nil {
+	if r := c.load(); r.Written == 0 || c.tx.refusal != nil {
 		return
 	}
 	c.changing = true
@@ -256,10 +257,10 @@ func (c *elements) DeletePart(name []byte) {
 // DeleteParts implements [collection.Store].
 func (c *elements) DeleteParts(from, to []byte) {
 	r := c.load()
-	if r.written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
+	if r.Written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
 		return
 	}
-	if r.written == manyParts {
+	if r.Written == layout.ManyParts {
 		c.changing = true
 		c.tx.writer.draft.deleteRange(c.draftKey(from), c.draftKey(to))
 		return
@@ -278,13 +279,13 @@ func (c *elements) DeleteParts(from, to []byte) {
 func (c *elements) ClearParts() {
 	if r := c.load(); c.tx.refusal == nil {
 		c.tx.writer.deleteParts(c.slot, r)
-		c.changing, r.creation, r.written = true, 0, 0
+		c.changing, r.Creation, r.Written = true, 0, 0
 	}
 }
 
 // draftKey returns the engine key of a part. It is valid until the entry is made.
 func (c *elements) draftKey(name []byte) []byte {
-	return c.tx.writer.draft.partKey(c.tx.database, c.slot, c.record.creation, name)
+	return c.tx.writer.draft.partKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
 // creation returns a revision for a new collection or long string, which no other one has: the keys of its parts
@@ -297,7 +298,7 @@ func (t *tx) creation() katakv.Revision {
 
 // mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.
 func (t *tx) mayCreate() bool {
-	if t.writer.draft.position >= maxPosition {
+	if t.writer.draft.position >= layout.MaxPosition {
 		t.refuse(errManyWrites)
 	}
 	return t.refusal == nil
@@ -329,7 +330,7 @@ func (c *elements) counted(visit func(name, value []byte) bool) func(name, value
 // walk visits the parts between two names, including writes that are not applied yet.
 func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byte) bool) {
 	t, r := c.tx, c.load()
-	if r.written == 0 || t.refusal != nil {
+	if r.Written == 0 || t.refusal != nil {
 		return
 	}
 	span, prefixBytes := c.spanOf(from, to)
@@ -337,18 +338,18 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 		return
 	}
 	take := func(key, value []byte) bool { return visit(key[prefixBytes:], value) }
-	t.fail(t.merge(span, down, r.creation.Index(), take), "read a collection")
+	t.fail(t.merge(span, down, r.Creation.Index(), take), "read a collection")
 }
 
 // spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede
 // the names.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
-	prefix := AppendPartPrefix(nil, c.tx.database, c.slot, c.record.creation)
+	prefix := layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation)
 	span = engine.Span{
 		Start: append(prefix[:len(prefix):len(prefix)], from...), End: append(prefix[:len(prefix):len(prefix)], to...),
 	}
 	if to == nil {
-		span.End = AppendPartPrefix(nil, c.tx.database, c.slot, c.record.creation+1)
+		span.End = layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation+1)
 	}
 	return span, len(prefix)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // The engine keeps a group of parts in memory, as derived data under the key at which its parts begin:
@@ -20,13 +21,13 @@ const groupReadsAt, groupPartsAt = 8, 9
 func (c *elements) Kept(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.reader.(engine.Keeper)
-	if !ok || t.writer != nil || r.written == 0 || t.refusal != nil {
+	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {
 		return nil
 	}
-	t.key = append(append(AppendPartPrefix(t.key[:0], t.database, c.slot, r.creation), g.First), g.From...)
+	t.key = append(append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
 	t.key[0] |= engine.DerivedBit
 	reads := 1
-	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.revision {
+	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
 		if len(kept) > groupPartsAt {
 			return kept[groupPartsAt:]
 		}
@@ -36,7 +37,7 @@ func (c *elements) Kept(g collection.Group) []byte {
 	if reads >= g.Reads {
 		packed, reads = c.pack(g), 0
 	}
-	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupPartsAt+len(packed)), uint64(r.revision))
+	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupPartsAt+len(packed)), uint64(r.Revision))
 	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
 	return packed
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // custom returns a command that no client knows.
@@ -251,7 +252,7 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 	for range steps {
 		before, time := g.keys.clone(), g.now
 		g.now += int64(g.rng.IntN(50))
-		l.evaluator.Begin(l.next, kv.Stamp{Clock: g.now, Time: g.now})
+		l.evaluator.Begin(l.next, layout.Stamp{Clock: g.now, Time: g.now})
 		g.note("entry %d at %d", l.next, g.now)
 		for range 1 + g.rng.IntN(4) {
 			replies, err := l.evaluator.Execute([]command.Operation{g.command()})

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
@@ -42,10 +43,10 @@ func (t *tx) InDatabase(database uint8, do func()) {
 func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
-	source := r.valueID(t.database, slot.In(t.database, from))
-	value := r.payload
-	if r.kind == kindLong {
-		value = t.readLong(from, source.slot, &r, 0, r.size)
+	source := r.ValueID(t.database, slot.In(t.database, from))
+	value := r.Payload
+	if r.Kind == layout.KindLong {
+		value = t.readLong(from, source.Slot, &r, 0, r.Size)
 	}
 	if move {
 		t.mayWrite(from)
@@ -54,10 +55,10 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	if t.mayWrite(to) && t.Exists(to) { // a copy over an existing key counts as a new key, too
 		t.Event(keyevent.New, "new", to)
 	}
-	if r.isCollection() {
+	if r.IsCollection() {
 		t.copyCollection(source, r, to, move)
 	} else {
-		t.Set(to, value, r.expireAt)
+		t.Set(to, value, r.ExpireAt)
 	}
 	if t.useDatabase(previous); move {
 		t.Delete(from)
@@ -65,7 +66,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 }
 
 // copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
-func (t *tx) copyCollection(source ValueID, r record, to []byte, move bool) {
+func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
 	if t.refusal != nil || !t.needs(&r) {
 		return
 	}
@@ -79,9 +80,9 @@ func (t *tx) copyCollection(source ValueID, r record, to []byte, move bool) {
 	}
 	t.clear(to, t.lookupEvenDamaged(to))
 	t.last = found{}
-	s, beside := slot.In(t.database, to), r.mayHaveParts()
-	r.creation, r.revision, r.written = t.creation(), t.writer.revision(), 0
-	bounded := stageable != nil || t.Reach() == command.OwnShard && s != source.slot
+	s, beside := slot.In(t.database, to), r.MayHaveParts()
+	r.Creation, r.Revision, r.Written = t.creation(), t.writer.revision(), 0
+	bounded := stageable != nil || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
 	case !beside || t.copyParts(source, s, &r, bounded):
 		t.putRecord(to, r)
@@ -94,50 +95,50 @@ func (t *tx) copyCollection(source ValueID, r record, to []byte, move bool) {
 
 // copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
-func (t *tx) copyParts(source ValueID, s katakv.Slot, r *record, bounded bool) bool {
-	if !bounded && !r.dataType().SharesParts && !t.canRead(r.size) {
+func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
+	if !bounded && !r.DataType().SharesParts && !t.canRead(r.Size) {
 		return true
 	}
-	span, size := source.span(), 0
+	span, size := source.Span(), 0
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
-	t.fail(t.merge(span, false, source.creation.Index(), func(key, value []byte) bool {
+	t.fail(t.merge(span, false, source.Creation.Index(), func(key, value []byte) bool {
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
-		copied := t.writer.draft.partKey(t.database, s, r.creation, key[len(span.Start):])
+		copied := t.writer.draft.partKey(t.database, s, r.Creation, key[len(span.Start):])
 		t.writer.draft.set(copied, bytes.Clone(value))
-		r.written = min(r.written+1, manyParts)
+		r.Written = min(r.Written+1, layout.ManyParts)
 		return t.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
 	return !bounded || size <= maxInlineCopyBytes
 }
 
 // detach deletes the record r of a key, but not its parts. The caller must attach it to a key of the same slot.
-func (t *tx) detach(key []byte, r *record) {
+func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return
 	}
 	d, s := &t.writer.draft, slot.In(t.database, key)
-	t.forgetExpiry(key, r.expireAt)
+	t.forgetExpiry(key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
-	if r.isCollection() && r.mayHaveParts() { // see partsWritten
-		d.delete(d.partKey(t.database, s, r.creation, nil))
+	if r.IsCollection() && r.MayHaveParts() { // see partsWritten
+		d.delete(d.partKey(t.database, s, r.Creation, nil))
 	}
-	if r.kind != kindString && (t.writer.FeatureLevel >= feature.Level11 || t.workspace() != nil) {
-		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.creation)), key...)
-		d.delete(d.partKey(t.database, s, renameMarkCreation, name))
+	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.workspace() != nil) {
+		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
+		d.delete(d.partKey(t.database, s, layout.RenameMarkCreation, name))
 	}
 }
 
 // attach replaces the value of a key with a detached record, and returns the new revision.
-func (t *tx) attach(key []byte, r record) katakv.Revision {
+func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
-	t.last, r.revision = found{}, t.writer.revision()
+	t.last, r.Revision = found{}, t.writer.revision()
 	t.annotateEdits(key, &r, nil)
 	t.putRecord(key, r)
-	return r.revision
+	return r.Revision
 }

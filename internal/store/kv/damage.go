@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // refuseDamaged refuses the current command because the data of its key cannot be decoded. The node continues: if it
@@ -30,7 +31,7 @@ func (t *tx) clearDamaged(key []byte) {
 	t.auditDamage()
 	span := t.shard.expirySpan(t.shard.expiryPlace(t.database, key), 0)
 	t.fail(t.reader.Scan(span, func(note, value []byte) bool {
-		_, at, of, err := splitExpiryKey(note)
+		_, at, of, err := layout.SplitExpiryKey(note)
 		t.fail(err, "look for when a damaged record expires")
 		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsNote}) {
 			t.forgetExpiry(key, at)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // An entry may delete a range of a collection's parts, and later commands may read and write there again.
@@ -15,11 +16,11 @@ import (
 
 // noteRange must be called before the deletion of a range of parts is appended to the list.
 func (w *writes) noteRange(span engine.Span) {
-	if _, name := SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
+	if _, name := layout.SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
 	w.ordered().AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
-		if w.list[p.at].effect == effectPut {
+		if w.list[p.at].Effect == layout.EffectPut {
 			w.delete(p.key)
 		}
 		return true

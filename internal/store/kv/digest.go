@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Digest describes a shard's state at an applied index.
@@ -21,12 +22,12 @@ type Digest struct {
 
 // NewDigest reads the whole state of shard from r, which should be a snapshot.
 func NewDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
-	meta, err := ReadMeta(r, shard)
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		return Digest{}, fmt.Errorf("checksum: %w", err)
 	}
 	meta.Replica = 0
-	return Digest{Applied: meta.Applied}.add(r, shard, &meta, ShardSpans(shard, meta.Slots))
+	return Digest{Applied: meta.Applied}.add(r, shard, &meta, layout.ShardSpans(shard, meta.Slots))
 }
 
 // Checksum returns the Sum and the applied index of a shard's Digest.
@@ -39,33 +40,33 @@ func Checksum(r engine.Reader, shard katakv.ShardID) (sum uint64, applied katakv
 // configuration, the feature level, and the stored history. So a copy with the changes behind it has the same digest as
 // a later copy.
 func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
-	meta, err := ReadMeta(r, shard)
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		return Digest{}, fmt.Errorf("checksum: %w", err)
 	}
 	if meta.Slots == nil {
 		return Digest{}, errors.New("checksum: the meta shard has no keys")
 	}
-	content := encodeMeta(&Meta{
+	content := layout.EncodeMeta(&layout.Meta{
 		Applied: meta.Applied, Slots: meta.Slots, Clock: meta.Clock, Time: meta.Time,
 		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
 		Transactions: meta.Transactions,
 	})
-	d := Digest{Applied: meta.Applied, Sum: crc64.Update(0, CRCTable, content), Bytes: int64(len(content))}
-	return d.add(r, shard, &meta, slotSpans(*meta.Slots))
+	d := Digest{Applied: meta.Applied, Sum: crc64.Update(0, layout.CRCTable, content), Bytes: int64(len(content))}
+	return d.add(r, shard, &meta, layout.SlotSpans(*meta.Slots))
 }
 
 // add returns d extended by the keys in some spans, with meta in place of the shard's stored Meta.
-func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *Meta, spans []engine.Span) (Digest, error) {
-	own := metaKey(shard, subMeta)
+func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, spans []engine.Span) (Digest, error) {
+	own := layout.MetaKey(shard, layout.SubMeta)
 	var room []byte
 	for _, span := range spans {
 		err := r.Scan(span, func(key, value []byte) bool {
 			if bytes.Equal(key, own) {
-				value = encodeMeta(meta)
+				value = layout.EncodeMeta(meta)
 			}
 			room = appendStreamRecord(room[:0], key, value)
-			d.Sum = crc64.Update(d.Sum, CRCTable, room)
+			d.Sum = crc64.Update(d.Sum, layout.CRCTable, room)
 			d.Bytes += int64(len(room))
 			return true
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -39,7 +40,7 @@ type Evaluator struct {
 	// before is the state of the entry before the current command. If undoable is set, the command's writes can be
 	// rolled back to it.
 	before       savepoint
-	memoryBefore memory
+	memoryBefore layout.Memory
 	undoable     bool
 	// damageAudited is set once an audit was proposed because of damaged data. There is one such audit for each leader.
 	damageAudited bool
@@ -102,10 +103,10 @@ type draft struct {
 
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
-func (t *tx) needs(r *record) (ok bool) {
-	level := max(feature.Level4, command.HeadLevel(r.valueType(), r.payload))
+func (t *tx) needs(r *layout.Record) (ok bool) {
+	level := max(feature.Level4, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+r.valueType().String(), level, t.writer.FeatureLevel))
+		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))
 		return false
 	}
 	t.writer.draft.level = max(t.writer.draft.level, byte(level))
@@ -114,8 +115,8 @@ func (t *tx) needs(r *record) (ok bool) {
 
 // state is the part of a shard's Meta that entries change.
 type state struct {
-	Stamp
-	memory
+	layout.Stamp
+	layout.Memory
 	transactions int64 // [Meta.Transactions]
 	locks        lockTable
 }
@@ -130,7 +131,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
-func (e *Evaluator) Begin(index katakv.Index, stamp Stamp) {
+func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	d := &e.draft
 	d.clear()
 	d.expired.clear()
@@ -153,8 +154,8 @@ func (e *Evaluator) latest() state {
 	}
 	m := &e.shard.meta
 	return state{
-		Stamp:        Stamp{Clock: m.Clock, Time: m.Time},
-		memory:       memory{remembered: m.Remembered, sweepAt: m.SweepAt, sweepSlot: m.SweepSlot},
+		Stamp:        layout.Stamp{Clock: m.Clock, Time: m.Time},
+		Memory:       layout.Memory{Remembered: m.Remembered, SweepAt: m.SweepAt, SweepSlot: m.SweepSlot},
 		transactions: m.Transactions, locks: e.shard.recent.locks,
 	}
 }
@@ -239,30 +240,30 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		e.expiries.settle()
 		return nil, nil
 	}
-	head := entry{level: d.level, stamp: d.state.Stamp, slots: e.shard.meta.Slots, memory: d.state.memory}
-	if head.slots != nil {
-		head.flags |= entrySlots
+	head := layout.Entry{Level: d.level, Stamp: d.state.Stamp, Slots: e.shard.meta.Slots, Memory: d.state.Memory}
+	if head.Slots != nil {
+		head.Flags |= layout.EntrySlots
 	}
-	if d.state.memory != d.before.memory {
-		head.flags |= entryMemory
+	if d.state.Memory != d.before.Memory {
+		head.Flags |= layout.EntryMemory
 	}
 	d.state.locks = d.locks
 	if d.transactions != 0 {
 		d.state.transactions = d.before.transactions + int64(d.transactions)
-		head.flags, head.transactions = head.flags|entryTransactions, d.state.transactions
+		head.Flags, head.Transactions = head.Flags|layout.EntryTransactions, d.state.transactions
 	}
 	if d.audit {
-		head.flags |= entryAudit
+		head.Flags |= layout.EntryAudit
 	}
 	if e.limited != nil {
 		if d.growth = e.endGrowth(); e.tx.failure != nil {
 			return nil, e.tx.failure
 		}
 	}
-	if head.annotations = new(e.finalAnnotations()).encode(); head.annotations != nil {
-		head.flags, head.level = head.flags|entryAnnotated, max(head.level, byte(feature.Level11))
+	if head.Annotations = new(e.finalAnnotations()).encode(); head.Annotations != nil {
+		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
 	}
-	data := appendEntryHead(make([]byte, 0, len(head.annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)
+	data := layout.AppendEntryHead(make([]byte, 0, len(head.Annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)
 	return d.expired.appendTo(d.appendTo(data)), nil
 }
 
@@ -272,17 +273,17 @@ const entryHeadBytes = 48
 // Proposed must be called when the log has accepted data, which Entry returned. Later requests then see its effects. It
 // returns the key events to publish once the entry is applied.
 func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
-	head, err := DecodeEntry(data)
+	head, err := layout.DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
 	d := &e.draft
-	effects := head.data
+	effects := head.Data
 	if e.limited == nil { // else the old size of a key must be known that is written again
 		effects = effects[:len(effects)-d.expired.bytes]
 	}
 	events := d.events
 	e.damageAudited = e.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
-		index: d.index, effects: effects, hidden: len(head.data) - len(effects), state: d.state,
+		index: d.index, effects: effects, hidden: len(head.Data) - len(effects), state: d.state,
 		expiring: d.expiring, events: events, growth: d.growth, writes: len(d.list),
 	}, append(d.cleared, d.ranges...))
 	if e.limited != nil {
@@ -317,12 +318,12 @@ func (e *Evaluator) revision() katakv.Revision {
 // differ while a part of a transaction is applied: then the record gets the revision that was in the reply.
 func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 	creation = katakv.NewRevision(e.draft.index, e.draft.position)
-	if e.draft.position < maxPosition {
+	if e.draft.position < layout.MaxPosition {
 		e.draft.position++
 	}
 	if t := e.draft.trial; t != nil {
 		revision = katakv.NewRevision(t.index, t.position)
-		t.position = min(t.position+1, maxPosition)
+		t.position = min(t.position+1, layout.MaxPosition)
 		return creation, revision
 	}
 	return creation, creation
@@ -330,36 +331,36 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 
 // fullPosition is the position after which an entry takes no further command, so that none is refused for what
 // others have written. Few entries have a thousand writes.
-const fullPosition = maxPosition / 16
+const fullPosition = layout.MaxPosition / 16
 
 // deleteParts deletes the parts of a long string or a collection in the command's database. r is its record, which is
 // being deleted or replaced, so that nobody reads the parts any more. It does nothing for other records.
-func (e *Evaluator) deleteParts(s katakv.Slot, r *record) {
+func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	var parts [][]byte
 	size := 0
-	end := AppendPartPrefix(nil, e.tx.database, s, r.creation+1)
+	end := layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation+1)
 	switch {
-	case !r.mayHaveParts(), e.workspace != nil: // the shard that applies the patch deletes them
+	case !r.MayHaveParts(), e.workspace != nil: // the shard that applies the patch deletes them
 		return
-	case r.kind == kindLong:
-		count := r.parts()
-		end = appendPartKey(nil, e.tx.database, s, r.creation, count)
-		for n := range min(count, manyParts) {
-			parts = append(parts, appendPartKey(nil, e.tx.database, s, r.creation, n))
+	case r.Kind == layout.KindLong:
+		count := r.Parts()
+		end = layout.AppendPartKey(nil, e.tx.database, s, r.Creation, count)
+		for n := range min(count, layout.ManyParts) {
+			parts = append(parts, layout.AppendPartKey(nil, e.tx.database, s, r.Creation, n))
 		}
-	case r.written < manyParts:
-		span := engine.Span{Start: AppendPartPrefix(nil, e.tx.database, s, r.creation), End: end}
-		e.tx.fail(e.tx.merge(span, false, r.creation.Index(), func(key, _ []byte) bool {
+	case r.Written < layout.ManyParts:
+		span := engine.Span{Start: layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), End: end}
+		e.tx.fail(e.tx.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
 			parts = append(parts, bytes.Clone(key))
 			size += len(key)
 			return size <= maxSingleDeleteBytes
 		}), "delete a collection")
 	}
-	if len(parts) == manyParts || r.written == manyParts || size > maxSingleDeleteBytes {
-		if e.limited != nil && !r.isLarge() {
-			e.limited.noteFew(r.valueID(e.tx.database, s))
+	if len(parts) == layout.ManyParts || r.Written == layout.ManyParts || size > maxSingleDeleteBytes {
+		if e.limited != nil && !r.IsLarge() {
+			e.limited.noteFew(r.ValueID(e.tx.database, s))
 		}
-		e.draft.deleteRange(AppendPartPrefix(nil, e.tx.database, s, r.creation), end)
+		e.draft.deleteRange(layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), end)
 		return
 	}
 	for _, key := range parts {

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // While a leader evaluates commands, it collects key events that clients may have subscribed to. The node publishes
@@ -31,13 +32,13 @@ func (e *Evaluator) publishesExpired() bool { return e.Events&keyevent.Expired !
 
 // addExpiredEvent adds the event that a record has expired, when a command replaces or deletes the record. It adds none
 // if an entry that is not applied yet has the event already.
-func (t *tx) addExpiredEvent(key []byte, r *record) {
+func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 	if !t.expired(r) { // all fields of the hash have expired
 		t.Event(keyevent.Hash, "hexpired", key)
 		t.Event(keyevent.Generic, "del", key)
 		return
 	}
-	if r.expireAt == unfinished {
+	if r.ExpireAt == layout.Unfinished {
 		return
 	}
 	t.writer.expiredKeys++

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -132,7 +133,7 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t := &e.tx
 	t.begin()
 	t.database = database
-	if _, written := e.draft.find(appendRecordKey(nil, database, key)); written {
+	if _, written := e.draft.find(layout.AppendRecordKey(nil, database, key)); written {
 		return
 	}
 	f := t.lookupEvenDamaged(key)
@@ -150,11 +151,11 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 func (e *Evaluator) nextGroup(database uint8, steps *int) (group []candidate) {
 	l, slots := e.limited, *e.shard.meta.Slots
 	h, expiring := &l.hands[database], l.limits[database].Eviction.OnlyExpiring()
-	prefix := byte(prefixRecord)
+	prefix := byte(layout.PrefixRecord)
 	if expiring {
-		prefix = prefixExpiry
+		prefix = layout.PrefixExpiry
 	}
-	span := databaseIn(slots, prefix, database)
+	span := layout.DatabaseIn(slots, prefix, database)
 	if h.at != nil {
 		span.Start = h.at
 	}
@@ -191,10 +192,10 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	expireAt := int64(0)
 	if expiring {
 		var err error
-		if _, expireAt, c.key, err = splitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsNote}) {
+		if _, expireAt, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsNote}) {
 			return c, false
 		}
-	} else if _, c.key, _ = SplitRecordKey(key); c.key == nil {
+	} else if _, c.key, _ = layout.SplitRecordKey(key); c.key == nil {
 		return c, false
 	}
 	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A key that has expired is absent from then on for all clients, by the shard's time. Its record is deleted later: the
@@ -102,7 +103,7 @@ func (m *ShardState) expirySpan(place int, from int64) engine.Span {
 		database = uint8(beyond + 1)
 		s = slot.In(database, nil)
 	}
-	start := appendSlotKey(nil, prefixExpiry, database, s)
+	start := layout.AppendSlotKey(nil, layout.PrefixExpiry, database, s)
 	return engine.Span{
 		Start: binary.BigEndian.AppendUint64(bytes.Clone(start), uint64(from)),
 		End:   binary.BigEndian.AppendUint64(start, math.MaxUint64),
@@ -126,13 +127,13 @@ func (x *expiries) note(m *ShardState, n expiring) {
 }
 
 // expires writes the expiry note of a record.
-func (e *Evaluator) expires(database uint8, key []byte, r *record) {
-	n := write{effect: effectPut, key: appendExpiryKey(nil, database, r.expireAt, key)}
-	if r.mayHaveParts() {
-		n.value = []byte{besideNote}
+func (e *Evaluator) expires(database uint8, key []byte, r *layout.Record) {
+	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
+	if r.MayHaveParts() {
+		n.Value = []byte{besideNote}
 	}
 	e.draft.put(n)
-	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(database, key), r.expireAt})
+	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(database, key), r.ExpireAt})
 }
 
 // ExpiryDue reports whether the core should make an entry to delete expired records, when now is the shard's time. The
@@ -231,10 +232,10 @@ func (e *Evaluator) findExpiries(left *int) {
 		*left -= placeSteps
 		from := slots.First + katakv.Slot(x.unseen)
 		x.unseen = slots.Len()
-		err := e.tx.reader.Scan(slotSpan(
-			prefixExpiry, slot.Range{First: from, Last: slots.Last},
+		err := e.tx.reader.Scan(layout.SlotSpan(
+			layout.PrefixExpiry, slot.Range{First: from, Last: slots.Last},
 		), func(at, _ []byte) bool {
-			_, expireAt, key, err := splitExpiryKey(at)
+			_, expireAt, key, err := layout.SplitExpiryKey(at)
 			e.tx.fail(err, "look for what expires")
 			if err == nil {
 				place := e.shard.expiryPlace(0, key)
@@ -255,7 +256,7 @@ func (e *Evaluator) expireIn(at int, left *int) {
 	next := visited{at: at}
 	var locked int64 // when the first of the records expired that are locked
 	err := t.reader.Scan(e.shard.expirySpan(at, from), func(note, value []byte) bool {
-		database, expireAt, key, err := splitExpiryKey(note)
+		database, expireAt, key, err := layout.SplitExpiryKey(note)
 		t.fail(err, "delete what has expired")
 		if err != nil {
 			return false

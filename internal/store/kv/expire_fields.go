@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // fieldsNote is the value of an expiry note for fields of a hash; such notes lie among those of records. The note stays
@@ -19,22 +20,22 @@ const maxLooked = 1024
 
 // allFieldsExpired reports whether all fields of a hash have expired: then its key counts as absent, although the
 // record is still stored.
-func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *record) bool {
-	if at := NextFieldExpiry(r); at == 0 || r.size > maxLooked || !t.timeReached(at) {
+func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
+	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !t.timeReached(at) {
 		return false
 	}
-	h := &elements{tx: t, key: key, kind: kindHash, slot: s, record: *r, changing: true, looking: true}
+	h := &elements{tx: t, key: key, kind: layout.KindHash, slot: s, record: *r, changing: true, looking: true}
 	return collection.OpenMap(h).Len() == 0 && !h.damaged
 }
 
 // noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
-func (t *tx) noteFields(key []byte, r *record) {
-	at := NextFieldExpiry(r)
-	if at == 0 || r.expiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
+func (t *tx) noteFields(key []byte, r *layout.Record) {
+	at := layout.NextFieldExpiry(r)
+	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
 		return
 	}
 	e := t.writer
-	e.draft.set(appendExpiryKey(nil, t.database, at, key), []byte{fieldsNote})
+	e.draft.set(layout.AppendExpiryKey(nil, t.database, at, key), []byte{fieldsNote})
 	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(t.database, key), at})
 }
 
@@ -48,14 +49,14 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 	t.begin()
 	t.database = database
 	e.draft.delete(note)
-	if f := t.lookup(key); !f.stored || f.record.kind != kindHash || t.expired(&f.record) {
+	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.expired(&f.record) {
 		return true
 	} else if !f.present {
 		t.Delete(key)
 		return true
 	}
 	before := e.draft.mark()
-	m := collection.OpenMap(&elements{tx: t, key: key, kind: kindHash, slot: slot.In(database, key), changes: -1})
+	m := collection.OpenMap(&elements{tx: t, key: key, kind: layout.KindHash, slot: slot.In(database, key), changes: -1})
 	purged := m.Purge(*left+1, maxPurgedBytes)
 	*left -= purged
 	m.Save()
@@ -78,6 +79,6 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 		return true
 	}
 	t.noteFields(key, &f.record)
-	next := NextFieldExpiry(&f.record)
+	next := layout.NextFieldExpiry(&f.record)
 	return next == 0 || next > e.draft.state.Time
 }

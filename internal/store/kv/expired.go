@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // expired collects the records that the entry deletes because they have expired, and their expiry notes.
@@ -27,7 +29,7 @@ func (x *expired) empty() bool { return len(x.notes) == 0 }
 // add deletes the record of a client's key, and its expiry note, whose engine key is note.
 func (x *expired) add(database uint8, key, note []byte) {
 	from := len(x.room)
-	x.room = appendRecordKey(x.room, database, key)
+	x.room = layout.AppendRecordKey(x.room, database, key)
 	middle := len(x.room)
 	x.room = append(x.room, note...)
 	x.records = append(x.records, x.room[from:middle:middle])
@@ -43,7 +45,7 @@ func (x *expired) appendTo(dst []byte) []byte {
 	for _, keys := range [][][]byte{x.records, x.notes} {
 		slices.SortFunc(keys, bytes.Compare)
 		for _, key := range keys {
-			dst = appendEffect(dst, effectDelete, key, nil)
+			dst = layout.AppendEffect(dst, layout.EffectDelete, key, nil)
 		}
 	}
 	x.bytes = len(dst) - from

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Exported is a key with its value, of any database, or a piece of a large collection.
@@ -36,17 +37,17 @@ type Export struct {
 }
 
 // NewExport returns an export of the shard whose replica has this Meta in the view.
-func NewExport(view engine.Reader, meta *Meta) *Export {
-	all := recordSpans(*meta.Slots)
+func NewExport(view engine.Reader, meta *layout.Meta) *Export {
+	all := layout.RecordSpans(*meta.Slots)
 	return &Export{view: view, now: meta.Time, spans: all[:]}
 }
 
 // NewScriptsExport is like NewExport, but visits only the databases [slot.Scripts] and [slot.Functions].
-func NewScriptsExport(view engine.Reader, meta *Meta) *Export {
+func NewScriptsExport(view engine.Reader, meta *layout.Meta) *Export {
 	e := &Export{view: view, now: meta.Time, scripts: true}
 	if home := slot.In(slot.Scripts, nil); meta.Slots.Contains(home) {
 		e.spans = []engine.Span{
-			databaseSpan(prefixRecord, slot.Scripts, home), databaseSpan(prefixRecord, slot.Functions, home),
+			layout.DatabaseSpan(layout.PrefixRecord, slot.Scripts, home), layout.DatabaseSpan(layout.PrefixRecord, slot.Functions, home),
 		}
 	}
 	return e
@@ -65,25 +66,25 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 		stopped := false
 		var failure error
 		err := e.view.Scan(e.spans[0], func(key, data []byte) bool {
-			out := Exported{Database: databaseOf(key), Key: clientKey(key), Ends: true}
+			out := Exported{Database: layout.DatabaseOf(key), Key: layout.ClientKey(key), Ends: true}
 			if slot.Internal(out.Database) && !e.scripts {
 				return true // they are in the manifest of a backup
 			}
-			r, err := decodeRecord(data)
-			if err == nil && r.expiredAt(e.now) {
+			r, err := layout.DecodeRecord(data)
+			if err == nil && r.ExpiredAt(e.now) {
 				return true
 			}
-			out.Value, out.ExpireAt, out.Collects = r.payload, r.expireAt, r.isCollection()
-			if r.kind == kindLong {
-				out.Value, err = e.readLong(r.valueID(out.Database, slotOf(key)), r.size)
+			out.Value, out.ExpireAt, out.Collects = r.Payload, r.ExpireAt, r.IsCollection()
+			if r.Kind == layout.KindLong {
+				out.Value, err = e.readLong(r.ValueID(out.Database, layout.SlotOf(key)), r.Size)
 			}
 			if err != nil {
 				failure = fmt.Errorf("key %x: %w", key, err)
 				return false
 			}
-			if r.isCollection() {
-				piece := patch.Piece{Type: r.valueType(), First: true, Last: true, Size: r.size, Head: r.payload}
-				if r.mayHaveParts() {
+			if r.IsCollection() {
+				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
+				if r.MayHaveParts() {
 					e.open(&out, &piece, key, &r)
 					return false
 				}
@@ -106,10 +107,10 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 }
 
 // readLong returns the value of a long string.
-func (e *Export) readLong(of ValueID, size int) ([]byte, error) {
+func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
-	value, err := joinParts(0, size, func(number int) (part []byte) {
-		part, failure = e.view.Get(appendPartKey(nil, of.database, of.slot, of.creation, uint32(number)))
+	value, err := layout.JoinParts(0, size, func(number int) (part []byte) {
+		part, failure = e.view.Get(layout.AppendPartKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
 		return part
 	})
 	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
@@ -130,8 +131,8 @@ type opened struct {
 }
 
 // open starts to visit a collection that has parts.
-func (e *Export) open(out *Exported, p *patch.Piece, at []byte, r *record) {
-	e.opened = &opened{out: *out, piece: *p, parts: r.valueID(out.Database, slotOf(at)).span()}
+func (e *Export) open(out *Exported, p *patch.Piece, at []byte, r *layout.Record) {
+	e.opened = &opened{out: *out, piece: *p, parts: r.ValueID(out.Database, layout.SlotOf(at)).Span()}
 	e.opened.head = len(e.opened.parts.Start)
 	e.opened.out.Key, e.opened.piece.Head = bytes.Clone(out.Key), bytes.Clone(p.Head)
 	e.spans[0].Start = append(bytes.Clone(at), 0) // the next possible key

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // TestExport reads back what was written: any bytes, any size, every database, and nothing that has expired or lies outside the shard.
@@ -55,7 +56,7 @@ func TestExport(t *testing.T) {
 
 	half := slot.Range{First: 0, Last: 8191}
 	b := e.NewBatch()
-	kv.WriteMeta(b, 2, &kv.Meta{Replica: 12, Slots: &half, Applied: 10, AppliedTerm: 1})
+	layout.WriteMeta(b, 2, &layout.Meta{Replica: 12, Slots: &half, Applied: 10, AppliedTerm: 1})
 	if err := e.Commit(b); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,7 @@ func TestExport(t *testing.T) {
 // exported returns everything of a shard, so many keys at a time.
 func exported(t *testing.T, r engine.Reader, shard katakv.ShardID, atOnce int) map[string]string {
 	t.Helper()
-	meta, err := kv.ReadMeta(r, shard)
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,7 @@ func TestScriptsAreExportedAlone(t *testing.T) {
 	if err != nil || more || len(sources) != 1 || sources[0] != "return 1" {
 		t.Errorf("scripts: got %q, more %v, %v", sources, more, err)
 	}
-	lower := kv.Meta{Slots: half(1)} // the scripts are in the last slot
+	lower := layout.Meta{Slots: half(1)} // the scripts are in the last slot
 	if _, err := kv.NewScriptsExport(e, &lower).Next(func(*kv.Exported) bool { t.Error("a script of another shard"); return true }); err != nil {
 		t.Error(err)
 	}

@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // extraKeys caches in which slots there may be parts or expiry notes, which have to be deleted with their records. In
@@ -22,8 +23,8 @@ func (c *extraKeys) mayBeIn(t *tx, s katakv.Slot) bool {
 	at := c.at(t.shard, s)
 	if *at == extraKeysUnknown {
 		*at = extraKeysNone
-		for _, prefix := range []byte{prefixPart, prefixPart - capital, prefixExpiry, prefixExpiry - capital} {
-			span := slotSpan(prefix, slot.Range{First: s, Last: s})
+		for _, prefix := range []byte{layout.PrefixPart, layout.PrefixPart - layout.Capital, layout.PrefixExpiry, layout.PrefixExpiry - layout.Capital} {
+			span := layout.SlotSpan(prefix, slot.Range{First: s, Last: s})
 			t.fail(t.reader.Scan(span, func(_, _ []byte) bool { *at = extraKeysSome; return false }),
 				"look for parts and expiry notes")
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A fetch reads a key for a [Workspace] on another node. Numbers are uvarints, and names and values have their length
@@ -60,24 +61,24 @@ func (r *fetchRange) span(all engine.Span) engine.Span {
 
 // Fetch implements [command.Tx].
 func (t *tx) Fetch(key, query []byte) command.Reply {
-	q := Decoder{data: query}
-	revision, f := katakv.Revision(q.uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
-	if !f.present || revision != 0 && revision != f.record.revision {
+	q := layout.Decoder{Data: query}
+	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
+	if !f.present || revision != 0 && revision != f.record.Revision {
 		return command.Reply{}
 	}
 	t.opened = true
 	replies := []command.Reply{command.BulkReply([]byte{})}
 	if revision == 0 {
-		replies[0].Bulk = appendRecord(make([]byte, 0, f.record.bytes()), &f.record)
+		replies[0].Bulk = layout.AppendRecord(make([]byte, 0, f.record.Bytes()), &f.record)
 	}
-	of := f.record.valueID(t.database, slot.In(t.database, key))
-	for left := maxFetchBytes; left > 0 && len(q.data) > 0 && t.refusal == nil; {
-		r := fetchRange{flags: q.uvarint(fetchDown | fetchNeeded | fetchFew), budget: int(q.uvarint(maxFetchBytes))}
-		if r.from, r.to = q.bytes(), q.bytes(); q.failed {
+	of := f.record.ValueID(t.database, slot.In(t.database, key))
+	for left := maxFetchBytes; left > 0 && len(q.Data) > 0 && t.refusal == nil; {
+		r := fetchRange{flags: q.Uvarint(fetchDown | fetchNeeded | fetchFew), budget: int(q.Uvarint(maxFetchBytes))}
+		if r.from, r.to = q.Bytes(), q.Bytes(); q.Failed {
 			return command.ErrorReply(errNoFetch)
 		}
 		page, cost := []byte{1}, 0
-		if r.budget = min(r.budget, left); f.record.mayHaveParts() {
+		if r.budget = min(r.budget, left); f.record.MayHaveParts() {
 			page, cost = t.fetchParts(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
@@ -89,13 +90,13 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 }
 
 // fetchParts returns the encoded parts of one range, and how much of the budget they take.
-func (t *tx) fetchParts(of ValueID, r *fetchRange) (page []byte, cost int) {
-	all := of.span()
+func (t *tx) fetchParts(of layout.ValueID, r *fetchRange) (page []byte, cost int) {
+	all := of.Span()
 	page, span := []byte{1}, r.span(all)
 	if string(span.Start) >= string(span.End) || !t.mayReadMore(0) {
 		return page, 0
 	}
-	t.fail(t.merge(span, r.flags&fetchDown != 0, of.creation.Index(), func(key, value []byte) bool {
+	t.fail(t.merge(span, r.flags&fetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
 		size := len(name) + len(value) + fetchPartCost
 		if r.flags&fetchFew != 0 {
@@ -113,12 +114,12 @@ func (t *tx) fetchParts(of ValueID, r *fetchRange) (page []byte, cost int) {
 
 // decodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
 func decodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
-	d := Decoder{data: page}
-	complete = d.uvarint(1) == 1
-	for len(d.data) > 0 {
-		if name, value := d.bytes(), d.bytes(); !d.failed {
+	d := layout.Decoder{Data: page}
+	complete = d.Uvarint(1) == 1
+	for len(d.Data) > 0 {
+		if name, value := d.Bytes(), d.Bytes(); !d.Failed {
 			visit(name, value)
 		}
 	}
-	return complete, !d.failed
+	return complete, !d.Failed
 }

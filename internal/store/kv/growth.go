@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // counter finds out what the entry that is being made changes in the sizes of databases. It looks at each write once.
@@ -12,10 +13,10 @@ type counter struct {
 	ranges  int // how many of them are in [writes.ranges]
 	// parts has how much the entry changes the parts of each string or collection, and large those of them that are
 	// large.
-	parts map[ValueID]int64
-	large map[ValueID]bool
+	parts map[layout.ValueID]int64
+	large map[layout.ValueID]bool
 	// few are collections that are deleted as a range although they were not large before the entry.
-	few map[ValueID]bool
+	few map[layout.ValueID]bool
 }
 
 // maxSummedParts limits how many parts are read to count what the deletion of some parts frees. After a larger one,
@@ -26,9 +27,9 @@ const maxSummedParts = 1 << 16
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
 // noteFew must be called before a collection that was not large before the entry is deleted as a range.
-func (l *limited) noteFew(of ValueID) {
+func (l *limited) noteFew(of layout.ValueID) {
 	if l.counter.few == nil {
-		l.counter.few = map[ValueID]bool{}
+		l.counter.few = map[layout.ValueID]bool{}
 	}
 	l.counter.few[of] = true
 }
@@ -46,19 +47,19 @@ func (e *Evaluator) countGrowth() {
 	for ; l.counter.counted < len(d.list); l.counter.counted++ {
 		at := l.counter.counted
 		w := &d.list[at]
-		record := isRecordKey(w.key)
-		if c := &l.counter; c.ranges < len(d.ranges) && w.effect == effectDeleteRange &&
-			bytes.Equal(w.key, d.ranges[c.ranges].Start) {
+		record := layout.IsRecordKey(w.Key)
+		if c := &l.counter; c.ranges < len(d.ranges) && w.Effect == layout.EffectDeleteRange &&
+			bytes.Equal(w.Key, d.ranges[c.ranges].Start) {
 			c.ranges++
 		}
-		if !record && !isPart(w.key) || !l.counts(databaseOf(w.key)) {
+		if !record && !layout.IsPart(w.Key) || !l.counts(layout.DatabaseOf(w.Key)) {
 			continue
 		}
-		if w.effect == effectDeleteRange {
+		if w.Effect == layout.EffectDeleteRange {
 			e.countRange(w)
 			continue
 		}
-		if last, _ := d.find(w.key); last != at {
+		if last, _ := d.find(w.Key); last != at {
 			continue // a later write of the same key counts
 		}
 		if record {
@@ -72,11 +73,11 @@ func (e *Evaluator) countGrowth() {
 // countCleared counts deletions of whole databases. After one of a part of a database, everything is counted anew.
 func (e *Evaluator) countCleared() {
 	l := e.limited
-	for database := range uint8(databases) {
+	for database := range uint8(layout.Databases) {
 		if !l.counts(database) {
 			continue
 		}
-		all := databaseIn(*e.shard.meta.Slots, prefixRecord, database)
+		all := layout.DatabaseIn(*e.shard.meta.Slots, layout.PrefixRecord, database)
 		for _, span := range e.draft.cleared {
 			switch {
 			case bytes.Compare(span.Start, all.Start) <= 0 && bytes.Compare(span.End, all.End) >= 0:
@@ -89,67 +90,67 @@ func (e *Evaluator) countCleared() {
 }
 
 // countRecord counts a write or deletion of a record.
-func (e *Evaluator) countRecord(w *write) {
-	l, database := e.limited, databaseOf(w.key)
-	var was record
-	if old, present := e.tx.readBeforeDraft(w.key, engine.Reader.GetShared); present {
-		l.growth.bytes[database] -= int64(len(w.key) + len(old))
+func (e *Evaluator) countRecord(w *layout.Write) {
+	l, database := e.limited, layout.DatabaseOf(w.Key)
+	var was layout.Record
+	if old, present := e.tx.readBeforeDraft(w.Key, engine.Reader.GetShared); present {
+		l.growth.bytes[database] -= int64(len(w.Key) + len(old))
 		l.growth.keys[database]--
-		was, _ = decodeRecord(old) // of a damaged record nothing is known
+		was, _ = layout.DecodeRecord(old) // of a damaged record nothing is known
 	}
-	if w.record == nil {
+	if w.Record == nil {
 		return
 	}
-	l.growth.bytes[database] += int64(len(w.key) + w.record.bytes())
+	l.growth.bytes[database] += int64(len(w.Key) + w.Record.Bytes())
 	l.growth.keys[database]++
-	if !w.record.isLarge() {
+	if !w.Record.IsLarge() {
 		return
 	}
-	of := w.record.valueID(database, slotOf(w.key))
+	of := w.Record.ValueID(database, layout.SlotOf(w.Key))
 	if l.counter.large == nil {
-		l.counter.large = map[ValueID]bool{}
+		l.counter.large = map[layout.ValueID]bool{}
 	}
 	l.counter.large[of] = true
-	if was.creation == of.creation && !was.isLarge() { // it has just become large
+	if was.Creation == of.Creation && !was.IsLarge() { // it has just become large
 		l.growth.large = append(l.growth.large, largeChange{of: of, bytes: e.partsBefore(of, nil, nil)})
 	}
 }
 
 // countPart counts a write or deletion of a part.
-func (e *Evaluator) countPart(w *write) {
-	of, _ := SplitPartKey(w.key)
+func (e *Evaluator) countPart(w *layout.Write) {
+	of, _ := layout.SplitPartKey(w.Key)
 	change := int64(0)
-	if w.effect == effectPut {
-		change = int64(len(w.key) + len(w.value))
+	if w.Effect == layout.EffectPut {
+		change = int64(len(w.Key) + len(w.Value))
 	}
-	if of.creation.Index() != e.draft.index { // else nobody has written the part before
-		if old, present := e.tx.readBeforeDraft(w.key, engine.Reader.Get); present {
-			change -= int64(len(w.key) + len(old))
+	if of.Creation.Index() != e.draft.index { // else nobody has written the part before
+		if old, present := e.tx.readBeforeDraft(w.Key, engine.Reader.Get); present {
+			change -= int64(len(w.Key) + len(old))
 		}
 	}
 	e.limited.addParts(of, change)
 }
 
-func (l *limited) addParts(of ValueID, change int64) {
-	l.growth.bytes[of.database] += change
+func (l *limited) addParts(of layout.ValueID, change int64) {
+	l.growth.bytes[of.Database] += change
 	if l.counter.parts == nil {
-		l.counter.parts = map[ValueID]int64{}
+		l.counter.parts = map[layout.ValueID]int64{}
 	}
 	l.counter.parts[of] += change
 }
 
 // countRange counts a deletion of all parts of a string or collection, or of some of them.
-func (e *Evaluator) countRange(w *write) {
+func (e *Evaluator) countRange(w *layout.Write) {
 	l := e.limited
-	of, name := SplitPartKey(w.key)
+	of, name := layout.SplitPartKey(w.Key)
 	if len(name) > 0 {
-		l.addParts(of, -e.partsBefore(of, w.key, w.value))
+		l.addParts(of, -e.partsBefore(of, w.Key, w.Value))
 		return
 	}
-	l.growth.bytes[of.database] -= l.counter.parts[of] // of this entry
+	l.growth.bytes[of.Database] -= l.counter.parts[of] // of this entry
 	delete(l.counter.parts, of)
 	if l.counter.few[of] {
-		l.growth.bytes[of.database] -= e.partsBefore(of, nil, nil)
+		l.growth.bytes[of.Database] -= e.partsBefore(of, nil, nil)
 		return
 	}
 	l.growth.large = append(l.growth.large, largeChange{of: of, gone: true})
@@ -157,13 +158,13 @@ func (e *Evaluator) countRange(w *write) {
 
 // partsBefore returns the bytes of the parts of a collection before the entry that is being made, or those between two
 // engine keys that no earlier range of the entry has deleted.
-func (e *Evaluator) partsBefore(of ValueID, from, to []byte) (sum int64) {
+func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	if from != nil {
 		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
 	} else {
-		from = AppendPartPrefix(nil, of.database, of.slot, of.creation)
-		to = AppendPartPrefix(nil, of.database, of.slot, of.creation+1)
+		from = layout.AppendPartPrefix(nil, of.Database, of.Slot, of.Creation)
+		to = layout.AppendPartPrefix(nil, of.Database, of.Slot, of.Creation+1)
 	}
 	left := maxSummedParts
 	count := func(key, value []byte) bool {
@@ -171,7 +172,7 @@ func (e *Evaluator) partsBefore(of ValueID, from, to []byte) (sum int64) {
 		left--
 		return left > 0
 	}
-	e.tx.fail(e.tx.mergeProposed(engine.Span{Start: from, End: to}, of.creation.Index(), earlier, count),
+	e.tx.fail(e.tx.mergeProposed(engine.Span{Start: from, End: to}, of.Creation.Index(), earlier, count),
 		"count the parts of a collection")
 	e.limited.recount = e.limited.recount || left == 0
 	return sum
@@ -187,7 +188,7 @@ func (e *Evaluator) endGrowth() *growth {
 		}
 	}
 	for _, key := range e.draft.expired.records {
-		if database := databaseOf(key); l.counts(database) {
+		if database := layout.DatabaseOf(key); l.counts(database) {
 			if old, present := e.tx.readBeforeDraft(key, engine.Reader.Get); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))
 				l.growth.keys[database]--

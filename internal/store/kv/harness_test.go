@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // every is the range of all slots.
@@ -23,7 +24,7 @@ func every() *slot.Range { r := slot.All; return &r }
 func makeReplica(t testing.TB, e engine.Engine, shard katakv.ShardID, slots *slot.Range) *kv.ShardState {
 	t.Helper()
 	b := e.NewBatch()
-	kv.WriteMeta(b, shard, &kv.Meta{
+	layout.WriteMeta(b, shard, &layout.Meta{
 		Replica: 10 + katakv.ReplicaID(shard), Slots: slots, Applied: 10, AppliedTerm: 1,
 		ConfState: &raftpb.ConfState{Voters: []uint64{11, 12, 13}},
 	})
@@ -72,7 +73,7 @@ func applyEntry(t testing.TB, w *kv.Writer, m *kv.ShardState, data []byte) {
 // evaluate returns the payload of the entry that ops make as one request, and their replies.
 func evaluate(t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, ops ...command.Operation) ([]byte, []command.Reply) {
 	t.Helper()
-	e.Begin(index, kv.Stamp{Clock: stamp, Time: stamp})
+	e.Begin(index, layout.Stamp{Clock: stamp, Time: stamp})
 	replies, err := e.Execute(ops)
 	if err != nil {
 		t.Fatalf("execute: %v", err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A leader counts the bytes of the databases with a limit: those of the engine's keys and values for records and their
@@ -26,34 +27,34 @@ type limited struct {
 	measuring, measures uint64
 	// untracked is the last proposed entry whose growth is not known. The first count must come after it.
 	untracked katakv.Index
-	hands     [databases]hand
+	hands     [layout.Databases]hand
 	evicted   uint64
 }
 
 // held has the sizes of databases.
 type held struct {
-	bytes, keys [databases]int64
+	bytes, keys [layout.Databases]int64
 	// large has the bytes of the parts of long strings and collections whose parts are deleted as one range: nobody
 	// reads them then.
-	large map[ValueID]int64
+	large map[layout.ValueID]int64
 	// gone are large ones that were deleted while somebody counts, and flushed such databases. The count has them.
-	gone    map[ValueID]bool
-	flushed [databases]bool
+	gone    map[layout.ValueID]bool
+	flushed [layout.Databases]bool
 	// known is set once the first count is there. Before that, the sizes are only what has changed since the snapshot.
 	known bool
 }
 
 // growth is what one entry changes.
 type growth struct {
-	bytes, keys [databases]int64
-	flushed     [databases]bool
+	bytes, keys [layout.Databases]int64
+	flushed     [layout.Databases]bool
 	large       []largeChange
 	evicted     uint64 // keys
 }
 
 // largeChange changes the bytes of the parts of a large string or collection, or deletes it.
 type largeChange struct {
-	of    ValueID
+	of    layout.ValueID
 	bytes int64
 	gone  bool
 }
@@ -63,7 +64,7 @@ func (h *held) add(g *growth) {
 	for database, flushed := range g.flushed {
 		if flushed {
 			h.bytes[database], h.keys[database], h.flushed[database] = 0, 0, true
-			maps.DeleteFunc(h.large, func(of ValueID, _ int64) bool { return int(of.database) == database })
+			maps.DeleteFunc(h.large, func(of layout.ValueID, _ int64) bool { return int(of.Database) == database })
 		}
 		h.bytes[database] += g.bytes[database]
 		h.keys[database] += g.keys[database]
@@ -73,7 +74,7 @@ func (h *held) add(g *growth) {
 			h.large[c.of] += c.bytes
 			continue
 		}
-		h.bytes[c.of.database] -= h.large[c.of]
+		h.bytes[c.of.Database] -= h.large[c.of]
 		delete(h.large, c.of)
 		if !h.known {
 			h.gone[c.of] = true
@@ -91,9 +92,9 @@ func (h *held) complete(first *Measured) {
 	}
 	for of, bytes := range first.large {
 		switch {
-		case h.flushed[of.database]:
+		case h.flushed[of.Database]:
 		case h.gone[of]:
-			h.bytes[of.database] -= bytes
+			h.bytes[of.Database] -= bytes
 		default:
 			h.large[of] += bytes
 		}
@@ -101,11 +102,11 @@ func (h *held) complete(first *Measured) {
 	h.known, h.gone = true, nil
 }
 
-func newHeld() held { return held{large: map[ValueID]int64{}, gone: map[ValueID]bool{}} }
+func newHeld() held { return held{large: map[layout.ValueID]int64{}, gone: map[layout.ValueID]bool{}} }
 
 // counts reports whether the sizes of a database are counted.
 func (l *limited) counts(database uint8) bool {
-	return int(database) < databases && l.limits[database].MaxBytes > 0
+	return int(database) < layout.Databases && l.limits[database].MaxBytes > 0
 }
 
 // size returns the size of a database after the entry that is being made.
@@ -115,7 +116,7 @@ func (l *limited) size(database int) int64 {
 	}
 	size := l.held.bytes[database] + l.growth.bytes[database]
 	for _, c := range l.growth.large {
-		if c.gone && int(c.of.database) == database {
+		if c.gone && int(c.of.Database) == database {
 			size -= l.held.large[c.of]
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // The history of changes holds the entries that a shard has applied, once more, for those who need every change in
@@ -42,13 +43,13 @@ func TimelineEntry(slots *slot.Range, id katakv.TimelineID, epoch katakv.Epoch) 
 }
 
 func encodeChange(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
-	head := entry{level: byte(level), flags: entrySlots | entryHistory, slots: slots}
-	return binary.AppendUvarint(binary.AppendUvarint(appendEntryHead(nil, &head), uint64(from)), uint64(epoch))
+	head := layout.Entry{Level: byte(level), Flags: layout.EntrySlots | layout.EntryHistory, Slots: slots}
+	return binary.AppendUvarint(binary.AppendUvarint(layout.AppendEntryHead(nil, &head), uint64(from)), uint64(epoch))
 }
 
 // ChangesHistory reports whether an entry's payload changes the history, and no data.
 func ChangesHistory(data []byte) bool {
-	return len(data) > 2 && data[0] == entryVersion && data[2]&entryHistory != 0
+	return len(data) > 2 && data[0] == layout.EntryVersion && data[2]&layout.EntryHistory != 0
 }
 
 // ReadHistory calls visit for each change of a shard from an index on, in order, with the payload of its log entry. It
@@ -63,7 +64,7 @@ func ReadHistory(
 	r engine.Reader, shard katakv.ShardID, from katakv.Index, maxBytes int,
 	visit func(index katakv.Index, payload []byte) bool,
 ) (next katakv.Index, err error) {
-	meta, err := ReadMeta(r, shard)
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		return 0, fmt.Errorf("read history: %w", err)
 	}
@@ -86,7 +87,7 @@ func ReadHistory(
 		return true
 	})
 	if err == nil {
-		meta, err = ReadMeta(r, shard) // it may have been trimmed meanwhile
+		meta, err = layout.ReadMeta(r, shard) // it may have been trimmed meanwhile
 	}
 	if err != nil {
 		return 0, fmt.Errorf("read history of %v: %w", shard, err)
@@ -99,7 +100,7 @@ func ReadHistory(
 
 // holds returns an error that wraps ErrHistoryGone, and the first index that is left, if the history of a shard begins
 // behind an index.
-func holds(h History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
+func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
 		return 0, fmt.Errorf("%v has no history of changes any more: %w", shard, ErrHistoryGone)
@@ -113,7 +114,7 @@ func holds(h History, shard katakv.ShardID, from katakv.Index) (first katakv.Ind
 // KeptHistory returns the first entry of a shard's history at or behind an index, and the size of all payloads from
 // there on. Without any entry there, first is zero. h is the History in the Meta that r holds.
 func KeptHistory(
-	r engine.Reader, shard katakv.ShardID, h History, from katakv.Index,
+	r engine.Reader, shard katakv.ShardID, h layout.History, from katakv.Index,
 ) (first katakv.Index, bytes uint64, err error) {
 	err = scanHistory(r, shard, max(from, h.From), func(index katakv.Index, before uint64, _ []byte) bool {
 		first, bytes = index, h.Total-before
@@ -127,7 +128,7 @@ func KeptHistory(
 
 // FitHistory returns the lowest index from which on a shard's history has at most maxBytes of payloads, or only its
 // last entry, which readers must have time to read, however large it is.
-func FitHistory(r engine.Reader, shard katakv.ShardID, meta *Meta, maxBytes uint64) (from katakv.Index, err error) {
+func FitHistory(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, maxBytes uint64) (from katakv.Index, err error) {
 	h := meta.History
 	after := sort.Search(int(meta.Applied+1-h.From), func(i int) bool {
 		_, bytes, problem := KeptHistory(r, shard, h, h.From+katakv.Index(i))
@@ -146,9 +147,9 @@ func FitHistory(r engine.Reader, shard katakv.ShardID, meta *Meta, maxBytes uint
 func HistoryTime(r engine.Reader, shard katakv.ShardID, from katakv.Index) (made time.Time, err error) {
 	var damaged error
 	_, err = ReadHistory(r, shard, from, 1, func(_ katakv.Index, payload []byte) bool {
-		head, err := DecodeEntry(payload)
-		if damaged = err; err == nil && head.stamp.Clock != 0 {
-			made = time.UnixMilli(head.stamp.Clock)
+		head, err := layout.DecodeEntry(payload)
+		if damaged = err; err == nil && head.Stamp.Clock != 0 {
+			made = time.UnixMilli(head.Stamp.Clock)
 		}
 		return false
 	})

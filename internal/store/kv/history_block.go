@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // historyBlock is the newest block of a shard's history, to which the Writer adds entries. The engine handles many
@@ -47,7 +48,7 @@ const (
 
 // load continues the newest block that the engine has.
 func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
-	err := r.ScanDown(historySpan(shard), func(key, value []byte) bool {
+	err := r.ScanDown(layout.HistorySpan(shard), func(key, value []byte) bool {
 		b.record = slices.Concat(key, value)
 		b.first = katakv.Index(binary.BigEndian.Uint64(key[9:]))
 		return false
@@ -57,11 +58,11 @@ func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
 }
 
 func (b *historyBlock) begin(shard katakv.ShardID, first katakv.Index, before uint64, payloadBytes int) {
-	const head = historyKeyBytes + beforeBytes
+	const head = layout.HistoryKeyBytes + beforeBytes
 	room := max(smallBlockBytes, min(cap(b.record), historyBlockBytes), head+2*binary.MaxVarintLen64+payloadBytes)
 	b.record = make([]byte, head, room)
-	copy(b.record, historyKey(shard, first))
-	binary.BigEndian.PutUint64(b.record[historyKeyBytes:], before)
+	copy(b.record, layout.HistoryKey(shard, first))
+	binary.BigEndian.PutUint64(b.record[layout.HistoryKeyBytes:], before)
 	b.first = first
 }
 
@@ -80,7 +81,7 @@ func (b *historyBlock) add(index katakv.Index, payload []byte) {
 func blockOf(
 	r engine.Reader, shard katakv.ShardID, index katakv.Index, visit func(key []byte, before uint64),
 ) error {
-	span := engine.Span{Start: historyKey(shard, 0), End: historyKey(shard, index+1)}
+	span := engine.Span{Start: layout.HistoryKey(shard, 0), End: layout.HistoryKey(shard, index+1)}
 	return r.ScanDown(span, func(key, value []byte) bool {
 		visit(bytes.Clone(key), binary.BigEndian.Uint64(value))
 		return false
@@ -93,7 +94,7 @@ func scanHistory(
 	r engine.Reader, shard katakv.ShardID, from katakv.Index,
 	visit func(index katakv.Index, before uint64, payload []byte) bool,
 ) error {
-	span := engine.Span{Start: historyKey(shard, from), End: historySpan(shard).End}
+	span := engine.Span{Start: layout.HistoryKey(shard, from), End: layout.HistorySpan(shard).End}
 	if err := blockOf(r, shard, from, func(key []byte, _ uint64) { span.Start = key }); err != nil {
 		return err
 	}
@@ -113,15 +114,15 @@ func scanHistory(
 func visitBlock(
 	key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool,
 ) error {
-	if len(key) != historyKeyBytes || len(value) <= beforeBytes {
+	if len(key) != layout.HistoryKeyBytes || len(value) <= beforeBytes {
 		return fmt.Errorf("block %x of the history in %d bytes", key, len(value))
 	}
 	first, before := katakv.Index(binary.BigEndian.Uint64(key[9:])), binary.BigEndian.Uint64(value)
-	r := Decoder{data: value[beforeBytes:]}
-	for len(r.data) > 0 {
-		index := first + katakv.Index(r.uvarint(1<<64-1))
-		payload := r.bytes()
-		if r.failed {
+	r := layout.Decoder{Data: value[beforeBytes:]}
+	for len(r.Data) > 0 {
+		index := first + katakv.Index(r.Uvarint(1<<64-1))
+		payload := r.Bytes()
+		if r.Failed {
 			return fmt.Errorf("malformed block %x of the history", key)
 		}
 		if !visit(index, before, payload) {

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // maxChangesValues is the size of a page from which on it has no more values, which the reader then must ask for. An
@@ -24,7 +25,7 @@ var ErrNoTimeline = errors.New("the timeline has not started yet")
 
 // readHistoryPage answers a query from the history of the replica that has this Meta in r.
 func readHistoryPage(
-	r engine.Reader, shard katakv.ShardID, meta *Meta, q *cdc.Query,
+	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, q *cdc.Query,
 ) (page cdc.Page, err error) {
 	page = cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
 	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
@@ -97,9 +98,9 @@ func (b *pageBuilder) addKeyChanges(index katakv.Index, payload []byte) bool {
 // EachEntry calls visit for the entries in the answer to a [cdc.Query] with Entries, until visit returns an
 // error. The payloads alias the page.
 func EachEntry(page *cdc.Page, visit func(index katakv.Index, payload []byte) error) error {
-	for r := (Decoder{data: page.Changes}); len(r.data) > 0; {
-		index, payload := katakv.Index(r.uvarint(1<<64-1)), r.bytes()
-		if r.failed {
+	for r := (layout.Decoder{Data: page.Changes}); len(r.Data) > 0; {
+		index, payload := katakv.Index(r.Uvarint(1<<64-1)), r.Bytes()
+		if r.Failed {
 			return fmt.Errorf("page of the history in %d bytes is cut short", len(page.Changes))
 		}
 		if err := visit(index, payload); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // historyWriter adds the changes of histories and timelines to the batch in which log entries are applied.
@@ -27,7 +28,7 @@ func newHistoryWriter(r engine.Reader, b engine.Batch, commit func() error) hist
 type historyLog struct {
 	shard katakv.ShardID
 	// meta is that of the replica. The writer updates its History.
-	meta  *Meta
+	meta  *layout.Meta
 	block historyBlock
 }
 
@@ -56,7 +57,7 @@ func (w *historyWriter) Append(m *historyLog, index katakv.Index, data []byte) e
 func (w *historyWriter) Flush(m *historyLog) {
 	b := &m.block
 	if b.changed {
-		w.batch.SetShared(b.record, historyKeyBytes)
+		w.batch.SetShared(b.record, layout.HistoryKeyBytes)
 		b.changed = false
 	}
 	if len(b.record) > historyBlockBytes {
@@ -66,13 +67,13 @@ func (w *historyWriter) Flush(m *historyLog) {
 
 // Change applies what HistoryEntry or TimelineEntry has made, in the entry at index.
 func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) error {
-	r := Decoder{data: data}
-	from, epoch := katakv.Index(r.uvarint(1<<64-1)), katakv.Epoch(r.uvarint(1<<64-1))
+	r := layout.Decoder{Data: data}
+	from, epoch := katakv.Index(r.Uvarint(1<<64-1)), katakv.Epoch(r.Uvarint(1<<64-1))
 	timeline := katakv.TimelineID(0)
-	if len(r.data) > 0 {
-		timeline = katakv.TimelineID(r.uvarint(1<<64 - 1))
+	if len(r.Data) > 0 {
+		timeline = katakv.TimelineID(r.Uvarint(1<<64 - 1))
 	}
-	if r.failed || len(r.data) > 0 {
+	if r.Failed || len(r.Data) > 0 {
 		return fmt.Errorf("change of the history in %d bytes", len(data))
 	}
 	if timeline != 0 {
@@ -84,10 +85,10 @@ func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) e
 	switch {
 	case from == 0 && epoch < h.Since:
 	case from == 0:
-		w.batch.DeleteRange(historySpan(m.shard))
-		*h, m.block = History{}, historyBlock{known: true}
+		w.batch.DeleteRange(layout.HistorySpan(m.shard))
+		*h, m.block = layout.History{}, historyBlock{known: true}
 	case !h.On():
-		*h = History{From: index + 1, Since: epoch}
+		*h = layout.History{From: index + 1, Since: epoch}
 	case from > h.From:
 		if err := w.trimHistory(m, from, index); err != nil {
 			return err
@@ -103,7 +104,7 @@ func (w *historyWriter) trimHistory(m *historyLog, from, applied katakv.Index) e
 	if err := w.commit(); err != nil { // the engine must have all blocks
 		return err
 	}
-	old := engine.Span{Start: historyKey(m.shard, 0), End: historyKey(m.shard, from)}
+	old := engine.Span{Start: layout.HistoryKey(m.shard, 0), End: layout.HistoryKey(m.shard, from)}
 	end := m.meta.History.Total // the size of all payloads in front of what remains
 	if from > applied {
 		m.block = historyBlock{known: true}
@@ -150,7 +151,7 @@ func (w *historyWriter) startTimeline(m *historyLog, index katakv.Index, id kata
 		index = t.End + 1
 	}
 	list := append(t.List, Timeline{ID: id, Start: index})
-	w.batch.Set(metaKey(m.shard, subTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
+	w.batch.Set(layout.MetaKey(m.shard, layout.SubTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
 	return nil
 }
 
@@ -163,7 +164,7 @@ func (w *historyWriter) endTimeline(m *historyLog, term katakv.Term) (ended bool
 	t, found, err := w.timelinesOf(m)
 	if ended = found && t.End == 0; ended {
 		t.End = m.meta.Applied
-		w.batch.Set(metaKey(m.shard, subTimelines), t.Encode())
+		w.batch.Set(layout.MetaKey(m.shard, layout.SubTimelines), t.Encode())
 	}
 	return ended, err
 }
@@ -175,7 +176,7 @@ func (w *historyWriter) splitTimelines(parent, child katakv.ShardID, index katak
 	if found {
 		t := OnlyTimelineZero()
 		t.End = index
-		w.batch.Set(metaKey(child, subTimelines), t.Encode())
+		w.batch.Set(layout.MetaKey(child, layout.SubTimelines), t.Encode())
 	}
 	return err
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Limits on lengths in a stream: no valid record is larger. An element of a collection may be as large as a value and
 // be part of a key.
 const (
-	maxStreamKeyBytes   = slotKeyBytes + 9 + katakv.MaxValueBytes + 64
-	maxStreamValueBytes = recordHeaderBytes + collectionBytes + katakv.MaxValueBytes + 64
+	maxStreamKeyBytes   = layout.SlotKeyBytes + 9 + katakv.MaxValueBytes + 64
+	maxStreamValueBytes = layout.RecordHeaderBytes + layout.CollectionBytes + katakv.MaxValueBytes + 64
 )
 
 // Installer receives a snapshot stream, stages it in the engine, and then replaces the whole state of a replica.
@@ -30,7 +31,7 @@ type Installer struct {
 	sum     uint64
 	started bool
 	ended   bool
-	meta    *Meta
+	meta    *layout.Meta
 	// failed is the first error; nothing is accepted after it.
 	failed error
 }
@@ -48,7 +49,7 @@ func NewInstaller(
 		own := *slots
 		in.slots = &own
 	}
-	ingestion, err := e.NewIngestion(ShardSpans(shard, in.slots))
+	ingestion, err := e.NewIngestion(layout.ShardSpans(shard, in.slots))
 	if err != nil {
 		return nil, fmt.Errorf("install snapshot of %v: %w", shard, err)
 	}
@@ -88,9 +89,9 @@ func (in *Installer) Complete() error {
 
 // Commit replaces the replica's state by the stream, which must be complete. The new state is durable on return. Commit
 // returns its Meta, with this replica's id. After an error the old state is unchanged.
-func (in *Installer) Commit() (Meta, error) {
+func (in *Installer) Commit() (layout.Meta, error) {
 	if in.failed != nil {
-		return Meta{}, in.failed
+		return layout.Meta{}, in.failed
 	}
 	if in.failed = in.Complete(); in.failed == nil {
 		if err := in.ingestion.Commit(); err != nil {
@@ -99,7 +100,7 @@ func (in *Installer) Commit() (Meta, error) {
 	}
 	if in.failed != nil {
 		in.ingestion.Abort()
-		return Meta{}, in.failed
+		return layout.Meta{}, in.failed
 	}
 	in.failed = errors.New("the snapshot is installed already")
 	return *in.meta, nil
@@ -143,7 +144,7 @@ func (in *Installer) take(data []byte) (int, error) {
 			return 0, fmt.Errorf("stream of version %d, want %d", data[0], streamVersion)
 		}
 		in.started = true
-		in.sum = crc64.Update(0, CRCTable, data[:1])
+		in.sum = crc64.Update(0, layout.CRCTable, data[:1])
 		return 1, nil
 	}
 	keyBytes, n, err := takeLength(data, maxStreamKeyBytes)
@@ -159,7 +160,7 @@ func (in *Installer) take(data []byte) (int, error) {
 	key := data[n : n+keyBytes]
 	n += keyBytes
 	limit := uint64(maxStreamValueBytes)
-	if key[0] == prefixHistory {
+	if key[0] == layout.PrefixHistory {
 		limit = maxStreamBlockBytes
 	}
 	valueBytes, m, err := takeLength(data[n:], limit)
@@ -171,7 +172,7 @@ func (in *Installer) take(data []byte) (int, error) {
 		return 0, err
 	}
 	n += valueBytes
-	in.sum = crc64.Update(in.sum, CRCTable, data[:n])
+	in.sum = crc64.Update(in.sum, layout.CRCTable, data[:n])
 	return n, nil
 }
 
@@ -180,7 +181,7 @@ func (in *Installer) takeEnd(data []byte, n int) (int, error) {
 	if len(data) < n+sumBytes {
 		return 0, nil
 	}
-	sum := crc64.Update(in.sum, CRCTable, data[:n])
+	sum := crc64.Update(in.sum, layout.CRCTable, data[:n])
 	if got := binary.BigEndian.Uint64(data[n:]); got != sum {
 		return 0, fmt.Errorf("checksum %016x of the stream, want %016x", got, sum)
 	}
@@ -200,45 +201,45 @@ func takeLength(data []byte, limit uint64) (length, n int, err error) {
 // record checks that a record is valid and belongs to the shard, and stages it. The ingestion checks spans and order.
 func (in *Installer) record(key, value []byte) error {
 	switch {
-	case isRecordKey(key):
-		if db, name, err := SplitRecordKey(key); err != nil || slot.In(db, name) != slotOf(key) {
+	case layout.IsRecordKey(key):
+		if db, name, err := layout.SplitRecordKey(key); err != nil || slot.In(db, name) != layout.SlotOf(key) {
 			return fmt.Errorf("key %x is stored under another slot than its own", key)
 		}
-		if _, err := decodeRecord(value); err != nil {
+		if _, err := layout.DecodeRecord(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
-	case prefixOf(key) == prefixExpiry:
-		if _, _, _, err := splitExpiryKey(key); err != nil {
+	case layout.PrefixOf(key) == layout.PrefixExpiry:
+		if _, _, _, err := layout.SplitExpiryKey(key); err != nil {
 			return err
 		}
-	case isPart(key) && len(key) < partPrefixBytes(key):
+	case layout.IsPart(key) && len(key) < layout.PartPrefixBytes(key):
 		return fmt.Errorf("key %x is not one of a part", key)
-	case prefixOf(key) == prefixRequest:
-		if _, err := decodeRequest(value); err != nil {
+	case layout.PrefixOf(key) == layout.PrefixRequest:
+		if _, err := layout.DecodeRequest(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
-	case prefixOf(key) == prefixForget:
-		if _, _, err := splitForgetKey(key); err != nil {
+	case layout.PrefixOf(key) == layout.PrefixForget:
+		if _, _, err := layout.SplitForgetKey(key); err != nil {
 			return err
 		}
-		if _, err := decodeCost(value); err != nil {
+		if _, err := layout.DecodeCost(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
-	case key[0] == prefixHistory:
+	case key[0] == layout.PrefixHistory:
 		if err := visitBlock(key, value, func(katakv.Index, uint64, []byte) bool { return true }); err != nil {
 			return err
 		}
-	case string(key) == string(metaKey(in.shard, subMeta)):
-		meta, err := decodeMeta(value)
+	case string(key) == string(layout.MetaKey(in.shard, layout.SubMeta)):
+		meta, err := layout.DecodeMeta(value)
 		if err != nil {
 			return err
 		}
-		if !sameSlots(meta.Slots, in.slots) {
+		if !layout.SameSlots(meta.Slots, in.slots) {
 			return fmt.Errorf("the snapshot is of other slots")
 		}
 		meta.Replica = in.replica
 		in.meta = &meta
-		value = encodeMeta(&meta)
+		value = layout.EncodeMeta(&meta)
 	}
 	return in.ingestion.Set(key, value)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -59,10 +60,10 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 // recordSpan returns the span of the records of a walk, or false if there are none.
 func recordSpan(database uint8, w *command.Walk) (engine.Span, bool) {
 	if database == 0 {
-		return slotSpan(prefixRecord, slot.Range{First: w.First, Last: w.Last}), true
+		return layout.SlotSpan(layout.PrefixRecord, slot.Range{First: w.First, Last: w.Last}), true
 	}
 	home := slot.In(database, nil)
-	span := databaseSpan(prefixRecord, database, home)
+	span := layout.DatabaseSpan(layout.PrefixRecord, database, home)
 	if w.First == home {
 		span.Start = binary.BigEndian.AppendUint32(span.Start, w.Hash)
 	}
@@ -89,13 +90,13 @@ func (k *walker) stored(key, data []byte) bool {
 	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.cleared(key) {
 		return true
 	}
-	r, err := decodeRecord(data)
+	r, err := layout.DecodeRecord(data)
 	if err != nil {
-		k.tx.refuseDamaged(clientKey(key), err)
+		k.tx.refuseDamaged(layout.ClientKey(key), err)
 		return false
 	}
-	s := slotOf(key)
-	return k.take(key, &r, !k.tx.gone(clientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
+	s := layout.SlotOf(key)
+	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
 }
 
 // goesOn accounts for what was read, and reports whether the walk continues.
@@ -117,15 +118,15 @@ func (k *walker) upTo(key []byte) bool {
 	for len(k.unapplied) > 0 && !k.stopped && k.failure == nil && (key == nil || k.unapplied[0] < string(key)) {
 		next := []byte(k.unapplied[0])
 		k.unapplied = k.unapplied[1:]
-		f := k.tx.lookup(clientKey(next))
+		f := k.tx.lookup(layout.ClientKey(next))
 		k.take(next, &f.record, f.present)
 	}
 	return !k.stopped && k.failure == nil
 }
 
-func (k *walker) take(key []byte, r *record, present bool) bool {
-	if present && !command.IsStaging(clientKey(key)) {
-		k.stopped = !k.visit(slotOf(key), clientKey(key), valueOf(r))
+func (k *walker) take(key []byte, r *layout.Record, present bool) bool {
+	if present && !command.IsStaging(layout.ClientKey(key)) {
+		k.stopped = !k.visit(layout.SlotOf(key), layout.ClientKey(key), valueOf(r))
 	}
 	return !k.stopped
 }
@@ -136,7 +137,7 @@ func (t *tx) unapplied(span engine.Span) []string {
 		return nil
 	}
 	var keys []string
-	note := func(_ effect, key, _ []byte) {
+	note := func(_ layout.Effect, key, _ []byte) {
 		if span.Contains(key) {
 			keys = append(keys, string(key))
 		}
@@ -145,7 +146,7 @@ func (t *tx) unapplied(span engine.Span) []string {
 		t.writer.overlay.layers[i].each(note)
 	}
 	for i := range t.writer.draft.list {
-		note(0, t.writer.draft.list[i].key, nil)
+		note(0, t.writer.draft.list[i].Key, nil)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
@@ -158,7 +159,7 @@ func (t *tx) cleared(key []byte) bool {
 }
 
 // flushed are the prefixes of what is deleted when a database is flushed. Remembered requests stay.
-var flushed = []byte{prefixPart, prefixRecord, prefixExpiry}
+var flushed = []byte{layout.PrefixPart, layout.PrefixRecord, layout.PrefixExpiry}
 
 // Flush implements [command.Tx].
 func (t *tx) Flush(w command.Walk, all bool) (next int) {
@@ -176,17 +177,17 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	var spans []engine.Span
 	for _, prefix := range flushed {
 		if all || t.database == 0 {
-			spans = append(spans, slotSpan(prefix, slots))
+			spans = append(spans, layout.SlotSpan(prefix, slots))
 		}
 		if all {
-			span := slotSpan(prefix-capital, slots)
+			span := layout.SlotSpan(prefix-layout.Capital, slots)
 			if home := slot.In(slot.Scripts, nil); slots.Contains(home) {
 				// The internal databases, of scripts and functions, come last and stay.
-				span.End = appendSlotKey(nil, prefix, slot.Scripts, home)
+				span.End = layout.AppendSlotKey(nil, prefix, slot.Scripts, home)
 			}
 			spans = append(spans, span)
 		} else if home := slot.In(t.database, nil); t.database != 0 && slots.Contains(home) {
-			spans = append(spans, databaseSpan(prefix, t.database, home))
+			spans = append(spans, layout.DatabaseSpan(prefix, t.database, home))
 		}
 	}
 	t.last = found{}

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // TestOperations runs one shard through a script: each line is one entry.
@@ -142,7 +143,7 @@ func TestWriterBatches(t *testing.T) {
 	if err := w.ApplyConf(one, 13, 4, cs, 9); err != nil {
 		t.Fatal(err)
 	}
-	if meta, err := kv.ReadMeta(e, 1); err != nil || meta.Applied != 10 {
+	if meta, err := layout.ReadMeta(e, 1); err != nil || meta.Applied != 10 {
 		t.Fatalf("before the commit: %+v, %v", meta, err)
 	}
 	if err := errors.Join(w.Commit(), w.Commit()); err != nil {
@@ -162,7 +163,7 @@ func TestWriterBatches(t *testing.T) {
 		t.Errorf("got %s and %s", a, b)
 	}
 	b := e.NewBatch()
-	kv.DeleteShard(b, 1, one.Meta().Slots)
+	layout.DeleteShard(b, 1, one.Meta().Slots)
 	if err := e.Commit(b); err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +222,7 @@ func TestMapChange(t *testing.T) {
 		t.Fatalf("without a map: got %s", got)
 	}
 	b := e.NewBatch()
-	kv.WriteMap(b, first.Encode())
+	layout.WriteMap(b, first.Encode())
 	if err := e.Commit(b); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +236,7 @@ func TestMapChange(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	encoded := w.MapChanged()
-	stored, err := kv.ReadMap(e)
+	stored, err := layout.ReadMap(e)
 	if err != nil || !bytes.Equal(encoded, stored) {
 		t.Fatalf("MapChanged %q, stored %q, %v", encoded, stored, err)
 	}

@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -33,7 +34,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.overlay.showExpired()
 		e.limited = l
 	}
-	l.limits, l.hands = limits, [databases]hand{}
+	l.limits, l.hands = limits, [layout.Databases]hand{}
 	if e.shard.traces == nil {
 		e.shard.traces = &Traces{Table: traces.New(0, e.shard.meta.Time)}
 	}
@@ -74,7 +75,7 @@ func (e *Evaluator) Sizes() (sizes []DatabaseSize, evicted uint64) {
 	if l == nil {
 		return nil, 0
 	}
-	for database := range uint8(databases) {
+	for database := range uint8(layout.Databases) {
 		if l.counts(database) && l.held.known {
 			sizes = append(sizes, DatabaseSize{database, l.held.bytes[database], l.held.keys[database]})
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // lock describes the keys that one logged part of a transaction has locked. It is stored in the part's record, and
@@ -29,7 +30,7 @@ type lock struct {
 }
 
 func lockHash(database uint8, key []byte) uint32 {
-	return crc32.Update(uint32(database), castagnoli, key)
+	return crc32.Update(uint32(database), layout.Castagnoli, key)
 }
 
 // add adds a key during the trial of a part. Call seal after the last one.
@@ -49,7 +50,7 @@ func (l *lock) addFlush(slots slot.Range, database uint8, all bool) {
 	l.addSlot(slots.First)
 	l.databases |= 1 << database
 	if all {
-		l.databases |= 1<<databases - 1
+		l.databases |= 1<<layout.Databases - 1
 	}
 	l.addSlot(slots.Last)
 }
@@ -125,8 +126,8 @@ func (all lockTable) from(s katakv.Slot) bool {
 
 // readLocks reads the locks of all parts that the engine holds for some slots.
 func readLocks(r engine.Reader, slots slot.Range) (all lockTable, err error) {
-	err = scanAll(r, slotSpan(prefixTransaction, slots), func(key, value []byte) error {
-		if key[slotKeyBytes] != subPart {
+	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, slots), func(key, value []byte) error {
+		if key[layout.SlotKeyBytes] != subPart {
 			return nil
 		}
 		p, err := decodeLoggedPart(key, value)

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Between the log entry of a transaction's part and its decision, other commands must neither read nor write the part's
@@ -125,8 +126,8 @@ type Transaction struct {
 // records.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
 	known := make(map[txn.ID]int)
-	err = scanAll(r, slotSpan(prefixTransaction, *m.meta.Slots), func(key, value []byte) (failure error) {
-		sub := key[slotKeyBytes]
+	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots), func(key, value []byte) (failure error) {
+		sub := key[layout.SlotKeyBytes]
 		s, id := splitTransactionKey(key)
 		t := Transaction{ID: id, Anchor: s}
 		if sub == subPart {

@@ -3,13 +3,14 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A long string is stored in parts of partBytes each; the last one may be shorter. See record.go.
 
 // readLong returns the bytes of a long string between two positions. If a part is damaged, the command is refused.
-func (t *tx) readLong(key []byte, s katakv.Slot, r *record, from, to int) []byte {
-	value, err := joinParts(from, to, func(number int) []byte { return t.part(s, r.creation, number) })
+func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
+	value, err := layout.JoinParts(from, to, func(number int) []byte { return t.part(s, r.Creation, number) })
 	if err != nil && t.failure == nil {
 		t.refuseDamaged(key, err)
 	}
@@ -18,17 +19,17 @@ func (t *tx) readLong(key []byte, s katakv.Slot, r *record, from, to int) []byte
 
 // part returns a part of a long string, or nil if it does not exist.
 func (t *tx) part(s katakv.Slot, creation katakv.Revision, number int) []byte {
-	t.key = appendPartKey(t.key[:0], t.database, s, creation, uint32(number))
+	t.key = layout.AppendPartKey(t.key[:0], t.database, s, creation, uint32(number))
 	value, _ := t.raw(t.key)
 	return value
 }
 
 // oldPart returns a part of a long string that is about to change; nil if the part is new. If it is too short, the
 // command is refused.
-func (t *tx) oldPart(key []byte, s katakv.Slot, r *record, number int) []byte {
-	part := t.part(s, r.creation, number)
-	if want := min(partBytes, r.size-number*partBytes); len(part) < want && t.failure == nil {
-		t.refuseDamaged(key, ShortPartError(number, len(part), want))
+func (t *tx) oldPart(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
+	part := t.part(s, r.Creation, number)
+	if want := min(layout.PartBytes, r.Size-number*layout.PartBytes); len(part) < want && t.failure == nil {
+		t.refuseDamaged(key, layout.ShortPartError(number, len(part), want))
 	}
 	return part
 }
@@ -38,8 +39,8 @@ func (t *tx) oldPart(key []byte, s katakv.Slot, r *record, number int) []byte {
 func (t *tx) writeParts(s katakv.Slot, creation katakv.Revision, at int, value []byte) {
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
 	for len(value) > 0 {
-		n := min(partBytes, len(value))
-		t.writer.draft.set(appendPartKey(nil, t.database, s, creation, uint32(at/partBytes)), value[:n:n])
+		n := min(layout.PartBytes, len(value))
+		t.writer.draft.set(layout.AppendPartKey(nil, t.database, s, creation, uint32(at/layout.PartBytes)), value[:n:n])
 		value, at = value[n:], at+n
 	}
 }
@@ -53,34 +54,34 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	old := found.record
 	if !found.present {
 		t.clear(key, found)
-		old = record{}
+		old = layout.Record{}
 	}
-	if old.isCollection() {
+	if old.IsCollection() {
 		t.refuse(errWrongType)
 		return
 	}
-	size := max(old.size, at+len(data))
+	size := max(old.Size, at+len(data))
 	s := slot.In(t.database, key)
-	if old.kind != kindLong {
+	if old.Kind != layout.KindLong {
 		value := make([]byte, size)
-		copy(value, old.payload)
+		copy(value, old.Payload)
 		copy(value[at:], data)
-		t.Set(key, value, old.expireAt)
+		t.Set(key, value, old.ExpireAt)
 		return
 	}
-	first := min(at, old.size) / partBytes * partBytes // a gap after the old end is filled with zeros
-	changed := make([]byte, min((at+len(data)+partBytes-1)/partBytes*partBytes, size)-first)
-	copy(changed, t.oldPart(key, s, &old, first/partBytes))
-	if last := (len(changed) - 1) / partBytes * partBytes; last > 0 {
-		copy(changed[last:], t.oldPart(key, s, &old, (first+last)/partBytes))
+	first := min(at, old.Size) / layout.PartBytes * layout.PartBytes // a gap after the old end is filled with zeros
+	changed := make([]byte, min((at+len(data)+layout.PartBytes-1)/layout.PartBytes*layout.PartBytes, size)-first)
+	copy(changed, t.oldPart(key, s, &old, first/layout.PartBytes))
+	if last := (len(changed) - 1) / layout.PartBytes * layout.PartBytes; last > 0 {
+		copy(changed[last:], t.oldPart(key, s, &old, (first+last)/layout.PartBytes))
 	}
 	copy(changed[at-first:], data)
 	if t.refusal != nil {
 		return
 	}
 	t.last.key = nil
-	next := longRecord(t.writer.revision(), old.creation, size)
-	next.expireAt = old.expireAt
+	next := layout.LongRecord(t.writer.revision(), old.Creation, size)
+	next.ExpireAt = old.ExpireAt
 	t.writer.draft.setRecord(t.database, key, next)
-	t.writeParts(s, old.creation, first, changed)
+	t.writeParts(s, old.Creation, first, changed)
 }

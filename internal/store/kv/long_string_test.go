@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // partsIn returns how many parts each long string has in an engine, by slot and creation.
@@ -122,7 +122,7 @@ func TestPartsGoWithTheirString(t *testing.T) {
 // proposeApart executes writes, and op in another request.
 func proposeApart(t *testing.T, l *leader, writes []command.Operation, op command.Operation, where string) {
 	t.Helper()
-	l.evaluator.Begin(l.next, kv.Stamp{Clock: noon, Time: noon})
+	l.evaluator.Begin(l.next, layout.Stamp{Clock: noon, Time: noon})
 	execute := func(ops ...command.Operation) {
 		if _, err := l.evaluator.Execute(ops); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 var errNoMeta = &katakv.Error{Code: katakv.CodeInvalid, Message: "only the meta shard holds the cluster map"}
@@ -18,7 +19,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	if t.shard.shard != katakv.MetaShard {
 		return command.ErrorReply(errNoMeta)
 	}
-	key := metaKey(katakv.MetaShard, subMap)
+	key := layout.MetaKey(katakv.MetaShard, layout.SubMap)
 	encoded, present := t.raw(key)
 	if !present {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "there is no cluster map yet"))

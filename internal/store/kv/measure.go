@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Measure is a request to count what databases with a limit hold. [Measure.Run] may take as long as reading them takes,
@@ -22,8 +23,8 @@ type Measure struct {
 type Measured struct {
 	Shard       katakv.ShardID
 	number      uint64
-	bytes, keys [databases]int64
-	large       map[ValueID]int64
+	bytes, keys [layout.Databases]int64
+	large       map[layout.ValueID]int64
 }
 
 // BeginMeasure returns the request to count what databases hold, if a limit needs that and nobody counts yet. The
@@ -39,7 +40,7 @@ func (e *Evaluator) BeginMeasure(view func() engine.Snapshot) *Measure {
 		l.held.add(e.overlay.layers[i].growth)
 	}
 	m := &Measure{Shard: e.shard.shard, view: view(), number: l.measuring, slots: *e.shard.meta.Slots}
-	for database := range uint8(databases) {
+	for database := range uint8(layout.Databases) {
 		if l.counts(database) {
 			m.of = append(m.of, database)
 		}
@@ -56,7 +57,7 @@ const measuredAtOnce = 4096
 
 // Run counts. It stops with an error soon after goOn has returned false.
 func (m *Measure) Run(goOn func() bool) (*Measured, error) {
-	done := &Measured{Shard: m.Shard, number: m.number, large: map[ValueID]int64{}}
+	done := &Measured{Shard: m.Shard, number: m.number, large: map[layout.ValueID]int64{}}
 	seen := 0
 	var failed error
 	step := func() bool {
@@ -66,19 +67,19 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 		return failed == nil
 	}
 	for _, database := range m.of {
-		err := m.view.Scan(databaseIn(m.slots, prefixRecord, database), func(key, value []byte) bool {
+		err := m.view.Scan(layout.DatabaseIn(m.slots, layout.PrefixRecord, database), func(key, value []byte) bool {
 			done.bytes[database] += int64(len(key) + len(value))
 			done.keys[database]++
-			if r, err := decodeRecord(value); err == nil && r.isLarge() {
-				done.large[r.valueID(database, slotOf(key))] = 0
+			if r, err := layout.DecodeRecord(value); err == nil && r.IsLarge() {
+				done.large[r.ValueID(database, layout.SlotOf(key))] = 0
 			}
 			return step()
 		})
 		failed = errors.Join(failed, err)
-		err = m.view.Scan(databaseIn(m.slots, prefixPart, database), func(key, value []byte) bool {
+		err = m.view.Scan(layout.DatabaseIn(m.slots, layout.PrefixPart, database), func(key, value []byte) bool {
 			size := int64(len(key) + len(value))
 			done.bytes[database] += size
-			if of, _ := SplitPartKey(key); len(done.large) > 0 {
+			if of, _ := layout.SplitPartKey(key); len(done.large) > 0 {
 				if bytes, large := done.large[of]; large {
 					done.large[of] = bytes + size
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // history is what one shard's log holds, from index 11 on, and what it leaves.
@@ -280,7 +281,7 @@ func (w *world) grow(shard int) {
 		model: maps.Clone(before.model), requests: before.requests.after(w.rng), index: katakv.Index(11 + len(h.entries)),
 		time: w.later(before.time), before: before.time,
 	}
-	l.evaluator.Begin(next.index, kv.Stamp{Clock: next.requests.clock, Time: next.time})
+	l.evaluator.Begin(next.index, layout.Stamp{Clock: next.requests.clock, Time: next.time})
 	requests, operations, all := 1+w.rng.IntN(3), 4, ""
 	if w.short {
 		requests, operations = 1, 1
@@ -361,7 +362,7 @@ func (w *world) pass(limit int) {
 func (w *world) check() {
 	for i, m := range w.machines {
 		state := w.logs[i].states[int(m.Meta().Applied)-10]
-		meta, err := kv.ReadMeta(w.engine, m.Shard())
+		meta, err := layout.ReadMeta(w.engine, m.Shard())
 		if err != nil || meta.Applied != m.Meta().Applied {
 			w.t.Fatalf("shard %d: applied %d, %v; want %d", i, meta.Applied, err, m.Meta().Applied)
 		}
@@ -437,7 +438,7 @@ func (w *world) expireAll(shard int) {
 			w.follow(l, h, len(h.entries))
 			continue
 		}
-		l.evaluator.Begin(katakv.Index(11+len(h.entries)), kv.Stamp{Clock: last.requests.clock, Time: last.time})
+		l.evaluator.Begin(katakv.Index(11+len(h.entries)), layout.Stamp{Clock: last.requests.clock, Time: last.time})
 		data, err := l.evaluator.Entry()
 		if err != nil {
 			w.t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Operations with a request id are executed once. The entry with the effects of an operation also stores its reply,
@@ -65,29 +66,29 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if !op.AnySlot && !op.OneSlot() {
 		return command.ErrorReply(errManySlots)
 	}
-	id := requestID{database: op.DB, slot: op.Slot(), id: op.Once.ID}
+	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}
 	known, found := t.remembered(id)
-	if found && d.state.Clock < known.until {
-		if !known.isOf(op) {
+	if found && d.state.Clock < known.Until {
+		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
 		}
 		e.recalled = true
 		if op.Once.FromNode() && op.Once.MayHaveOtherAttempts() {
 			// This reply may be lost as well: remember it for longer.
-			e.forget(id, known.until)
-			known.until = d.state.Clock + op.Once.Retention.Milliseconds()
+			e.forget(id, known.Until)
+			known.Until = d.state.Clock + op.Once.Retention.Milliseconds()
 			e.remember(id, &known)
 		}
-		return known.reply
+		return known.Reply
 	}
 	if found {
-		e.forget(id, known.until)
+		e.forget(id, known.Until)
 	}
 	own, most := op.Wait != nil || op.Once.FromNode(), int64(katakv.MaxRememberedBytes)
 	if op.Once.FromNode() {
 		most = maxOwnBytes
 	}
-	if d.state.remembered >= most {
+	if d.state.Remembered >= most {
 		return command.ErrorReply(errFull)
 	}
 	if !own {
@@ -114,7 +115,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && !e.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
-	e.rememberReply(id, op.Once, commandFingerprint(op), &kept)
+	e.rememberReply(id, op.Once, layout.Fingerprint(op), &kept)
 	return reply
 }
 
@@ -131,28 +132,28 @@ func fitsRequest(reply *command.Reply) bool {
 func (e *Evaluator) hasRoomFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
-		size <= katakv.MaxRememberedReplyBytes && e.draft.state.remembered < maxOwnReplies
+		size <= katakv.MaxRememberedReplyBytes && e.draft.state.Remembered < maxOwnReplies
 }
 
 // GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
 // The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
 // that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
-	if !op.Once.MayHaveOtherAttempts() || e.draft.state.remembered > maxMemoryBytes-vainBytes {
+	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > layout.MaxMemoryBytes-vainBytes {
 		return
 	}
-	e.rememberReply(requestID{database: op.DB, slot: op.Slot(), id: op.Once.ID}, op.Once, commandFingerprint(op), reply)
+	e.rememberReply(layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}, op.Once, layout.Fingerprint(op), reply)
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
 func (e *Evaluator) Recalled() bool { return e.recalled }
 
-func (e *Evaluator) rememberReply(id requestID, once *command.Once, fingerprint uint64, reply *command.Reply) {
+func (e *Evaluator) rememberReply(id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply) {
 	d := &e.draft
 	retention := max(once.Retention.Milliseconds(), 1) // so that this entry does not forget the request at once
-	e.remember(id, &request{
-		until: d.state.Clock + retention, made: d.state.Clock, index: d.index,
-		fingerprint: fingerprint, reply: *reply,
+	e.remember(id, &layout.Request{
+		Until: d.state.Clock + retention, Made: d.state.Clock, Index: d.index,
+		Fingerprint: fingerprint, Reply: *reply,
 	})
 }
 
@@ -174,49 +175,49 @@ func decided(reply *command.Reply, once *command.Once) bool {
 }
 
 // remembered returns the stored request with an id, even if its retention time is over.
-func (t *tx) remembered(id requestID) (r request, found bool) {
-	data, found := t.raw(id.key())
+func (t *tx) remembered(id layout.RequestID) (r layout.Request, found bool) {
+	data, found := t.raw(id.Key())
 	if !found {
-		return request{}, false
+		return layout.Request{}, false
 	}
-	r, err := decodeRequest(data)
-	t.fail(err, fmt.Sprintf("read request %q", id.id))
+	r, err := layout.DecodeRequest(data)
+	t.fail(err, fmt.Sprintf("read request %q", id.Id))
 	return r, err == nil
 }
 
 // remember adds a request to the remembered ones.
-func (e *Evaluator) remember(id requestID, r *request) {
-	key, forget, data := id.key(), id.forgetKey(r.until), encodeRequest(r)
-	invariant.Check(len(data) <= requestHeaderBytes+maxEncodedReplyBytes,
+func (e *Evaluator) remember(id layout.RequestID, r *layout.Request) {
+	key, forget, data := id.Key(), id.ForgetKey(r.Until), layout.EncodeRequest(r)
+	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
 	cost := len(key) + len(data) + len(forget)
 	e.draft.set(key, data)
 	e.draft.set(forget, binary.AppendUvarint(nil, uint64(cost)))
-	e.draft.state.remembered += int64(cost)
+	e.draft.state.Remembered += int64(cost)
 }
 
 // forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it
 // already.
-func (e *Evaluator) forget(id requestID, until int64) bool {
-	key := id.forgetKey(until)
+func (e *Evaluator) forget(id layout.RequestID, until int64) bool {
+	key := id.ForgetKey(until)
 	value, found := e.tx.raw(key)
 	if !found {
 		return false
 	}
-	cost, err := decodeCost(value)
-	e.tx.fail(err, fmt.Sprintf("forget request %q", id.id))
-	e.draft.delete(id.key())
+	cost, err := layout.DecodeCost(value)
+	e.tx.fail(err, fmt.Sprintf("forget request %q", id.Id))
+	e.draft.delete(id.Key())
 	e.draft.delete(key)
-	e.draft.state.remembered -= cost
-	invariant.Check(e.draft.state.remembered >= 0,
-		"%v remembers %d bytes of requests", e.shard.shard, e.draft.state.remembered)
+	e.draft.state.Remembered -= cost
+	invariant.Check(e.draft.state.Remembered >= 0,
+		"%v remembers %d bytes of requests", e.shard.shard, e.draft.state.Remembered)
 	return true
 }
 
 // sweepDue reports whether the entry that is being made should delete forgotten requests.
 func (e *Evaluator) sweepDue() bool {
 	s := &e.draft.state
-	return s.remembered > 0 && e.shard.meta.Slots != nil && s.Clock >= s.sweepAt
+	return s.Remembered > 0 && e.shard.meta.Slots != nil && s.Clock >= s.SweepAt
 }
 
 // sweep continues the round through the slots for so many steps.
@@ -227,11 +228,11 @@ func (e *Evaluator) sweep(steps int) {
 		if !e.sweepFrom(&steps) {
 			continue
 		}
-		if s.sweepSlot < katakv.SlotCount {
-			s.sweepSlot = katakv.SlotCount
+		if s.SweepSlot < katakv.SlotCount {
+			s.SweepSlot = katakv.SlotCount
 			continue
 		}
-		s.sweepSlot, s.sweepAt = 0, s.Clock+sweepInterval
+		s.SweepSlot, s.SweepAt = 0, s.Clock+sweepInterval
 		return
 	}
 }
@@ -240,28 +241,28 @@ func (e *Evaluator) sweep(steps int) {
 // the round: the slots of database 0, or those of the others.
 func (e *Evaluator) sweepFrom(steps *int) (done bool) {
 	s, slots := &e.draft.state, *e.shard.meta.Slots
-	prefix, half := byte(prefixForget), katakv.Slot(0)
-	if s.sweepSlot >= katakv.SlotCount {
-		prefix, half = prefixForget-capital, katakv.SlotCount
+	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
+	if s.SweepSlot >= katakv.SlotCount {
+		prefix, half = layout.PrefixForget-layout.Capital, katakv.SlotCount
 	}
-	slots.First = max(slots.First, s.sweepSlot-half)
+	slots.First = max(slots.First, s.SweepSlot-half)
 	if slots.First > slots.Last {
 		return true
 	}
 	done = true
-	err := e.tx.reader.Scan(slotSpan(prefix, slots), func(key, _ []byte) bool {
-		id, until, err := splitForgetKey(key)
+	err := e.tx.reader.Scan(layout.SlotSpan(prefix, slots), func(key, _ []byte) bool {
+		id, until, err := layout.SplitForgetKey(key)
 		e.tx.fail(err, "look for requests to forget")
 		if err != nil || *steps == 0 {
-			done, s.sweepSlot = false, half+id.slot
+			done, s.SweepSlot = false, half+id.Slot
 			return false
 		}
 		if until > s.Clock {
 			*steps--
-			done, s.sweepSlot = false, half+id.slot+1
+			done, s.SweepSlot = false, half+id.Slot+1
 			return false
 		}
-		id.id = append([]byte(nil), id.id...)
+		id.Id = append([]byte(nil), id.Id...)
 		// Requests that unapplied entries delete are no step, or a leader far ahead of its engine would get no further.
 		if e.forget(id, until) {
 			*steps--

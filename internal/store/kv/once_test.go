@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/script"
 )
 
@@ -224,7 +225,7 @@ func rememberBytes(t *testing.T, e engine.Engine, m *kv.ShardState, n int64) {
 	meta := *m.Meta()
 	meta.Remembered += n
 	b := e.NewBatch()
-	kv.WriteMeta(b, 1, &meta)
+	layout.WriteMeta(b, 1, &meta)
 	if err := e.Commit(b); err != nil {
 		t.Fatal(err)
 	}

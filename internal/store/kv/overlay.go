@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // overlay holds the effects of entries that were proposed and are not applied yet.
@@ -81,7 +82,7 @@ func (o *overlay) showExpired() {
 
 // effectsOn returns the map that is responsible for a key.
 func (o *overlay) effectsOn(key []byte) *pendings {
-	if isPart(key) {
+	if layout.IsPart(key) {
 		return &o.parts
 	}
 	return &o.others
@@ -98,9 +99,9 @@ func (o *overlay) find(key []byte) (pending, bool) {
 	}
 	for ; x.upTo < len(o.layers); x.upTo++ {
 		l := &o.layers[x.upTo]
-		l.each(func(kind effect, key, value []byte) {
+		l.each(func(kind layout.Effect, key, value []byte) {
 			if o.effectsOn(key) == x {
-				x.byKey[string(key)] = pending{index: l.index, present: kind == effectPut, value: value}
+				x.byKey[string(key)] = pending{index: l.index, present: kind == layout.EffectPut, value: value}
 			}
 		})
 	}
@@ -115,13 +116,13 @@ func (o *overlay) find(key []byte) (pending, bool) {
 
 // each visits the effects on single keys. It skips range deletions: they are in overlay.cleared, or delete parts that
 // nobody looks for any more.
-func (l *layer) each(visit func(kind effect, key, value []byte)) {
+func (l *layer) each(visit func(kind layout.Effect, key, value []byte)) {
 	for data := l.effects; len(data) > 0; {
-		kind, key, value, rest, err := takeEffect(data)
+		kind, key, value, rest, err := layout.TakeEffect(data)
 		if err != nil {
 			return // impossible: Proposed has got these effects from Entry
 		}
-		if kind != effectDeleteRange {
+		if kind != layout.EffectDeleteRange {
 			visit(kind, key, value)
 		}
 		data = rest
@@ -138,7 +139,7 @@ func (o *overlay) drop(index katakv.Index) {
 		l := &o.layers[n]
 		o.bytes -= len(l.effects) + l.hidden
 		if n < max(o.parts.upTo, o.others.upTo) {
-			l.each(func(_ effect, key, _ []byte) {
+			l.each(func(_ layout.Effect, key, _ []byte) {
 				if x := o.effectsOn(key); x.byKey[string(key)].index == l.index {
 					delete(x.byKey, string(key))
 				}

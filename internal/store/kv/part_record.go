@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // What a shard stores of transactions over several slots lies under 't' keys: first the slot, then the kind of record.
@@ -24,26 +25,26 @@ const (
 	subDecision = 1
 	subPart     = 2
 
-	transactionKeyBytes = slotKeyBytes + 1 + 16
+	transactionKeyBytes = layout.SlotKeyBytes + 1 + 16
 )
 
 // transactionKey returns the key of a transaction's part or decision in a slot.
 func transactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
-	key := appendSlotKey(make([]byte, 0, transactionKeyBytes), prefixTransaction, 0, s)
+	key := layout.AppendSlotKey(make([]byte, 0, transactionKeyBytes), layout.PrefixTransaction, 0, s)
 	return appendTransactionID(append(key, sub), id)
 }
 
 // splitTransactionKey decodes the result of transactionKey.
 func splitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
-	id := key[slotKeyBytes+1:]
-	return slotOf(key), txn.ID{
+	id := key[layout.SlotKeyBytes+1:]
+	return layout.SlotOf(key), txn.ID{
 		Node: katakv.NodeID(binary.BigEndian.Uint64(id)), Number: binary.BigEndian.Uint64(id[8:]),
 	}
 }
 
 // isPreparedKey reports whether an engine key is that of a transaction's part.
 func isPreparedKey(key []byte) bool {
-	return key[0] == prefixTransaction && len(key) == transactionKeyBytes && key[slotKeyBytes] == subPart
+	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == subPart
 }
 
 func appendTransactionID(dst []byte, id txn.ID) []byte {
@@ -100,7 +101,7 @@ func (p *loggedPart) encode(op *command.Operation) []byte {
 		changes |= level12Mark
 	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), partVersion)
-	data = appendUvarints(data,
+	data = layout.AppendUvarints(data,
 		uint64(p.index), uint64(p.position), uint64(p.time), p.random, uint64(p.maxValue), uint64(p.anchor),
 		changes, l.repeats, uint64(l.slots.First), uint64(l.slots.Last), uint64(l.databases),
 		uint64(len(l.keys)))
@@ -118,25 +119,25 @@ func decodeLoggedPart(key, data []byte) (p loggedPart, err error) {
 		return p, errNoLoggedPart
 	}
 	const any64, lastSlot = 1<<64 - 1, katakv.SlotCount - 1
-	r := Decoder{data: data[1:]}
-	p.index, p.position = katakv.Index(r.uvarint(any64)), int(r.uvarint(maxPosition))
-	p.time, p.random = int64(r.uvarint(maxStamp)), r.uvarint(any64)
-	p.maxValue, p.anchor = int(r.uvarint(katakv.MaxValueBytes)), katakv.Slot(r.uvarint(lastSlot))
-	changes := r.uvarint(1 << 62)
+	r := layout.Decoder{Data: data[1:]}
+	p.index, p.position = katakv.Index(r.Uvarint(any64)), int(r.Uvarint(layout.MaxPosition))
+	p.time, p.random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
+	p.maxValue, p.anchor = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
+	changes := r.Uvarint(1 << 62)
 	p.changes, p.level12 = int(changes&^level12Mark), changes&level12Mark != 0
-	l := &lock{index: p.index, repeats: r.uvarint(any64)}
+	l := &lock{index: p.index, repeats: r.Uvarint(any64)}
 	l.home, l.holder = splitTransactionKey(key)
-	l.slots = slot.Range{First: katakv.Slot(r.uvarint(lastSlot)), Last: katakv.Slot(r.uvarint(lastSlot))}
-	l.databases = uint32(r.uvarint(1<<32 - 1))
-	hashes := r.take(4 * r.uvarint(uint64(len(data))))
-	if r.failed {
+	l.slots = slot.Range{First: katakv.Slot(r.Uvarint(lastSlot)), Last: katakv.Slot(r.Uvarint(lastSlot))}
+	l.databases = uint32(r.Uvarint(1<<32 - 1))
+	hashes := r.Take(4 * r.Uvarint(uint64(len(data))))
+	if r.Failed {
 		return p, errNoLoggedPart
 	}
 	l.keys = make([]uint32, len(hashes)/4)
 	for i := range l.keys {
 		l.keys[i] = binary.BigEndian.Uint32(hashes[4*i:])
 	}
-	p.lock, p.operation = l, r.data
+	p.lock, p.operation = l, r.Data
 	return p, nil
 }
 
@@ -183,13 +184,13 @@ func decodeDecision(data []byte) (d decision, err error) {
 
 // abortedID returns the request id under which a slot remembers that a transaction was aborted, or that its part is
 // refused.
-func abortedID(s katakv.Slot, id txn.ID) requestID {
-	return requestID{slot: s, id: appendTransactionID([]byte("\x00aborted"), id)}
+func abortedID(s katakv.Slot, id txn.ID) layout.RequestID {
+	return layout.RequestID{Slot: s, Id: appendTransactionID([]byte("\x00aborted"), id)}
 }
 
 // transactionsIn returns how many parts and decisions the engine holds for some slots.
 func transactionsIn(r engine.Reader, slots slot.Range) (n int64, err error) {
-	err = r.Scan(slotSpan(prefixTransaction, slots), func(_, _ []byte) bool {
+	err = r.Scan(layout.SlotSpan(layout.PrefixTransaction, slots), func(_, _ []byte) bool {
 		n++
 		return true
 	})

@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if
@@ -32,7 +33,7 @@ func sharesOf(p *txn.Part) []slotShare {
 		op := &p.Commands[i]
 		share := of(op.Slot())
 		share.commands = append(share.commands, i)
-		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + commandFingerprint(op)
+		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + layout.Fingerprint(op)
 	}
 	for _, w := range p.Watched {
 		of(slot.In(w.DB, w.Key))
@@ -49,25 +50,25 @@ func (t *tx) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
 		if !t.ownsSlot(share.slot) {
 			return answer, false
 		}
-		r, found := t.remembered(requestID{slot: share.slot, id: p.Once.ID})
+		r, found := t.remembered(layout.RequestID{Slot: share.slot, Id: p.Once.ID})
 		switch {
-		case !found || e.draft.state.Clock >= r.until:
+		case !found || e.draft.state.Clock >= r.Until:
 			continue
-		case r.fingerprint != share.fingerprint:
+		case r.Fingerprint != share.fingerprint:
 			t.refuse(errOtherRequest)
 			return answer, false
-		case r.reply.Kind == command.ReplyNil:
+		case r.Reply.Kind == command.ReplyNil:
 			return txn.PartAnswer{Outcome: txn.PartChanged}, true
 		}
 		known++
-		for i := range min(len(r.reply.Array), len(share.commands)) {
-			answer.Replies[share.commands[i]] = r.reply.Array[i]
+		for i := range min(len(r.Reply.Array), len(share.commands)) {
+			answer.Replies[share.commands[i]] = r.Reply.Array[i]
 		}
 	}
 	switch {
 	case known > 0 && known < len(shares):
 		t.refuse(errOtherRequest)
-	case known == 0 && e.draft.state.remembered >= katakv.MaxRememberedBytes:
+	case known == 0 && e.draft.state.Remembered >= katakv.MaxRememberedBytes:
 		t.refuse(errFull)
 	}
 	return answer, known > 0 && t.refusal == nil
@@ -85,9 +86,9 @@ func (t *tx) rememberPart(p *txn.Part, replies []command.Reply) {
 				reply.Array = append(reply.Array, replies[i])
 			}
 		}
-		id := requestID{slot: share.slot, id: p.Once.ID}
+		id := layout.RequestID{Slot: share.slot, Id: p.Once.ID}
 		if old, found := t.remembered(id); found {
-			e.forget(id, old.until)
+			e.forget(id, old.Until)
 		}
 		e.rememberReply(id, p.Once, share.fingerprint, &reply)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 var errNotAnchor = &katakv.Error{
@@ -66,7 +67,7 @@ func (t *tx) stepTransaction(id txn.ID, s katakv.Slot, step txn.Step) txn.State 
 // stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
 func (t *tx) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
-	if r, found := t.remembered(abortedID(s, id)); found && t.writer.draft.state.Clock < r.until {
+	if r, found := t.remembered(abortedID(s, id)); found && t.writer.draft.state.Clock < r.Until {
 		return aborted
 	}
 	if step != txn.StepAsk && step != txn.StepAbort {
@@ -95,15 +96,15 @@ func (t *tx) decide(
 func (t *tx) refusePart(transaction txn.ID, s katakv.Slot) {
 	e, id := t.writer, abortedID(s, transaction)
 	if old, found := t.remembered(id); found {
-		e.forget(id, old.until)
+		e.forget(id, old.Until)
 	}
-	if e.draft.state.remembered >= maxOwnBytes {
+	if e.draft.state.Remembered >= maxOwnBytes {
 		t.refuse(errFull)
 		return
 	}
 	now := e.draft.state.Clock
-	e.remember(id, &request{
-		made: now, until: now + txn.Retention.Milliseconds(), index: e.draft.index,
+	e.remember(id, &layout.Request{
+		Made: now, Until: now + txn.Retention.Milliseconds(), Index: e.draft.index,
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // place is a shard with the slots of a and b, whose log is applied at once.
@@ -371,8 +372,8 @@ func (p *place) commit(id txn.ID) {
 // splitBetween splits the shard so that b stays and a goes to the new one, which it returns.
 func (p *place) splitBetween() *place {
 	p.t.Helper()
-	split := kv.Split{
-		Child: 2, At: slot.Of([]byte("a")), Configured: 2, Replicas: []kv.SplitReplica{{Parent: 11, Child: 21}},
+	split := layout.Split{
+		Child: 2, At: slot.Of([]byte("a")), Configured: 2, Replicas: []layout.SplitReplica{{Parent: 11, Child: 21}},
 	}
 	applyEntry(p.t, p.w, p.m, split.Entry(p.m.Meta().Slots))
 	return &place{t: p.t, e: p.e, m: openState(p.t, p.e, 2), w: p.w, clock: p.clock}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // ApplyPatch implements [command.Tx].
@@ -48,39 +49,39 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 // patchValue applies a PatchReplace or PatchUpdate.
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.isCollection() && !t.needs(&r) {
+	if r.IsCollection() && !t.needs(&r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
 		t.Event(keyevent.New, "new", p.Key)
 	}
-	was := record{} // the record whose expiry notes remain valid
+	was := layout.Record{} // the record whose expiry notes remain valid
 	if p.Kind == patch.KindUpdate {
-		if !old.stored || old.record.kind != r.kind {
+		if !old.stored || old.record.Kind != r.Kind {
 			t.refuse(patch.ErrMismatch)
 			return 0
 		}
-		was, r.creation, r.written = old.record, old.record.creation, old.record.written
+		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
 		t.forgetFields(p.Key, &old.record)
-		if t.clear(p.Key, &old); r.kind != kindString {
-			r.creation = t.creation()
+		if t.clear(p.Key, &old); r.Kind != layout.KindString {
+			r.Creation = t.creation()
 		}
 	}
 	t.patchParts(p, &r)
-	if r.revision = t.writer.revision(); r.kind == kindLong {
-		r.payload = longRecord(r.revision, r.creation, r.size).payload
+	if r.Revision = t.writer.revision(); r.Kind == layout.KindLong {
+		r.Payload = layout.LongRecord(r.Revision, r.Creation, r.Size).Payload
 	}
 	t.last = found{}
 	t.annotateEdits(p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
-	if r.expireAt == was.expireAt && r.mayHaveParts() == was.mayHaveParts() && NextFieldExpiry(&r) == NextFieldExpiry(&was) {
+	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() && layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
 		t.writer.draft.setRecord(t.database, p.Key, r)
-		return r.revision
+		return r.Revision
 	}
-	t.forgetExpiry(p.Key, was.expireAt)
+	t.forgetExpiry(p.Key, was.ExpireAt)
 	t.forgetFields(p.Key, &was)
 	t.putRecord(p.Key, r)
-	return r.revision
+	return r.Revision
 }
 
 // lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
@@ -103,17 +104,17 @@ func startsWithSet(events []patch.Event) bool {
 }
 
 // recordOfPatch returns the record that a patch describes, without its revisions.
-func recordOfPatch(p *patch.Patch) record {
-	r := record{kind: kindOf(p.Type), size: p.Size, expireAt: p.ExpireAt, payload: p.Head}
+func recordOfPatch(p *patch.Patch) layout.Record {
+	r := layout.Record{Kind: layout.KindOf(p.Type), Size: p.Size, ExpireAt: p.ExpireAt, Payload: p.Head}
 	if p.Long {
-		r.kind = kindLong
+		r.Kind = layout.KindLong
 	}
 	return r
 }
 
 // patchParts applies a patch's changes to the parts of the record r, and counts the writes in r.
-func (t *tx) patchParts(p *patch.Patch, r *record) {
-	c := elements{tx: t, key: p.Key, kind: r.kind, slot: slot.In(t.database, p.Key), record: *r, changing: true}
+func (t *tx) patchParts(p *patch.Patch, r *layout.Record) {
+	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: *r, changing: true}
 	for i := range p.Parts {
 		switch change := &p.Parts[i]; change.Kind {
 		case patch.PartSet:
@@ -124,14 +125,14 @@ func (t *tx) patchParts(p *patch.Patch, r *record) {
 			c.DeleteParts(change.Name, change.Value)
 		}
 	}
-	if r.isCollection() {
-		r.written = c.record.written
+	if r.IsCollection() {
+		r.Written = c.record.Written
 	}
 }
 
 // renameAll applies a PatchRename, and returns the new revision of the first target.
 func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
-	records := make([]record, len(renames))
+	records := make([]layout.Record, len(renames))
 	for i, r := range renames {
 		f := t.lookup(r.From)
 		if !f.stored {
@@ -153,8 +154,8 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 
 // forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
 // a shard with [Evaluator.KeepExpired] has no sweep.
-func (t *tx) forgetFields(key []byte, r *record) {
-	if at := NextFieldExpiry(r); r.expireAt == 0 || at < r.expireAt {
+func (t *tx) forgetFields(key []byte, r *layout.Record) {
+	if at := layout.NextFieldExpiry(r); r.ExpireAt == 0 || at < r.ExpireAt {
 		t.forgetExpiry(key, at)
 	}
 }
@@ -169,23 +170,23 @@ func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
 	r := old.record
 	if p.First {
 		t.clear(key, &old)
-		r = record{kind: kindOf(p.Type), size: p.Size, payload: p.Head, creation: t.creation()}
-	} else if !old.stored || r.expireAt != unfinished || r.kind != kindOf(p.Type) || r.size != p.Size ||
-		!bytes.Equal(r.payload, p.Head) {
+		r = layout.Record{Kind: layout.KindOf(p.Type), Size: p.Size, Payload: p.Head, Creation: t.creation()}
+	} else if !old.stored || r.ExpireAt != layout.Unfinished || r.Kind != layout.KindOf(p.Type) || r.Size != p.Size ||
+		!bytes.Equal(r.Payload, p.Head) {
 		return
 	}
 	t.last = found{}
-	r.revision, r.expireAt = t.writer.revision(), unfinished
+	r.Revision, r.ExpireAt = t.writer.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
-		t.writer.draft.set(append(AppendPartPrefix(nil, t.database, s, r.creation), name...), value)
-		r.written = min(r.written+1, manyParts)
+		t.writer.draft.set(append(layout.AppendPartPrefix(nil, t.database, s, r.Creation), name...), value)
+		r.Written = min(r.Written+1, layout.ManyParts)
 	})
 	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
 	if !t.needs(&r) {
 		return
 	}
 	if p.Last {
-		r.expireAt = expireAt
+		r.ExpireAt = expireAt
 		t.annotateEdits(key, &r, nil)
 		t.putRecord(key, r)
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
@@ -23,13 +24,13 @@ func CopyPatches(
 	// record has been copied already.
 	var from, part []byte
 	if len(cursor) > 0 {
-		d := Decoder{data: cursor}
-		if from, part = d.bytes(), d.data; d.failed {
+		d := layout.Decoder{Data: cursor}
+		if from, part = d.Bytes(), d.Data; d.Failed {
 			return nil, nil, fmt.Errorf("cursor %x of a copy", cursor)
 		}
 	}
 	c := patchCopier{reader: r, left: max(maxBytes, 1)}
-	for _, span := range recordSpans(slots) {
+	for _, span := range layout.RecordSpans(slots) {
 		if bytes.Compare(from, span.End) >= 0 {
 			continue
 		}
@@ -67,8 +68,8 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		c.next = command.AppendBytes(nil, engineKey)
 		return false
 	}
-	database, key, err := SplitRecordKey(bytes.Clone(engineKey))
-	r, damage := decodeRecord(bytes.Clone(data))
+	database, key, err := layout.SplitRecordKey(bytes.Clone(engineKey))
+	r, damage := layout.DecodeRecord(bytes.Clone(data))
 	if err := errors.Join(err, damage); err != nil {
 		c.failure = fmt.Errorf("key %.100q: %w", key, err)
 		return false
@@ -77,8 +78,8 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 	if c.left -= p.Bytes(); len(part) > 0 {
 		p.Kind = patch.KindUpdate
 	}
-	if r.mayHaveParts() {
-		span := r.valueID(database, p.Slot()).span()
+	if r.MayHaveParts() {
+		span := r.ValueID(database, p.Slot()).Span()
 		prefixBytes := len(span.Start)
 		span.Start = append(span.Start, part...)
 		c.failure = c.reader.Scan(span, func(key, value []byte) bool {

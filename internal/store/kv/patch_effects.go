@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // ErrUnknownSource is the error for an entry that renames a collection and was made below feature level 11.
@@ -22,12 +23,12 @@ func PatchesOf(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 		return nil, nil
 	}
 	e, err := decodeEffects(payload)
-	if err != nil || e.flags&(entrySplit|entryHistory) != 0 {
+	if err != nil || e.Flags&(layout.EntrySplit|layout.EntryHistory) != 0 {
 		return nil, err
 	}
 	c := newConverter(index)
-	err = e.eachEffect(func(kind effect, key, value []byte) error {
-		return c.add(&write{effect: kind, key: key, value: value})
+	err = e.EachEffect(func(kind layout.Effect, key, value []byte) error {
+		return c.add(&layout.Write{Effect: kind, Key: key, Value: value})
 	})
 	if err != nil {
 		return nil, err
@@ -44,14 +45,14 @@ type converter struct {
 	// records are the last writes of the keys, in the order of the first ones. at has their positions by engine key.
 	records []writtenRecord
 	at      map[string]int
-	values  map[ValueID]*changedValue
+	values  map[layout.ValueID]*changedValue
 }
 
 // writtenRecord is the state of a key after an entry. record is nil if the key was deleted.
 type writtenRecord struct {
 	database uint8
 	key      []byte
-	record   *record
+	record   *layout.Record
 }
 
 // changedValue is what an entry does to a collection or long string.
@@ -63,50 +64,50 @@ type changedValue struct {
 }
 
 func newConverter(index katakv.Index) *converter {
-	return &converter{index: index, at: make(map[string]int), values: make(map[ValueID]*changedValue)}
+	return &converter{index: index, at: make(map[string]int), values: make(map[layout.ValueID]*changedValue)}
 }
 
 // add takes the next effect. The converter keeps its slices.
-func (c *converter) add(w *write) error {
+func (c *converter) add(w *layout.Write) error {
 	switch {
-	case isRecordKey(w.key) && w.effect == effectDeleteRange:
+	case layout.IsRecordKey(w.Key) && w.Effect == layout.EffectDeleteRange:
 		// An entry has these before all other effects.
-		return eachFlushed(engine.Span{Start: w.key, End: w.value}, slot.Followed, func(db uint8, slots slot.Range) {
+		return eachFlushed(engine.Span{Start: w.Key, End: w.Value}, slot.Followed, func(db uint8, slots slot.Range) {
 			c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, DB: db, Slots: slots})
 		})
-	case isRecordKey(w.key):
+	case layout.IsRecordKey(w.Key):
 		return c.addRecord(w)
-	case isPart(w.key) && len(w.key) >= partPrefixBytes(w.key):
+	case layout.IsPart(w.Key) && len(w.Key) >= layout.PartPrefixBytes(w.Key):
 		c.addPart(w)
 	}
 	return nil
 }
 
-func (c *converter) addRecord(w *write) error {
-	database, key, err := SplitRecordKey(w.key)
+func (c *converter) addRecord(w *layout.Write) error {
+	database, key, err := layout.SplitRecordKey(w.Key)
 	if err != nil {
 		return err
 	}
-	next := writtenRecord{database: database, key: key, record: w.record}
-	if w.effect == effectPut && w.record == nil {
-		r, err := decodeRecord(w.value)
+	next := writtenRecord{database: database, key: key, record: w.Record}
+	if w.Effect == layout.EffectPut && w.Record == nil {
+		r, err := layout.DecodeRecord(w.Value)
 		if err != nil {
 			return fmt.Errorf("key %.100q: %w", key, err)
 		}
 		next.record = &r
 	}
-	if at, known := c.at[string(w.key)]; known {
+	if at, known := c.at[string(w.Key)]; known {
 		c.records[at] = next
 		return nil
 	}
-	c.at[string(w.key)], c.records = len(c.records), append(c.records, next)
+	c.at[string(w.Key)], c.records = len(c.records), append(c.records, next)
 	return nil
 }
 
-func (c *converter) addPart(w *write) {
-	of, name := SplitPartKey(w.key)
-	if of.creation == renameMarkCreation && len(name) >= 8 {
-		of.creation = katakv.Revision(binary.BigEndian.Uint64(name))
+func (c *converter) addPart(w *layout.Write) {
+	of, name := layout.SplitPartKey(w.Key)
+	if of.Creation == layout.RenameMarkCreation && len(name) >= 8 {
+		of.Creation = katakv.Revision(binary.BigEndian.Uint64(name))
 		if v := c.value(of); !v.hasSource {
 			v.renamed, v.hasSource, v.source = true, true, name[8:]
 		}
@@ -114,18 +115,18 @@ func (c *converter) addPart(w *write) {
 	}
 	switch v := c.value(of); {
 	case len(name) == 0: // the mark of a rename, or the deletion of the whole value
-		v.renamed = v.renamed || w.effect == effectDelete
-	case w.effect == effectPut:
-		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartSet, Name: name, Value: w.value})
-	case w.effect == effectDelete:
+		v.renamed = v.renamed || w.Effect == layout.EffectDelete
+	case w.Effect == layout.EffectPut:
+		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartSet, Name: name, Value: w.Value})
+	case w.Effect == layout.EffectDelete:
 		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDelete, Name: name})
 	default:
-		end := w.value[min(len(w.key)-len(name), len(w.value)):]
+		end := w.Value[min(len(w.Key)-len(name), len(w.Value)):]
 		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDeleteRange, Name: name, Value: end})
 	}
 }
 
-func (c *converter) value(of ValueID) *changedValue {
+func (c *converter) value(of layout.ValueID) *changedValue {
 	v := c.values[of]
 	if v == nil {
 		v = &changedValue{}
@@ -137,15 +138,15 @@ func (c *converter) value(of ValueID) *changedValue {
 // patches returns the flushes, then the renames of each slot, and then one patch for each of c.records, in their order.
 func (c *converter) patches() ([]patch.Patch, error) {
 	first, rest := c.flushes, make([]patch.Patch, len(c.records))
-	renames := make(map[ValueID]int) // positions in first, by database and slot
+	renames := make(map[layout.ValueID]int) // positions in first, by database and slot
 	for i, w := range c.records {
 		p := &rest[i]
-		if *p = patchOfRecord(w.database, w.key, w.record); w.record == nil || !w.record.mayHaveParts() {
+		if *p = patchOfRecord(w.database, w.key, w.record); w.record == nil || !w.record.MayHaveParts() {
 			continue
 		}
-		place := ValueID{database: w.database, slot: p.Slot()}
-		v := c.value(w.record.valueID(w.database, place.slot))
-		if p.Parts = v.parts; w.record.creation.Index() == c.index {
+		place := layout.ValueID{Database: w.database, Slot: p.Slot()}
+		v := c.value(w.record.ValueID(w.database, place.Slot))
+		if p.Parts = v.parts; w.record.Creation.Index() == c.index {
 			continue
 		}
 		if p.Kind = patch.KindUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {
@@ -169,23 +170,23 @@ func (c *converter) patches() ([]patch.Patch, error) {
 
 // patchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
 // deletes the key.
-func patchOfRecord(database uint8, key []byte, r *record) patch.Patch {
+func patchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	if r == nil {
 		return patch.Patch{Kind: patch.KindDelete, DB: database, Key: key}
 	}
 	p := patch.Patch{
 		Kind: patch.KindReplace, DB: database, Key: key,
-		Type: r.valueType(), Long: r.kind == kindLong, Size: r.size, ExpireAt: r.expireAt,
+		Type: r.ValueType(), Long: r.Kind == layout.KindLong, Size: r.Size, ExpireAt: r.ExpireAt,
 	}
 	if !p.Long {
-		p.Head = r.payload
+		p.Head = r.Payload
 	}
 	return p
 }
 
 // draftPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits in
 // its annotations. The last patches belong to the returned records, in their order.
-func draftPatches(index katakv.Index, list []write, a annotations) ([]patch.Patch, []writtenRecord, error) {
+func draftPatches(index katakv.Index, list []layout.Write, a annotations) ([]patch.Patch, []writtenRecord, error) {
 	c := newConverter(index)
 	for i := range list {
 		if err := c.add(&list[i]); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // places is a replica on Pebble, which answers reads as a leader does for clients.
@@ -37,7 +38,7 @@ func newPlaces(t testing.TB) *places {
 
 func (p *places) write(t testing.TB, op command.Operation) {
 	t.Helper()
-	p.evaluator.Begin(p.shard.Meta().Applied+1, kv.Stamp{Clock: noon, Time: noon})
+	p.evaluator.Begin(p.shard.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
 	replies, err := p.evaluator.Execute([]command.Operation{op})
 	if err != nil || replies[0].Kind == command.ReplyError {
 		t.Fatal(err, texts(replies))

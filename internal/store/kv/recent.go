@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Recent is what a replica keeps in memory of its latest entries: the locks of transactions, which keys were
@@ -39,19 +40,19 @@ func (m *ShardState) Recent() Recent { return m.recent }
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
 // note records an effect of the entry at index.
-func (r *Recent) note(index katakv.Index, kind effect, key, value []byte) error {
-	isRecord := isRecordKey(key)
-	if isRecord && kind != effectDeleteRange {
+func (r *Recent) note(index katakv.Index, kind layout.Effect, key, value []byte) error {
+	isRecord := layout.IsRecordKey(key)
+	if isRecord && kind != layout.EffectDeleteRange {
 		r.writes.add(index, r.clock, key)
 	}
 	switch {
-	case isRecord && kind == effectDelete && len(key) >= slotKeyBytes:
-		r.noteDeletion(deletion{index, slotOf(key)})
-	case isRecord && kind == effectDeleteRange:
+	case isRecord && kind == layout.EffectDelete && len(key) >= layout.SlotKeyBytes:
+		r.noteDeletion(deletion{index, layout.SlotOf(key)})
+	case isRecord && kind == layout.EffectDeleteRange:
 		r.deletions, r.forgotten = nil, index
-	case isPreparedKey(key) && kind == effectDelete:
+	case isPreparedKey(key) && kind == layout.EffectDelete:
 		r.locks = r.locks.without(splitTransactionKey(key))
-	case isPreparedKey(key) && kind == effectPut:
+	case isPreparedKey(key) && kind == layout.EffectPut:
 		p, err := decodeLoggedPart(key, value)
 		if err != nil {
 			return err
@@ -84,11 +85,11 @@ func (r *Recent) absentSince(s katakv.Slot) katakv.Index {
 func (t *tx) versionOf(s katakv.Slot, f *found) command.Version {
 	switch {
 	case f.present:
-		return command.Version{Index: f.record.revision.Index()}
+		return command.Version{Index: f.record.Revision.Index()}
 	case f.stored && t.expired(&f.record):
-		return command.Version{Index: f.record.revision.Index(), Time: f.record.expireAt}
+		return command.Version{Index: f.record.Revision.Index(), Time: f.record.ExpireAt}
 	case f.stored: // all its fields have expired
-		return command.Version{Index: f.record.revision.Index(), Time: t.time()}
+		return command.Version{Index: f.record.Revision.Index(), Time: t.time()}
 	case t.writer != nil: // an entry that is not applied yet may have deleted it
 		return command.Version{Index: t.writer.draft.index}
 	case f.damage != nil:

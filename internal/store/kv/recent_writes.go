@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -36,7 +37,7 @@ type recentWrite struct {
 
 // writeHash returns 64 bits, so that other keys practically never abort a transaction.
 func writeHash(key []byte) uint64 {
-	return uint64(crc32.Checksum(key, castagnoli))<<32 | uint64(crc32.ChecksumIEEE(key))
+	return uint64(crc32.Checksum(key, layout.Castagnoli))<<32 | uint64(crc32.ChecksumIEEE(key))
 }
 
 // add records that the entry at index has written or deleted a record. clock is the shard's.

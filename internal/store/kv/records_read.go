@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
@@ -26,7 +27,7 @@ func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.
 		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
 			n := len(keys)
 			keys = slices.Grow(keys, 1)[:n+1]
-			keys[n] = appendRecordKeyAt(slices.Grow(keys[n][:0], databaseKeyBytes+len(key)), op.DB, s, key)
+			keys[n] = layout.AppendRecordKeyAt(slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key)), op.DB, s, key)
 		}
 	}
 	return keys

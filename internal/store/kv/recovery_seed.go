@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // RecoverySeed describes the replica from which a shard that has lost its majority is recovered. At first it is the
@@ -25,10 +26,10 @@ type RecoverySeed struct {
 // value if there is none. If that replica has more slots than the seed, r is read to count the remembered requests and
 // the transactions that stay. The history of changes ends: the seed may lack its last entries. It is switched on again
 // as in a new shard.
-func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta Meta) error {
+func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Meta) error {
 	if seed.Slots != nil && meta.Slots != nil && *seed.Slots != *meta.Slots {
 		var err error
-		if meta.Remembered, err = rememberedIn(r, *seed.Slots); err != nil {
+		if meta.Remembered, err = layout.RememberedIn(r, *seed.Slots); err != nil {
 			return err
 		}
 		if meta.Transactions, err = keepTransactionsIn(r, b, *seed.Slots); err != nil {
@@ -37,11 +38,11 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta Meta) erro
 	}
 	meta.Replica, meta.Slots, meta.Configured = seed.Replica, seed.Slots, seed.Configured
 	meta.Applied, meta.AppliedTerm = seed.Index, max(seed.Term, meta.AppliedTerm)
-	b.DeleteRange(historySpan(seed.Shard))
-	b.Delete(metaKey(seed.Shard, subTimelines))
-	meta.History = History{}
+	b.DeleteRange(layout.HistorySpan(seed.Shard))
+	b.Delete(layout.MetaKey(seed.Shard, layout.SubTimelines))
+	meta.History = layout.History{}
 	meta.ConfState = &raftpb.ConfState{Voters: []uint64{uint64(seed.Replica)}}
-	WriteMeta(b, seed.Shard, &meta)
+	layout.WriteMeta(b, seed.Shard, &meta)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // replayBatchBytes is the size at which a replay commits a batch. It bounds memory, and is large enough that commits
@@ -65,7 +66,7 @@ func (r *Replay) open(shard katakv.ShardID) error {
 }
 
 // Meta returns the Meta of a shard, or nil if the replay does not hold it. Callers must not change it.
-func (r *Replay) Meta(shard katakv.ShardID) *Meta {
+func (r *Replay) Meta(shard katakv.ShardID) *layout.Meta {
 	if m := r.shards[shard]; m != nil {
 		return &m.meta
 	}
@@ -82,8 +83,8 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 	if index <= m.meta.Applied {
 		return 0, nil
 	}
-	if IsSplit(payload) {
-		s, err := SplitOf(payload)
+	if layout.IsSplit(payload) {
+		s, err := layout.SplitOf(payload)
 		if err != nil {
 			return 0, fmt.Errorf("apply entry %d of %v: %w", index, shard, err)
 		}
@@ -98,7 +99,7 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 	case !effective:
 		return 0, fmt.Errorf("entry %d of %v was made for other slots than %v: changes before it are missing", index,
 			shard, m.meta.Slots)
-	case !IsSplit(payload) && r.writer.batch.Bytes() < replayBatchBytes:
+	case !layout.IsSplit(payload) && r.writer.batch.Bytes() < replayBatchBytes:
 		return 0, nil
 	}
 	if err := r.writer.Commit(); err != nil {

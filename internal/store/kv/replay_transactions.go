@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // FinishTransactions decides the transactions over several slots that were under way. It applies those of which all
@@ -78,7 +79,7 @@ func (r *Replay) step(id txn.ID, s katakv.Slot, step txn.Step) (txn.State, error
 		return txn.State{}, fmt.Errorf("no shard has slot %d", s)
 	}
 	e := NewEvaluator(r.engine, m)
-	e.Begin(m.meta.Applied+1, Stamp{})
+	e.Begin(m.meta.Applied+1, layout.Stamp{})
 	replies, err := e.Execute([]command.Operation{txn.StepOf(id, s, step)})
 	if err != nil {
 		return txn.State{}, err

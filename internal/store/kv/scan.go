@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A page is read by the core's goroutine, while other shards wait. It ends at whichever limit is reached first.
@@ -75,14 +76,14 @@ type scanner struct {
 // seek reads from the present position up to the first key without the prefix, or until the page is full. If it finds
 // neither, it ends after the slot last.
 func (s *scanner) seek(last katakv.Slot) {
-	span := slotSpan(prefixRecord, slot.Range{First: s.slot, Last: last})
+	span := layout.SlotSpan(layout.PrefixRecord, slot.Range{First: s.slot, Last: last})
 	span.Start = append(span.Start, s.prefix...)
 	if bytes.Compare(s.start, s.prefix) > 0 {
-		span.Start = append(span.Start[:slotKeyBytes], s.start...)
+		span.Start = append(span.Start[:layout.SlotKeyBytes], s.start...)
 	}
 	ended := true
 	err := s.tx.reader.Scan(span, func(engineKey, data []byte) bool {
-		at, key := slotOf(engineKey), clientKey(engineKey)
+		at, key := layout.SlotOf(engineKey), layout.ClientKey(engineKey)
 		if !bytes.HasPrefix(key, s.prefix) {
 			s.skip(at, key)
 			ended = false
@@ -91,13 +92,13 @@ func (s *scanner) seek(last katakv.Slot) {
 		if command.IsStaging(key) {
 			return true
 		}
-		record, err := decodeRecord(data)
+		record, err := layout.DecodeRecord(data)
 		if err != nil {
 			s.tx.refuseDamaged(key, err)
 			return false
 		}
 		late := s.tx.needsLaterClock // scans go by the time in the state, and are never late
-		if record.expiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
+		if record.ExpiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
 			s.tx.needsLaterClock = late
 			return true
 		}
@@ -121,9 +122,9 @@ func (s *scanner) skip(at katakv.Slot, key []byte) {
 }
 
 // take adds a record to the page. If the page is full, the next one begins with that record.
-func (s *scanner) take(at katakv.Slot, key []byte, r *record) {
-	size := len(key) + r.size
-	if r.isCollection() {
+func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
+	size := len(key) + r.Size
+	if r.IsCollection() {
 		size = len(key)
 	}
 	if n := len(s.page.Records); n == maxPageRecords || (n > 0 && s.bytes+size > maxPageBytes) {
@@ -132,18 +133,18 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *record) {
 		return
 	}
 	s.bytes += size
-	if r.isCollection() {
+	if r.IsCollection() {
 		s.page.Records = append(s.page.Records, kata.Record{
-			Key: bytes.Clone(key), Revision: r.revision, Type: r.valueType(), Elements: r.size, ExpireAt: r.expireAt,
+			Key: bytes.Clone(key), Revision: r.Revision, Type: r.ValueType(), Elements: r.Size, ExpireAt: r.ExpireAt,
 		})
 		return
 	}
-	value := append([]byte{}, r.payload...)
-	if r.kind == kindLong {
-		value = s.tx.readLong(key, at, r, 0, r.size)
+	value := append([]byte{}, r.Payload...)
+	if r.Kind == layout.KindLong {
+		value = s.tx.readLong(key, at, r, 0, r.Size)
 	}
 	s.page.Records = append(s.page.Records, kata.Record{
-		Key: bytes.Clone(key), Revision: r.revision, Value: value, ExpireAt: r.expireAt,
+		Key: bytes.Clone(key), Revision: r.Revision, Value: value, ExpireAt: r.ExpireAt,
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -16,7 +17,7 @@ import (
 // entry, and the rest of its [Meta]. It is plain data.
 type ShardState struct {
 	shard katakv.ShardID
-	meta  Meta
+	meta  layout.Meta
 
 	// conf caches the encoded form of confOf. It is out of date once meta.ConfState is another pointer than confOf.
 	conf   []byte
@@ -53,7 +54,7 @@ type ShardState struct {
 
 // Open reads the state of the shard's replica from r. The error wraps engine.ErrNotFound if there is no replica.
 func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
-	meta, err := ReadMeta(r, shard)
+	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func (m *ShardState) Shard() katakv.ShardID { return m.shard }
 
 // Meta returns the replica's Meta, including entries that were applied but not committed yet. It belongs to m: callers
 // must not change it.
-func (m *ShardState) Meta() *Meta { return &m.meta }
+func (m *ShardState) Meta() *layout.Meta { return &m.meta }
 
 // Audited returns the index of the last applied entry that marks an audit, or zero if none was applied since Open.
 func (m *ShardState) Audited() katakv.Index { return m.audited }
@@ -137,7 +138,7 @@ func (m *ShardState) checkSlot(s katakv.Slot) *katakv.Error {
 // flush.
 func Destroy(e engine.Engine, m *ShardState) error {
 	b := e.NewBatch()
-	DeleteShard(b, m.shard, m.meta.Slots)
+	layout.DeleteShard(b, m.shard, m.meta.Slots)
 	if err := e.Commit(b); err != nil {
 		return fmt.Errorf("destroy replica %v of %v: %w", m.meta.Replica, m.shard, err)
 	}

@@ -8,13 +8,14 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // DiskUsage returns the approximate size on disk of a replica of shard, in bytes, without its history of changes: a
 // shard that is split because of its size would keep that. slots is nil for the meta shard.
 func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64, error) {
 	total := int64(0)
-	for _, span := range withoutHistory(ShardSpans(shard, slots)) {
+	for _, span := range layout.WithoutHistory(layout.ShardSpans(shard, slots)) {
 		bytes, err := e.DiskUsage(span)
 		if err != nil {
 			return 0, fmt.Errorf("size of %v: %w", shard, err)
@@ -29,12 +30,12 @@ func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64,
 func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
 	var failed error
 	records := func(first, last katakv.Slot) (total int64) { // zero if last is below first
-		for _, prefix := range []byte{prefixPart - capital, prefixRecord - capital, prefixPart, prefixRecord} {
+		for _, prefix := range []byte{layout.PrefixPart - layout.Capital, layout.PrefixRecord - layout.Capital, layout.PrefixPart, layout.PrefixRecord} {
 			if last < first || failed != nil {
 				return 0
 			}
 			var bytes int64
-			bytes, failed = e.DiskUsage(slotSpan(prefix, slot.Range{First: first, Last: last}))
+			bytes, failed = e.DiskUsage(layout.SlotSpan(prefix, slot.Range{First: first, Last: last}))
 			total += bytes
 		}
 		return total

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A snapshot stream holds the whole state of a shard. It may be cut into chunks anywhere:
@@ -23,7 +24,7 @@ const streamVersion = 1
 // SnapshotReader produces the stream of one shard from an engine snapshot, chunk by chunk.
 type SnapshotReader struct {
 	snapshot engine.Snapshot
-	meta     Meta
+	meta     layout.Meta
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
 	// isCopy is set if the stream leaves out the history and the timelines.
@@ -48,22 +49,22 @@ func NewCopyReader(s engine.Snapshot, shard katakv.ShardID) (*SnapshotReader, er
 
 // newStream begins the stream of a shard's state. A copy (isCopy) lacks the history of changes.
 func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*SnapshotReader, error) {
-	meta, err := ReadMeta(s, shard)
+	meta, err := layout.ReadMeta(s, shard)
 	if err != nil {
 		return nil, fmt.Errorf("read snapshot: %w", err)
 	}
-	r := &SnapshotReader{snapshot: s, meta: meta, spans: ShardSpans(shard, meta.Slots), isCopy: isCopy}
+	r := &SnapshotReader{snapshot: s, meta: meta, spans: layout.ShardSpans(shard, meta.Slots), isCopy: isCopy}
 	if isCopy {
-		r.meta.History = History{}
-		r.spans = withoutHistory(r.spans)
+		r.meta.History = layout.History{}
+		r.spans = layout.WithoutHistory(r.spans)
 	}
 	r.pending = append(r.pending, streamVersion)
-	r.sum = crc64.Update(0, CRCTable, r.pending)
+	r.sum = crc64.Update(0, layout.CRCTable, r.pending)
 	return r, nil
 }
 
 // Meta returns the Meta in the snapshot, which is that of the sender's replica.
-func (r *SnapshotReader) Meta() Meta { return r.meta }
+func (r *SnapshotReader) Meta() layout.Meta { return r.meta }
 
 // Left returns the engine spans that are still to be read. They are valid until the next call of Next.
 func (r *SnapshotReader) Left() []engine.Span { return r.spans }
@@ -86,22 +87,22 @@ func (r *SnapshotReader) Next(maxBytes int) (data []byte, final bool, err error)
 func (r *SnapshotReader) fill(maxBytes int) error {
 	if len(r.spans) == 0 {
 		r.pending = append(r.pending, 0)
-		r.sum = crc64.Update(r.sum, CRCTable, r.pending[len(r.pending)-1:])
+		r.sum = crc64.Update(r.sum, layout.CRCTable, r.pending[len(r.pending)-1:])
 		r.pending = binary.BigEndian.AppendUint64(r.pending, r.sum)
 		r.ended = true
 		return nil
 	}
 	stopped := false
 	err := r.snapshot.Scan(r.spans[0], func(key, value []byte) bool {
-		if r.isCopy && key[0] == prefixMeta && key[len(key)-1] == subTimelines {
+		if r.isCopy && key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubTimelines {
 			return true
 		}
 		before := len(r.pending)
-		if r.isCopy && key[0] == prefixMeta && key[len(key)-1] == subMeta {
-			value = encodeMeta(&r.meta)
+		if r.isCopy && key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubMeta {
+			value = layout.EncodeMeta(&r.meta)
 		}
 		r.pending = appendStreamRecord(r.pending, key, value)
-		r.sum = crc64.Update(r.sum, CRCTable, r.pending[before:])
+		r.sum = crc64.Update(r.sum, layout.CRCTable, r.pending[before:])
 		if len(r.pending) < maxBytes {
 			return true
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/enginetest"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // engines are the two that every snapshot test runs over.
@@ -96,15 +97,15 @@ func chunks(t testing.TB, e engine.Engine, maxBytes int) [][]byte {
 	}
 }
 
-func install(e engine.Engine, slots *slot.Range, chunks [][]byte) (kv.Meta, error) {
+func install(e engine.Engine, slots *slot.Range, chunks [][]byte) (layout.Meta, error) {
 	in, err := kv.NewInstaller(e, 1, 99, slots)
 	if err != nil {
-		return kv.Meta{}, err
+		return layout.Meta{}, err
 	}
 	defer in.Abort()
 	for _, data := range chunks {
 		if err := in.Add(data); err != nil {
-			return kv.Meta{}, err
+			return layout.Meta{}, err
 		}
 	}
 	return in.Commit()

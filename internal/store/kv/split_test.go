@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // halves returns two keys whose slots lie apart, and the slot of the upper one.
@@ -16,8 +17,8 @@ func halves() (low, high string, at katakv.Slot) {
 	return slot.Range{First: 0, Last: 100}.Key("low"), slot.Range{First: 9000, Last: 9000}.Key("high"), 9000
 }
 
-func splitAt(at katakv.Slot, parent katakv.ReplicaID) *kv.Split {
-	return &kv.Split{Child: 7, At: at, Configured: 5, Replicas: []kv.SplitReplica{{Parent: parent, Child: 70}, {Parent: 99, Child: 71}}}
+func splitAt(at katakv.Slot, parent katakv.ReplicaID) *layout.Split {
+	return &layout.Split{Child: 7, At: at, Configured: 5, Replicas: []layout.SplitReplica{{Parent: parent, Child: 70}, {Parent: 99, Child: 71}}}
 }
 
 func TestSplitDividesTheState(t *testing.T) {

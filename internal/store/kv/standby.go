@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // standbyRecord is how far a shard of a standby cluster has applied the changes of its primary. The entry that applies
@@ -29,22 +30,22 @@ type standbyRecord struct {
 }
 
 func (s *standbyRecord) encode() []byte {
-	data := appendUvarints(appendFlag(nil, s.following), s.position.Batch, s.position.Step, uint64(s.stale))
+	data := layout.AppendUvarints(layout.AppendFlag(nil, s.following), s.position.Batch, s.position.Step, uint64(s.stale))
 	return append(data, s.sweep...)
 }
 
 // standby returns the shard's record, including writes that are not applied yet.
 func (t *tx) standby() (s standbyRecord) {
-	data, found := t.raw(metaKey(t.shard.shard, subStandby))
+	data, found := t.raw(layout.MetaKey(t.shard.shard, layout.SubStandby))
 	if !found {
 		return s
 	}
 	const most = 1<<63 - 1
-	r := Decoder{data: data}
-	s.following = r.uvarint(1) == 1
-	s.position = internode.StandbyPosition{Batch: r.uvarint(most), Step: r.uvarint(most)}
-	s.stale = katakv.Index(r.uvarint(most))
-	if s.sweep = bytes.Clone(r.data); r.failed {
+	r := layout.Decoder{Data: data}
+	s.following = r.Uvarint(1) == 1
+	s.position = internode.StandbyPosition{Batch: r.Uvarint(most), Step: r.Uvarint(most)}
+	s.stale = katakv.Index(r.Uvarint(most))
+	if s.sweep = bytes.Clone(r.Data); r.Failed {
 		t.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
 	}
 	return s
@@ -95,7 +96,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 			break
 		}
 	}
-	e.draft.set(metaKey(t.shard.shard, subStandby), s.encode())
+	e.draft.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
 	e.draft.level = max(e.draft.level, byte(feature.Level11))
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
@@ -120,7 +121,7 @@ func (t *tx) applyStandbyStep(step *internode.StandbyStep, s *standbyRecord) (fi
 }
 
 func (t *tx) hasRecords(slots slot.Range) (found bool) {
-	for _, span := range recordSpans(slots) {
+	for _, span := range layout.RecordSpans(slots) {
 		found = found || len(t.unapplied(span)) > 0
 		t.fail(t.reader.Scan(span, func(_, _ []byte) bool { found = true; return false }), "look for keys")
 	}
@@ -131,7 +132,7 @@ func (t *tx) hasRecords(slots slot.Range) (found bool) {
 // from which to continue, or nil at the end. Loaded scripts, and streams that this cluster fills itself, stay.
 func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
 	keys, size := 0, 0
-	for _, span := range recordSpans(slots) {
+	for _, span := range layout.RecordSpans(slots) {
 		if bytes.Compare(s.sweep, span.Start) > 0 {
 			span.Start = s.sweep
 		}
@@ -144,7 +145,7 @@ func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8)
 				return false
 			}
 			keys, size = keys+1, size+len(value)
-			if r, err := decodeRecord(value); err != nil || r.revision.Index() <= s.stale {
+			if r, err := layout.DecodeRecord(value); err != nil || r.Revision.Index() <= s.stale {
 				t.deleteIfStale(bytes.Clone(at), s.stale, lastDatabase)
 			}
 			return t.refusal == nil
@@ -154,14 +155,14 @@ func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8)
 }
 
 func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
-	database, key, err := SplitRecordKey(at)
+	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase || database == slot.Scripts ||
 		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {
 		return
 	}
 	t.database, t.last = database, found{}
-	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.revision.Index() <= stale {
+	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.Revision.Index() <= stale {
 		t.Delete(key)
 	}
 }

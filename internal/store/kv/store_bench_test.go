@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // BenchmarkStore executes commands that store 100,000 elements (the intersection 50,000), and tells for how long each
@@ -25,7 +26,7 @@ func BenchmarkStore(b *testing.B) {
 			steps[i] += time.Since(began)
 			began = time.Now()
 		}
-		evaluator.Begin(m.Meta().Applied+1, kv.Stamp{Clock: noon, Time: noon})
+		evaluator.Begin(m.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
 		replies, err := evaluator.Execute([]command.Operation{op})
 		if err != nil || replies[0].Kind == command.ReplyError {
 			b.Fatal(err, texts(replies))

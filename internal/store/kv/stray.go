@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A replica that has not applied a split yet still holds the slots of the new shard. Data for the new shard must not be
@@ -76,7 +77,7 @@ func DeleteStrays(e engine.Engine, slots slot.Range) error {
 
 // deleteStrays adds the deletion of everything in some slots to b, if there is anything.
 func deleteStrays(r engine.Reader, b engine.Batch, slots slot.Range) error {
-	for _, span := range slotSpans(slots) {
+	for _, span := range layout.SlotSpans(slots) {
 		found := false
 		if err := r.Scan(span, func(_, _ []byte) bool { found = true; return false }); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // When all nodes are rolled back to a disk snapshot, log indexes and Raft terms are used a second time, for other
@@ -139,7 +140,7 @@ func ReadTimelines(r engine.Reader, shard katakv.ShardID, applied katakv.Index) 
 
 // storedTimelines reads the record. found is false if the shard has never started a timeline.
 func storedTimelines(r engine.Reader, shard katakv.ShardID) (t Timelines, found bool, err error) {
-	data, err := r.Get(metaKey(shard, subTimelines))
+	data, err := r.Get(layout.MetaKey(shard, layout.SubTimelines))
 	if errors.Is(err, engine.ErrNotFound) {
 		return OnlyTimelineZero(), false, nil
 	}

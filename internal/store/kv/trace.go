@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -45,7 +46,7 @@ func (t *tx) trace(op *command.Operation) {
 
 // covers reports whether a database has a limit, and so has traces. s may be nil.
 func (s *Traces) covers(database uint8) bool {
-	return s != nil && int(database) < databases && s.of[database].MaxBytes != 0
+	return s != nil && int(database) < layout.Databases && s.of[database].MaxBytes != 0
 }
 
 // Used implements [command.Tx].

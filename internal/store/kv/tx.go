@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // tx executes commands on a shard, one after the other. It implements [command.Tx], through which commands read and
@@ -76,7 +77,7 @@ type tx struct {
 // for a reply.
 type found struct {
 	key             []byte
-	record          record
+	record          layout.Record
 	stored, present bool
 	borrowed        bool
 	// damage is the reason why the record cannot be decoded. It is there, but nothing else is known of it.
@@ -158,7 +159,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 // allowRollback prepares to roll back what the current command writes from now on, in case it is refused.
 func (t *tx) allowRollback() {
 	if e := t.writer; e != nil && !e.undoable {
-		e.undoable, e.before, e.memoryBefore = true, e.draft.mark(), e.draft.state.memory
+		e.undoable, e.before, e.memoryBefore = true, e.draft.mark(), e.draft.state.Memory
 	}
 }
 
@@ -169,7 +170,7 @@ func (t *tx) endSavepoint() {
 	if t.refusal != nil {
 		t.last = found{}
 		e.draft.decide(e.before, false)
-		e.draft.state.memory = e.memoryBefore
+		e.draft.state.Memory = e.memoryBefore
 	}
 	e.draft.settle()
 	e.undoable, e.before = false, savepoint{}
@@ -235,7 +236,7 @@ func (t *tx) drafted(key []byte) (pending, bool) {
 	}
 	d := &t.writer.draft
 	if at, ok := d.find(key); ok {
-		return pending{present: d.list[at].effect == effectPut, value: d.list[at].value}, true
+		return pending{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
 	}
 	return pending{}, d.hides(key)
 }
@@ -281,12 +282,12 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 
 // readRecord fills in t.last.
 func (t *tx) readRecord(s katakv.Slot, key []byte) {
-	t.key = appendRecordKeyAt(t.key[:0], t.database, s, key)
+	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
 	if t.writer != nil {
 		if at, ok := t.writer.draft.find(t.key); ok {
 			w := &t.writer.draft.list[at]
-			if t.last.borrowed = true; w.record != nil {
-				t.last.record, t.last.stored, t.last.present = *w.record, true, !t.gone(key, s, w.record)
+			if t.last.borrowed = true; w.Record != nil {
+				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.gone(key, s, w.Record)
 			}
 			return
 		}
@@ -300,7 +301,7 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	if !present {
 		return
 	}
-	r, err := decodeRecord(data)
+	r, err := layout.DecodeRecord(data)
 	if err != nil {
 		t.last.damage = err
 		return
@@ -328,10 +329,10 @@ func (t *tx) time() int64 {
 }
 
 // expired reports whether a record has expired by the shard's time.
-func (t *tx) expired(r *record) bool { return r.expireAt != 0 && t.timeReached(r.expireAt) }
+func (t *tx) expired(r *layout.Record) bool { return r.ExpireAt != 0 && t.timeReached(r.ExpireAt) }
 
 // gone reports whether a stored record counts as absent, because it or all fields of its hash have expired.
-func (t *tx) gone(key []byte, s katakv.Slot, r *record) bool {
+func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
 	return t.expired(r) || t.allFieldsExpired(key, s, r)
 }
 
@@ -389,8 +390,8 @@ func (t *tx) Exists(key []byte) bool {
 	return f.present || f.damage != nil
 }
 
-func valueOf(r *record) command.KeyInfo {
-	return command.KeyInfo{Type: r.valueType(), Size: r.size, Revision: r.revision, ExpireAt: r.expireAt}
+func valueOf(r *layout.Record) command.KeyInfo {
+	return command.KeyInfo{Type: r.ValueType(), Size: r.Size, Revision: r.Revision, ExpireAt: r.ExpireAt}
 }
 
 // Read implements [command.Tx].
@@ -400,16 +401,16 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 		return nil
 	}
 	switch {
-	case f.record.isCollection():
+	case f.record.IsCollection():
 		t.refuse(errWrongType)
 		return nil
-	case f.record.kind == kindLong:
+	case f.record.Kind == layout.KindLong:
 		return t.readLong(key, slot.In(t.database, key), &f.record, from, to)
 	}
 	if f.borrowed {
-		return append([]byte{}, f.record.payload[from:to]...)
+		return append([]byte{}, f.record.Payload[from:to]...)
 	}
-	return f.record.payload[from:to:to]
+	return f.record.Payload[from:to:to]
 }
 
 // mayWrite must be called before each write of a key. It reports whether the current command may write it.
@@ -427,7 +428,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	e, s := t.writer, slot.In(t.database, key)
-	if len(value) > partBytes && !t.mayCreate() {
+	if len(value) > layout.PartBytes && !t.mayCreate() {
 		return 0
 	}
 	creation, revision := e.nextRevision()
@@ -440,12 +441,12 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		e.draft.deleteRecord(t.database, key)
 		return revision
 	}
-	r := stringRecord(revision, value)
-	if len(value) > partBytes {
-		r = longRecord(revision, creation, len(value))
+	r := layout.StringRecord(revision, value)
+	if len(value) > layout.PartBytes {
+		r = layout.LongRecord(revision, creation, len(value))
 		t.writeParts(s, creation, 0, value)
 	}
-	r.expireAt = expireAt
+	r.ExpireAt = expireAt
 	t.putRecord(key, r)
 	return revision
 }
@@ -461,8 +462,8 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	r := t.lookup(key).record
 	t.last = found{}
-	t.forgetExpiry(key, r.expireAt)
-	r.revision, r.expireAt = t.writer.revision(), expireAt
+	t.forgetExpiry(key, r.ExpireAt)
+	r.Revision, r.ExpireAt = t.writer.revision(), expireAt
 	t.putRecord(key, r)
 }
 
@@ -494,16 +495,16 @@ func (t *tx) clear(key []byte, old *found) {
 			t.addExpiredEvent(key, &old.record)
 		}
 		t.writer.deleteParts(slot.In(t.database, key), &old.record)
-		t.forgetExpiry(key, old.record.expireAt)
+		t.forgetExpiry(key, old.record.ExpireAt)
 	}
 }
 
 // putRecord writes a record and its expiry notes.
-func (t *tx) putRecord(key []byte, r record) {
-	if t.writer.draft.setRecord(t.database, key, r); r.expireAt == unfinished {
+func (t *tx) putRecord(key []byte, r layout.Record) {
+	if t.writer.draft.setRecord(t.database, key, r); r.ExpireAt == layout.Unfinished {
 		return
 	}
-	if r.expireAt != 0 {
+	if r.ExpireAt != 0 {
 		*t.writer.extraKeys.at(t.shard, slot.In(t.database, key)) = extraKeysSome
 		t.writer.expires(t.database, key, &r)
 	}
@@ -513,7 +514,7 @@ func (t *tx) putRecord(key []byte, r record) {
 // forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.
 func (t *tx) forgetExpiry(key []byte, expireAt int64) {
 	if expireAt != 0 {
-		t.writer.draft.delete(appendExpiryKey(nil, t.database, expireAt, key))
+		t.writer.draft.delete(layout.AppendExpiryKey(nil, t.database, expireAt, key))
 	}
 }
 

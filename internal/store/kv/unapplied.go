@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // unapplied holds parts that were written or deleted by entries not applied yet, sorted by engine key. It is filled
@@ -33,8 +34,8 @@ func (w *writes) ordered() *unapplied {
 		w.unapplied, w.inOrder, w.gaps = newUnapplied(), 0, gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
-		if next := &w.list[w.inOrder]; isPart(next.key) && next.effect != effectDeleteRange {
-			w.unapplied.ReplaceOrInsert(unappliedPart{key: next.key, at: w.inOrder})
+		if next := &w.list[w.inOrder]; layout.IsPart(next.Key) && next.Effect != layout.EffectDeleteRange {
+			w.unapplied.ReplaceOrInsert(unappliedPart{key: next.Key, at: w.inOrder})
 		}
 	}
 	return w.unapplied
@@ -47,10 +48,10 @@ func (o *overlay) ordered() *unapplied {
 	}
 	for ; o.inOrder < len(o.layers); o.inOrder++ {
 		l := &o.layers[o.inOrder]
-		l.each(func(kind effect, key, value []byte) {
-			if isPart(key) {
+		l.each(func(kind layout.Effect, key, value []byte) {
+			if layout.IsPart(key) {
 				o.unapplied.ReplaceOrInsert(unappliedPart{
-					key: key, pending: pending{l.index, kind == effectPut, value},
+					key: key, pending: pending{l.index, kind == layout.EffectPut, value},
 				})
 			}
 		})
@@ -60,8 +61,8 @@ func (o *overlay) ordered() *unapplied {
 
 // forget removes the parts of an entry that is applied.
 func (o *overlay) forget(l *layer) {
-	l.each(func(_ effect, key, _ []byte) {
-		if isPart(key) {
+	l.each(func(_ layout.Effect, key, _ []byte) {
+		if layout.IsPart(key) {
 			if p, ok := o.unapplied.Get(unappliedPart{key: key}); ok && p.index == l.index {
 				o.unapplied.Delete(p)
 			}
@@ -128,7 +129,7 @@ func (t *tx) mergeAhead(
 			}
 			if p.index == 0 { // from the entry that is being made
 				w := &t.writer.draft.list[p.at]
-				if p.present, p.value = w.effect == effectPut, w.value; !p.present {
+				if p.present, p.value = w.Effect == layout.EffectPut, w.Value; !p.present {
 					t.writer.draft.gaps.passed++
 				}
 			} else if deleted.hide(&p) {

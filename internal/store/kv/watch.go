@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // AbsentSince implements [command.Tx].
@@ -18,7 +19,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 		t.Delete(key)
 	}
 	d := &t.writer.draft
-	if _, written := d.find(appendRecordKey(nil, t.database, key)); written {
+	if _, written := d.find(layout.AppendRecordKey(nil, t.database, key)); written {
 		return d.index
 	}
 	return d.index - 1 // the draft may never become an entry, and then another one gets its index
@@ -26,7 +27,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 
 // WrittenAfter implements [command.Tx].
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
-	record := appendRecordKey(nil, t.database, key)
+	record := layout.AppendRecordKey(nil, t.database, key)
 	if t.writer == nil {
 		return t.recent.writes.mayHaveWritten(record, index)
 	}
@@ -42,7 +43,7 @@ func (o *overlay) writesAfter(key []byte, index katakv.Index) (found bool) {
 	}
 	for i := range o.layers {
 		if l := &o.layers[i]; l.index > index {
-			l.each(func(_ effect, written, _ []byte) { found = found || bytes.Equal(written, key) })
+			l.each(func(_ layout.Effect, written, _ []byte) { found = found || bytes.Equal(written, key) })
 		}
 	}
 	return found

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Workspace executes commands whose keys are in several shards. It runs an [Evaluator] over the records and parts that
@@ -139,7 +140,7 @@ var (
 func NewWorkspace(seed uint64, limits WorkspaceLimits) *Workspace {
 	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, foreign: firstWorkspaceIndex}
 	all := slot.All
-	e := NewEvaluator(workspaceReader{w}, &ShardState{meta: Meta{Slots: &all}})
+	e := NewEvaluator(workspaceReader{w}, &ShardState{meta: layout.Meta{Slots: &all}})
 	e.workspace, e.MaxValueBytes, e.FeatureLevel = w, limits.MaxValueBytes, limits.FeatureLevel
 	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
 	w.evaluator, e.Journals, e.Subscribers = e, limits.Journals, limits.Subscribers
@@ -156,8 +157,8 @@ func (w *Workspace) Reset() {
 func (w *Workspace) beginGroup() {
 	w.evaluator.shard.meta.Applied = w.index
 	w.index++
-	w.evaluator.Begin(w.index, Stamp{})
-	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[ValueID]*cachedKey)
+	w.evaluator.Begin(w.index, layout.Stamp{})
+	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[layout.ValueID]*cachedKey)
 }
 
 // Bytes returns the approximate size of the open group's changes.
@@ -220,7 +221,7 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 	t := &w.evaluator.tx
 	for _, watched := range m.Watched {
 		t.useDatabase(watched.DB)
-		_, written := t.writer.draft.find(appendRecordKey(nil, watched.DB, watched.Key))
+		_, written := t.writer.draft.find(layout.AppendRecordKey(nil, watched.DB, watched.Key))
 		if t.Find(watched.Key).Revision != watched.Revision || written {
 			result.Changed = true
 		}
@@ -273,7 +274,7 @@ func (w *Workspace) knows(database uint8, key []byte) bool {
 	if w.group.byKey[UsedKey{database, string(key)}] != nil {
 		return true
 	}
-	_, written := w.evaluator.draft.find(appendRecordKey(nil, database, key))
+	_, written := w.evaluator.draft.find(layout.AppendRecordKey(nil, database, key))
 	return written
 }
 
@@ -285,7 +286,7 @@ func (w *Workspace) noteHidden(database uint8, key []byte) {
 }
 
 // noteFieldTime records that a command depends on whether a field of a hash, which expires at a time, has expired.
-func (w *Workspace) noteFieldTime(of ValueID, at int64, expired bool) {
+func (w *Workspace) noteFieldTime(of layout.ValueID, at int64, expired bool) {
 	owner := w.cache.owners[of]
 	if owner == nil { // the group has created the hash
 		return
@@ -314,16 +315,16 @@ func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInf
 	}
 	d := &t.writer.draft
 	for i := range d.list {
-		engineKey := d.list[i].key
-		if !isRecordKey(engineKey) || databaseOf(engineKey) != t.database {
+		engineKey := d.list[i].Key
+		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {
 			continue
 		}
-		key := bytes.Clone(clientKey(engineKey))
+		key := bytes.Clone(layout.ClientKey(engineKey))
 		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
 			continue
 		}
 		t.last = found{}
-		t.readStored(slotOf(engineKey), key, engineKey)
+		t.readStored(layout.SlotOf(engineKey), key, engineKey)
 		existed := t.last.present
 		t.last = found{}
 		visit(key, existed, t.Find(key))

@@ -10,13 +10,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // keyCache holds the keys of a [Workspace] as they are before its open group.
 type keyCache struct {
 	keys map[UsedKey]*cachedKey
 	// owners has the key of each collection and long string that the open group has read.
-	owners map[ValueID]*cachedKey
+	owners map[layout.ValueID]*cachedKey
 	runs   uint64 // calls of Execute
 	// sweepAt is the number of keys at which old ones are dropped next.
 	sweepAt int
@@ -26,7 +27,7 @@ type keyCache struct {
 type cachedKey struct {
 	id UsedKey
 	// record is nil if the key is absent. data is its encoded form.
-	record *record
+	record *layout.Record
 	data   []byte
 	// revision is that of the record. For an absent key it is the highest revision that is known to be out of date.
 	// While pending is set, the state is that of a sealed group, and revision is still that of the state before.
@@ -66,14 +67,14 @@ func newCachedKey(id UsedKey, data []byte) (*cachedKey, error) {
 	if data == nil {
 		return k, nil
 	}
-	r, err := decodeRecord(data)
-	k.record, k.revision, k.base = &r, r.revision, r.revision
+	r, err := layout.DecodeRecord(data)
+	k.record, k.revision, k.base = &r, r.Revision, r.Revision
 	return k, err
 }
 
 // value names the key's collection or long string.
-func (k *cachedKey) value() ValueID {
-	return k.record.valueID(k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)))
+func (k *cachedKey) value() layout.ValueID {
+	return k.record.ValueID(k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)))
 }
 
 // putPart stores a part, or that it is absent. It keeps the slices.
@@ -158,7 +159,7 @@ func (w *Workspace) read(id UsedKey, engineKey []byte) (*cachedKey, error) {
 	}
 	r := &keyRead{key: k}
 	w.cache.keys[id], w.group.byKey[id], w.group.reads = k, r, append(w.group.reads, r)
-	if k.record != nil && k.record.creation != 0 {
+	if k.record != nil && k.record.Creation != 0 {
 		w.cache.owners[k.value()] = k
 	}
 	return k, nil
@@ -193,7 +194,7 @@ func (w *Workspace) readLocal(id UsedKey, engineKey []byte) (*cachedKey, error) 
 	if w.run.local == nil {
 		return nil, nil
 	}
-	replica := w.run.local(slotOf(engineKey))
+	replica := w.run.local(layout.SlotOf(engineKey))
 	if replica == nil {
 		return nil, nil
 	}
@@ -214,9 +215,9 @@ func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
 	if k.run == w.cache.runs {
 		return k.replica, nil
 	}
-	local, err := w.readLocal(k.id, appendRecordKey(nil, k.id.DB, []byte(k.id.Key)))
+	local, err := w.readLocal(k.id, layout.AppendRecordKey(nil, k.id.DB, []byte(k.id.Key)))
 	k.replica, k.run = nil, w.cache.runs
-	if local != nil && local.record != nil && local.record.creation == k.record.creation &&
+	if local != nil && local.record != nil && local.record.Creation == k.record.Creation &&
 		k.base <= local.revision && local.revision <= k.revision {
 		k.replica = local.replica
 	}
@@ -229,13 +230,13 @@ type workspaceReader struct{ *Workspace }
 
 // GetShared implements [engine.Reader].
 func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
-	if isPart(key) {
+	if layout.IsPart(key) {
 		return w.part(key)
 	}
-	if !isRecordKey(key) {
+	if !layout.IsRecordKey(key) {
 		return nil, engine.ErrNotFound
 	}
-	database, client, err := SplitRecordKey(key)
+	database, client, err := layout.SplitRecordKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -258,9 +259,9 @@ func (w workspaceReader) Get(key []byte) ([]byte, error) {
 }
 
 func (w workspaceReader) part(key []byte) ([]byte, error) {
-	of, name := SplitPartKey(key)
+	of, name := layout.SplitPartKey(key)
 	k := w.cache.owners[of]
-	if k == nil || !k.record.mayHaveParts() {
+	if k == nil || !k.record.MayHaveParts() {
 		return nil, engine.ErrNotFound
 	}
 	if k.parts != nil {
@@ -295,12 +296,12 @@ func (w workspaceReader) ScanDown(span engine.Span, visit func(key, value []byte
 
 // scan visits the parts in a span of one value. At a gap in the cache it stops the run.
 func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
-	if !isPart(span.Start) || len(span.Start) < creationBytes {
+	if !layout.IsPart(span.Start) || len(span.Start) < layout.CreationBytes {
 		return nil
 	}
-	of, _ := SplitPartKey(span.Start)
+	of, _ := layout.SplitPartKey(span.Start)
 	k := w.cache.owners[of]
-	if k == nil || !k.record.mayHaveParts() {
+	if k == nil || !k.record.MayHaveParts() {
 		return nil
 	}
 	known, rest := k.divide(span, down)
@@ -318,7 +319,7 @@ func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value
 	case replica != nil:
 		_, err = k.merge(replica, rest, down, visit)
 	default:
-		w.miss(k.id, k).addWalk(of.span(), rest, down, read)
+		w.miss(k.id, k).addWalk(of.Span(), rest, down, read)
 		w.stop()
 	}
 	return err

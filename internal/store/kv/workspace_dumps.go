@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
@@ -27,7 +28,7 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 	}
 	e := NewEvaluator(engine.NewMemory(), w.evaluator.shard)
 	w.foreign--
-	e.Begin(w.foreign, Stamp{})
+	e.Begin(w.foreign, layout.Stamp{})
 	restore := keyspace.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
 	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
@@ -38,9 +39,9 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 		return errFetchReply
 	}
 	r := records[0].record
-	r.revision, r.expireAt = described.Revision, described.ExpireAt
+	r.Revision, r.ExpireAt = described.Revision, described.ExpireAt
 	k := w.stateAfter(&patches[0], r)
-	k.revision, k.pending = r.revision, false
+	k.revision, k.pending = r.Revision, false
 	w.keep(k)
 	return nil
 }

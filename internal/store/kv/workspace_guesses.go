@@ -126,7 +126,7 @@ func (w *Workspace) needSiblings(op *command.Operation) {
 		if left -= walkGrowth * max(known, seekReadAhead); left < 0 {
 			return
 		}
-		all := k.value().span()
+		all := k.value().Span()
 		if _, rest := k.divide(all, false); k.partBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
 			w.needs.of(id, k).addWalk(all, rest, false, known)
 		}

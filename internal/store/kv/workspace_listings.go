@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // The shards list their keys before a member reads them, so a listed key may have expired by the member's time. Scripts
@@ -31,9 +32,9 @@ func (t *tx) withoutAbsentKeys(listing command.Reply) command.Reply {
 	}
 	var kept []byte
 	for key := range page.Keys.All() {
-		k, err := t.workspace().newest(UsedKey{t.database, string(key)}, appendRecordKey(nil, t.database, key))
+		k, err := t.workspace().newest(UsedKey{t.database, string(key)}, layout.AppendRecordKey(nil, t.database, key))
 		t.fail(err, "look up a listed key")
-		if k == nil || k.record != nil && !t.expired(k.record) && NextFieldExpiry(k.record) == 0 || t.Exists(key) {
+		if k == nil || k.record != nil && !t.expired(k.record) && layout.NextFieldExpiry(k.record) == 0 || t.Exists(key) {
 			kept = command.AppendBytes(kept, key)
 		}
 	}

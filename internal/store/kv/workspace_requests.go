@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -160,7 +161,7 @@ func (w *Workspace) Expect(id UsedKey, revision katakv.Revision, local Source) (
 	}
 	delete(w.cache.keys, id)
 	w.run.local = local
-	k, _ := w.readLocal(id, appendRecordKey(nil, id.DB, []byte(id.Key))) // after an error the leader is asked
+	k, _ := w.readLocal(id, layout.AppendRecordKey(nil, id.DB, []byte(id.Key))) // after an error the leader is asked
 	w.run.local = nil
 	if available = k != nil && k.revision == revision; !available {
 		w.needs.of(id, nil)
@@ -255,7 +256,7 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 // takeChanged handles a key that no longer has the state whose parts were requested. If it was about to expire, it
 // counts as absent, which the commit validates. Starting again would not end if many keys expire.
 func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
-	if at := k.record.expireAt; at == 0 || at > w.evaluator.tx.time()+expiresSoon || w.group.byKey[k.id] != nil {
+	if at := k.record.ExpireAt; at == 0 || at > w.evaluator.tx.time()+expiresSoon || w.group.byKey[k.id] != nil {
 		return ErrStale
 	}
 	w.keep(&cachedKey{id: k.id, revision: katakv.MaxRevision})
@@ -275,7 +276,7 @@ func (w *Workspace) takeRecord(id UsedKey, ranges []fetchRange, reply *command.R
 	if err != nil {
 		return errFetchReply
 	}
-	if w.keep(k); !k.record.mayHaveParts() {
+	if w.keep(k); !k.record.MayHaveParts() {
 		return nil
 	}
 	return k.takeParts(ranges, reply.Array[1:])
@@ -294,7 +295,7 @@ func (k *cachedKey) takeParts(ranges []fetchRange, pages []command.Reply) *katak
 		return errFetchReply
 	}
 	k.fetches++
-	all := k.value().span()
+	all := k.value().Span()
 	for i := range pages {
 		var last []byte
 		complete, ok := decodeFetched(bytes.Clone(pages[i].Bulk), func(name, value []byte) {

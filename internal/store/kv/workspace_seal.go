@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Outcome is what a group of a [Workspace] has read and changed. The results of its members are valid if the watched
@@ -41,7 +42,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	for _, r := range g.reads {
 		o.Watched, r.key.keptAt = append(o.Watched, r.watched()), o.Time
 		if r.present() {
-			o.Expiry = firstExpiry(o.Expiry, firstExpiry(r.key.record.expireAt, r.until))
+			o.Expiry = firstExpiry(o.Expiry, firstExpiry(r.key.record.ExpireAt, r.until))
 		}
 	}
 	patches, records, err := w.patches()
@@ -112,7 +113,7 @@ func (w *Workspace) patches() ([]patch.Patch, []writtenRecord, error) {
 }
 
 // stateAfter returns the pending state of a key after a patch, which writes the record r.
-func (w *Workspace) stateAfter(p *patch.Patch, r *record) *cachedKey {
+func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 	k := &cachedKey{id: UsedKey{p.DB, string(p.Key)}, pending: true, base: katakv.MaxRevision}
 	if old := w.cache.keys[k.id]; old != nil {
 		k.revision = old.revision
@@ -121,15 +122,15 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *record) *cachedKey {
 		return k
 	}
 	k.setRecord(*r)
-	if !r.mayHaveParts() {
+	if !r.MayHaveParts() {
 		return k
 	}
-	all := k.value().span()
+	all := k.value().Span()
 	if old := w.cache.owners[k.value()]; p.Kind == patch.KindReplace || old == nil {
 		k.covered = []engine.Span{all}
 	} else {
 		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
-		if !old.record.mayHaveParts() {
+		if !old.record.MayHaveParts() {
 			k.covered = []engine.Span{all}
 		} else if old.id == k.id {
 			k.base = old.base
@@ -146,9 +147,9 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *record) *cachedKey {
 }
 
 // setRecord stores a copy of a record.
-func (k *cachedKey) setRecord(r record) {
-	k.data = appendRecord(make([]byte, 0, r.bytes()), &r)
-	r.payload = k.data[len(k.data)-len(r.payload):]
+func (k *cachedKey) setRecord(r layout.Record) {
+	k.data = layout.AppendRecord(make([]byte, 0, r.Bytes()), &r)
+	r.Payload = k.data[len(k.data)-len(r.Payload):]
 	k.record = &r
 }
 
@@ -190,9 +191,9 @@ func (w *Workspace) Committed(replies []command.Reply) {
 			continue
 		}
 		r := *k.record
-		r.revision = katakv.Revision(replies[i].Int)
+		r.Revision = katakv.Revision(replies[i].Int)
 		k.setRecord(r)
-		k.revision, k.base = r.revision, min(k.base, r.revision)
+		k.revision, k.base = r.Revision, min(k.base, r.Revision)
 		if k.parts != nil && k.parts.Len() > maxKeptParts || k.partBytes > maxKeptPartBytes {
 			k.parts, k.covered, k.partBytes, k.base = nil, nil, 0, k.revision
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // A collection that is too large for one log entry is copied page by page to a staging key in the target's slot. Every
@@ -70,7 +71,7 @@ func (t *tx) stagingKey(source *cachedKey, to []byte) UsedKey {
 	s, hash := slot.In(t.database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
 	for n := 0; ; n++ {
 		name := slot.Range{First: s, Last: s}.Key(fmt.Sprintf("%s%x:%d:", command.StagingPrefix, hash, n))
-		if _, used := t.writer.draft.find(appendRecordKey(nil, t.database, []byte(name))); !used {
+		if _, used := t.writer.draft.find(layout.AppendRecordKey(nil, t.database, []byte(name))); !used {
 			return UsedKey{t.database, name}
 		}
 	}
@@ -87,7 +88,7 @@ func (t *tx) stage(source *cachedKey, to []byte, allowOOM bool) {
 
 // adoptStaged gives the key to the staged copy of a collection, if there is one. r is the present record of the
 // collection, which the open group may have changed.
-func (t *tx) adoptStaged(source *cachedKey, r record, to []byte) (adopted bool) {
+func (t *tx) adoptStaged(source *cachedKey, r layout.Record, to []byte) (adopted bool) {
 	w := t.workspace()
 	if len(w.needs.copies) == 0 {
 		return false
@@ -103,16 +104,16 @@ func (t *tx) adoptStaged(source *cachedKey, r record, to []byte) (adopted bool) 
 		return false
 	}
 	t.detach([]byte(key.Key), &f.record)
-	d, prefix, s := &t.writer.draft, source.value().span().Start, slot.In(t.database, to)
+	d, prefix, s := &t.writer.draft, source.value().Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
-		if name, ok := bytes.CutPrefix(change.key, prefix); ok && len(name) > 0 {
-			if change.key = d.partKey(t.database, s, f.record.creation, name); change.effect == effectDeleteRange {
-				change.value = d.partKey(t.database, s, f.record.creation, change.value[len(prefix):])
+		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
+			if change.Key = d.partKey(t.database, s, f.record.Creation, name); change.Effect == layout.EffectDeleteRange {
+				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
 			}
 			d.put(change)
 		}
 	}
-	r.creation, r.written = f.record.creation, manyParts
+	r.Creation, r.Written = f.record.Creation, layout.ManyParts
 	t.attach(to, r)
 	return true
 }
@@ -178,7 +179,7 @@ func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Err
 	}
 	w.foreign--
 	r := *c.source.record
-	r.revision, r.creation, r.expireAt, r.written = c.revision, katakv.NewRevision(w.foreign, 0), c.expireAt, manyParts
+	r.Revision, r.Creation, r.ExpireAt, r.Written = c.revision, katakv.NewRevision(w.foreign, 0), c.expireAt, layout.ManyParts
 	k := &cachedKey{id: c.key, revision: c.revision, base: c.revision}
 	k.setRecord(r)
 	w.keep(k)

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Writer applies entries of many shards in one engine batch. It reads from the engine only for splits, timelines and
@@ -159,12 +160,12 @@ func (w *Writer) touch(m *ShardState) {
 
 func (w *Writer) writeMeta(m *ShardState) {
 	if m.confOf != m.meta.ConfState {
-		m.conf, m.confOf = appendConf(m.conf[:0], m.meta.ConfState), m.meta.ConfState
+		m.conf, m.confOf = layout.AppendConf(m.conf[:0], m.meta.ConfState), m.meta.ConfState
 	}
-	header := m.meta.headerBytes()
-	key, value := w.batch.SetDeferred(metaKeyBytes, header+len(m.conf))
-	putMetaKey(key, m.shard, subMeta)
-	putMetaHeader(value[:header], &m.meta)
+	header := m.meta.HeaderBytes()
+	key, value := w.batch.SetDeferred(layout.MetaKeyBytes, header+len(m.conf))
+	layout.PutMetaKey(key, m.shard, layout.SubMeta)
+	layout.PutMetaHeader(value[:header], &m.meta)
 	copy(value[header:], m.conf)
 }
 
@@ -179,35 +180,35 @@ func (w *Writer) applyEntry(
 	case commandlog.HoldsCommands(data):
 		return true, w.applyCommands(m, index, term, data)
 	}
-	e, err := DecodeEntry(data)
-	if err != nil || !sameSlots(e.slots, m.meta.Slots) {
+	e, err := layout.DecodeEntry(data)
+	if err != nil || !layout.SameSlots(e.Slots, m.meta.Slots) {
 		return false, err
 	}
 	m.meta.Level = max(m.meta.Level, data[1])
-	m.meta.Clock, m.meta.Time = max(m.meta.Clock, e.stamp.Clock), max(m.meta.Time, e.stamp.Time)
+	m.meta.Clock, m.meta.Time = max(m.meta.Clock, e.Stamp.Clock), max(m.meta.Time, e.Stamp.Time)
 	m.recent.clock = m.meta.Clock
-	if e.flags&entrySplit != 0 {
-		return true, w.applySplit(m, index, term, e.data)
+	if e.Flags&layout.EntrySplit != 0 {
+		return true, w.applySplit(m, index, term, e.Data)
 	}
-	if e.flags&entryHistory != 0 {
-		return true, w.history.Change(&m.history, index, e.data)
+	if e.Flags&layout.EntryHistory != 0 {
+		return true, w.history.Change(&m.history, index, e.Data)
 	}
-	if e.flags&entryMemory != 0 {
-		m.meta.Remembered, m.meta.SweepAt, m.meta.SweepSlot = e.memory.remembered, e.memory.sweepAt, e.memory.sweepSlot
+	if e.Flags&layout.EntryMemory != 0 {
+		m.meta.Remembered, m.meta.SweepAt, m.meta.SweepSlot = e.Memory.Remembered, e.Memory.SweepAt, e.Memory.SweepSlot
 	}
-	if e.flags&entryTransactions != 0 {
-		m.meta.Transactions = e.transactions
+	if e.Flags&layout.EntryTransactions != 0 {
+		m.meta.Transactions = e.Transactions
 	}
-	if e.flags&entryAudit != 0 {
+	if e.Flags&layout.EntryAudit != 0 {
 		m.audited = index
 	}
-	return true, w.applyEffects(m, index, e.data)
+	return true, w.applyEffects(m, index, e.Data)
 }
 
 // applyEffects adds the writes of an entry to the batch. A write of the cluster map is also kept for MapChanged.
 func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) error {
 	for len(data) > 0 {
-		kind, key, value, rest, err := takeEffect(data)
+		kind, key, value, rest, err := layout.TakeEffect(data)
 		if err != nil {
 			return err
 		}
@@ -216,19 +217,19 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		}
 		m.censuses.note(kind, key)
 		switch kind {
-		case effectPut:
+		case layout.EffectPut:
 			k, v := w.batch.SetDeferred(len(key), len(value))
 			copy(k, key)
 			copy(v, value)
-			if w.expectReads && isRecordKey(key) {
+			if w.expectReads && layout.IsRecordKey(key) {
 				w.batch.ExpectReads()
 			}
-			if key[0] == prefixMeta && key[len(key)-1] == subMap {
+			if key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubMap {
 				w.openMap = bytes.Clone(value)
 			}
-		case effectDelete:
+		case layout.EffectDelete:
 			w.batch.Delete(key)
-		case effectDeleteRange:
+		case layout.EffectDeleteRange:
 			w.batch.DeleteRange(engine.Span{Start: key, End: value})
 		}
 		data = rest
@@ -274,7 +275,7 @@ func (w *Writer) changeMap(changes [][]byte) error {
 		encoded := w.openMap
 		if encoded == nil {
 			var err error
-			if encoded, err = ReadMap(w.engine); errors.Is(err, engine.ErrNotFound) {
+			if encoded, err = layout.ReadMap(w.engine); errors.Is(err, engine.ErrNotFound) {
 				return nil
 			} else if err != nil {
 				return err
@@ -286,7 +287,7 @@ func (w *Writer) changeMap(changes [][]byte) error {
 		}
 		if next != nil {
 			w.openMap = next
-			WriteMap(w.batch, next)
+			layout.WriteMap(w.batch, next)
 		}
 	}
 	return nil

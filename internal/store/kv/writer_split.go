@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
@@ -24,7 +25,7 @@ func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term,
 // split applies the split in the entry at index. A split that was applied before changes nothing: a new leader that
 // does not know of it proposes it again.
 func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
-	s, err := decodeSplit(data)
+	s, err := layout.DecodeSplit(data)
 	if err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	slots := slot.Range{First: s.At, Last: meta.Slots.Last}
 	remembered := int64(0)
 	if meta.Remembered > 0 {
-		if remembered, err = rememberedIn(w.engine, slots); err != nil {
+		if remembered, err = layout.RememberedIn(w.engine, slots); err != nil {
 			return err
 		}
 	}
@@ -48,7 +49,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 			return err
 		}
 	}
-	if _, err := ReadMeta(w.engine, s.Child); err == nil {
+	if _, err := layout.ReadMeta(w.engine, s.Child); err == nil {
 		return fmt.Errorf("%v is here before it was split from %v", s.Child, m.shard)
 	} else if !errors.Is(err, engine.ErrNotFound) {
 		return err
@@ -61,30 +62,30 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	meta.Transactions -= transactions
 	invariant.Check(meta.Transactions >= 0, "%v has %d transactions after a split", m.shard, meta.Transactions)
 	meta.Slots = &slot.Range{First: meta.Slots.First, Last: s.At - 1}
-	child := s.childMeta(meta.Replica)
+	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node
-		deleteSlots(w.batch, slots)
+		layout.DeleteSlots(w.batch, slots)
 		return nil
 	}
 	child.Applied, child.AppliedTerm, child.Slots, child.Level = index, term, &slots, meta.Level
 	child.Clock, child.Time, child.Remembered, child.SweepAt = meta.Clock, meta.Time, remembered, meta.SweepAt
 	child.Transactions = transactions
 	if meta.History.On() {
-		child.History = History{From: index + 1, Since: meta.History.Since}
+		child.History = layout.History{From: index + 1, Since: meta.History.Since}
 	}
-	WriteMeta(w.batch, s.Child, child)
+	layout.WriteMeta(w.batch, s.Child, child)
 	w.openSplits = append(w.openSplits, s.Child)
 	return nil
 }
 
 // splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.
 func (w *Writer) splitStandby(parent, child katakv.ShardID) error {
-	data, err := w.engine.Get(metaKey(parent, subStandby))
+	data, err := w.engine.Get(layout.MetaKey(parent, layout.SubStandby))
 	if errors.Is(err, engine.ErrNotFound) {
 		return nil
 	}
 	if err == nil {
-		w.batch.Set(metaKey(child, subStandby), data)
+		w.batch.Set(layout.MetaKey(child, layout.SubStandby), data)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
@@ -14,7 +15,7 @@ import (
 type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
-	list    []write
+	list    []layout.Write
 	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
 	// last of them. See deleted_ranges.go.
 	ranges      []engine.Span
@@ -33,9 +34,9 @@ type writes struct {
 	inOrder   int
 	gaps      gaps // valid as long as unapplied is
 	bytes     int
-	changes   int      // number of calls that wrote something, even if later ones replaced it
-	keys      []byte   // buffer for engine keys
-	records   []record // buffer for the records of writes
+	changes   int             // number of calls that wrote something, even if later ones replaced it
+	keys      []byte          // buffer for engine keys
+	records   []layout.Record // buffer for the records of writes
 	// changed are the keys for which clients wait, by awaited, and that were written: see [Evaluator.Changed].
 	changed []string
 	awaited Awaited
@@ -64,7 +65,7 @@ func (x *index) clear() {
 // replaced is the earlier value of the write at a position.
 type replaced struct {
 	at  int
-	was write
+	was layout.Write
 }
 
 // maxKeptWrites is the largest capacity of the list that is kept for the next entry. Few entries need more.
@@ -98,10 +99,10 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	if w.kept > 0 { // the list may be restored
 		w.list, w.kept = slices.Clone(w.list), 0
 	}
-	w.list = slices.DeleteFunc(w.list, func(old write) bool { return within(spans, old.key) && !isRecordKey(old.key) })
+	w.list = slices.DeleteFunc(w.list, func(old layout.Write) bool { return within(spans, old.Key) && !layout.IsRecordKey(old.Key) })
 	for i := range w.list {
-		if key := w.list[i].key; within(spans, key) {
-			w.list[i] = write{effect: effectDelete, key: key}
+		if key := w.list[i].Key; within(spans, key) {
+			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
 		}
 	}
 	w.parts.clear()
@@ -109,7 +110,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
 	w.bytes, w.unapplied, w.afterRanges = 0, nil, min(w.afterRanges, len(w.list))
 	for i := range w.list {
-		w.bytes += w.list[i].size()
+		w.bytes += w.list[i].Size()
 	}
 }
 
@@ -170,17 +171,17 @@ func (w *writes) decide(before savepoint, counts bool) {
 
 // recordKey returns the engine key for a client's key, valid until the next clear.
 func (w *writes) recordKey(database uint8, key []byte) []byte {
-	w.makeRoom(databaseKeyBytes + len(key))
+	w.makeRoom(layout.DatabaseKeyBytes + len(key))
 	from := len(w.keys)
-	w.keys = appendRecordKey(w.keys, database, key)
+	w.keys = layout.AppendRecordKey(w.keys, database, key)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
 // partKey returns the engine key for a part of a collection, valid until the next clear.
 func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
-	w.makeRoom(creationBytes + 1 + len(name))
+	w.makeRoom(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
-	w.keys = append(AppendPartPrefix(w.keys, database, s, creation), name...)
+	w.keys = append(layout.AppendPartPrefix(w.keys, database, s, creation), name...)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
@@ -192,47 +193,49 @@ func (w *writes) makeRoom(size int) {
 }
 
 // setRecord writes the record of a client's key, without expiry notes.
-func (w *writes) setRecord(database uint8, key []byte, r record) {
+func (w *writes) setRecord(database uint8, key []byte, r layout.Record) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
-		w.records = make([]record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
+		w.records = make([]layout.Record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
 	}
 	w.records = append(w.records, r)
-	w.put(write{effect: effectPut, key: w.recordKey(database, key), record: &w.records[len(w.records)-1]})
+	w.put(layout.Write{Effect: layout.EffectPut, Key: w.recordKey(database, key), Record: &w.records[len(w.records)-1]})
 }
 
 func (w *writes) deleteRecord(database uint8, key []byte) { w.delete(w.recordKey(database, key)) }
 
-func (w *writes) set(key, value []byte) { w.put(write{effect: effectPut, key: key, value: value}) }
+func (w *writes) set(key, value []byte) {
+	w.put(layout.Write{Effect: layout.EffectPut, Key: key, Value: value})
+}
 
-func (w *writes) delete(key []byte) { w.put(write{effect: effectDelete, key: key}) }
+func (w *writes) delete(key []byte) { w.put(layout.Write{Effect: layout.EffectDelete, Key: key}) }
 
 func (w *writes) deleteRange(start, end []byte) {
-	w.put(write{effect: effectDeleteRange, key: start, value: end})
+	w.put(layout.Write{Effect: layout.EffectDeleteRange, Key: start, Value: end})
 }
 
 // put adds a write. It replaces an earlier write of the same key if keys have been looked up. A range deletion is
 // always appended, so that it comes after the writes in its range.
-func (w *writes) put(next write) {
-	w.bytes += next.size()
+func (w *writes) put(next layout.Write) {
+	w.bytes += next.Size()
 	w.changes++
-	w.noteChanged(next.key)
-	if w.unapplied != nil && next.effect == effectPut {
-		w.gaps.fill(next.key)
+	w.noteChanged(next.Key)
+	if w.unapplied != nil && next.Effect == layout.EffectPut {
+		w.gaps.fill(next.Key)
 	}
-	appends := next.effect == effectDeleteRange
-	if appends && isPart(next.key) {
-		w.noteRange(engine.Span{Start: next.key, End: next.value})
+	appends := next.Effect == layout.EffectDeleteRange
+	if appends && layout.IsPart(next.Key) {
+		w.noteRange(engine.Span{Start: next.Key, End: next.Value})
 	}
-	if next.effect == effectDelete && isPart(next.key) {
+	if next.Effect == layout.EffectDelete && layout.IsPart(next.Key) {
 		w.deletedParts++
 		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
 	}
-	if w.indexOf(next.key).upTo > 0 && !appends {
-		if at, ok := w.find(next.key); ok && w.replaceable(at) {
+	if w.indexOf(next.Key).upTo > 0 && !appends {
+		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			if at < w.kept {
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}
-			w.bytes -= w.list[at].size()
+			w.bytes -= w.list[at].Size()
 			w.list[at] = next
 			return
 		}
@@ -245,13 +248,13 @@ func (w *writes) put(next write) {
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {
-	key := w.list[at].key
-	return (at >= w.sealed || !isRecordKey(key)) && (at >= w.afterRanges || !isPart(key))
+	key := w.list[at].Key
+	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsPart(key))
 }
 
 // indexOf returns the index that is responsible for a key.
 func (w *writes) indexOf(key []byte) *index {
-	if isPart(key) {
+	if layout.IsPart(key) {
 		return &w.parts
 	}
 	return &w.others
@@ -264,8 +267,8 @@ func (w *writes) find(key []byte) (int, bool) {
 		x.byKey = make(map[string]int)
 	}
 	for ; x.upTo < len(w.list); x.upTo++ {
-		if next := &w.list[x.upTo]; w.indexOf(next.key) == x && next.effect != effectDeleteRange {
-			x.byKey[string(next.key)] = x.upTo
+		if next := &w.list[x.upTo]; w.indexOf(next.Key) == x && next.Effect != layout.EffectDeleteRange {
+			x.byKey[string(next.Key)] = x.upTo
 		}
 	}
 	at, ok := x.byKey[string(key)]
@@ -275,18 +278,18 @@ func (w *writes) find(key []byte) (int, bool) {
 // appendTo appends the encoded effects.
 func (w *writes) appendTo(dst []byte) []byte {
 	for _, span := range w.cleared {
-		dst = appendEffect(dst, effectDeleteRange, span.Start, span.End)
+		dst = layout.AppendEffect(dst, layout.EffectDeleteRange, span.Start, span.End)
 	}
 	for i := range w.list {
 		next := &w.list[i]
-		if next.record == nil {
-			dst = appendEffect(dst, next.effect, next.key, next.value)
+		if next.Record == nil {
+			dst = layout.AppendEffect(dst, next.Effect, next.Key, next.Value)
 			continue
 		}
-		dst = binary.AppendUvarint(append(dst, byte(effectPut)), uint64(len(next.key)))
-		dst = append(dst, next.key...)
-		dst = binary.AppendUvarint(dst, uint64(next.record.bytes()))
-		dst = appendRecord(dst, next.record)
+		dst = binary.AppendUvarint(append(dst, byte(layout.EffectPut)), uint64(len(next.Key)))
+		dst = append(dst, next.Key...)
+		dst = binary.AppendUvarint(dst, uint64(next.Record.Bytes()))
+		dst = layout.AppendRecord(dst, next.Record)
 	}
 	return dst
 }

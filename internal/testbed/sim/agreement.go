@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // compareInterval is the time between two comparisons of the nodes. With many shards, a comparison after every event
@@ -117,7 +117,7 @@ func (c *Cluster) mapMismatch() error {
 		if !holder.reachable() {
 			continue
 		}
-		held, err := kv.ReadMap(holder.disk.engine)
+		held, err := layout.ReadMap(holder.disk.engine)
 		if err != nil {
 			continue // the node has no replica of the meta shard
 		}

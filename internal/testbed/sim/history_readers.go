@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 const (
@@ -155,7 +156,7 @@ func (r *historyReader) copy(view engine.Snapshot, shard katakv.ShardID) error {
 	if err != nil {
 		return err
 	}
-	stored, err := kv.ReadMeta(view, shard)
+	stored, err := layout.ReadMeta(view, shard)
 	if err != nil {
 		return err
 	}
@@ -180,7 +181,7 @@ func (r *historyReader) copy(view engine.Snapshot, shard katakv.ShardID) error {
 // compare compares the copy with a replica that is at the same index.
 func (r *historyReader) compare(view engine.Snapshot, shard katakv.ShardID) error {
 	last := r.next[shard] - 1
-	if meta, err := kv.ReadMeta(view, shard); err != nil || meta.Applied != last {
+	if meta, err := layout.ReadMeta(view, shard); err != nil || meta.Applied != last {
 		return err
 	}
 	if err := errors.Join(r.replay.Advance(shard, last), r.replay.Commit()); err != nil {

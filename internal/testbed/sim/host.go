@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -270,14 +271,14 @@ func (h host) Do(w *machine.Work) {
 func (n *Node) workDurable(w *machine.Work) {
 	c := n.cluster
 	if w.Install != nil {
-		meta, err := kv.ReadMeta(n.disk.engine, w.Install.Shard)
+		meta, err := layout.ReadMeta(n.disk.engine, w.Install.Shard)
 		c.fail(err)
 		c.installs++
 		c.witness.snapshotInstalled(n, w.Install.Shard, &meta)
 		n.replaced[w.Install.Shard] = true
 	}
 	for _, shard := range w.Divided {
-		meta, err := kv.ReadMeta(n.disk.engine, shard)
+		meta, err := layout.ReadMeta(n.disk.engine, shard)
 		c.fail(err)
 		c.logf("%v has split %v off at index %d", n.id, shard, meta.Applied)
 		c.witness.replicaSplitOff(&kv.ShardMeta{Shard: shard, Meta: meta})

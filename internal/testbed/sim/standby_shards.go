@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // standbyTime is the clock of a simulated standby. By it every key with a TTL has expired.
@@ -41,7 +42,7 @@ func newStandbyShards(primary *Cluster, shards int) (*standbyShards, error) {
 	s.writer = kv.NewWriter(s.engine)
 	for _, id := range m.DataShards() {
 		b := s.engine.NewBatch()
-		kv.WriteMeta(b, id, &kv.Meta{
+		layout.WriteMeta(b, id, &layout.Meta{
 			Replica: 1, Slots: m.Shard(id).Slots, Applied: 1, AppliedTerm: 1,
 			ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 		})
@@ -94,7 +95,7 @@ func (s *standbyShards) execute(op command.Operation) command.Reply {
 		return state.Read(s.engine, &op)
 	}
 	e, now := kv.NewEvaluator(s.engine, state), standbyTime.Add(s.primary.Now()).UnixMilli()
-	e.Begin(state.Meta().Applied+1, kv.Stamp{Clock: now, Time: now})
+	e.Begin(state.Meta().Applied+1, layout.Stamp{Clock: now, Time: now})
 	replies, err := e.Execute([]command.Operation{op})
 	if err == nil && replies[0].Err != nil {
 		err = replies[0].Err
@@ -114,8 +115,8 @@ func (s *standbyShards) apply(state *kv.ShardState, entry []byte) error {
 
 func (s *standbyShards) split(at katakv.Slot) {
 	if state := s.at(at); state.Meta().Slots.First < at {
-		split := kv.Split{
-			Child: katakv.ShardID(len(s.states) + 1), At: at, Replicas: []kv.SplitReplica{{Parent: 1, Child: 1}},
+		split := layout.Split{
+			Child: katakv.ShardID(len(s.states) + 1), At: at, Replicas: []layout.SplitReplica{{Parent: 1, Child: 1}},
 		}
 		s.primary.fail(errors.Join(s.apply(state, split.Entry(state.Meta().Slots)), s.open(split.Child)))
 	}

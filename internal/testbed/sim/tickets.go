@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // tickets are the read tickets of a node's replicas in one life, and the ticket reads in progress.
@@ -73,7 +73,7 @@ func (r *ticketRead) read() {
 		r.Read(r.node.disk.engine, r.node.time())
 		for _, shard := range r.shards {
 			// zero if the replica is gone; then the read does not count
-			meta, _ := kv.ReadMeta(r.node.disk.engine, shard)
+			meta, _ := layout.ReadMeta(r.node.disk.engine, shard)
 			r.applied = append(r.applied, meta.Applied)
 		}
 	}

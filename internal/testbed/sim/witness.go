@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -109,7 +110,7 @@ func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas [
 	for i := range recovered {
 		logged[check.Member{Shard: recovered[i].Shard, Replica: recovered[i].Replica}] = &recovered[i]
 	}
-	found := make(map[check.Member]*kv.Meta, len(metas))
+	found := make(map[check.Member]*layout.Meta, len(metas))
 	for i := range metas {
 		found[check.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}] = &metas[i].Meta
 		if !w.hasState[metas[i].Shard] { // split off, and made durable before the node ended
@@ -121,7 +122,7 @@ func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas [
 		m := check.Member{Shard: statuses[i].Shard, Replica: statuses[i].Replica}
 		meta := found[m]
 		if meta == nil {
-			meta = &kv.Meta{} // created again, without state
+			meta = &layout.Meta{} // created again, without state
 		}
 		if err := w.restarted(m, meta, logged[m], &statuses[i]); err != nil {
 			return errors.Join(err, w.corruption.Opened(n.id))
@@ -135,7 +136,7 @@ func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas [
 }
 
 // restarted compares a recovered replica with what the checkers know of its disk.
-func (w *witness) restarted(m check.Member, meta *kv.Meta, found *raftlog.RecoveredReplica, now *core.Status) error {
+func (w *witness) restarted(m check.Member, meta *layout.Meta, found *raftlog.RecoveredReplica, now *core.Status) error {
 	base := positionOf(meta)
 	after, held := entriesAfter(base, found)
 	u := check.Update{Snapshot: &base, HardState: true, Term: now.Term, Vote: now.Vote, Entries: after}
@@ -430,7 +431,7 @@ func (w *witness) snapshotTaken(n *Node, s core.SnapshotSend) {
 }
 
 // snapshotInstalled is called when an installed snapshot is durable.
-func (w *witness) snapshotInstalled(n *Node, shard katakv.ShardID, meta *kv.Meta) {
+func (w *witness) snapshotInstalled(n *Node, shard katakv.ShardID, meta *layout.Meta) {
 	m := check.Member{Shard: shard, Replica: meta.Replica}
 	sum, index, err := n.checksum(shard)
 	w.report(err)

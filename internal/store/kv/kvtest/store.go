@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // applied is the index that each shard has applied at first: its first write gets revision 11-0.
@@ -33,7 +34,7 @@ func New(t testing.TB, shards []placement.Shard) *Store {
 	s.writer = kv.NewWriter(s.engine)
 	b := s.engine.NewBatch()
 	for i := range shards {
-		kv.WriteMeta(b, shards[i].ID, &kv.Meta{
+		layout.WriteMeta(b, shards[i].ID, &layout.Meta{
 			Replica: 1, Slots: shards[i].Slots, Applied: applied, AppliedTerm: 1,
 			ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 		})
@@ -104,7 +105,7 @@ func (s *Store) execute(m *kv.ShardState, op *command.Operation) (command.Reply,
 		return m.Read(s.engine, op), nil
 	}
 	index, evaluator := m.Meta().Applied+1, kv.NewEvaluator(s.engine, m)
-	evaluator.Begin(index, kv.Stamp{})
+	evaluator.Begin(index, layout.Stamp{})
 	replies, err := evaluator.Execute([]command.Operation{*op})
 	if err != nil {
 		return command.Reply{}, err
@@ -157,7 +158,7 @@ func (s *Store) Split(t testing.TB, shard, child katakv.ShardID, at katakv.Slot)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := s.machines[slices.IndexFunc(s.machines, func(m *kv.ShardState) bool { return m.Shard() == shard })]
-	split := kv.Split{Child: child, At: at, Replicas: []kv.SplitReplica{{Parent: 1, Child: 1}}}
+	split := layout.Split{Child: child, At: at, Replicas: []layout.SplitReplica{{Parent: 1, Child: 1}}}
 	_, err := s.writer.Apply(m, m.Meta().Applied+1, 1, split.Entry(m.Meta().Slots))
 	if err = errors.Join(err, s.writer.Commit()); err == nil {
 		m, err = kv.Open(s.engine, child)

@@ -1,4 +1,4 @@
-package kv
+package layout
 
 import (
 	"encoding/binary"
@@ -12,57 +12,57 @@ import (
 // Decoder decodes numbers and bytes from the front of data. After the first value that is cut short or over its limit,
 // failed is set and all further values are zero.
 type Decoder struct {
-	data   []byte
-	failed bool
+	Data   []byte
+	Failed bool
 }
 
-// uvarint reads a number of at most limit. After any failure it returns 0, and failed is set.
-func (r *Decoder) uvarint(limit uint64) uint64 {
-	if len(r.data) > 0 && r.data[0] < 0x80 { // fast path for one byte, the usual case
-		n := uint64(r.data[0])
-		r.data = r.data[1:]
+// Uvarint reads a number of at most limit. After any failure it returns 0, and failed is set.
+func (r *Decoder) Uvarint(limit uint64) uint64 {
+	if len(r.Data) > 0 && r.Data[0] < 0x80 { // fast path for one byte, the usual case
+		n := uint64(r.Data[0])
+		r.Data = r.Data[1:]
 		return n
 	}
-	n, size := binary.Uvarint(r.data)
+	n, size := binary.Uvarint(r.Data)
 	if size <= 0 || n > limit {
-		r.failed, r.data = true, nil
+		r.Failed, r.Data = true, nil
 		return 0
 	}
-	r.data = r.data[size:]
+	r.Data = r.Data[size:]
 	return n
 }
 
 // varint reads a number between -limit and limit.
 func (r *Decoder) varint(limit int64) int64 {
-	n, size := binary.Varint(r.data)
+	n, size := binary.Varint(r.Data)
 	if size <= 0 || n > limit || n < -limit {
-		r.failed, r.data = true, nil
+		r.Failed, r.Data = true, nil
 		return 0
 	}
-	r.data = r.data[size:]
+	r.Data = r.Data[size:]
 	return n
 }
 
-func (r *Decoder) take(n uint64) []byte {
-	if n > uint64(len(r.data)) {
-		r.failed, r.data = true, nil
+func (r *Decoder) Take(n uint64) []byte {
+	if n > uint64(len(r.Data)) {
+		r.Failed, r.Data = true, nil
 		return nil
 	}
-	b := r.data[:n:n]
-	r.data = r.data[n:]
+	b := r.Data[:n:n]
+	r.Data = r.Data[n:]
 	return b
 }
 
-func (r *Decoder) bytes() []byte { return r.take(r.uvarint(1 << 62)) }
+func (r *Decoder) Bytes() []byte { return r.Take(r.Uvarint(1 << 62)) }
 
-func appendUvarints(dst []byte, numbers ...uint64) []byte {
+func AppendUvarints(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	return dst
 }
 
-func appendFlag(dst []byte, set bool) []byte {
+func AppendFlag(dst []byte, set bool) []byte {
 	if set {
 		return append(dst, 1)
 	}
@@ -97,6 +97,6 @@ func DecodeSlots(data []byte) (*slot.Range, error) {
 	return r, nil
 }
 
-func sameSlots(a, b *slot.Range) bool { return a == b || a != nil && b != nil && *a == *b }
+func SameSlots(a, b *slot.Range) bool { return a == b || a != nil && b != nil && *a == *b }
 
 var CRCTable = crc64.MakeTable(crc64.ECMA)

@@ -1,4 +1,4 @@
-package kv
+package layout
 
 import (
 	"encoding/binary"
@@ -36,8 +36,8 @@ type SplitReplica struct{ Parent, Child katakv.ReplicaID }
 
 // Entry returns the payload of the entry that splits a shard with these slots.
 func (s *Split) Entry(slots *slot.Range) []byte {
-	b := appendEntryHead(nil, &entry{flags: entrySlots | entrySplit, slots: slots})
-	b = appendUvarints(b, uint64(s.Child), uint64(s.At), uint64(s.Configured), uint64(len(s.Replicas)))
+	b := AppendEntryHead(nil, &Entry{Flags: EntrySlots | EntrySplit, Slots: slots})
+	b = AppendUvarints(b, uint64(s.Child), uint64(s.At), uint64(s.Configured), uint64(len(s.Replicas)))
 	for _, h := range s.Replicas {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.Parent)), uint64(h.Child))
 	}
@@ -46,9 +46,9 @@ func (s *Split) Entry(slots *slot.Range) []byte {
 
 var errSplit = errors.New("split that cannot be understood")
 
-func decodeSplit(data []byte) (*Split, error) {
-	r := Decoder{data: data}
-	next := r.uvarint
+func DecodeSplit(data []byte) (*Split, error) {
+	r := Decoder{Data: data}
+	next := r.Uvarint
 	const anyID = 1<<64 - 1
 	s := &Split{
 		Child: katakv.ShardID(next(anyID)), At: katakv.Slot(next(katakv.SlotCount - 1)),
@@ -57,7 +57,7 @@ func decodeSplit(data []byte) (*Split, error) {
 	for range next(katakv.MaxReplicas) {
 		s.Replicas = append(s.Replicas, SplitReplica{katakv.ReplicaID(next(anyID)), katakv.ReplicaID(next(anyID))})
 	}
-	if r.failed || len(r.data) > 0 || len(s.Replicas) > katakv.MaxReplicas || len(s.Replicas) == 0 {
+	if r.Failed || len(r.Data) > 0 || len(s.Replicas) > katakv.MaxReplicas || len(s.Replicas) == 0 {
 		return nil, errSplit
 	}
 	return s, nil
@@ -68,9 +68,9 @@ func (s *Split) Divides(slots *slot.Range) bool {
 	return slots != nil && s.At > slots.First && s.At <= slots.Last
 }
 
-// childMeta returns the first Meta of the child's replica that is on the same node as a replica of the parent; nil:
+// ChildMeta returns the first Meta of the child's replica that is on the same node as a replica of the parent; nil:
 // there is none.
-func (s *Split) childMeta(parent katakv.ReplicaID) *Meta {
+func (s *Split) ChildMeta(parent katakv.ReplicaID) *Meta {
 	i := slices.IndexFunc(s.Replicas, func(h SplitReplica) bool { return h.Parent == parent })
 	if i < 0 {
 		return nil
@@ -84,7 +84,7 @@ func (s *Split) childMeta(parent katakv.ReplicaID) *Meta {
 
 // IsSplit reports whether an entry's payload is a split.
 func IsSplit(data []byte) bool {
-	return len(data) > 2 && data[0] == entryVersion && data[2]&entrySplit != 0 || commandlog.IsSplit(data)
+	return len(data) > 2 && data[0] == EntryVersion && data[2]&EntrySplit != 0 || commandlog.IsSplit(data)
 }
 
 // SplitOf decodes an entry for which [IsSplit] is true.
@@ -93,5 +93,5 @@ func SplitOf(payload []byte) (*Split, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeSplit(e.data)
+	return DecodeSplit(e.Data)
 }

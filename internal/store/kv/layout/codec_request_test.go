@@ -1,4 +1,4 @@
-package kv
+package layout
 
 import (
 	"bytes"
@@ -22,62 +22,62 @@ func TestOldMetas(t *testing.T) {
 			if version < 2 {
 				m.Remembered, m.SweepAt, m.SweepSlot = 0, 0, 0
 			}
-			data := encodeMeta(&m)
+			data := EncodeMeta(&m)
 			old := append([]byte{version}, data[1:header]...)
 			old = append(old, data[metaPlainBytes:]...)
-			got, err := decodeMeta(old)
-			if err != nil || !bytes.Equal(encodeMeta(&got), data) {
+			got, err := DecodeMeta(old)
+			if err != nil || !bytes.Equal(EncodeMeta(&got), data) {
 				t.Errorf("version %d, meta %d: got %+v, %v; want %+v", version, i, got, err, m)
 			}
 		}
 	}
 }
 
-func requests() []request {
-	return []request{
+func requests() []Request {
+	return []Request{
 		{},
-		{until: 1 << 41, made: 1 << 40, index: 7, fingerprint: 1 << 63, reply: command.IntReply(-5)},
-		{until: 2, reply: command.BulkReply([]byte("old"))},
-		{until: 3, reply: command.ErrorReply(&katakv.Error{Code: katakv.CodeInvalid, Message: "value is not an integer"})},
+		{Until: 1 << 41, Made: 1 << 40, Index: 7, Fingerprint: 1 << 63, Reply: command.IntReply(-5)},
+		{Until: 2, Reply: command.BulkReply([]byte("old"))},
+		{Until: 3, Reply: command.ErrorReply(&katakv.Error{Code: katakv.CodeInvalid, Message: "value is not an integer"})},
 	}
 }
 
 func TestRequestRoundTrip(t *testing.T) {
 	for i, r := range requests() {
-		data := encodeRequest(&r)
-		got, err := decodeRequest(data)
-		if err != nil || !bytes.Equal(encodeRequest(&got), data) || got.until != r.until || got.made != r.made ||
-			got.index != r.index || got.fingerprint != r.fingerprint || got.reply.Kind != r.reply.Kind {
+		data := EncodeRequest(&r)
+		got, err := DecodeRequest(data)
+		if err != nil || !bytes.Equal(EncodeRequest(&got), data) || got.Until != r.Until || got.Made != r.Made ||
+			got.Index != r.Index || got.Fingerprint != r.Fingerprint || got.Reply.Kind != r.Reply.Kind {
 			t.Errorf("request %d: got %+v, %v; want %+v", i, got, err, r)
 		}
 		for n := range data {
-			if _, err := decodeRequest(data[:n]); err == nil {
+			if _, err := DecodeRequest(data[:n]); err == nil {
 				t.Errorf("request %d cut to %d of %d bytes: no error", i, n, len(data))
 			}
 		}
-		if _, err := decodeRequest(append(data, 0)); err == nil {
+		if _, err := DecodeRequest(append(data, 0)); err == nil {
 			t.Errorf("request %d with a byte too many: no error", i)
 		}
 	}
-	if _, err := decodeRequest(append([]byte{9}, encodeRequest(&request{})[1:]...)); err == nil {
+	if _, err := DecodeRequest(append([]byte{9}, EncodeRequest(&Request{})[1:]...)); err == nil {
 		t.Error("a request of another version: no error")
 	}
 }
 
 func TestForgetKey(t *testing.T) {
-	for _, want := range []requestID{{0, 16383, []byte("id")}, {3, 3072, []byte("\x00")}} {
-		key := want.forgetKey(1 << 41)
-		if got, until, err := splitForgetKey(key); err != nil || until != 1<<41 || !reflect.DeepEqual(got, want) {
+	for _, want := range []RequestID{{0, 16383, []byte("id")}, {3, 3072, []byte("\x00")}} {
+		key := want.ForgetKey(1 << 41)
+		if got, until, err := SplitForgetKey(key); err != nil || until != 1<<41 || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %d, %v; want %+v", got, until, err, want)
 		}
-		for _, bad := range [][]byte{nil, key[:len(key)-len(want.id)], append(key, make([]byte, katakv.MaxRequestIDBytes)...)} {
-			if _, _, err := splitForgetKey(bad); err == nil {
+		for _, bad := range [][]byte{nil, key[:len(key)-len(want.Id)], append(key, make([]byte, katakv.MaxRequestIDBytes)...)} {
+			if _, _, err := SplitForgetKey(bad); err == nil {
 				t.Errorf("%d bytes: no error", len(bad))
 			}
 		}
 	}
 	for _, bad := range [][]byte{nil, {0x80}, {1, 1}, bytes.Repeat([]byte{0xff}, 9)} {
-		if _, err := decodeCost(bad); err == nil {
+		if _, err := DecodeCost(bad); err == nil {
 			t.Errorf("cost %x: no error", bad)
 		}
 	}
@@ -92,7 +92,7 @@ func TestFingerprint(t *testing.T) {
 	} {
 		name, rest, _ := strings.Cut(words, " ")
 		op := command.New(name, bytes.Split([]byte(rest), []byte(" "))...)
-		sum := commandFingerprint(&op)
+		sum := Fingerprint(&op)
 		if before, ok := seen[sum]; ok {
 			t.Errorf("operations %d and %d have one fingerprint", before, i)
 		}
@@ -102,15 +102,15 @@ func TestFingerprint(t *testing.T) {
 
 func FuzzDecodeRequest(f *testing.F) {
 	for _, r := range requests() {
-		f.Add(encodeRequest(&r))
+		f.Add(EncodeRequest(&r))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r, err := decodeRequest(data)
+		r, err := DecodeRequest(data)
 		if err != nil {
 			return
 		}
-		again, err := decodeRequest(encodeRequest(&r))
-		if err != nil || !bytes.Equal(encodeRequest(&again), encodeRequest(&r)) {
+		again, err := DecodeRequest(EncodeRequest(&r))
+		if err != nil || !bytes.Equal(EncodeRequest(&again), EncodeRequest(&r)) {
 			t.Fatalf("got %+v, %v; want %+v", again, err, r)
 		}
 	})

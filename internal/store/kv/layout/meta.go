@@ -1,4 +1,4 @@
-package kv
+package layout
 
 import (
 	"encoding/binary"
@@ -96,8 +96,8 @@ var metaHeaders = map[byte]int{
 	1: 38, 2: 56, 3: 64, metaPlainVersion: metaPlainBytes, metaHistoryVersion: metaHistoryBytes, metaVersion: metaBytes,
 }
 
-// headerBytes returns the length of the fixed part.
-func (m *Meta) headerBytes() int {
+// HeaderBytes returns the length of the fixed part.
+func (m *Meta) HeaderBytes() int {
 	switch {
 	case m.Transactions > 0:
 		return metaBytes
@@ -107,8 +107,8 @@ func (m *Meta) headerBytes() int {
 	return metaPlainBytes
 }
 
-// putMetaHeader encodes the fixed part of m into dst, which has its length.
-func putMetaHeader(dst []byte, m *Meta) {
+// PutMetaHeader encodes the fixed part of m into dst, which has its length.
+func PutMetaHeader(dst []byte, m *Meta) {
 	dst[0] = metaPlainVersion
 	if m.Transactions > 0 || m.History.On() {
 		dst[0] = metaHistoryVersion
@@ -141,24 +141,24 @@ func putMetaHeader(dst []byte, m *Meta) {
 	}
 }
 
-func appendConf(dst []byte, cs *raftpb.ConfState) []byte {
+func AppendConf(dst []byte, cs *raftpb.ConfState) []byte {
 	if cs == nil {
 		return dst
 	}
 	for _, ids := range [][]uint64{cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext()} {
 		dst = binary.AppendUvarint(dst, uint64(len(ids)))
-		dst = appendUvarints(dst, slices.Sorted(slices.Values(ids))...)
+		dst = AppendUvarints(dst, slices.Sorted(slices.Values(ids))...)
 	}
-	return appendFlag(dst, cs.GetAutoLeave())
+	return AppendFlag(dst, cs.GetAutoLeave())
 }
 
-func encodeMeta(m *Meta) []byte {
-	data := make([]byte, m.headerBytes(), metaBytes+32)
-	putMetaHeader(data, m)
-	return appendConf(data, m.ConfState)
+func EncodeMeta(m *Meta) []byte {
+	data := make([]byte, m.HeaderBytes(), metaBytes+32)
+	PutMetaHeader(data, m)
+	return AppendConf(data, m.ConfState)
 }
 
-func decodeMeta(data []byte) (Meta, error) {
+func DecodeMeta(data []byte) (Meta, error) {
 	if len(data) == 0 {
 		return Meta{}, errors.New("meta record of 0 bytes")
 	}
@@ -227,13 +227,13 @@ func decodeMeta(data []byte) (Meta, error) {
 }
 
 func decodeConf(data []byte) (*raftpb.ConfState, []byte, error) {
-	cs, r := &raftpb.ConfState{}, Decoder{data: data}
+	cs, r := &raftpb.ConfState{}, Decoder{Data: data}
 	for _, ids := range []*[]uint64{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext} {
-		for range r.uvarint(maxConfMembers) {
-			*ids = append(*ids, r.uvarint(math.MaxUint64))
+		for range r.Uvarint(maxConfMembers) {
+			*ids = append(*ids, r.Uvarint(math.MaxUint64))
 		}
 	}
-	if data = r.data; len(data) == 0 || data[0] > 1 { // a failed decoder has no data left
+	if data = r.Data; len(data) == 0 || data[0] > 1 { // a failed decoder has no data left
 		return nil, nil, errors.New("meta record has a malformed Raft configuration")
 	}
 	if data[0] == 1 {
@@ -244,11 +244,11 @@ func decodeConf(data []byte) (*raftpb.ConfState, []byte, error) {
 
 // ReadMeta returns the Meta of shard's replica. The error wraps engine.ErrNotFound if there is no replica.
 func ReadMeta(r engine.Reader, shard katakv.ShardID) (Meta, error) {
-	data, err := r.Get(metaKey(shard, subMeta))
+	data, err := r.Get(MetaKey(shard, SubMeta))
 	if err != nil {
 		return Meta{}, fmt.Errorf("read meta record of %v: %w", shard, err)
 	}
-	m, err := decodeMeta(data)
+	m, err := DecodeMeta(data)
 	if err != nil {
 		return Meta{}, fmt.Errorf("%v: %w", shard, err)
 	}
@@ -257,13 +257,13 @@ func ReadMeta(r engine.Reader, shard katakv.ShardID) (Meta, error) {
 
 // WriteMeta adds shard's Meta to b, to create a replica. Afterwards the [Writer] updates the Meta.
 func WriteMeta(b engine.Batch, shard katakv.ShardID, m *Meta) {
-	b.Set(metaKey(shard, subMeta), encodeMeta(m))
+	b.Set(MetaKey(shard, SubMeta), EncodeMeta(m))
 }
 
 // ReadMap returns the encoded cluster map from the meta shard's replica. The error wraps engine.ErrNotFound if this
 // node has none.
 func ReadMap(r engine.Reader) ([]byte, error) {
-	data, err := r.Get(metaKey(katakv.MetaShard, subMap))
+	data, err := r.Get(MetaKey(katakv.MetaShard, SubMap))
 	if err != nil {
 		return nil, fmt.Errorf("read cluster map: %w", err)
 	}
@@ -272,7 +272,7 @@ func ReadMap(r engine.Reader) ([]byte, error) {
 
 // WriteMap adds an encoded cluster map to b. It is stored with the meta shard's replica.
 func WriteMap(b engine.Batch, encoded []byte) {
-	b.Set(metaKey(katakv.MetaShard, subMap), encoded)
+	b.Set(MetaKey(katakv.MetaShard, SubMap), encoded)
 }
 
 // History is the part of a shard's Meta about its history of changes.

@@ -1,4 +1,4 @@
-package kv
+package layout
 
 import (
 	"bytes"
@@ -27,9 +27,9 @@ func metas() []Meta {
 
 func TestMetaRoundTrip(t *testing.T) {
 	for i, m := range metas() {
-		data := encodeMeta(&m)
-		got, err := decodeMeta(data)
-		if err != nil || !bytes.Equal(encodeMeta(&got), data) {
+		data := EncodeMeta(&m)
+		got, err := DecodeMeta(data)
+		if err != nil || !bytes.Equal(EncodeMeta(&got), data) {
 			t.Fatalf("meta %d: got %+v, %v; want %+v", i, got, err, m)
 		}
 		if got.Replica != m.Replica || got.Clock != m.Clock || (got.Slots == nil) != (m.Slots == nil) ||
@@ -38,40 +38,40 @@ func TestMetaRoundTrip(t *testing.T) {
 			t.Fatalf("meta %d: got %+v; want %+v", i, got, m)
 		}
 		for n := range data {
-			if _, err := decodeMeta(data[:n]); err == nil {
+			if _, err := DecodeMeta(data[:n]); err == nil {
 				t.Fatalf("meta %d cut to %d of %d bytes: no error", i, n, len(data))
 			}
 		}
-		if _, err := decodeMeta(append(data, 0)); err == nil {
+		if _, err := DecodeMeta(append(data, 0)); err == nil {
 			t.Fatalf("meta %d with a byte too many: no error", i)
 		}
 	}
 }
 
 func TestRecordRefuses(t *testing.T) {
-	short, long := stringRecord(77, []byte("payload")), longRecord(78, 70, 100_000)
-	for _, want := range []record{short, long} {
-		data := appendRecord(nil, &want)
-		if got, err := decodeRecord(data); err != nil || !reflect.DeepEqual(got, want) {
+	short, long := StringRecord(77, []byte("payload")), LongRecord(78, 70, 100_000)
+	for _, want := range []Record{short, long} {
+		data := AppendRecord(nil, &want)
+		if got, err := DecodeRecord(data); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %+v, %v; want %+v", got, err, want)
 		}
 		for i, bad := range []byte{0x21, 0x80} { // another version, then a flag
 			damaged := bytes.Clone(data)
 			damaged[i] = bad
-			if _, err := decodeRecord(damaged); err == nil {
+			if _, err := DecodeRecord(damaged); err == nil {
 				t.Errorf("byte %d is %#x: no error", i, bad)
 			}
 		}
-		if _, err := decodeRecord(data[:recordHeaderBytes-1]); err == nil {
+		if _, err := DecodeRecord(data[:RecordHeaderBytes-1]); err == nil {
 			t.Error("a record without its header: no error")
 		}
 	}
-	data := appendRecord(nil, &long)
-	tooLong := longRecord(1, 1, katakv.MaxValueBytes+1)
+	data := AppendRecord(nil, &long)
+	tooLong := LongRecord(1, 1, katakv.MaxValueBytes+1)
 	for name, bad := range map[string][]byte{
-		"cut short": data[:len(data)-1], "a byte too many": append(data, 0), "too long": appendRecord(nil, &tooLong),
+		"cut short": data[:len(data)-1], "a byte too many": append(data, 0), "too long": AppendRecord(nil, &tooLong),
 	} {
-		if _, err := decodeRecord(bad); err == nil {
+		if _, err := DecodeRecord(bad); err == nil {
 			t.Errorf("a long string's record, %s: no error", name)
 		}
 	}
@@ -79,15 +79,15 @@ func TestRecordRefuses(t *testing.T) {
 
 func FuzzDecodeMeta(f *testing.F) {
 	for _, m := range metas() {
-		f.Add(encodeMeta(&m))
+		f.Add(EncodeMeta(&m))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		m, err := decodeMeta(data)
+		m, err := DecodeMeta(data)
 		if err != nil {
 			return
 		}
-		again, err := decodeMeta(encodeMeta(&m))
-		if err != nil || !bytes.Equal(encodeMeta(&again), encodeMeta(&m)) {
+		again, err := DecodeMeta(EncodeMeta(&m))
+		if err != nil || !bytes.Equal(EncodeMeta(&again), EncodeMeta(&m)) {
 			t.Fatalf("got %+v, %v; want %+v", again, err, m)
 		}
 	})

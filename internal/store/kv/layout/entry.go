@@ -1,0 +1,206 @@
+package layout
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// The payload of a Raft entry lists the effects that the leader's evaluation of commands has on the engine:
+//
+//	+---------+-------+-------+-----------------+---------------+--------------------+----------+------------+
+//	| version | level | flags | clock (uvarint) | time (varint) | slots: first, last | [memory] | effects    |
+//	| 1 B, 3  | 1 B   | 1 B   | 6 B             | 1..2 B        | 2 B + 2 B, with 1  | with 2   | to the end |
+//	+---------+-------+-------+-----------------+---------------+--------------------+----------+------------+
+//
+//	memory:  remembered, sweep at, sweep slot (uvarints): the new values of these fields of the Meta;
+//	         with flag 32 then the new number of records of transactions (uvarint);
+//	         with flag 64 then the length (uvarint) and bytes of the [annotations]
+//	effect:  1 (put)           key value
+//	         2 (delete)        key
+//	         3 (delete range)  first key, end key (exclusive)
+//
+// Keys and values are encoded as a uvarint length and the bytes. Flag 4 marks the index at which replicas are audited.
+// In place of effects, flag 8 has a split, and flag 16 a change of the history. Clock and time are the shard's clocks,
+// see [Stamp]; time is encoded as its difference from clock. The slots are those of the shard when the entry was made:
+// if the shard has other slots when the entry is applied, the entry has no effect. The level is the feature level that
+// a program needs to apply the entry.
+//
+// Entries of the versions 1 and 2 hold commands: see package commandlog. Raft's own empty entries have no payload.
+const (
+	EntryVersion = 3
+
+	EntrySlots   = 1
+	EntryMemory  = 2
+	EntryAudit   = 4
+	EntrySplit   = 8
+	EntryHistory = 16
+	// EntryTransactions needs feature level 10.
+	EntryTransactions = 32
+	// EntryAnnotated needs feature level 11.
+	EntryAnnotated = 64
+
+	// MaxStamp limits clocks that are read. It is far beyond any date, and sums with it do not overflow.
+	MaxStamp = 1 << 60
+	// sweepEnd is the end (exclusive) of the values of [Meta.SweepSlot].
+	sweepEnd = 2 * katakv.SlotCount
+	// MaxMemoryBytes is the highest value of [Meta.Remembered] that an entry can hold.
+	MaxMemoryBytes = katakv.MaxRememberedBytes * 2
+)
+
+// Effect is the kind of a change to the engine.
+type Effect byte
+
+const (
+	EffectPut         Effect = 1
+	EffectDelete      Effect = 2
+	EffectDeleteRange Effect = 3
+)
+
+// Memory is the part of a shard's Meta about remembered requests.
+type Memory struct {
+	Remembered, SweepAt int64
+	SweepSlot           katakv.Slot
+}
+
+// Entry is the decoded head of a payload; data is the rest, which holds the effects or a split.
+type Entry struct {
+	Level  byte // zero means 1
+	Flags  byte
+	Stamp  Stamp
+	Slots  *slot.Range
+	Memory Memory
+	// Transactions is the new value of [Meta.Transactions], with entryTransactions.
+	Transactions int64
+	Annotations  []byte // with entryAnnotated
+	Data         []byte
+}
+
+func AppendEntryHead(dst []byte, e *Entry) []byte {
+	dst = append(dst, EntryVersion, max(e.Level, byte(feature.Level1)), e.Flags)
+	dst = binary.AppendUvarint(dst, uint64(e.Stamp.Clock))
+	dst = binary.AppendVarint(dst, e.Stamp.Time-e.Stamp.Clock)
+	if e.Flags&EntrySlots != 0 {
+		dst = AppendSlots(dst, e.Slots)
+	}
+	if e.Flags&EntryMemory != 0 {
+		dst = AppendUvarints(dst, uint64(e.Memory.Remembered), uint64(e.Memory.SweepAt), uint64(e.Memory.SweepSlot))
+	}
+	if e.Flags&EntryTransactions != 0 {
+		dst = binary.AppendUvarint(dst, uint64(e.Transactions))
+	}
+	if e.Flags&EntryAnnotated != 0 {
+		dst = append(binary.AppendUvarint(dst, uint64(len(e.Annotations))), e.Annotations...)
+	}
+	return dst
+}
+
+// DecodeEntry decodes the head of a payload, which must not be empty. The result aliases data. A payload that needs a
+// newer program is refused.
+func DecodeEntry(data []byte) (e Entry, err error) {
+	if len(data) < 4 || data[0] != EntryVersion {
+		return e, fmt.Errorf("entry of version %d: a newer katakv wrote it: start that one", data[0])
+	}
+	if err := placement.CheckLevel(0, katakv.FeatureLevel(data[1])); err != nil {
+		return e, err
+	}
+	e.Level, e.Flags = data[1], data[2]
+	if e.Flags&^(EntrySlots|EntryMemory|EntryAudit|EntrySplit|EntryHistory|EntryTransactions|EntryAnnotated) != 0 {
+		return e, fmt.Errorf("entry with flags %#x", e.Flags)
+	}
+	r := Decoder{Data: data[3:]}
+	e.Stamp.Clock = int64(r.Uvarint(MaxStamp))
+	e.Stamp.Time = e.Stamp.Clock + r.varint(MaxStamp)
+	if e.Flags&EntrySlots != 0 {
+		if e.Slots, err = DecodeSlots(r.Take(slotsBytes)); err != nil {
+			return e, err
+		}
+	}
+	if e.Flags&EntryMemory != 0 {
+		e.Memory.Remembered = int64(r.Uvarint(MaxMemoryBytes))
+		e.Memory.SweepAt = int64(r.Uvarint(MaxStamp * 2))
+		e.Memory.SweepSlot = katakv.Slot(r.Uvarint(sweepEnd))
+	}
+	if e.Flags&EntryTransactions != 0 {
+		e.Transactions = int64(r.Uvarint(MaxStamp))
+	}
+	if e.Flags&EntryAnnotated != 0 {
+		e.Annotations = r.Bytes()
+	}
+	if e.Data = r.Data; r.Failed {
+		return e, fmt.Errorf("entry of %d bytes whose head is cut short", len(data))
+	}
+	return e, nil
+}
+
+// AppendEffect appends an encoded effect. value is ignored for effectDelete, and is the exclusive end of the range for
+// effectDeleteRange.
+func AppendEffect(dst []byte, kind Effect, key, value []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(kind)), uint64(len(key)))
+	dst = append(dst, key...)
+	if kind == EffectDelete {
+		return dst
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(value)))
+	return append(dst, value...)
+}
+
+// TakeEffect decodes the effect at the front of data, which must not be empty. The results alias data.
+func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
+	r := Decoder{Data: data[1:]}
+	kind = Effect(data[0])
+	key = r.Bytes()
+	if kind != EffectDelete {
+		value = r.Bytes()
+	}
+	backwards := kind == EffectDeleteRange && string(key) >= string(value)
+	if r.Failed || len(key) == 0 || kind < EffectPut || kind > EffectDeleteRange || backwards {
+		return 0, nil, nil, nil, fmt.Errorf("effect of kind %d in %d bytes", kind, len(data))
+	}
+	return kind, key, value, r.Data, nil
+}
+
+// Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Neither ever goes back.
+type Stamp struct {
+	// Clock decides when requests are forgotten. It runs evenly, even when wall clocks jump.
+	Clock int64
+	// Time decides when keys expire. It follows the wall clocks of nodes whose clocks agree.
+	Time int64
+}
+
+// Write is one effect. Its slices may alias the operation that caused it.
+type Write struct {
+	Effect Effect
+	Key    []byte
+	Value  []byte // unused for a record
+	// Record is the value of a client's key, else nil. It is encoded with the entry. A pointer keeps the writes small:
+	// a large collection has very many, of which one is a record.
+	Record *Record
+}
+
+// Size returns the approximate size of the write in the encoded entry.
+func (w *Write) Size() int {
+	if w.Record != nil {
+		return len(w.Key) + w.Record.Bytes() + 2*binary.MaxVarintLen32
+	}
+	return len(w.Key) + len(w.Value) + 2*binary.MaxVarintLen32
+}
+
+// EachEffect calls visit for the effects of an entry in order, and stops at the first error.
+func (e *Entry) EachEffect(visit func(kind Effect, key, value []byte) error) error {
+	for data := e.Data; len(data) > 0; {
+		kind, key, value, rest, err := TakeEffect(data)
+		if err == nil {
+			err = visit(kind, key, value)
+		}
+		if err != nil {
+			return err
+		}
+		data = rest
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package layout
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// The keys of an engine. The first byte says what a key holds. In all but 'h' and 'm' keys the slot comes next, so the
+// data of a shard lies in a few spans, and a split moves no bytes. Numbers are big endian, so that they sort.
+//
+//	'c' slot(u16) creation(u64) name         a part of a collection, or of a long string, whose parts have numbers(u32)
+//	'd' slot(u16) request id                 a remembered request
+//	'e' slot(u16) until(u64) request id      when to forget that request
+//	'h' shard(u64) index(u64)                a block of the shard's history of changes
+//	'k' slot(u16) key                        a record
+//	'm' shard(u64) 0                         the replica's Meta
+//	'm' shard(u64) 1                         the cluster map, in the meta shard only
+//	'm' shard(u64) 2                         the shard's Timelines
+//	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see standby.go
+//	't' slot(u16) ...                        transactions over several slots; see part_record.go
+//	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
+//
+// The value of an expiry note is empty for a record without parts, 1 for a record that may have parts, and 2 if only
+// fields of the hash expire.
+//
+// Keys of the other databases begin with the capital letter, and have the number of the database (one byte) after the
+// slot, so that a few ranges hold a whole database. Their records also have the CRC-32C of the client's key before that
+// key, so that a walk over all keys can continue from a number.
+const (
+	PrefixPart        = 'c'
+	PrefixRequest     = 'd'
+	PrefixForget      = 'e'
+	PrefixHistory     = 'h'
+	PrefixRecord      = 'k'
+	PrefixMeta        = 'm'
+	PrefixTransaction = 't'
+	PrefixExpiry      = 'x'
+
+	// Capital is subtracted from a prefix of database 0 to get the prefix of the other databases.
+	Capital = 'a' - 'A'
+
+	SubMeta      = 0
+	SubMap       = 1
+	SubTimelines = 2
+	SubStandby   = 3
+
+	SlotKeyBytes    = 3  // a prefix and a slot
+	MetaKeyBytes    = 10 // a prefix, a shard and a sub byte
+	HistoryKeyBytes = 17 // a prefix, a shard and an index
+	// DatabaseKeyBytes is the length of what precedes the client's key in a record's key, in databases other than 0: a
+	// prefix, a slot, the database and a CRC-32C.
+	DatabaseKeyBytes = SlotKeyBytes + 1 + crc32.Size
+	CreationBytes    = SlotKeyBytes + 8 // length before the name in a part's key, in database 0; one more in others
+)
+
+// slotPrefixes are all prefixes that are followed by a slot, ascending.
+var slotPrefixes = []byte{
+	PrefixPart - Capital, PrefixRequest - Capital, PrefixForget - Capital, PrefixRecord - Capital,
+	PrefixExpiry - Capital,
+	PrefixPart, PrefixRequest, PrefixForget, PrefixRecord, PrefixTransaction, PrefixExpiry,
+}
+
+// AppendSlotKey appends the common beginning of all keys with a prefix, a database and a slot. prefix is that of
+// database 0.
+func AppendSlotKey(dst []byte, prefix, database byte, s katakv.Slot) []byte {
+	if database == 0 {
+		return append(dst, prefix, byte(s>>8), byte(s))
+	}
+	return append(dst, prefix-Capital, byte(s>>8), byte(s), database)
+}
+
+// AppendRecordKey appends the engine key of a record, given the client's key.
+func AppendRecordKey(dst []byte, database byte, key []byte) []byte {
+	return AppendRecordKeyAt(dst, database, slot.In(database, key), key)
+}
+
+// AppendRecordKeyAt is appendRecordKey for a key whose slot the caller already knows.
+func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []byte {
+	dst = AppendSlotKey(dst, PrefixRecord, database, s)
+	if database != 0 {
+		dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(key, Castagnoli))
+	}
+	return append(dst, key...)
+}
+
+var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// AppendExpiryKey appends the engine key of an expiry note.
+func AppendExpiryKey(dst []byte, database byte, expireAt int64, key []byte) []byte {
+	dst = AppendSlotKey(dst, PrefixExpiry, database, slot.In(database, key))
+	return append(binary.BigEndian.AppendUint64(dst, uint64(expireAt)), key...)
+}
+
+// SplitExpiryKey decodes the engine key of an expiry note. The returned client's key aliases it.
+func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, err error) {
+	head := SlotKeyBytes
+	if len(key) > head && key[0] != PrefixExpiry {
+		database = key[head]
+		head++
+	}
+	if len(key) < head+8 {
+		return 0, 0, nil, fmt.Errorf("key %x does not say when another one expires", key)
+	}
+	return database, int64(binary.BigEndian.Uint64(key[head:])), key[head+8:], nil
+}
+
+// AppendPartPrefix appends the common beginning of the keys of all parts of one string or collection, which was created
+// at the revision creation.
+func AppendPartPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
+	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixPart, database, s), uint64(creation))
+}
+
+// AppendPartKey appends the engine key of one part of the long string that was created at the revision creation.
+func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
+	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
+}
+
+func MetaKey(shard katakv.ShardID, sub byte) []byte {
+	key := make([]byte, MetaKeyBytes)
+	PutMetaKey(key, shard, sub)
+	return key
+}
+
+func PutMetaKey(dst []byte, shard katakv.ShardID, sub byte) {
+	dst[0] = PrefixMeta
+	binary.BigEndian.PutUint64(dst[1:], uint64(shard))
+	dst[9] = sub
+}
+
+// PrefixOf returns the prefix that an engine key would have in database 0.
+func PrefixOf(key []byte) byte { return key[0] | Capital }
+
+// IsRecordKey reports whether an engine key is that of a record.
+func IsRecordKey(key []byte) bool { return PrefixOf(key) == PrefixRecord }
+
+// IsPart reports whether an engine key is that of a part of a collection or long string.
+func IsPart(key []byte) bool { return PrefixOf(key) == PrefixPart }
+
+// ClientKey returns the client's key from a valid engine key of a record.
+func ClientKey(key []byte) []byte { return key[recordKeyHeadBytes(key):] }
+
+func recordKeyHeadBytes(key []byte) int {
+	if key[0] == PrefixRecord {
+		return SlotKeyBytes
+	}
+	return DatabaseKeyBytes
+}
+
+// SplitRecordKey returns the database and the client's key from the engine key of a record.
+func SplitRecordKey(key []byte) (database uint8, client []byte, err error) {
+	if len(key) < recordKeyHeadBytes(key) {
+		return 0, nil, fmt.Errorf("record key %x is truncated", key)
+	}
+	return DatabaseOf(key), ClientKey(key), nil
+}
+
+// Databases is the number of databases that clients can see.
+const Databases = slot.Single + 1
+
+// DatabaseOf returns the database of an engine key whose prefix is followed by a slot.
+func DatabaseOf(key []byte) uint8 {
+	if key[0] >= 'a' {
+		return 0
+	}
+	return key[SlotKeyBytes]
+}
+
+// SlotOf returns the slot in an engine key.
+func SlotOf(key []byte) katakv.Slot { return katakv.Slot(binary.BigEndian.Uint16(key[1:])) }
+
+// ValueID names a long string or collection, as the keys of its parts do.
+type ValueID struct {
+	Database uint8
+	Slot     katakv.Slot
+	Creation katakv.Revision
+}
+
+// Span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
+func (of ValueID) Span() engine.Span {
+	return engine.Span{
+		Start: AppendPartPrefix(nil, of.Database, of.Slot, of.Creation),
+		End:   AppendPartPrefix(nil, of.Database, of.Slot, of.Creation+1),
+	}
+}
+
+// SplitPartKey returns to which string or collection a part belongs, and the rest of its key.
+func SplitPartKey(key []byte) (of ValueID, name []byte) {
+	head := PartPrefixBytes(key)
+	return ValueID{DatabaseOf(key), SlotOf(key), katakv.Revision(binary.BigEndian.Uint64(key[head-8:]))}, key[head:]
+}
+
+// PartPrefixBytes returns the length of what precedes the name in the engine key of a part.
+func PartPrefixBytes(key []byte) int {
+	if key[0] == PrefixPart {
+		return CreationBytes
+	}
+	return CreationBytes + 1
+}
+
+// HistoryKey returns the key of the block of a shard's history that begins at an index.
+func HistoryKey(shard katakv.ShardID, first katakv.Index) []byte {
+	key := append(make([]byte, 0, HistoryKeyBytes), PrefixHistory)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, uint64(shard)), uint64(first))
+}

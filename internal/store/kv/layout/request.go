@@ -1,0 +1,158 @@
+package layout
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc64"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/commandlog"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// A remembered request is the value under a 'd' key:
+//
+//	+---------+---------------+--------------+-------+-------------+--------------+
+//	| version | until ms, u64 | made ms, u64 | index | fingerprint | reply        |
+//	| 1 B     | 8 B           | 8 B          | 8 B   | 8 B         | see command  |
+//	+---------+---------------+--------------+-------+-------------+--------------+
+//
+// Numbers are big endian. The times are by the shard's clock ([Stamp.Clock]): the entry at index executed the request
+// at made, and it is remembered while the clock is below until. The fingerprint is a CRC-64 of the command. In version
+// 1 it was computed from another form of the command, see package commandlog.
+//
+// An 'e' key holds the slot, until and the request id, so that requests to forget are found in order of time. Its value
+// is a uvarint: the bytes that both keys and the remembered request take, which are part of Meta.Remembered.
+const (
+	requestVersion     = 2
+	RequestHeaderBytes = 33
+)
+
+// RequestID identifies a remembered request: its id is unique within a slot of a database.
+type RequestID struct {
+	Database uint8
+	Slot     katakv.Slot
+	Id       []byte
+}
+
+func (r RequestID) Key() []byte {
+	return append(AppendSlotKey(nil, PrefixRequest, r.Database, r.Slot), r.Id...)
+}
+
+func (r RequestID) ForgetKey(until int64) []byte {
+	key := binary.BigEndian.AppendUint64(AppendSlotKey(nil, PrefixForget, r.Database, r.Slot), uint64(until))
+	return append(key, r.Id...)
+}
+
+// SplitForgetKey decodes an 'e' key. The returned id aliases it.
+func SplitForgetKey(key []byte) (r RequestID, until int64, err error) {
+	head := SlotKeyBytes
+	if len(key) > SlotKeyBytes && key[0] != PrefixForget {
+		r.Database = key[SlotKeyBytes]
+		head++
+	}
+	if len(key) <= head+8 || len(key) > head+8+katakv.MaxRequestIDBytes {
+		return r, 0, fmt.Errorf("key %x is not one of a request to forget", key)
+	}
+	r.Slot, r.Id = SlotOf(key), key[head+8:]
+	return r, int64(binary.BigEndian.Uint64(key[head:])), nil
+}
+
+// DecodeCost decodes the value of an 'e' key: how many bytes the remembered request takes.
+func DecodeCost(value []byte) (int64, error) {
+	n, size := binary.Uvarint(value)
+	if size <= 0 || size != len(value) || n > katakv.MaxRememberedBytes {
+		return 0, fmt.Errorf("size of a remembered request: %x", value)
+	}
+	return int64(n), nil
+}
+
+// Request is a decoded remembered request.
+type Request struct {
+	version     byte
+	Until, Made int64
+	Index       katakv.Index
+	Fingerprint uint64
+	Reply       command.Reply // aliases the encoded form
+}
+
+func EncodeRequest(r *Request) []byte {
+	data := make([]byte, RequestHeaderBytes, RequestHeaderBytes+16)
+	data[0] = requestVersion
+	binary.BigEndian.PutUint64(data[1:], uint64(r.Until))
+	binary.BigEndian.PutUint64(data[9:], uint64(r.Made))
+	binary.BigEndian.PutUint64(data[17:], uint64(r.Index))
+	binary.BigEndian.PutUint64(data[25:], r.Fingerprint)
+	return command.AppendReply(data, &r.Reply)
+}
+
+func DecodeRequest(data []byte) (Request, error) {
+	if len(data) < RequestHeaderBytes {
+		return Request{}, fmt.Errorf("remembered request of %d bytes, shorter than its header", len(data))
+	}
+	if data[0] == 0 || data[0] > requestVersion {
+		return Request{}, fmt.Errorf("remembered request of version %d: a newer version wrote it", data[0])
+	}
+	r := Request{
+		version:     data[0],
+		Until:       int64(binary.BigEndian.Uint64(data[1:])),
+		Made:        int64(binary.BigEndian.Uint64(data[9:])),
+		Index:       katakv.Index(binary.BigEndian.Uint64(data[17:])),
+		Fingerprint: binary.BigEndian.Uint64(data[25:]),
+	}
+	var rest []byte
+	var err error
+	if r.Reply, rest, err = command.DecodeReply(data[RequestHeaderBytes:]); err != nil {
+		return Request{}, fmt.Errorf("reply of a remembered request: %w", err)
+	}
+	if len(rest) != 0 {
+		return Request{}, fmt.Errorf("remembered request with %d bytes too many", len(rest))
+	}
+	if r.version == 1 && r.Reply.Kind == command.ReplyArray && len(r.Reply.Array) == 2 {
+		r.Reply.Array[1].Kind = command.ReplyRevision // conditional writes answered it as a number
+	}
+	return r, nil
+}
+
+// IsOf reports whether the request was the same command as op.
+func (r *Request) IsOf(op *command.Operation) bool {
+	if r.version == 1 {
+		sum, ok := commandlog.Fingerprint(op.Args)
+		return ok && sum == r.Fingerprint
+	}
+	return Fingerprint(op) == r.Fingerprint
+}
+
+// Fingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
+// is 0 for ids that nodes make up, which are unique.
+func Fingerprint(op *command.Operation) uint64 {
+	if op.Once != nil && op.Once.FromNode() {
+		return 0
+	}
+	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))
+	var room [binary.MaxVarintLen64]byte
+	for _, arg := range txn.Identity(op) {
+		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(room[:0], uint64(len(arg))))
+		sum = crc64.Update(sum, CRCTable, arg)
+	}
+	return sum
+}
+
+// RememberedIn returns how many bytes the remembered requests of some slots take.
+func RememberedIn(r engine.Reader, slots slot.Range) (int64, error) {
+	total := int64(0)
+	count := func(_, value []byte) error {
+		cost, err := DecodeCost(value)
+		total += cost
+		return err
+	}
+	for _, prefix := range []byte{PrefixForget, PrefixForget - Capital} {
+		if err := ScanAll(r, SlotSpan(prefix, slots), count); err != nil {
+			return 0, fmt.Errorf("count the remembered requests of slots %v: %w", slots, err)
+		}
+	}
+	return total, nil
+}
