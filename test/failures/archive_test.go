@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -168,8 +169,8 @@ func readArchived(ctx context.Context, a *archive.Archive, shard katakv.ShardID,
 		return err
 	}
 	meta := r.Meta(shard)
-	for export, more := kv.NewExport(scratch, meta), true; more && err == nil; {
-		more, err = export.Next(func(record *kv.Exported) bool {
+	for export, more := logical.NewExport(scratch, meta), true; more && err == nil; {
+		more, err = export.Next(func(record *logical.Exported) bool {
 			keys[string(record.Key)] = true
 			return true
 		})

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -182,9 +183,9 @@ func numbersAt(ctx context.Context, a *archive.Archive, cuts []archive.Cut) ([][
 func readNumbers(e engine.Engine, replay *kv.Replay, shards []archive.Position) ([]int, error) {
 	numbers := make([]int, orderedKeys)
 	for _, p := range shards {
-		for export, more := kv.NewExport(e, replay.Meta(p.Shard)), true; more; {
+		for export, more := logical.NewExport(e, replay.Meta(p.Shard)), true; more; {
 			var err error
-			more, err = export.Next(func(r *kv.Exported) bool {
+			more, err = export.Next(func(r *logical.Exported) bool {
 				var key, number int
 				if _, err := fmt.Sscanf(string(r.Key)+"="+string(r.Value), "{ordered %d}number=%d", &key, &number); err == nil {
 					numbers[key] = number

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 const (
@@ -122,7 +123,7 @@ func (c *cluster) do(name string, words ...string) command.Reply {
 
 // stagingKeys counts the stored staging keys.
 func (c *cluster) stagingKeys() (n int) {
-	patches, _, err := kv.CopyPatches(c.engine, slot.All, nil, 1<<30)
+	patches, _, err := logical.CopyPatches(c.engine, slot.All, nil, 1<<30)
 	c.check(err)
 	for i := range patches {
 		if command.IsStaging(patches[i].Key) {

@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // rebuilt is the state of a plan as a source of backups.
@@ -46,8 +46,8 @@ func (r *rebuilt) Extras(context.Context) (*backup.Extras, error) {
 		if err != nil {
 			return nil, err
 		}
-		for scripts, more := kv.NewScriptsExport(r.view, &meta), true; more; {
-			more, err = scripts.Next(func(s *kv.Exported) bool {
+		for scripts, more := logical.NewScriptsExport(r.view, &meta), true; more; {
+			more, err = scripts.Next(func(s *logical.Exported) bool {
 				if s.Database == slot.Functions {
 					extras.Functions = append([]byte{}, s.Value...)
 					return true

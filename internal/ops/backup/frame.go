@@ -11,7 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // The file of a shard is a sequence of frames, and so is what a node sends. Integers are little endian:
@@ -142,7 +142,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 }
 
 // Record is a key with its value, or with a piece of its collection.
-type Record = kv.Exported
+type Record = logical.Exported
 
 // maxRecordHead is the most that a record takes in addition to key and value.
 const maxRecordHead = 2 + 3*binary.MaxVarintLen64

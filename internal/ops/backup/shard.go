@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // Head says which shard follows, and from when its state is.
@@ -170,11 +170,11 @@ func sendShard(
 		return err
 	}
 	counts := Counts{}
-	for records, more := kv.NewExport(view, meta), true; more; {
+	for records, more := logical.NewExport(view, meta), true; more; {
 		// Most records fit into what is left of a frame's size when the last one begins.
 		frame = beginFrame(make([]byte, 0, frameBytes+frameBytes/8), kindRecords)
 		empty := len(frame)
-		more, err = records.Next(func(r *kv.Exported) bool {
+		more, err = records.Next(func(r *logical.Exported) bool {
 			if keep != nil && !keep(r.Database, r.Key) {
 				return true
 			}

@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // Snapshot says where the shards of a consistent snapshot are pinned.
@@ -73,7 +73,7 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 
 // readFunctions returns the function libraries as FUNCTION DUMP does, or nil if the shard stores none.
 func readFunctions(view engine.Reader, meta *layout.Meta) (functions []byte, err error) {
-	_, err = kv.NewScriptsExport(view, meta).Next(func(r *kv.Exported) bool {
+	_, err = logical.NewScriptsExport(view, meta).Next(func(r *logical.Exported) bool {
 		if r.Database == slot.Functions && bytes.Equal(r.Key, scripting.LibrariesKey) {
 			functions = bytes.Clone(r.Value)
 		}

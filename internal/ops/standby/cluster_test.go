@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // cluster has real shard states in memory, without Raft. It can be a primary or a standby.
@@ -145,7 +146,7 @@ func (c *cluster) do(name string, args ...any) command.Reply {
 
 // content describes all stored records with their parts, including expired ones, but not the replication state.
 func (c *cluster) content() string {
-	patches, _, err := kv.CopyPatches(c.engine, slot.Range{Last: katakv.SlotCount - 1}, nil, 1<<30)
+	patches, _, err := logical.CopyPatches(c.engine, slot.Range{Last: katakv.SlotCount - 1}, nil, 1<<30)
 	must(c.t, err)
 	var text strings.Builder
 	for i := range patches {

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 const (
@@ -211,7 +212,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		}
 		return err
 	})
-	if errors.Is(err, kv.ErrUnknownSource) {
+	if errors.Is(err, logical.ErrUnknownSource) {
 		return nil, trimmedFailure(shard)
 	}
 	if err != nil {
@@ -251,7 +252,7 @@ func (b *batch) lastDatabase() uint8 {
 }
 
 func (b *batch) addEntry(index katakv.Index, payload []byte) error {
-	patches, err := kv.PatchesOf(index, payload)
+	patches, err := logical.Patches(index, payload)
 	start := len(b.message.Steps)
 	for i := range patches {
 		b.addPatch(&patches[i], len(b.message.Steps) > start)

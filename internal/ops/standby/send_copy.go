@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // SendCopy emits a base copy of the shard that starts at the request's slot. open returns that shard, and an engine
@@ -78,7 +79,7 @@ type copier struct {
 
 func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 	for from := []byte{}; from != nil; {
-		patches, next, err := kv.CopyPatches(view, slots, from, pageBytes)
+		patches, next, err := logical.CopyPatches(view, slots, from, pageBytes)
 		if err != nil {
 			return err
 		}

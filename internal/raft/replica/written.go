@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // maxWrittenBytes bounds the keys in one report. Beyond it the report says that any key may have changed.
@@ -35,7 +35,7 @@ func (r *Replica) noteWritten(e *raftpb.Entry) {
 		return
 	}
 	w := &r.written.next
-	known := kv.WrittenKeys(e.GetData(), func(key []byte) {
+	known := logical.WrittenKeys(e.GetData(), func(key []byte) {
 		w.Keys = append(binary.AppendUvarint(w.Keys, uint64(len(key))), key...)
 	})
 	if !known || len(w.Keys) > maxWrittenBytes {

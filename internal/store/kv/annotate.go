@@ -7,17 +7,18 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // maxEditsBytes bounds the edits of one entry, which repeat the pushed elements. An entry with more has none, and its
 // readers read the changed lists and streams whole.
 const maxEditsBytes = 8 << 20
 
-func (w *writes) count() effectCount {
-	n := effectCount{ranges: len(w.cleared)}
+func (w *writes) count() logical.EffectCount {
+	n := logical.EffectCount{Ranges: len(w.cleared)}
 	for i := range w.list {
 		if layout.IsRecordKey(w.list[i].Key) {
-			n.records++
+			n.Records++
 		}
 	}
 	return n
@@ -30,10 +31,10 @@ func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 		return
 	}
 	d := &e.draft
-	part := appliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, from: d.count()}
+	part := logical.AppliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
 	apply()
-	part.to, d.sealed = d.count(), len(d.list)
-	d.annotations.parts = append(d.annotations.parts, part)
+	part.To, d.sealed = d.count(), len(d.list)
+	d.annotations.Parts = append(d.annotations.Parts, part)
 }
 
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
@@ -56,23 +57,23 @@ func (t *tx) annotateEdits(key []byte, r *layout.Record, j *collection.Journal) 
 	if !t.wantsEdits(r) {
 		return
 	}
-	e := valueEdits{of: r.ValueID(t.database, slot.In(t.database, key)), revision: r.Revision}
+	e := logical.ValueEdits{Of: r.ValueID(t.database, slot.In(t.database, key)), Revision: r.Revision}
 	if e.Incomplete = true; j != nil {
 		e.Journal, *j = *j, collection.Journal{}
 	}
 	a := &t.writer.draft.annotations
-	a.edits = append(a.edits, e)
+	a.Edits = append(a.Edits, e)
 }
 
 // finalAnnotations returns the annotations of the draft, without edits if there is no room for them.
-func (e *Evaluator) finalAnnotations() annotations {
+func (e *Evaluator) finalAnnotations() logical.Annotations {
 	const overhead = 32
 	a, size := e.draft.annotations, 0
-	for i := range a.edits {
-		size += overhead + len(a.edits[i].Edits)
+	for i := range a.Edits {
+		size += overhead + len(a.Edits[i].Edits)
 	}
-	if a.journaled = e.journals() && size <= maxEditsBytes && e.draft.bytes <= largeEntryBytes; !a.journaled {
-		a.edits = nil
+	if a.Journaled = e.journals() && size <= maxEditsBytes && e.draft.bytes <= largeEntryBytes; !a.Journaled {
+		a.Edits = nil
 	}
 	return a
 }

@@ -260,7 +260,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 			return nil, e.tx.failure
 		}
 	}
-	if head.Annotations = new(e.finalAnnotations()).encode(); head.Annotations != nil {
+	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
 		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
 	}
 	data := layout.AppendEntryHead(make([]byte, 0, len(head.Annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // TestExport reads back what was written: any bytes, any size, every database, and nothing that has expired or lies outside the shard.
@@ -80,9 +81,9 @@ func exported(t *testing.T, r engine.Reader, shard katakv.ShardID, atOnce int) m
 		t.Fatal(err)
 	}
 	got := make(map[string]string)
-	for x, more := kv.NewExport(r, &meta), true; more; {
+	for x, more := logical.NewExport(r, &meta), true; more; {
 		left := atOnce
-		more, err = x.Next(func(k *kv.Exported) bool {
+		more, err = x.Next(func(k *logical.Exported) bool {
 			key := fmt.Sprintf("%d %q %d", k.Database, k.Key, k.ExpireAt)
 			if _, twice := got[key]; twice {
 				t.Errorf("%s was visited twice", key)
@@ -106,7 +107,7 @@ func TestScriptsAreExportedAlone(t *testing.T) {
 		t.Errorf("keys: got %q, want two", got)
 	}
 	var sources []string
-	more, err := kv.NewScriptsExport(e, m.Meta()).Next(func(k *kv.Exported) bool {
+	more, err := logical.NewScriptsExport(e, m.Meta()).Next(func(k *logical.Exported) bool {
 		sources = append(sources, string(k.Value))
 		return true
 	})
@@ -114,7 +115,7 @@ func TestScriptsAreExportedAlone(t *testing.T) {
 		t.Errorf("scripts: got %q, more %v, %v", sources, more, err)
 	}
 	lower := layout.Meta{Slots: half(1)} // the scripts are in the last slot
-	if _, err := kv.NewScriptsExport(e, &lower).Next(func(*kv.Exported) bool { t.Error("a script of another shard"); return true }); err != nil {
+	if _, err := logical.NewScriptsExport(e, &lower).Next(func(*logical.Exported) bool { t.Error("a script of another shard"); return true }); err != nil {
 		t.Error(err)
 	}
 }

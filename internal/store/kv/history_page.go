@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // maxChangesValues is the size of a page from which on it has no more values, which the reader then must ask for. An
@@ -84,7 +85,7 @@ func (b *pageBuilder) addEntry(index katakv.Index, payload []byte) bool {
 
 // addKeyChanges adds the changes of an entry that the query asks for.
 func (b *pageBuilder) addKeyChanges(index katakv.Index, payload []byte) bool {
-	b.failure = changesOf(index, payload, b.query, func(c *cdc.KeyChange) {
+	b.failure = logical.Changes(index, payload, b.query, func(c *cdc.KeyChange) {
 		if b.query.Wants(c) {
 			if c.HasValue = c.HasValue && b.query.Values; len(b.changes) >= maxChangesValues {
 				c.Dump, c.HasValue = nil, false

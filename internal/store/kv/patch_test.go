@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // drawnKeys share some slots, so that renames happen both within and between slots.
@@ -55,7 +56,7 @@ func drawCommand(rng *rand.Rand) command.Operation {
 func storedPatches(t *testing.T, r engine.Reader, maxBytes int) (all []patch.Patch) {
 	t.Helper()
 	for cursor := []byte(nil); ; {
-		page, next, err := kv.CopyPatches(r, slot.All, cursor, maxBytes)
+		page, next, err := logical.CopyPatches(r, slot.All, cursor, maxBytes)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +125,7 @@ func TestPatchesRepeatAShard(t *testing.T) {
 			if primary.apply(t, data); step < copyAt {
 				continue
 			}
-			patches, err := kv.PatchesOf(primary.next-1, data)
+			patches, err := logical.Patches(primary.next-1, data)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -164,7 +165,7 @@ func TestPatchedKeysExpire(t *testing.T) {
 	primary, standby := newLeader(t), newLeader(t)
 	data, _ := primary.propose(t, noon, do("set", "s", "v", "px", "50"), do("hset", "h", "a", "1", "b", "2"),
 		do("hpexpire", "h", "50", "FIELDS", "1", "a"))
-	patches, _ := kv.PatchesOf(primary.next-1, data)
+	patches, _ := logical.Patches(primary.next-1, data)
 	applyPatches(t, standby, patches, true)
 	for now := int64(noon); now < noon+100_000; now += 20_000 {
 		if data, _ := standby.propose(t, now); data != nil {
@@ -198,7 +199,7 @@ func TestRenameBeforePatchLevelHasNoSource(t *testing.T) {
 	data, _ := l.propose(t, noon, manyElements("sadd", "{k}a", 0, 1000))
 	l.apply(t, data)
 	data, _ = l.propose(t, noon, do("rename", "{k}a", "{k}b"))
-	if _, err := kv.PatchesOf(l.next-1, data); !errors.Is(err, kv.ErrUnknownSource) {
+	if _, err := logical.Patches(l.next-1, data); !errors.Is(err, logical.ErrUnknownSource) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // TestPieces carries collections to another shard, in entries that come twice now and then, over what is there.
@@ -60,10 +60,10 @@ func TestPieces(t *testing.T) {
 		}
 	}
 	pieces := 0
-	for x, more := kv.NewExport(from.engine, from.machine.Meta()), true; more; {
+	for x, more := logical.NewExport(from.engine, from.machine.Meta()), true; more; {
 		var ops []command.Operation
 		var err error
-		more, err = x.Next(func(k *kv.Exported) bool {
+		more, err = x.Next(func(k *logical.Exported) bool {
 			pieces++
 			if len(k.Value) > 200_000 || !k.Collects {
 				t.Errorf("a piece of %d bytes", len(k.Value))

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // drawRemoval returns a command that fills, trims or reads a list or a sorted set of up to some thousand elements.
@@ -65,7 +66,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 				ops[i] = drawRemoval(rng)
 			}
 			data, want := old.propose(t, noon, ops...)
-			if patches, _ := kv.PatchesOf(old.next-1, data); slices.ContainsFunc(patches, needsLevel12) {
+			if patches, _ := logical.Patches(old.next-1, data); slices.ContainsFunc(patches, needsLevel12) {
 				t.Fatalf("seed %d, step %d: an entry needs level 12 before the cluster has it", seed, step)
 			} else if data != nil {
 				old.apply(t, data)
@@ -86,7 +87,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 			var patches []patch.Patch
 			for ; len(waiting) > 0; waiting = waiting[1:] {
 				l.apply(t, waiting[0])
-				more, _ := kv.PatchesOf(l.machine.Meta().Applied, waiting[0])
+				more, _ := logical.Patches(l.machine.Meta().Applied, waiting[0])
 				if patches = append(patches, more...); slices.ContainsFunc(more, needsLevel12) {
 					ranges++
 				}

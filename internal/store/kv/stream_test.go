@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // A copy of a stream, and one restored from a backup, has its groups, consumers and pending entries, whether they are
@@ -48,9 +48,9 @@ func TestStreamsTravel(t *testing.T) {
 	}
 	write(from, do("del", "{t}copy"))
 
-	for x, more := kv.NewExport(from.engine, from.machine.Meta()), true; more; {
+	for x, more := logical.NewExport(from.engine, from.machine.Meta()), true; more; {
 		var err error
-		if more, err = x.Next(func(k *kv.Exported) bool {
+		if more, err = x.Next(func(k *logical.Exported) bool {
 			write(to, patch.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt))
 			return true
 		}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
@@ -34,11 +35,11 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
 		return reply.Err
 	}
-	patches, records, err := draftPatches(e.draft.index, e.draft.list, annotations{})
-	if err != nil || len(records) != 1 || records[0].record == nil {
+	patches, records, err := logical.DraftPatches(e.draft.index, e.draft.list, logical.Annotations{})
+	if err != nil || len(records) != 1 || records[0].Record == nil {
 		return errFetchReply
 	}
-	r := records[0].record
+	r := records[0].Record
 	r.Revision, r.ExpireAt = described.Revision, described.ExpireAt
 	k := w.stateAfter(&patches[0], r)
 	k.revision, k.pending = r.Revision, false

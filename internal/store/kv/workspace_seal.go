@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // Outcome is what a group of a [Workspace] has read and changed. The results of its members are valid if the watched
@@ -61,7 +62,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	w.sealed = make([]*cachedKey, len(patches)-len(records), len(patches))
 	for i, p := range patches[len(w.sealed):] {
-		k := w.stateAfter(&p, records[i].record)
+		k := w.stateAfter(&p, records[i].Record)
 		k.keptAt, w.sealed = o.Time, append(w.sealed, k)
 	}
 	w.updateCache(o.Time)
@@ -80,9 +81,9 @@ func (r *keyRead) watched() txn.WatchedIn {
 }
 
 // patches is draftPatches for the open group, with its events.
-func (w *Workspace) patches() ([]patch.Patch, []writtenRecord, error) {
+func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	d := &w.evaluator.draft
-	patches, records, err := draftPatches(d.index, d.list, w.evaluator.finalAnnotations())
+	patches, records, err := logical.DraftPatches(d.index, d.list, w.evaluator.finalAnnotations())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // A collection that is too large for one log entry is copied page by page to a staging key in the target's slot. Every
@@ -51,7 +52,7 @@ func (w *Workspace) Staging() bool {
 func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 	for _, c := range w.staged {
 		key := []byte(c.key.Key)
-		deletion := patchOfRecord(c.key.DB, key, nil)
+		deletion := logical.PatchOfRecord(c.key.DB, key, nil)
 		deletion.AllowOOM = true
 		t := txn.Transaction{
 			DB: c.key.DB, Watched: []txn.Watched{{Key: key, Revision: c.revision}},
@@ -154,7 +155,7 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 // write returns the operation that writes the oldest page, unless somebody else has written the staging key meanwhile.
 func (c *stagedCopy) write() command.Operation {
 	key := []byte(c.key.Key)
-	p := patchOfRecord(c.key.DB, key, c.source.record)
+	p := logical.PatchOfRecord(c.key.DB, key, c.source.record)
 	p.Parts, p.ExpireAt, p.AllowOOM = c.pages[0], c.expireAt, c.allowOOM
 	t := txn.Transaction{DB: c.key.DB}
 	if c.revision != 0 {

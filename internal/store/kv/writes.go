@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
@@ -48,7 +49,7 @@ type writes struct {
 	locks lockTable
 	// sealed is the length of list after the last annotated part. Records below it are not replaced.
 	sealed      int
-	annotations annotations
+	annotations logical.Annotations
 }
 
 // index maps keys to the positions of their writes, for the first upTo writes. It is empty until the first look-up.
@@ -82,7 +83,7 @@ func (w *writes) clear() {
 	clear(w.records)
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
-	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedParts = 0, annotations{}, nil, 0, 0
+	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedParts = 0, logical.Annotations{}, nil, 0, 0
 	w.settle()
 }
 

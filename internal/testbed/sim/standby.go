@@ -20,7 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/logical"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -221,7 +221,7 @@ func (s *simulatedStandby) overLink(take func(*standby.Message) error) func(*sta
 
 // digest covers all records in some slots with their parts, also expired ones, but not the replication state.
 func (s *simulatedStandby) digest(r engine.Reader, slots slot.Range) shardDigest {
-	patches, _, err := kv.CopyPatches(r, slots, nil, 1<<30)
+	patches, _, err := logical.CopyPatches(r, slots, nil, 1<<30)
 	s.cluster.fail(err)
 	d, encoded := shardDigest{slots: slots}, []byte(nil)
 	for i := range patches {

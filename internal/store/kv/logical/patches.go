@@ -1,4 +1,4 @@
-package kv
+package logical
 
 import (
 	"bytes"
@@ -16,9 +16,9 @@ import (
 // ErrUnknownSource is the error for an entry that renames a collection and was made below feature level 11.
 var ErrUnknownSource = errors.New("the entry renames a collection without naming the source")
 
-// PatchesOf returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
+// Patches returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
 // payload, and include staging keys, unfinished collections and the internal databases.
-func PatchesOf(index katakv.Index, payload []byte) ([]patch.Patch, error) {
+func Patches(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 	if len(payload) == 0 {
 		return nil, nil
 	}
@@ -43,16 +43,16 @@ type converter struct {
 	index   katakv.Index
 	flushes []patch.Patch
 	// records are the last writes of the keys, in the order of the first ones. at has their positions by engine key.
-	records []writtenRecord
+	records []WrittenRecord
 	at      map[string]int
 	values  map[layout.ValueID]*changedValue
 }
 
-// writtenRecord is the state of a key after an entry. record is nil if the key was deleted.
-type writtenRecord struct {
+// WrittenRecord is the state of a key after an entry. record is nil if the key was deleted.
+type WrittenRecord struct {
 	database uint8
 	key      []byte
-	record   *layout.Record
+	Record   *layout.Record
 }
 
 // changedValue is what an entry does to a collection or long string.
@@ -88,13 +88,13 @@ func (c *converter) addRecord(w *layout.Write) error {
 	if err != nil {
 		return err
 	}
-	next := writtenRecord{database: database, key: key, record: w.Record}
+	next := WrittenRecord{database: database, key: key, Record: w.Record}
 	if w.Effect == layout.EffectPut && w.Record == nil {
 		r, err := layout.DecodeRecord(w.Value)
 		if err != nil {
 			return fmt.Errorf("key %.100q: %w", key, err)
 		}
-		next.record = &r
+		next.Record = &r
 	}
 	if at, known := c.at[string(w.Key)]; known {
 		c.records[at] = next
@@ -141,12 +141,12 @@ func (c *converter) patches() ([]patch.Patch, error) {
 	renames := make(map[layout.ValueID]int) // positions in first, by database and slot
 	for i, w := range c.records {
 		p := &rest[i]
-		if *p = patchOfRecord(w.database, w.key, w.record); w.record == nil || !w.record.MayHaveParts() {
+		if *p = PatchOfRecord(w.database, w.key, w.Record); w.Record == nil || !w.Record.MayHaveParts() {
 			continue
 		}
 		place := layout.ValueID{Database: w.database, Slot: p.Slot()}
-		v := c.value(w.record.ValueID(w.database, place.Slot))
-		if p.Parts = v.parts; w.record.Creation.Index() == c.index {
+		v := c.value(w.Record.ValueID(w.database, place.Slot))
+		if p.Parts = v.parts; w.Record.Creation.Index() == c.index {
 			continue
 		}
 		if p.Kind = patch.KindUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {
@@ -168,9 +168,9 @@ func (c *converter) patches() ([]patch.Patch, error) {
 	return append(first, rest...), nil
 }
 
-// patchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
+// PatchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
 // deletes the key.
-func patchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
+func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	if r == nil {
 		return patch.Patch{Kind: patch.KindDelete, DB: database, Key: key}
 	}
@@ -184,9 +184,9 @@ func patchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	return p
 }
 
-// draftPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits in
+// DraftPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits in
 // its annotations. The last patches belong to the returned records, in their order.
-func draftPatches(index katakv.Index, list []layout.Write, a annotations) ([]patch.Patch, []writtenRecord, error) {
+func DraftPatches(index katakv.Index, list []layout.Write, a Annotations) ([]patch.Patch, []WrittenRecord, error) {
 	c := newConverter(index)
 	for i := range list {
 		if err := c.add(&list[i]); err != nil {
@@ -200,7 +200,7 @@ func draftPatches(index katakv.Index, list []layout.Write, a annotations) ([]pat
 	edits := a.byValue()
 	for i, w := range c.records {
 		if p := &patches[len(patches)-len(c.records)+i]; p.Kind == patch.KindUpdate {
-			p.Edits, p.HasEdits = edits.take(index, w.database, w.key, w.record)
+			p.Edits, p.HasEdits = edits.take(index, w.database, w.key, w.Record)
 		}
 	}
 	return patches, c.records, nil

@@ -1,4 +1,4 @@
-package kv
+package logical
 
 import (
 	"bytes"
@@ -74,7 +74,7 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		c.failure = fmt.Errorf("key %.100q: %w", key, err)
 		return false
 	}
-	p := patchOfRecord(database, key, &r)
+	p := PatchOfRecord(database, key, &r)
 	if c.left -= p.Bytes(); len(part) > 0 {
 		p.Kind = patch.KindUpdate
 	}

@@ -1,4 +1,4 @@
-package kv
+package logical
 
 import (
 	"errors"
@@ -18,11 +18,11 @@ import (
 // The entries in a history hold effects on engine keys. What became of the clients' keys follows from them: whatever a
 // command changes of a value, it writes the key's record, which has the revision. So parts need not be looked at.
 
-// changesOf calls visit for every change of a key that the entry at index has made, in order. The changes alias the
+// Changes calls visit for every change of a key that the entry at index has made, in order. The changes alias the
 // payload, and are valid only during the call.
 //
 // The query says what is wanted of them.
-func changesOf(
+func Changes(
 	index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange),
 ) error {
 	e, err := decodeEffects(payload)
@@ -55,7 +55,7 @@ func changesOf(
 	if err := e.EachEffect(d.add); err != nil {
 		return err
 	}
-	for _, p := range d.annotations.parts {
+	for _, p := range d.annotations.Parts {
 		visit(&cdc.KeyChange{Effect: cdc.PartApplied, Index: index, CrossShard: p.CrossShard})
 	}
 	return nil
@@ -67,10 +67,10 @@ type describer struct {
 	time        int64
 	query       *cdc.Query
 	expired     map[string]bool
-	annotations annotations
+	annotations Annotations
 	parts       partsWritten
 	edits       editsByValue
-	seen        effectCount
+	seen        EffectCount
 	visit       func(*cdc.KeyChange)
 }
 

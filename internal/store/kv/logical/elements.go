@@ -1,4 +1,4 @@
-package kv
+package logical
 
 import (
 	"github.com/katakv/katakv/internal/base/slot"
