@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // Archive reads and writes the objects of one cluster.
@@ -17,7 +17,7 @@ type Archive struct {
 	cluster katakv.ClusterID
 	keys    *Keys
 	// timelines select the objects of each shard: see [Archive.Along].
-	timelines map[katakv.ShardID]kv.Timelines
+	timelines map[katakv.ShardID]history.Timelines
 }
 
 // New returns the archive of a cluster. keys may be nil.

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // Shard 3 has no copy. It is rebuilt from the copy of shard 1, through the changes of shard 2. Shard 4 is not involved.
@@ -42,7 +42,7 @@ func TestPlanNeedsTheFirstChangesAfterASplit(t *testing.T) {
 	f := newForked(t)
 	f.copy(1, 10, 1)
 	f.piece(1, 11, 80)
-	child := f.Along(6, kv.Timelines{List: []kv.Timeline{{}, {ID: 7, Start: 70}}})
+	child := f.Along(6, history.Timelines{List: []history.Timeline{{}, {ID: 7, Start: 70}}})
 	must(t, child.WriteTimeline(t.Context(), 6, 7))
 	cut := &archive.Cut{Time: f.now, Shards: []archive.Position{
 		{Shard: 5, Index: 80, Timeline: 1, Slots: slot.Range{Last: 99}},

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // After a rollback, a shard's log indexes are used again for other changes. So the name of each piece and copy ends
@@ -18,9 +18,9 @@ import (
 
 // Along returns a view of the archive in which a shard has only the copies and changes that lie on these timelines. For
 // shards that were never named, a view has timeline 0.
-func (a *Archive) Along(shard katakv.ShardID, t kv.Timelines) *Archive {
+func (a *Archive) Along(shard katakv.ShardID, t history.Timelines) *Archive {
 	view := *a
-	view.timelines = map[katakv.ShardID]kv.Timelines{}
+	view.timelines = map[katakv.ShardID]history.Timelines{}
 	maps.Copy(view.timelines, a.timelines)
 	view.timelines[shard] = t
 	return &view
@@ -30,7 +30,7 @@ func (a *Archive) Along(shard katakv.ShardID, t kv.Timelines) *Archive {
 // timeline of the cut, the error is a [*MissingError].
 func (a *Archive) AlongCut(ctx context.Context, cut *Cut) (*Archive, error) {
 	view := *a
-	view.timelines = make(map[katakv.ShardID]kv.Timelines, len(cut.Shards))
+	view.timelines = make(map[katakv.ShardID]history.Timelines, len(cut.Shards))
 	missing := &MissingError{Moment: cut.Time}
 	for _, p := range cut.Shards {
 		t, err := a.readTimeline(ctx, p.Shard, p.Timeline)
@@ -58,11 +58,11 @@ func (e *NoTimelineError) Error() string {
 	return fmt.Sprintf("the archive has no record of timeline %v of %v", e.Timeline, e.Shard)
 }
 
-func (a *Archive) timelinesOf(shard katakv.ShardID) kv.Timelines {
+func (a *Archive) timelinesOf(shard katakv.ShardID) history.Timelines {
 	if t, ok := a.timelines[shard]; ok {
 		return t
 	}
-	return kv.OnlyTimelineZero()
+	return history.OnlyTimelineZero()
 }
 
 // timelineAt returns the timeline of an index in this view; zero if it has none.
@@ -91,16 +91,16 @@ func (a *Archive) WriteTimeline(ctx context.Context, shard katakv.ShardID, id ka
 	return err
 }
 
-func (a *Archive) readTimeline(ctx context.Context, shard katakv.ShardID, id katakv.TimelineID) (kv.Timelines, error) {
+func (a *Archive) readTimeline(ctx context.Context, shard katakv.ShardID, id katakv.TimelineID) (history.Timelines, error) {
 	if id == 0 {
-		return kv.OnlyTimelineZero(), nil
+		return history.OnlyTimelineZero(), nil
 	}
 	name := timelinesFolder(shard) + id.String()
 	body, err := a.get(ctx, name)
 	if err != nil {
-		return kv.Timelines{}, err
+		return history.Timelines{}, err
 	}
-	t, err := kv.DecodeTimelines(body)
+	t, err := history.DecodeTimelines(body)
 	if err != nil {
 		return t, fmt.Errorf("%s: %w", name, err)
 	}

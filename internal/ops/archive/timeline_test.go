@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // forked is the archive of shard 5, whose timeline 1 begins at index 1, and was rolled back to index 100, where
@@ -22,7 +22,7 @@ type forked struct {
 
 func newForked(t *testing.T) *forked {
 	store := archivetest.New()
-	timelines := kv.Timelines{List: []kv.Timeline{{ID: 1, Start: 1}, {ID: 2, Start: 101}}}
+	timelines := history.Timelines{List: []history.Timeline{{ID: 1, Start: 1}, {ID: 2, Start: 101}}}
 	f := &forked{archive.New(store, cluster, nil).Along(5, timelines), t, store, time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)}
 	must(t, errors.Join(f.WriteTimeline(t.Context(), 5, 1), f.WriteTimeline(t.Context(), 5, 2)))
 	return f

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -95,12 +95,12 @@ func New(cfg Config) *Archiver {
 }
 
 // timelines returns the timelines of a shard up to what this node has applied.
-func timelines(r engine.Reader, shard katakv.ShardID) (layout.Meta, kv.Timelines, error) {
+func timelines(r engine.Reader, shard katakv.ShardID) (layout.Meta, history.Timelines, error) {
 	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
-		return meta, kv.Timelines{}, err
+		return meta, history.Timelines{}, err
 	}
-	t, err := kv.ReadTimelines(r, shard, meta.Applied)
+	t, err := history.ReadTimelines(r, shard, meta.Applied)
 	return meta, t, err
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -101,7 +102,7 @@ func (l *leader) elect(id katakv.TimelineID) {
 	defer l.mu.Unlock()
 	l.term++
 	l.apply(nil)
-	l.apply(kv.TimelineEntry(&slots, id, 1))
+	l.apply(history.TimelineEntry(&slots, id, 1))
 }
 
 // snapshot returns a leader that starts from a copy of this one's disk.
@@ -128,7 +129,7 @@ func (l *leader) trim(from katakv.Index) {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.apply(kv.HistoryEntry(&slots, from, 1))
+	l.apply(history.ControlEntry(&slots, from, 1))
 }
 
 func (l *leader) Led() []archiver.Shard {
@@ -172,7 +173,7 @@ func (l *leader) run(w *archiver.Archiver) (stop func()) {
 func (l *leader) check(a *archive.Archive) {
 	l.t.Helper()
 	ctx, last := context.Background(), l.shard.Meta().Applied
-	timelines, err := kv.ReadTimelines(l.engine, shard, last)
+	timelines, err := history.ReadTimelines(l.engine, shard, last)
 	must(l.t, err)
 	timeline, _, _ := timelines.At(last)
 	a, err = a.AlongCut(ctx, &archive.Cut{Shards: []archive.Position{{Shard: shard, Index: last, Timeline: timeline}}})

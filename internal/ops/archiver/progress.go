@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -78,7 +78,7 @@ func (a *Archiver) noteFirstMissing(s *shard) {
 	a.mu.Lock()
 	next := s.next
 	a.mu.Unlock()
-	made, err := kv.HistoryTime(view, s.id, max(next, meta.History.From))
+	made, err := history.FirstTime(view, s.id, max(next, meta.History.From))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil && !made.IsZero() && made.Before(s.complete) {

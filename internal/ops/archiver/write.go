@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 const (
@@ -64,11 +64,11 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if err != nil {
 		return false, err
 	}
-	timeline, next, err := kv.ReadTimeline(r, s.id, t, first, pieceBytes, func(index katakv.Index, data []byte) bool {
+	timeline, next, err := history.ReadTimeline(r, s.id, t, first, pieceBytes, func(index katakv.Index, data []byte) bool {
 		changes.Add(index, data)
 		return true
 	})
-	if errors.Is(err, kv.ErrHistoryGone) && next != 0 {
+	if errors.Is(err, history.ErrTrimmed) && next != 0 {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if s.lost(next); !s.connected() {
@@ -106,7 +106,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 }
 
 // recordTimeline stores the record of one of a shard's timelines, unless that was done last.
-func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t kv.Timelines, id katakv.TimelineID) error {
+func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t history.Timelines, id katakv.TimelineID) error {
 	a.mu.Lock()
 	recorded := s.timeline == id
 	a.mu.Unlock()

@@ -20,6 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
@@ -69,7 +70,7 @@ func (c *cluster) open(id katakv.ShardID) {
 	s, err := kv.Open(c.engine, id)
 	must(c.t, err)
 	c.shards = append(c.shards, s)
-	c.apply(s, kv.TimelineEntry(s.Meta().Slots, katakv.TimelineID(c.m.Cluster)*100+katakv.TimelineID(id), 1))
+	c.apply(s, history.TimelineEntry(s.Meta().Slots, katakv.TimelineID(c.m.Cluster)*100+katakv.TimelineID(id), 1))
 }
 
 func (c *cluster) apply(s *kv.ShardState, entry []byte) {
@@ -92,7 +93,7 @@ func (c *cluster) split(at katakv.Slot) {
 // trim deletes the history of the shard with a slot.
 func (c *cluster) trim(at katakv.Slot) {
 	s := c.shardAt(at)
-	c.apply(s, kv.HistoryEntry(s.Meta().Slots, s.Meta().Applied+1, 1))
+	c.apply(s, history.ControlEntry(s.Meta().Slots, s.Meta().Applied+1, 1))
 }
 
 // write executes operations of one shard as one entry, which also deletes what has expired.

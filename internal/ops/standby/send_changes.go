@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
@@ -195,7 +195,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 	if !known {
 		until, s.until[shard] = p.applied, p.applied
 	}
-	err = kv.EachEntry(&p.Page, func(index katakv.Index, payload []byte) error {
+	err = history.EachEntry(&p.Page, func(index katakv.Index, payload []byte) error {
 		if index > until {
 			return nil
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
@@ -53,7 +53,7 @@ func cursorOf(view engine.Reader, shard katakv.ShardID, first katakv.Slot) (Curs
 	if err != nil {
 		return Cursor{}, err
 	}
-	timelines, err := kv.ReadTimelines(view, shard, meta.Applied)
+	timelines, err := history.ReadTimelines(view, shard, meta.Applied)
 	if err != nil {
 		return Cursor{}, err
 	}

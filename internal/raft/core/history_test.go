@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -42,7 +42,7 @@ func (h *harness) history(i int) (from katakv.Index, changes int) {
 	if from = meta.History.From; from == 0 {
 		return 0, 0
 	}
-	_, err = kv.ReadHistory(h.engines[i], 1, from, 1<<30, func(katakv.Index, []byte) bool { changes++; return true })
+	_, err = history.Read(h.engines[i], 1, from, 1<<30, func(katakv.Index, []byte) bool { changes++; return true })
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -146,8 +146,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	if trims := meta.Applied + 1 - first - writes; err != nil || trims > writes/20 {
 		t.Errorf("%d writes made %d other entries, %v", writes, trims, err)
 	}
-	_, err = kv.ReadHistory(h.engines[leader], 1, first, 1, nil)
-	if from <= first || !errors.Is(err, kv.ErrHistoryGone) {
+	_, err = history.Read(h.engines[leader], 1, first, 1, nil)
+	if from <= first || !errors.Is(err, history.ErrTrimmed) {
 		t.Errorf("the history begins at %d; a reader that stood still gets %v", from, err)
 	}
 }

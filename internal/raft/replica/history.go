@@ -5,15 +5,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // A shard's leader decides about the shard's history of changes, by entries in the log: it begins and ends the history
 // as the cluster map says, deletes what was read, and what is too much. While there is a history, each leader starts a
 // timeline: see [kv.Timelines].
 
-// history is what a leader knows about the history of changes.
-type history struct {
+// historyKeeper is what a leader knows about the history of changes.
+type historyKeeper struct {
 	// trim is the index below which the history is to be deleted. There is nothing to delete once the history begins
 	// there.
 	trim katakv.Index
@@ -59,7 +59,7 @@ func (r *Replica) HistoryRead(next katakv.Index) error {
 	if !r.leads || !h.On() || next <= max(h.From, r.history.trim) {
 		return nil
 	}
-	first, _, err := kv.KeptHistory(r.cfg.Engine, r.shard, h, 0)
+	first, _, err := history.Kept(r.cfg.Engine, r.shard, h, 0)
 	if first != 0 && first < next {
 		r.history.trim = min(next, r.Applied()+1)
 	}
@@ -95,7 +95,7 @@ func (r *Replica) proposeHistory() error {
 	}
 	meta, limit := r.state.Meta(), r.members.target.HistoryBytes
 	if r.wantsTimeline() {
-		if r.proposeHistoryEntry(kv.TimelineEntry(meta.Slots, r.newTimeline(), r.members.target.MapEpoch)) {
+		if r.proposeHistoryEntry(history.TimelineEntry(meta.Slots, r.newTimeline(), r.members.target.MapEpoch)) {
 			r.history.started = r.term
 		}
 		return nil
@@ -106,13 +106,13 @@ func (r *Replica) proposeHistory() error {
 	case limit == 0:
 		from = 0
 	case h.On():
-		_, kept, err := kv.KeptHistory(r.cfg.Engine, r.shard, h, 0)
+		_, kept, err := history.Kept(r.cfg.Engine, r.shard, h, 0)
 		if err != nil {
 			return err
 		}
 		r.history.from, r.history.before = h.From, h.Total-kept
 		if from = r.history.trim; kept > limit {
-			fits, err := kv.FitHistory(r.cfg.Engine, r.shard, meta, uint64(float64(limit)*keptAfterTrim))
+			fits, err := history.Fit(r.cfg.Engine, r.shard, meta, uint64(float64(limit)*keptAfterTrim))
 			if err != nil {
 				return err
 			}
@@ -123,7 +123,7 @@ func (r *Replica) proposeHistory() error {
 			return nil
 		}
 	}
-	r.proposeHistoryEntry(kv.HistoryEntry(meta.Slots, from, r.members.target.MapEpoch))
+	r.proposeHistoryEntry(history.ControlEntry(meta.Slots, from, r.members.target.MapEpoch))
 	return nil
 }
 

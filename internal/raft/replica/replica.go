@@ -96,7 +96,7 @@ type Replica struct {
 	ticketed   ticketed
 	handover   handover
 	quiescence quiescence
-	history    history
+	history    historyKeeper
 	// probes is set when a follower has answered a heartbeat since the last Collect. An empty append may then be Raft's
 	// probe for lost messages, and must be sent.
 	probes bool

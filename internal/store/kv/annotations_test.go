@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // annotated executes operations in one journaled entry, and describes the changes that a query finds there.
@@ -48,7 +49,7 @@ func TestAppliedPartsKeepTheirChanges(t *testing.T) {
 		"flushed {n1-1 2}; set b 1; applied {n1-1 2}": {keyspace.FlushRange(slot.All, false), incrBy("b", 1)},
 	} {
 		p, part := newPlace(t), shardPart(attempt(1), c.inPart)
-		applyEntry(t, p.w, p.m, kv.HistoryEntry(every(), 1, 1))
+		applyEntry(t, p.w, p.m, history.ControlEntry(every(), 1, 1))
 		part.Writers = 2
 		p.prepare(part)
 		commit := txn.StepOf(attempt(1), part.Slot, txn.StepCommit)
@@ -73,7 +74,7 @@ func TestEditsAreCompleteOrAbsent(t *testing.T) {
 		{"set s", []command.Operation{do("xsetid", "s", "5"), do("xadd", "s", "6", "f", "v")}},
 	} {
 		p := newPlace(t)
-		applyEntry(t, p.w, p.m, kv.HistoryEntry(every(), 1, 1))
+		applyEntry(t, p.w, p.m, history.ControlEntry(every(), 1, 1))
 		p.do(do("rpush", "l", strings.Repeat("v", 2000), "b", "c"), do("xadd", "s", "1", "f", "v"))
 		if got := p.annotated(cdc.Query{Elements: true, Dumps: true}, c.ops...); got != c.want {
 			t.Errorf("got %.200q, want %q", got, c.want)

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // leader is a replica that evaluates, with an engine of its own.
@@ -192,7 +193,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(data)
 	}
 	f.Add(splitAt(9000, 11).Entry(every()))
-	f.Add(kv.HistoryEntry(every(), 1, 1))
+	f.Add(history.ControlEntry(every(), 1, 1))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > 0 && data[0] < 3 {
 			return // see package commandlog

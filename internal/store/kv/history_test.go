@@ -14,12 +14,13 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // changeHistory applies an entry that changes the history of m.
 func changeHistory(t testing.TB, w *kv.Writer, m *kv.ShardState, from katakv.Index) {
 	t.Helper()
-	applyEntry(t, w, m, kv.HistoryEntry(m.Meta().Slots, from, 5))
+	applyEntry(t, w, m, history.ControlEntry(m.Meta().Slots, from, 5))
 }
 
 type change struct {
@@ -32,7 +33,7 @@ func changes(t testing.TB, r engine.Reader, shard katakv.ShardID, from katakv.In
 	t.Helper()
 	var all []change
 	for {
-		next, err := kv.ReadHistory(r, shard, from, 100, func(index katakv.Index, payload []byte) bool {
+		next, err := history.Read(r, shard, from, 100, func(index katakv.Index, payload []byte) bool {
 			all = append(all, change{index, string(payload)})
 			return true
 		})
@@ -77,11 +78,11 @@ func TestHistoryHoldsEveryChange(t *testing.T) {
 	if got := changes(t, e, 1, want[1].index); !reflect.DeepEqual(got, want[1:]) {
 		t.Errorf("from the second on: got %v\nwant %v", got, want[1:])
 	}
-	next, err := kv.ReadHistory(e, 1, from, 1<<20, func(katakv.Index, []byte) bool { return false })
+	next, err := history.Read(e, 1, from, 1<<20, func(katakv.Index, []byte) bool { return false })
 	if err != nil || next != want[0].index+1 {
 		t.Errorf("a reader that stops after one: next %d, %v; want %d", next, err, want[0].index+1)
 	}
-	if next, err = kv.ReadHistory(e, 1, 1000, 1, nil); err != nil || next != 1000 {
+	if next, err = history.Read(e, 1, 1000, 1, nil); err != nil || next != 1000 {
 		t.Errorf("a reader that is ahead of the replica: next %d, %v", next, err)
 	}
 }
@@ -91,8 +92,8 @@ func TestHistoryIsTrimmed(t *testing.T) {
 	w, m := kv.NewWriter(e), makeReplica(t, e, 1, every())
 	gone := func(from, want katakv.Index) {
 		t.Helper()
-		next, err := kv.ReadHistory(e, 1, from, 1<<20, func(katakv.Index, []byte) bool { return true })
-		if !errors.Is(err, kv.ErrHistoryGone) || next != want {
+		next, err := history.Read(e, 1, from, 1<<20, func(katakv.Index, []byte) bool { return true })
+		if !errors.Is(err, history.ErrTrimmed) || next != want {
 			t.Errorf("read from %d: got %d, %v; want %d and ErrHistoryGone", from, next, err, want)
 		}
 	}
@@ -106,7 +107,7 @@ func TestHistoryIsTrimmed(t *testing.T) {
 		size = uint64(len(data))
 		applyEntry(t, w, m, data)
 	}
-	if from, err := kv.FitHistory(e, 1, m.Meta(), 4*size+1); err != nil || from != first+6 {
+	if from, err := history.Fit(e, 1, m.Meta(), 4*size+1); err != nil || from != first+6 {
 		t.Errorf("4 of 10 entries fit: got %d, %v; want %d", from, err, first+6)
 	}
 	changeHistory(t, w, m, first+3)
@@ -115,7 +116,7 @@ func TestHistoryIsTrimmed(t *testing.T) {
 	if got := changes(t, e, 1, first+3); len(got) != 7 || got[0].index != first+3 {
 		t.Errorf("7 entries are left from %d on: got %v", first+3, got)
 	}
-	if index, bytes, err := kv.KeptHistory(e, 1, m.Meta().History, 0); index != first+3 || bytes != 7*size || err != nil {
+	if index, bytes, err := history.Kept(e, 1, m.Meta().History, 0); index != first+3 || bytes != 7*size || err != nil {
 		t.Errorf("kept: got %d bytes from %d on, %v", bytes, index, err)
 	}
 	changeHistory(t, w, m, 1000)
@@ -124,7 +125,7 @@ func TestHistoryIsTrimmed(t *testing.T) {
 	}
 	last := m.Meta().Applied + 1
 	apply(t, w, m, set("a", "c"))
-	applyEntry(t, w, m, kv.HistoryEntry(every(), 0, 4)) // from a leader with an older map
+	applyEntry(t, w, m, history.ControlEntry(every(), 0, 4)) // from a leader with an older map
 	if got := changes(t, e, 1, last); len(got) != 1 {
 		t.Errorf("got %v, want one change", got)
 	}
@@ -132,7 +133,7 @@ func TestHistoryIsTrimmed(t *testing.T) {
 	gone(last, 0)
 	changeHistory(t, w, m, 1)
 	gone(last, m.Meta().Applied+1)
-	if index, _, err := kv.KeptHistory(e, 1, m.Meta().History, 0); index != 0 || err != nil {
+	if index, _, err := history.Kept(e, 1, m.Meta().History, 0); index != 0 || err != nil {
 		t.Errorf("entry %d has survived the end of the history, %v", index, err)
 	}
 }
@@ -151,7 +152,7 @@ func TestHistoryInBlocks(t *testing.T) {
 				applyEntry(t, w, m, data)
 				applyEntry(t, kv.NewWriter(restarted), openState(t, restarted, 1), data)
 			}
-			next(kv.HistoryEntry(every(), 1, 5))
+			next(history.ControlEntry(every(), 1, 5))
 			for i := range 310 {
 				index := m.Meta().Applied + 1
 				if i%60 == 59 {
@@ -159,7 +160,7 @@ func TestHistoryInBlocks(t *testing.T) {
 					if i > 200 {
 						from = index
 					}
-					next(kv.HistoryEntry(every(), from, 5))
+					next(history.ControlEntry(every(), from, 5))
 					want = slices.DeleteFunc(want, func(c change) bool { return c.index < from })
 					continue
 				}
@@ -206,11 +207,11 @@ func TestHistoryChangesWhileItIsRead(t *testing.T) {
 	}
 	busy, seen := &busyEngine{Engine: e, meanwhile: func() { apply(t, w, m, set("a", "c")) }}, 0
 	count := func(katakv.Index, []byte) bool { seen++; return true }
-	if next, err := kv.ReadHistory(busy, 1, first, 1<<20, count); next != first+3 || seen != 3 || err != nil {
+	if next, err := history.Read(busy, 1, first, 1<<20, count); next != first+3 || seen != 3 || err != nil {
 		t.Errorf("got %d changes before %d, %v; want 3 before %d", seen, next, err, first+3)
 	}
 	busy.meanwhile = func() { changeHistory(t, w, m, first+2) }
-	if next, err := kv.ReadHistory(busy, 1, first, 1<<20, count); next != first+2 || !errors.Is(err, kv.ErrHistoryGone) {
+	if next, err := history.Read(busy, 1, first, 1<<20, count); next != first+2 || !errors.Is(err, history.ErrTrimmed) {
 		t.Errorf("trimmed meanwhile: got %d, %v; want %d and ErrHistoryGone", next, err, first+2)
 	}
 }
@@ -327,7 +328,7 @@ func TestRecoveryEndsTheHistory(t *testing.T) {
 		if on {
 			changeHistory(t, w, m, 1)
 		}
-		if _, err := kv.ReadHistory(e, 1, last, 1, nil); !errors.Is(err, kv.ErrHistoryGone) {
+		if _, err := history.Read(e, 1, last, 1, nil); !errors.Is(err, history.ErrTrimmed) {
 			t.Errorf("on %v: got %v, want ErrHistoryGone", on, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -161,7 +162,7 @@ func (in *Installer) take(data []byte) (int, error) {
 	n += keyBytes
 	limit := uint64(maxStreamValueBytes)
 	if key[0] == layout.PrefixHistory {
-		limit = maxStreamBlockBytes
+		limit = history.MaxBlockBytes
 	}
 	valueBytes, m, err := takeLength(data[n:], limit)
 	if err != nil || m == 0 || len(data) < n+m+valueBytes {
@@ -226,7 +227,7 @@ func (in *Installer) record(key, value []byte) error {
 			return fmt.Errorf("key %x: %w", key, err)
 		}
 	case key[0] == layout.PrefixHistory:
-		if err := visitBlock(key, value, func(katakv.Index, uint64, []byte) bool { return true }); err != nil {
+		if err := history.VisitBlock(key, value, func(katakv.Index, uint64, []byte) bool { return true }); err != nil {
 			return err
 		}
 	case string(key) == string(layout.MetaKey(in.shard, layout.SubMeta)):

@@ -19,8 +19,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// history is what one shard's log holds, from index 11 on, and what it leaves.
-type history struct {
+// modelLog is what one shard's log holds, from index 11 on, and what it leaves.
+type modelLog struct {
 	entries [][]byte
 	states  []modelState // states[n] after n entries
 	// members evaluate and apply the log, each as far as it has come. The first one leads.
@@ -28,7 +28,7 @@ type history struct {
 }
 
 // truncate forgets what a crash took from the log, and the members that have applied it.
-func (h *history) truncate(last int) {
+func (h *modelLog) truncate(last int) {
 	h.entries, h.states = h.entries[:last], h.states[:last+1]
 	for i, l := range h.members {
 		if l != nil && int(l.machine.Meta().Applied)-10 > last {
@@ -52,7 +52,7 @@ type world struct {
 	engine   engine.Engine
 	writer   *kv.Writer
 	machines []*kv.ShardState
-	logs     []history
+	logs     []modelLog
 	// open returns an engine for a member, and longOneIn says how rare long values are.
 	open      func() engine.Engine
 	longOneIn int
@@ -73,7 +73,7 @@ func newWorld(t *testing.T, e engine.Engine, seed uint64) *world {
 	w.open = func() engine.Engine { return engine.NewMemory() }
 	for i := range modelShards {
 		w.machines = append(w.machines, makeReplica(t, e, katakv.ShardID(i+1), modelSlots(i)))
-		w.logs = append(w.logs, history{states: []modelState{{model: model{}, requests: modelRequests{known: map[string]modelRequest{}}}}})
+		w.logs = append(w.logs, modelLog{states: []modelState{{model: model{}, requests: modelRequests{known: map[string]modelRequest{}}}}})
 	}
 	return w
 }
@@ -254,7 +254,7 @@ func (w *world) leader(shard int) *leader {
 }
 
 // follow applies some of what a member lacks.
-func (w *world) follow(l *leader, h *history, limit int) {
+func (w *world) follow(l *leader, h *modelLog, limit int) {
 	for ; limit > 0 && int(l.machine.Meta().Applied)-10 < len(h.entries); limit-- {
 		if _, err := l.writer.Apply(l.machine, l.machine.Meta().Applied+1, 1, h.entries[l.machine.Meta().Applied-10]); err != nil {
 			w.t.Fatal(err)

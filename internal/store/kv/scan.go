@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -157,8 +158,8 @@ func (t *tx) Changes(q cdc.Query) command.Reply {
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
 	}
-	page, err := readHistoryPage(t.reader, t.shard.shard, meta, &q)
-	if errors.Is(err, ErrNoTimeline) {
+	page, err := history.ReadPage(t.reader, t.shard.shard, meta, &q)
+	if errors.Is(err, history.ErrNoTimeline) {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))
 	}

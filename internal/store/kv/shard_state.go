@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/traces"
 )
@@ -27,7 +28,7 @@ type ShardState struct {
 	recent Recent
 
 	// history is the end of the history of changes, which the Writer continues.
-	history historyLog
+	history history.Log
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -60,7 +61,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	}
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
-	m.history = historyLog{shard: shard, meta: &m.meta}
+	m.history = history.Log{Shard: shard, Meta: &m.meta}
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = readLocks(r, *meta.Slots); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
 // elected is a replica of shard 1 whose leaders come and go.
@@ -45,7 +46,7 @@ func (s *elected) applyIn(term katakv.Term, data []byte) {
 func (s *elected) elect() { s.applyIn(s.m.Meta().AppliedTerm+1, nil) }
 
 func (s *elected) start(id katakv.TimelineID) {
-	s.applyIn(s.m.Meta().AppliedTerm, kv.TimelineEntry(s.m.Meta().Slots, id, 5))
+	s.applyIn(s.m.Meta().AppliedTerm, history.TimelineEntry(s.m.Meta().Slots, id, 5))
 }
 
 func (s *elected) write(key string) {
@@ -131,7 +132,7 @@ func TestPositionsOfAnAbandonedTimeline(t *testing.T) {
 	if got := second.keysAfter(common); got != "cccccc" {
 		t.Errorf("from before the snapshot: got %q", got)
 	}
-	second.applyIn(second.m.Meta().AppliedTerm, kv.HistoryEntry(every(), second.m.Meta().Applied, 5))
+	second.applyIn(second.m.Meta().AppliedTerm, history.ControlEntry(every(), second.m.Meta().Applied, 5))
 	if old, other := second.keysAfter(common), second.keysAfter(abandoned[0]); old != "gone" || other != "foreign" {
 		t.Errorf("after a trim: got %q and %q", old, other)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -20,7 +21,7 @@ import (
 type Writer struct {
 	engine  engine.Engine
 	batch   engine.Batch
-	history historyWriter
+	history history.Writer
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -39,7 +40,7 @@ type Writer struct {
 // NewWriter returns a writer into e. While it is used, nobody else may commit changes to the keys of its shards.
 func NewWriter(e engine.Engine) *Writer {
 	w := &Writer{engine: e, batch: e.NewBatch()}
-	w.history = newHistoryWriter(e, w.batch, w.Commit)
+	w.history = history.NewWriter(e, w.batch, w.Commit)
 	return w
 }
 
@@ -137,7 +138,7 @@ func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term)
 	if w.failed != nil {
 		return w.failed
 	}
-	ended, err := w.history.endTimeline(&m.history, term)
+	ended, err := w.history.EndTimeline(&m.history, term)
 	if ended {
 		w.touch(m) // the entry may need to commit the batch before it is applied
 	}

@@ -19,7 +19,7 @@ func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term,
 		return err
 	}
 	child := w.openSplits[len(w.openSplits)-1]
-	return errors.Join(w.history.splitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
+	return errors.Join(w.history.SplitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
 }
 
 // split applies the split in the entry at index. A split that was applied before changes nothing: a new leader that

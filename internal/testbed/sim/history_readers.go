@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -125,7 +126,7 @@ func (r *historyReader) readView(view engine.Snapshot, shard katakv.ShardID) err
 	}
 	var got []check.Change
 	var failed error
-	next, err := kv.ReadHistory(view, shard, from, maxBytes, func(index katakv.Index, payload []byte) bool {
+	next, err := history.Read(view, shard, from, maxBytes, func(index katakv.Index, payload []byte) bool {
 		got = append(got, check.Change{Index: index, Hash: entryOf(&raftpb.Entry{Data: payload}).Hash})
 		child, err := r.replay.Apply(shard, index, payload)
 		if child != 0 {
@@ -134,7 +135,7 @@ func (r *historyReader) readView(view engine.Snapshot, shard katakv.ShardID) err
 		failed = err
 		return err == nil
 	})
-	if errors.Is(err, kv.ErrHistoryGone) {
+	if errors.Is(err, history.ErrTrimmed) {
 		if from >= r.cluster.trimmed[shard] && !r.cluster.wasNearlyFull { // leaders shorten histories for want of room
 			return fmt.Errorf("nobody has read index %d: %w", from, err)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -33,7 +33,7 @@ func entryOf(e *raftpb.Entry) check.Entry {
 // changesData reports whether a history of changes must have an entry. A split that has been made before has no effect.
 func changesData(e *raftpb.Entry) bool {
 	data := e.GetData()
-	return e.GetType() == raftpb.EntryNormal && len(data) > 0 && !kv.ChangesHistory(data) && !layout.IsSplit(data)
+	return e.GetType() == raftpb.EntryNormal && len(data) > 0 && !history.IsControlEntry(data) && !layout.IsSplit(data)
 }
 
 func entriesOf(list []*raftpb.Entry) []check.Entry {

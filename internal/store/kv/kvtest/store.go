@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -130,7 +131,7 @@ func (s *Store) KeepHistory(t testing.TB) {
 		if meta.Slots == nil {
 			continue
 		}
-		_, err := s.writer.Apply(m, meta.Applied+1, 1, kv.HistoryEntry(meta.Slots, meta.Applied+2, 1))
+		_, err := s.writer.Apply(m, meta.Applied+1, 1, history.ControlEntry(meta.Slots, meta.Applied+2, 1))
 		if err := errors.Join(err, s.writer.Commit()); err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +145,7 @@ func (s *Store) StartTimeline(t testing.TB, id katakv.TimelineID) {
 	defer s.mu.Unlock()
 	for _, m := range s.machines {
 		if meta := m.Meta(); meta.Slots != nil {
-			_, err := s.writer.Apply(m, meta.Applied+1, 1, kv.TimelineEntry(meta.Slots, id, 1))
+			_, err := s.writer.Apply(m, meta.Applied+1, 1, history.TimelineEntry(meta.Slots, id, 1))
 			if err := errors.Join(err, s.writer.Commit()); err != nil {
 				t.Fatal(err)
 			}

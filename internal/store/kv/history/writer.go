@@ -1,4 +1,4 @@
-package kv
+package history
 
 import (
 	"bytes"
@@ -11,50 +11,50 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// historyWriter adds the changes of histories and timelines to the batch in which log entries are applied.
-type historyWriter struct {
+// Writer adds the changes of histories and timelines to the batch in which log entries are applied.
+type Writer struct {
 	engine engine.Reader
 	batch  engine.Batch
 	// commit commits the batch, so that the engine has all earlier entries.
 	commit func() error
 }
 
-// newHistoryWriter returns a writer into b. commit must flush all logs and commit b to the engine that r reads.
-func newHistoryWriter(r engine.Reader, b engine.Batch, commit func() error) historyWriter {
-	return historyWriter{engine: r, batch: b, commit: commit}
+// NewWriter returns a writer into b. commit must flush all logs and commit b to the engine that r reads.
+func NewWriter(r engine.Reader, b engine.Batch, commit func() error) Writer {
+	return Writer{engine: r, batch: b, commit: commit}
 }
 
-// historyLog is the writable end of one replica's history.
-type historyLog struct {
-	shard katakv.ShardID
-	// meta is that of the replica. The writer updates its History.
-	meta  *layout.Meta
+// Log is the writable end of one replica's history.
+type Log struct {
+	Shard katakv.ShardID
+	// Meta is that of the replica. The writer updates its History.
+	Meta  *layout.Meta
 	block historyBlock
 }
 
 // Append adds the applied entry at index to m's history.
-func (w *historyWriter) Append(m *historyLog, index katakv.Index, data []byte) error {
-	if len(data) == 0 || ChangesHistory(data) {
+func (w *Writer) Append(m *Log, index katakv.Index, data []byte) error {
+	if len(data) == 0 || IsControlEntry(data) {
 		return nil
 	}
 	b := &m.block
 	if !b.known {
-		if err := b.load(w.engine, m.shard); err != nil {
+		if err := b.load(w.engine, m.Shard); err != nil {
 			return err
 		}
 	}
 	if b.record == nil || len(b.record)+2*binary.MaxVarintLen64+len(data) > historyBlockBytes {
 		w.Flush(m)
-		b.begin(m.shard, index, m.meta.History.Total, len(data))
+		b.begin(m.Shard, index, m.Meta.History.Total, len(data))
 	}
 	b.add(index, data)
-	m.meta.History.Total += uint64(len(data))
+	m.Meta.History.Total += uint64(len(data))
 	return nil
 }
 
 // Flush adds m's newest block to the batch if it has changed. It keeps no large one in memory: the next entry
 // begins a new block in any case.
-func (w *historyWriter) Flush(m *historyLog) {
+func (w *Writer) Flush(m *Log) {
 	b := &m.block
 	if b.changed {
 		w.batch.SetShared(b.record, layout.HistoryKeyBytes)
@@ -65,8 +65,8 @@ func (w *historyWriter) Flush(m *historyLog) {
 	}
 }
 
-// Change applies what HistoryEntry or TimelineEntry has made, in the entry at index.
-func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) error {
+// Change applies what ControlEntry or TimelineEntry has made, in the entry at index.
+func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 	r := layout.Decoder{Data: data}
 	from, epoch := katakv.Index(r.Uvarint(1<<64-1)), katakv.Epoch(r.Uvarint(1<<64-1))
 	timeline := katakv.TimelineID(0)
@@ -81,11 +81,11 @@ func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) e
 			return err
 		}
 	}
-	h := &m.meta.History
+	h := &m.Meta.History
 	switch {
 	case from == 0 && epoch < h.Since:
 	case from == 0:
-		w.batch.DeleteRange(layout.HistorySpan(m.shard))
+		w.batch.DeleteRange(layout.HistorySpan(m.Shard))
 		*h, m.block = layout.History{}, historyBlock{known: true}
 	case !h.On():
 		*h = layout.History{From: index + 1, Since: epoch}
@@ -100,15 +100,15 @@ func (w *historyWriter) Change(m *historyLog, index katakv.Index, data []byte) e
 
 // trimHistory deletes the blocks of m that have only entries below from. applied is the index of the entry that asks
 // for it.
-func (w *historyWriter) trimHistory(m *historyLog, from, applied katakv.Index) error {
+func (w *Writer) trimHistory(m *Log, from, applied katakv.Index) error {
 	if err := w.commit(); err != nil { // the engine must have all blocks
 		return err
 	}
-	old := engine.Span{Start: layout.HistoryKey(m.shard, 0), End: layout.HistoryKey(m.shard, from)}
-	end := m.meta.History.Total // the size of all payloads in front of what remains
+	old := engine.Span{Start: layout.HistoryKey(m.Shard, 0), End: layout.HistoryKey(m.Shard, from)}
+	end := m.Meta.History.Total // the size of all payloads in front of what remains
 	if from > applied {
 		m.block = historyBlock{known: true}
-	} else if err := blockOf(w.engine, m.shard, from, func(key []byte, before uint64) {
+	} else if err := blockOf(w.engine, m.Shard, from, func(key []byte, before uint64) {
 		old.End, end = key, before
 	}); err != nil {
 		return err
@@ -134,15 +134,15 @@ func (w *historyWriter) trimHistory(m *historyLog, from, applied katakv.Index) e
 }
 
 // timelinesOf returns the record of m's timelines, including the changes of the open batch, which it commits.
-func (w *historyWriter) timelinesOf(m *historyLog) (t Timelines, found bool, err error) {
+func (w *Writer) timelinesOf(m *Log) (t Timelines, found bool, err error) {
 	if err := w.commit(); err != nil {
 		return Timelines{}, false, err
 	}
-	return storedTimelines(w.engine, m.shard)
+	return storedTimelines(w.engine, m.Shard)
 }
 
 // startTimeline applies the start of a timeline by the entry at index.
-func (w *historyWriter) startTimeline(m *historyLog, index katakv.Index, id katakv.TimelineID) error {
+func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID) error {
 	t, _, err := w.timelinesOf(m)
 	if err != nil {
 		return err
@@ -151,27 +151,27 @@ func (w *historyWriter) startTimeline(m *historyLog, index katakv.Index, id kata
 		index = t.End + 1
 	}
 	list := append(t.List, Timeline{ID: id, Start: index})
-	w.batch.Set(layout.MetaKey(m.shard, layout.SubTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
+	w.batch.Set(layout.MetaKey(m.Shard, layout.SubTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
 	return nil
 }
 
-// endTimeline ends m's timeline before the first entry of a new term is applied. It reports whether it has added to
+// EndTimeline ends m's timeline before the first entry of a new term is applied. It reports whether it has added to
 // the batch.
-func (w *historyWriter) endTimeline(m *historyLog, term katakv.Term) (ended bool, err error) {
-	if term == m.meta.AppliedTerm || katakv.FeatureLevel(m.meta.Level) < feature.Level11 {
+func (w *Writer) EndTimeline(m *Log, term katakv.Term) (ended bool, err error) {
+	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < feature.Level11 {
 		return false, nil
 	}
 	t, found, err := w.timelinesOf(m)
 	if ended = found && t.End == 0; ended {
-		t.End = m.meta.Applied
-		w.batch.Set(layout.MetaKey(m.shard, layout.SubTimelines), t.Encode())
+		t.End = m.Meta.Applied
+		w.batch.Set(layout.MetaKey(m.Shard, layout.SubTimelines), t.Encode())
 	}
 	return ended, err
 }
 
-// splitTimelines makes the shard that the entry at index has split off wait for a timeline of its own, if the parent
+// SplitTimelines makes the shard that the entry at index has split off wait for a timeline of its own, if the parent
 // has timelines. The split has committed all earlier entries.
-func (w *historyWriter) splitTimelines(parent, child katakv.ShardID, index katakv.Index) error {
+func (w *Writer) SplitTimelines(parent, child katakv.ShardID, index katakv.Index) error {
 	_, found, err := storedTimelines(w.engine, parent)
 	if found {
 		t := OnlyTimelineZero()

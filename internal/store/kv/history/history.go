@@ -1,4 +1,4 @@
-package kv
+package history
 
 import (
 	"cmp"
@@ -25,14 +25,14 @@ import (
 // epoch of the cluster map that asks for it (uvarints). A third uvarint, if present, is the id of a new timeline. After
 // a split, the history of the new shard begins behind the entry that made it.
 
-// ErrHistoryGone is wrapped by errors about changes that the history does not have any more. A reader then begins again
+// ErrTrimmed is wrapped by errors about changes that the history does not have any more. A reader then begins again
 // from a copy of the shard.
-var ErrHistoryGone = errors.New("the history of changes does not go back that far")
+var ErrTrimmed = errors.New("the history of changes does not go back that far")
 
-// HistoryEntry returns the payload of the entry that changes the history of a shard with these slots. It switches the
+// ControlEntry returns the payload of the entry that changes the history of a shard with these slots. It switches the
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
 // leader's cluster map.
-func HistoryEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
+func ControlEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
 	return encodeChange(feature.Level9, slots, from, epoch)
 }
 
@@ -47,20 +47,20 @@ func encodeChange(level katakv.FeatureLevel, slots *slot.Range, from katakv.Inde
 	return binary.AppendUvarint(binary.AppendUvarint(layout.AppendEntryHead(nil, &head), uint64(from)), uint64(epoch))
 }
 
-// ChangesHistory reports whether an entry's payload changes the history, and no data.
-func ChangesHistory(data []byte) bool {
+// IsControlEntry reports whether an entry's payload changes the history, and no data.
+func IsControlEntry(data []byte) bool {
 	return len(data) > 2 && data[0] == layout.EntryVersion && data[2]&layout.EntryHistory != 0
 }
 
-// ReadHistory calls visit for each change of a shard from an index on, in order, with the payload of its log entry. It
+// Read calls visit for each change of a shard from an index on, in order, with the payload of its log entry. It
 // stops when visit returns false, or after maxBytes of payloads. next is where to continue. It may lie beyond the last
 // entry that was visited, since not all entries change something.
 //
-// If from is older than the history, the error wraps [ErrHistoryGone], and next is the first index that is left, or
+// If from is older than the history, the error wraps [ErrTrimmed], and next is the first index that is left, or
 // zero if the history has ended. Then forget what was visited: entries may be missing. r may be an engine to which
 // others write meanwhile. Any replica will do: one that has not come as far as from yet has no changes. The payload is
 // valid only during the call.
-func ReadHistory(
+func Read(
 	r engine.Reader, shard katakv.ShardID, from katakv.Index, maxBytes int,
 	visit func(index katakv.Index, payload []byte) bool,
 ) (next katakv.Index, err error) {
@@ -98,22 +98,22 @@ func ReadHistory(
 	return next, nil
 }
 
-// holds returns an error that wraps ErrHistoryGone, and the first index that is left, if the history of a shard begins
+// holds returns an error that wraps ErrTrimmed, and the first index that is left, if the history of a shard begins
 // behind an index.
 func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
-		return 0, fmt.Errorf("%v has no history of changes any more: %w", shard, ErrHistoryGone)
+		return 0, fmt.Errorf("%v has no history of changes any more: %w", shard, ErrTrimmed)
 	case from < h.From:
 		return h.From, fmt.Errorf("%v has changes from index %d on, not from %d on: %w", shard, h.From, from,
-			ErrHistoryGone)
+			ErrTrimmed)
 	}
 	return 0, nil
 }
 
-// KeptHistory returns the first entry of a shard's history at or behind an index, and the size of all payloads from
+// Kept returns the first entry of a shard's history at or behind an index, and the size of all payloads from
 // there on. Without any entry there, first is zero. h is the History in the Meta that r holds.
-func KeptHistory(
+func Kept(
 	r engine.Reader, shard katakv.ShardID, h layout.History, from katakv.Index,
 ) (first katakv.Index, bytes uint64, err error) {
 	err = scanHistory(r, shard, max(from, h.From), func(index katakv.Index, before uint64, _ []byte) bool {
@@ -126,27 +126,27 @@ func KeptHistory(
 	return first, bytes, nil
 }
 
-// FitHistory returns the lowest index from which on a shard's history has at most maxBytes of payloads, or only its
+// Fit returns the lowest index from which on a shard's history has at most maxBytes of payloads, or only its
 // last entry, which readers must have time to read, however large it is.
-func FitHistory(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, maxBytes uint64) (from katakv.Index, err error) {
+func Fit(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, maxBytes uint64) (from katakv.Index, err error) {
 	h := meta.History
 	after := sort.Search(int(meta.Applied+1-h.From), func(i int) bool {
-		_, bytes, problem := KeptHistory(r, shard, h, h.From+katakv.Index(i))
+		_, bytes, problem := Kept(r, shard, h, h.From+katakv.Index(i))
 		err = errors.Join(err, problem)
 		return bytes <= maxBytes
 	})
 	from = h.From + katakv.Index(after)
-	if first, _, problem := KeptHistory(r, shard, h, from); first == 0 && from > h.From {
+	if first, _, problem := Kept(r, shard, h, from); first == 0 && from > h.From {
 		return from - 1, errors.Join(err, problem)
 	}
 	return from, err
 }
 
-// HistoryTime returns when the first change was made that the history of a shard has from an index on, by the clock of
+// FirstTime returns when the first change was made that the history of a shard has from an index on, by the clock of
 // the shard's leader. The zero time stands for none, or for an unknown one.
-func HistoryTime(r engine.Reader, shard katakv.ShardID, from katakv.Index) (made time.Time, err error) {
+func FirstTime(r engine.Reader, shard katakv.ShardID, from katakv.Index) (made time.Time, err error) {
 	var damaged error
-	_, err = ReadHistory(r, shard, from, 1, func(_ katakv.Index, payload []byte) bool {
+	_, err = Read(r, shard, from, 1, func(_ katakv.Index, payload []byte) bool {
 		head, err := layout.DecodeEntry(payload)
 		if damaged = err; err == nil && head.Stamp.Clock != 0 {
 			made = time.UnixMilli(head.Stamp.Clock)

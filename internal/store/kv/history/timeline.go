@@ -1,4 +1,4 @@
-package kv
+package history
 
 import (
 	"encoding/binary"
@@ -153,7 +153,7 @@ func storedTimelines(r engine.Reader, shard katakv.ShardID) (t Timelines, found 
 	return t, true, nil
 }
 
-// ReadTimeline is [ReadHistory] that stops at the end of the timeline to which from belongs, and returns that timeline.
+// ReadTimeline is [Read] that stops at the end of the timeline to which from belongs, and returns that timeline.
 // t comes from [ReadTimelines]. If from is beyond t.End, nothing is read, and next is from.
 func ReadTimeline(
 	r engine.Reader, shard katakv.ShardID, t Timelines, from katakv.Index, maxBytes int,
@@ -163,12 +163,12 @@ func ReadTimeline(
 	switch oldest := t.List[0].Start; {
 	case from < oldest:
 		return 0, oldest, fmt.Errorf("%v remembers its timelines from index %d on, not from %d on: %w", shard, oldest,
-			from, ErrHistoryGone)
+			from, ErrTrimmed)
 	case !ok:
 		id, _, _ = t.At(from - 1)
 		return id, from, nil
 	}
-	next, err = ReadHistory(r, shard, from, maxBytes, func(index katakv.Index, payload []byte) bool {
+	next, err = Read(r, shard, from, maxBytes, func(index katakv.Index, payload []byte) bool {
 		return index <= last && visit(index, payload)
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-package kv
+package history
 
 import (
 	"cmp"
@@ -24,8 +24,8 @@ const maxDecodedBytes = 256 << 10
 // ErrNoTimeline means that the requested changes cannot be read until the new leader has started its timeline.
 var ErrNoTimeline = errors.New("the timeline has not started yet")
 
-// readHistoryPage answers a query from the history of the replica that has this Meta in r.
-func readHistoryPage(
+// ReadPage answers a query from the history of the replica that has this Meta in r.
+func ReadPage(
 	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, q *cdc.Query,
 ) (page cdc.Page, err error) {
 	page = cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
@@ -47,7 +47,7 @@ func readHistoryPage(
 	default:
 		if timelines.End < q.From && q.From <= meta.Applied {
 			// An empty page would tell the reader that it has caught up, although there are changes.
-			if first, _, err := KeptHistory(r, shard, meta.History, q.From); first != 0 || err != nil {
+			if first, _, err := Kept(r, shard, meta.History, q.From); first != 0 || err != nil {
 				return page, cmp.Or(err, ErrNoTimeline)
 			}
 		}
@@ -58,7 +58,7 @@ func readHistoryPage(
 		}
 		page.Timeline, page.Next, err = ReadTimeline(r, shard, timelines, q.From, maxBytes, add)
 		page.Changes, page.Next = b.changes, cmp.Or(b.deferred, page.Next)
-		if page.Kept = !errors.Is(err, ErrHistoryGone); page.Kept {
+		if page.Kept = !errors.Is(err, ErrTrimmed); page.Kept {
 			return page, errors.Join(err, b.failure)
 		}
 	}

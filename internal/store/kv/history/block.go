@@ -1,4 +1,4 @@
-package kv
+package history
 
 import (
 	"bytes"
@@ -42,8 +42,8 @@ const (
 	// maxBlockDeletions is how many blocks are deleted one by one. The engine never writes them to disk if they are
 	// deleted soon, whereas a deleted range makes it flush early.
 	maxBlockDeletions = 512
-	// maxStreamBlockBytes is the size of the largest block: it has one entry of the largest size.
-	maxStreamBlockBytes = beforeBytes + 2*binary.MaxVarintLen64 + katakv.MaxEntryBytes
+	// MaxBlockBytes is the size of the largest block: it has one entry of the largest size.
+	MaxBlockBytes = beforeBytes + 2*binary.MaxVarintLen64 + katakv.MaxEntryBytes
 )
 
 // load continues the newest block that the engine has.
@@ -101,7 +101,7 @@ func scanHistory(
 	var failed error
 	err := r.Scan(span, func(key, value []byte) bool {
 		more := true
-		failed = visitBlock(key, value, func(index katakv.Index, before uint64, payload []byte) bool {
+		failed = VisitBlock(key, value, func(index katakv.Index, before uint64, payload []byte) bool {
 			more = index < from || visit(index, before, payload)
 			return more
 		})
@@ -110,8 +110,8 @@ func scanHistory(
 	return errors.Join(err, failed)
 }
 
-// visitBlock calls visit for each entry of a block until it returns false. The payloads alias value.
-func visitBlock(
+// VisitBlock calls visit for each entry of a block until it returns false. The payloads alias value.
+func VisitBlock(
 	key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool,
 ) error {
 	if len(key) != layout.HistoryKeyBytes || len(value) <= beforeBytes {
