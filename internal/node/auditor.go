@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 const (
@@ -88,7 +88,7 @@ func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	reader := &pacedReader{
 		Reader: audit.View, stop: a.node.group.Stopped(), pace: pacer{bytesPerSecond: auditBytesPerSecond},
 	}
-	sum, at, err := kv.Checksum(reader, audit.Shard)
+	sum, at, err := snapshot.Checksum(reader, audit.Shard)
 	if err == nil && at != audit.Index {
 		err = fmt.Errorf("the state is that of index %d, not %d", at, audit.Index)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 const (
@@ -61,7 +61,7 @@ func (r *copyRate) perSecond(now time.Duration) uint64 {
 
 // updateLeft measures again, from time to time, how many bytes of a stream are left to send. Only the stream's own
 // goroutine may call it.
-func (s *senders) updateLeft(o *outgoing, reader *kv.SnapshotReader) {
+func (s *senders) updateLeft(o *outgoing, reader *snapshot.Reader) {
 	now := clock.Monotonic()
 	if now < o.lookAt {
 		return

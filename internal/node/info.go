@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -204,7 +205,7 @@ func bit(set bool) int {
 type Checksum struct {
 	Shard   katakv.ShardID
 	Replica katakv.ReplicaID
-	kv.Digest
+	snapshot.Digest
 }
 
 // Checksums computes the checksum of every replica on this node, all from one engine snapshot.
@@ -221,7 +222,7 @@ func (n *Node) Checksums() ([]Checksum, error) {
 	}
 	rows := make([]Checksum, 0, len(metas))
 	for i := range metas {
-		digest, err := kv.NewDigest(view, metas[i].Shard)
+		digest, err := snapshot.NewDigest(view, metas[i].Shard)
 		if err != nil {
 			return nil, fmt.Errorf("checksum of %v: %w", metas[i].Shard, err)
 		}

@@ -9,13 +9,13 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // Outgoing divides a snapshot into the chunks of a stream.
 type Outgoing struct {
-	Reader *kv.SnapshotReader
+	Reader *snapshot.Reader
 	stream uint64
 	send   *core.SnapshotSend
 	next   uint32
@@ -23,7 +23,7 @@ type Outgoing struct {
 
 // NewOutgoing returns the stream for a snapshot. This node must use each stream number only once.
 func NewOutgoing(stream uint64, send *core.SnapshotSend) (*Outgoing, error) {
-	reader, err := kv.NewSnapshotReader(send.View, send.Shard)
+	reader, err := snapshot.NewReader(send.View, send.Shard)
 	return &Outgoing{Reader: reader, stream: stream, send: send}, err
 }
 
@@ -57,7 +57,7 @@ func Sent(c Core, send *core.SnapshotSend, ok bool) {
 type Incoming struct {
 	Next   uint32 // the number of the next chunk
 	first  *wire.SnapshotChunk
-	staged *kv.Installer
+	staged *snapshot.Installer
 }
 
 // Add adds a chunk. After an error the stream is over, and its data is deleted.
@@ -88,7 +88,7 @@ func (in *Incoming) add(t *router.Topology, e engine.Engine, c *wire.SnapshotChu
 }
 
 // openSnapshot prepares to collect a snapshot, if the map has the snapshot's target on this node.
-func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*kv.Installer, error) {
+func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*snapshot.Installer, error) {
 	if c.Message == nil {
 		return nil, errors.New("the first chunk has no message")
 	}
@@ -106,7 +106,7 @@ func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*
 	if slots == nil { // the meta shard, or the sender is from before shards could be split
 		slots = s.Slots
 	}
-	return kv.NewInstaller(e, c.Shard, c.To, slots)
+	return snapshot.NewInstaller(e, c.Shard, c.To, slots)
 }
 
 // Abort deletes what was collected.

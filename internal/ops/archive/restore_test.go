@@ -24,6 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // archived is a cluster of one node without Raft, whose changes and copies are put into an archive.
@@ -48,7 +49,7 @@ type archivedShard struct {
 // moment is a cut with the digests that the shards had.
 type moment struct {
 	archive.Cut
-	digests map[katakv.ShardID]kv.Digest
+	digests map[katakv.ShardID]snapshot.Digest
 }
 
 func newArchived(t testing.TB, seed uint64, store archive.Store) *archived {
@@ -145,9 +146,9 @@ func (c *archived) copy(s *archivedShard) {
 	c.t.Helper()
 	ctx, view := context.Background(), c.engine.NewSnapshot()
 	defer func() { _ = view.Close() }()
-	r, err := kv.NewCopyReader(view, s.state.Shard())
+	r, err := snapshot.NewCopyReader(view, s.state.Shard())
 	must(c.t, err)
-	digest, err := kv.ContentDigest(view, s.state.Shard())
+	digest, err := snapshot.ContentDigest(view, s.state.Shard())
 	must(c.t, err)
 	done := archive.Copy{
 		Shard: s.state.Shard(), Index: r.Meta().Applied, Slots: *r.Meta().Slots, Time: c.now, Digest: digest.Sum,
@@ -164,12 +165,12 @@ func (c *archived) copy(s *archivedShard) {
 func (c *archived) cut() {
 	c.t.Helper()
 	c.now = c.now.Add(time.Second)
-	m := moment{archive.Cut{Time: c.now}, make(map[katakv.ShardID]kv.Digest)}
+	m := moment{archive.Cut{Time: c.now}, make(map[katakv.ShardID]snapshot.Digest)}
 	for _, s := range c.shards {
 		c.flush(s)
 		meta := s.state.Meta()
 		m.Shards = append(m.Shards, archive.Position{Shard: s.state.Shard(), Index: meta.Applied, Slots: *meta.Slots})
-		digest, err := kv.ContentDigest(c.engine, s.state.Shard())
+		digest, err := snapshot.ContentDigest(c.engine, s.state.Shard())
 		must(c.t, err)
 		m.digests[s.state.Shard()] = digest
 	}
@@ -223,7 +224,7 @@ func TestRestoreEqualsTheCluster(t *testing.T) {
 						t.Errorf("moment %d: %d shards, want %d", i, len(metas), len(m.Shards))
 					}
 					for shard, want := range m.digests {
-						if got, err := kv.ContentDigest(view, shard); got != want || err != nil {
+						if got, err := snapshot.ContentDigest(view, shard); got != want || err != nil {
 							t.Errorf("moment %d: %v is %+v, %v, want %+v", i, shard, got, err, want)
 						}
 					}

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // verifiedName is the object that says when the archive was last verified.
@@ -60,7 +60,7 @@ func (c *checker) compare(ctx context.Context, r *rebuilding, shard katakv.Shard
 	if err != nil {
 		return err
 	}
-	own, err := kv.ContentDigest(r.engine, shard)
+	own, err := snapshot.ContentDigest(r.engine, shard)
 	if err != nil {
 		return err
 	}

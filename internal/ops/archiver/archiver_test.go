@@ -25,6 +25,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 func must(t testing.TB, err error) {
@@ -189,7 +190,7 @@ func (l *leader) check(a *archive.Archive) {
 	scratch := engine.NewMemory()
 	r := kv.NewReplay(scratch)
 	must(l.t, r.Install(shard, c.Slots, func(add func([]byte) error) error { return a.ReadCopy(ctx, c, add) }))
-	if d, err := kv.ContentDigest(scratch, shard); err != nil || d.Sum != c.Digest {
+	if d, err := snapshot.ContentDigest(scratch, shard); err != nil || d.Sum != c.Digest {
 		l.t.Errorf("the copy has digest %x, %v; it says %x", d.Sum, err, c.Digest)
 	}
 	must(l.t, a.Changes(ctx, shard, c.Index+1, last, func(index katakv.Index, payload []byte) error {
@@ -197,9 +198,9 @@ func (l *leader) check(a *archive.Archive) {
 		return err
 	}))
 	must(l.t, errors.Join(r.Advance(shard, last), r.Commit()))
-	want, err := kv.ContentDigest(l.engine, shard)
+	want, err := snapshot.ContentDigest(l.engine, shard)
 	must(l.t, err)
-	if got, err := kv.ContentDigest(scratch, shard); err != nil || got != want {
+	if got, err := snapshot.ContentDigest(scratch, shard); err != nil || got != want {
 		l.t.Errorf("restored: got %+v, %v, want %+v", got, err, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 var errNoTimeline = errors.New("the shard's leader has not started its timeline yet")
@@ -74,11 +74,11 @@ func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, er
 		return nil, err
 	}
 	paced := &pacedView{Snapshot: view, ctx: ctx, bytesPerSecond: a.cfg.BytesPerSecond}
-	digest, err := kv.ContentDigest(paced, s.id)
+	digest, err := snapshot.ContentDigest(paced, s.id)
 	if err != nil {
 		return nil, err
 	}
-	stream, err := kv.NewCopyReader(paced, s.id)
+	stream, err := snapshot.NewCopyReader(paced, s.id)
 	if err != nil {
 		return nil, err
 	}

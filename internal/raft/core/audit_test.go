@@ -12,14 +12,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // carryAudits computes checksums at once, and collects what comes of them.
 func (h *harness) carryAudits(i int, fx *core.Effects) {
 	h.t.Helper()
 	for _, a := range fx.Audits {
-		sum, at, err := kv.Checksum(a.View, a.Shard)
+		sum, at, err := snapshot.Checksum(a.View, a.Shard)
 		if err != nil {
 			h.t.Fatal(err)
 		}

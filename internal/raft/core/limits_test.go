@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // fill writes so many keys of a kilobyte through a core.
@@ -62,7 +62,7 @@ func TestLimitsFollowTheMap(t *testing.T) {
 	h.ticks(4)
 	want := uint64(0)
 	for i := range h.cores { // the log has what was evicted
-		sum, _, err := kv.Checksum(h.engines[i], 1)
+		sum, _, err := snapshot.Checksum(h.engines[i], 1)
 		if err != nil || want != 0 && sum != want {
 			t.Errorf("node %d: checksum %x, want %x; %v", i+1, sum, want, err)
 		}

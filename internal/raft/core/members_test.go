@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -39,7 +40,7 @@ func (h *harness) carryMembers(i int, fx *core.Effects) {
 // streamTo streams a snapshot to its receiver.
 func (h *harness) streamTo(from int, s core.SnapshotSend) {
 	h.t.Helper()
-	reader, err := kv.NewSnapshotReader(s.View, s.Shard)
+	reader, err := snapshot.NewReader(s.View, s.Shard)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -47,7 +48,7 @@ func (h *harness) streamTo(from int, s core.SnapshotSend) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	staged, err := kv.NewInstaller(h.engines[s.To-1], s.Shard, katakv.ReplicaID(s.Message.GetTo()), h.m.Shard(s.Shard).Slots)
+	staged, err := snapshot.NewInstaller(h.engines[s.To-1], s.Shard, katakv.ReplicaID(s.Message.GetTo()), h.m.Shard(s.Shard).Slots)
 	if err == nil {
 		err = staged.Add(data)
 	}
@@ -201,7 +202,7 @@ func TestReplicaMoves(t *testing.T) {
 			h.ticks(5)
 			for i, e := range h.engines {
 				if i != source-1 {
-					sum, _, err := kv.Checksum(e, 1)
+					sum, _, err := snapshot.Checksum(e, 1)
 					if err != nil {
 						t.Fatal(err)
 					}

@@ -20,6 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // custom returns a command that no client knows.
@@ -313,11 +314,11 @@ func checkTransfer(t *testing.T, l *leader) {
 	t.Helper()
 	view, target := l.engine.NewSnapshot(), engine.NewMemory()
 	makeReplica(t, target, 1, every())
-	reader, err := kv.NewSnapshotReader(view, 1)
+	reader, err := snapshot.NewReader(view, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	in, err := kv.NewInstaller(target, 1, 5, every())
+	in, err := snapshot.NewInstaller(target, 1, 5, every())
 	if err != nil {
 		t.Fatal(err)
 	}

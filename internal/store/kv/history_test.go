@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/history"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // changeHistory applies an entry that changes the history of m.
@@ -177,8 +178,8 @@ func TestHistoryInBlocks(t *testing.T) {
 			if got := changes(t, restarted, 1, m.Meta().History.From); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %d changes, want %d", len(got), len(want))
 			}
-			a, err1 := kv.NewDigest(steady, 1)
-			b, err2 := kv.NewDigest(restarted, 1)
+			a, err1 := snapshot.NewDigest(steady, 1)
+			b, err2 := snapshot.NewDigest(restarted, 1)
 			if err := errors.Join(err1, err2); err != nil || a != b {
 				t.Errorf("got %+v and %+v, %v", a, b, err)
 			}
@@ -220,7 +221,7 @@ func TestHistoryChangesWhileItIsRead(t *testing.T) {
 func copyOf(t testing.TB, e engine.Engine) (chunks [][]byte) {
 	t.Helper()
 	s := e.NewSnapshot()
-	r, err := kv.NewCopyReader(s, 1)
+	r, err := snapshot.NewCopyReader(s, 1)
 	for final := false; !final && err == nil; {
 		var data []byte
 		data, final, err = r.Next(1 << 10)
@@ -263,8 +264,8 @@ func TestReplayOfTheHistory(t *testing.T) {
 				}
 				last := openState(t, e, shard).Meta().Applied
 				err := errors.Join(replay.Advance(shard, last), replay.Commit())
-				want, err1 := kv.ContentDigest(e, shard)
-				got, err2 := kv.ContentDigest(scratch, shard)
+				want, err1 := snapshot.ContentDigest(e, shard)
+				got, err2 := snapshot.ContentDigest(scratch, shard)
 				if err := errors.Join(err, err1, err2); err != nil || got != want {
 					t.Errorf("%v: got %+v, want %+v, %v", shard, got, want, err)
 				}
@@ -294,8 +295,8 @@ func TestHistoryInSnapshots(t *testing.T) {
 			data, _ := evaluate(t, kv.NewEvaluator(e, m), m.Meta().Applied+1, noon, set(m.Meta().Slots.Key("a"), "b"))
 			applyEntry(t, w, m, data)
 			applyEntry(t, kv.NewWriter(other), n, data)
-			want, err1 := kv.NewDigest(e, 1)
-			got, err2 := kv.NewDigest(other, 1)
+			want, err1 := snapshot.NewDigest(e, 1)
+			got, err2 := snapshot.NewDigest(other, 1)
 			if err := errors.Join(err1, err2); err != nil || got != want {
 				t.Errorf("got %+v, want %+v, %v", got, want, err)
 			}

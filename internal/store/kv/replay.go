@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // replayBatchBytes is the size at which a replay commits a batch. It bounds memory, and is large enough that commits
@@ -42,7 +43,7 @@ func (r *Replay) Install(shard katakv.ShardID, slots slot.Range, stream func(add
 	if err := CheckFree(r.engine, shard, &slots); err != nil {
 		return err
 	}
-	in, err := NewInstaller(r.engine, shard, 1, &slots)
+	in, err := snapshot.NewInstaller(r.engine, shard, 1, &slots)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // recorded is a shard's log as its history keeps it: without entries that have no effect.
@@ -83,9 +84,9 @@ func stream(chunks [][]byte) func(add func([]byte) error) error {
 	}
 }
 
-func digest(t *testing.T, r engine.Reader, shard katakv.ShardID) kv.Digest {
+func digest(t *testing.T, r engine.Reader, shard katakv.ShardID) snapshot.Digest {
 	t.Helper()
-	d, err := kv.ContentDigest(r, shard)
+	d, err := snapshot.ContentDigest(r, shard)
 	if err != nil {
 		t.Fatal(err)
 	}

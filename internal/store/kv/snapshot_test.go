@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // engines are the two that every snapshot test runs over.
@@ -74,7 +75,7 @@ func chunks(t testing.TB, e engine.Engine, maxBytes int) [][]byte {
 			t.Error(err)
 		}
 	}()
-	r, err := kv.NewSnapshotReader(s, 1)
+	r, err := snapshot.NewReader(s, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +99,7 @@ func chunks(t testing.TB, e engine.Engine, maxBytes int) [][]byte {
 }
 
 func install(e engine.Engine, slots *slot.Range, chunks [][]byte) (layout.Meta, error) {
-	in, err := kv.NewInstaller(e, 1, 99, slots)
+	in, err := snapshot.NewInstaller(e, 1, 99, slots)
 	if err != nil {
 		return layout.Meta{}, err
 	}
@@ -126,16 +127,16 @@ func TestSnapshotRoundTrip(t *testing.T) {
 func testRoundTrip(t *testing.T, source, target engine.Engine, maxBytes, records int) {
 	sample(t, source, records)
 	sample(t, target, 200) // an older state, and another shard
-	wantSum, wantApplied, err := kv.Checksum(source, 1)
+	wantSum, wantApplied, err := snapshot.Checksum(source, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	otherSum, _, err := kv.Checksum(target, 2)
+	otherSum, _, err := snapshot.Checksum(target, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	stream := chunks(t, source, maxBytes)
-	digest, err := kv.NewDigest(source, 1)
+	digest, err := snapshot.NewDigest(source, 1)
 	if around := int64(len(slices.Concat(stream...))) - digest.Bytes; err != nil || around < 0 || around > 16 {
 		t.Errorf("the stream has %d bytes more than %d, %v", around, digest.Bytes, err)
 	}
@@ -150,18 +151,18 @@ func testRoundTrip(t *testing.T, source, target engine.Engine, maxBytes, records
 	if m.Meta().Replica != 99 || m.Meta().Applied != wantApplied || len(m.Meta().ConfState.GetVoters()) != 3 {
 		t.Errorf("machine: got %+v", m.Meta())
 	}
-	gotSum, gotApplied, err := kv.Checksum(target, 1)
+	gotSum, gotApplied, err := snapshot.Checksum(target, 1)
 	if err != nil || gotSum != wantSum || gotApplied != wantApplied {
 		t.Errorf("checksum %x at %d, %v; want %x at %d", gotSum, gotApplied, err, wantSum, wantApplied)
 	}
-	if sum, _, _ := kv.Checksum(target, 2); sum != otherSum {
+	if sum, _, _ := snapshot.Checksum(target, 2); sum != otherSum {
 		t.Error("the other shard changed")
 	}
 	d, err := target.Durable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if sum, _, err := kv.Checksum(d, 1); err != nil || sum != wantSum {
+	if sum, _, err := snapshot.Checksum(d, 1); err != nil || sum != wantSum {
 		t.Errorf("durable checksum %x, %v; want %x", sum, err, wantSum)
 	}
 	if err := errors.Join(d.Close(), source.Close(), target.Close()); err != nil {
@@ -212,7 +213,7 @@ func TestSnapshotRefused(t *testing.T) {
 func TestInstallerStates(t *testing.T) {
 	source, target := engine.NewMemory(), engine.NewMemory()
 	sample(t, source, 5)
-	in, err := kv.NewInstaller(target, 1, 99, half(1))
+	in, err := snapshot.NewInstaller(target, 1, 99, half(1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,11 +237,11 @@ func TestInstallerStates(t *testing.T) {
 	if _, err := in.Commit(); err == nil {
 		t.Error("a second commit: no error")
 	}
-	a, _, _ := kv.Checksum(source, 1)
-	if b, _, err := kv.Checksum(target, 1); a != b || err != nil {
+	a, _, _ := snapshot.Checksum(source, 1)
+	if b, _, err := snapshot.Checksum(target, 1); a != b || err != nil {
 		t.Errorf("checksums %x and %x, %v", a, b, err)
 	}
-	if _, err := kv.NewSnapshotReader(target.NewSnapshot(), 7); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := snapshot.NewReader(target.NewSnapshot(), 7); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("read a shard that is not there: %v", err)
 	}
 }
@@ -250,7 +251,7 @@ func TestChecksumSeesEverything(t *testing.T) {
 		e := engine.NewMemory()
 		m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 		apply(t, w, m, ops...)
-		sum, applied, err := kv.Checksum(e, 1)
+		sum, applied, err := snapshot.Checksum(e, 1)
 		if err != nil || applied != 11 {
 			t.Fatalf("applied %d, %v", applied, err)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 )
 
@@ -54,11 +54,11 @@ func (d *disk) transfer(i int) {
 }
 
 func (d *disk) importShard(from engine.Snapshot, to engine.Engine, i int) {
-	reader, err := kv.NewSnapshotReader(from, katakv.ShardID(i+1))
+	reader, err := snapshot.NewReader(from, katakv.ShardID(i+1))
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	in, err := kv.NewInstaller(to, katakv.ShardID(i+1), 99, modelSlots(i))
+	in, err := snapshot.NewInstaller(to, katakv.ShardID(i+1), 99, modelSlots(i))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func (d *disk) wantChecksum(fs *crashfs.FS, shard katakv.ShardID, want ...uint64
 
 func checksumOf(t *testing.T, r engine.Reader, shard katakv.ShardID) uint64 {
 	t.Helper()
-	sum, _, err := kv.Checksum(r, shard)
+	sum, _, err := snapshot.Checksum(r, shard)
 	if err != nil {
 		t.Fatal(err)
 	}

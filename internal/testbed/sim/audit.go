@@ -6,13 +6,13 @@ import (
 
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // Audit computes a checksum. The result arrives after a delay, as for a large state.
 func (h host) Audit(a *replica.Audit) {
 	n, c := h.Node, h.cluster
-	sum, at, err := kv.Checksum(a.View, a.Shard)
+	sum, at, err := snapshot.Checksum(a.View, a.Shard)
 	c.witness.auditComputed(a, sum)
 	c.fail(errors.Join(err, a.View.Close()))
 	if at != a.Index {

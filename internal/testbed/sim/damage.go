@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 // damagedState changes a record of one replica without the replica noticing, like a flipped bit that no checksum of the
@@ -127,7 +127,7 @@ func (c *Cluster) checksum(r engine.Reader, shard katakv.ShardID) (uint64, katak
 	if len(c.damagedRecords) > 0 {
 		r = soundReader{r, c.damagedRecords}
 	}
-	return kv.Checksum(r, shard)
+	return snapshot.Checksum(r, shard)
 }
 
 // healTime is how long it may take to find and replace damaged replicas once the faults have ended: the first audit of

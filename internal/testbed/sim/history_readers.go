@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
 const (
@@ -153,7 +154,7 @@ func (r *historyReader) readView(view engine.Snapshot, shard katakv.ShardID) err
 // copy begins with a shard, unless this reader has some of its slots with another shard: that was not split yet when it
 // was copied.
 func (r *historyReader) copy(view engine.Snapshot, shard katakv.ShardID) error {
-	stream, err := kv.NewCopyReader(view, shard)
+	stream, err := snapshot.NewCopyReader(view, shard)
 	if err != nil {
 		return err
 	}
@@ -188,8 +189,8 @@ func (r *historyReader) compare(view engine.Snapshot, shard katakv.ShardID) erro
 	if err := errors.Join(r.replay.Advance(shard, last), r.replay.Commit()); err != nil {
 		return err
 	}
-	want, err1 := kv.ContentDigest(view, shard)
-	got, err2 := kv.ContentDigest(r.engine, shard)
+	want, err1 := snapshot.ContentDigest(view, shard)
+	got, err2 := snapshot.ContentDigest(r.engine, shard)
 	if err := errors.Join(err1, err2); err != nil || got != want {
 		return fmt.Errorf("a copy with the changes up to index %d has %+v, the replica %+v: %w", last, got, want, err)
 	}

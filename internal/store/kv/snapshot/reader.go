@@ -1,4 +1,4 @@
-package kv
+package snapshot
 
 import (
 	"encoding/binary"
@@ -21,8 +21,8 @@ import (
 // sender's replica id, which the receiver replaces by its own.
 const streamVersion = 1
 
-// SnapshotReader produces the stream of one shard from an engine snapshot, chunk by chunk.
-type SnapshotReader struct {
+// Reader produces the stream of one shard from an engine snapshot, chunk by chunk.
+type Reader struct {
 	snapshot engine.Snapshot
 	meta     layout.Meta
 	// spans are the spans that are still to be read. The first one begins where reading continues.
@@ -35,25 +35,25 @@ type SnapshotReader struct {
 	ended   bool
 }
 
-// NewSnapshotReader returns a reader for the state of shard in s. The caller closes s after the last Next. The error
+// NewReader returns a reader for the state of shard in s. The caller closes s after the last Next. The error
 // wraps engine.ErrNotFound if s holds no replica of shard.
-func NewSnapshotReader(s engine.Snapshot, shard katakv.ShardID) (*SnapshotReader, error) {
+func NewReader(s engine.Snapshot, shard katakv.ShardID) (*Reader, error) {
 	return newStream(s, shard, false)
 }
 
-// NewCopyReader is NewSnapshotReader without the shard's history of changes. The stream is a copy to which later
+// NewCopyReader is NewReader without the shard's history of changes. The stream is a copy to which later
 // entries of the history can be applied: see [Replay].
-func NewCopyReader(s engine.Snapshot, shard katakv.ShardID) (*SnapshotReader, error) {
+func NewCopyReader(s engine.Snapshot, shard katakv.ShardID) (*Reader, error) {
 	return newStream(s, shard, true)
 }
 
 // newStream begins the stream of a shard's state. A copy (isCopy) lacks the history of changes.
-func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*SnapshotReader, error) {
+func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*Reader, error) {
 	meta, err := layout.ReadMeta(s, shard)
 	if err != nil {
 		return nil, fmt.Errorf("read snapshot: %w", err)
 	}
-	r := &SnapshotReader{snapshot: s, meta: meta, spans: layout.ShardSpans(shard, meta.Slots), isCopy: isCopy}
+	r := &Reader{snapshot: s, meta: meta, spans: layout.ShardSpans(shard, meta.Slots), isCopy: isCopy}
 	if isCopy {
 		r.meta.History = layout.History{}
 		r.spans = layout.WithoutHistory(r.spans)
@@ -64,14 +64,14 @@ func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*SnapshotR
 }
 
 // Meta returns the Meta in the snapshot, which is that of the sender's replica.
-func (r *SnapshotReader) Meta() layout.Meta { return r.meta }
+func (r *Reader) Meta() layout.Meta { return r.meta }
 
 // Left returns the engine spans that are still to be read. They are valid until the next call of Next.
-func (r *SnapshotReader) Left() []engine.Span { return r.spans }
+func (r *Reader) Left() []engine.Span { return r.spans }
 
 // Next returns the next chunk of the stream, of at most maxBytes. The caller owns it. final is set for the last chunk;
 // Next must not be called after that.
-func (r *SnapshotReader) Next(maxBytes int) (data []byte, final bool, err error) {
+func (r *Reader) Next(maxBytes int) (data []byte, final bool, err error) {
 	for len(r.pending) < maxBytes && !r.ended {
 		if err := r.fill(maxBytes); err != nil {
 			return nil, false, fmt.Errorf("read snapshot: %w", err)
@@ -84,7 +84,7 @@ func (r *SnapshotReader) Next(maxBytes int) (data []byte, final bool, err error)
 }
 
 // fill reads from the first remaining span, or appends the end of the stream if there is none.
-func (r *SnapshotReader) fill(maxBytes int) error {
+func (r *Reader) fill(maxBytes int) error {
 	if len(r.spans) == 0 {
 		r.pending = append(r.pending, 0)
 		r.sum = crc64.Update(r.sum, layout.CRCTable, r.pending[len(r.pending)-1:])

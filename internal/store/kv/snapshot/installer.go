@@ -1,4 +1,4 @@
-package kv
+package snapshot
 
 import (
 	"encoding/binary"
