@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -98,7 +99,7 @@ type draft struct {
 	expired  expired
 	growth   *growth // of the databases with a limit; nil if there are none
 	// trial is set while a part of a transaction is applied: its writes get the revisions of its trial.
-	trial *trial
+	trial *locks.Trial
 }
 
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
@@ -118,7 +119,7 @@ type state struct {
 	layout.Stamp
 	layout.Memory
 	transactions int64 // [Meta.Transactions]
-	locks        lockTable
+	locks        locks.Table
 }
 
 // NewEvaluator returns an evaluator for the shard of m. r must hold everything that is applied, now and at every call
@@ -322,8 +323,8 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 		e.draft.position++
 	}
 	if t := e.draft.trial; t != nil {
-		revision = katakv.NewRevision(t.index, t.position)
-		t.position = min(t.position+1, layout.MaxPosition)
+		revision = katakv.NewRevision(t.Index, t.Position)
+		t.Position = min(t.Position+1, layout.MaxPosition)
 		return creation, revision
 	}
 	return creation, creation

@@ -266,7 +266,7 @@ func (e *Evaluator) expireIn(at int, left *int) {
 			return false
 		}
 		*left--
-		if len(e.draft.locks) > 0 && e.draft.locks.ofKey(database, key) != nil ||
+		if len(e.draft.locks) > 0 && e.draft.locks.OfKey(database, key) != nil ||
 			bytes.Equal(value, []byte{fieldsNote}) && e.isReserved(database, key) {
 			locked = cmp.Or(locked, expireAt)
 			return true

@@ -172,7 +172,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		return 0
 	}
 	if t.locks.taking != nil {
-		t.locks.taking.addFlush(slots, t.database, all)
+		t.locks.taking.AddFlush(slots, t.database, all)
 	}
 	var spans []engine.Span
 	for _, prefix := range flushed {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // Between the log entry of a transaction's part and its decision, other commands must neither read nor write the part's
@@ -27,11 +28,11 @@ type locking struct {
 	// and must make no difference when it is applied.
 	inPart bool
 	// taking collects the keys that a part uses, while it is executed on trial; nil at other times.
-	taking *lock
+	taking *locks.Lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
 	passed txn.Reservation
 	// met is the lock because of which the last command was refused, and key the key that it wanted.
-	met *lock
+	met *locks.Lock
 	key UsedKey
 	// scheduledAt is the time for which the last command waits instead, if met is nil.
 	scheduledAt int64
@@ -39,7 +40,7 @@ type locking struct {
 
 // heldLocks returns the locks that the present command must not pass. A part that is being applied meets none: its keys
 // are its own.
-func (t *tx) heldLocks() lockTable {
+func (t *tx) heldLocks() locks.Table {
 	switch {
 	case t.writer == nil:
 		return t.recent.locks
@@ -59,7 +60,7 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 		return true
 	}
 	if held := t.heldLocks(); len(held) > 0 {
-		if l := held.ofKey(t.database, key); l != nil {
+		if l := held.OfKey(t.database, key); l != nil {
 			t.refuseLocked(l, key)
 			return false
 		}
@@ -68,14 +69,14 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	case t.reserved(key):
 		return false
 	case t.locks.taking != nil:
-		t.locks.taking.add(s, t.database, key)
+		t.locks.taking.Add(s, t.database, key)
 	case t.workspace() != nil:
 		t.workspace().noteUse(t.database, key)
 	}
 	return true
 }
 
-func (t *tx) refuseLocked(l *lock, key []byte) {
+func (t *tx) refuseLocked(l *locks.Lock, key []byte) {
 	t.locks.met, t.locks.key = l, UsedKey{t.database, string(key)}
 	t.refuse(errLocked)
 }
@@ -90,27 +91,27 @@ func (t *tx) awaitsParts(slots slot.Range) bool {
 	if t.writer == nil {
 		return false
 	}
-	if l := t.heldLocks().inSlots(slots); l != nil {
+	if l := t.heldLocks().InSlots(slots); l != nil {
 		t.refuseLocked(l, nil)
 		return true
 	}
 	if t.locks.taking != nil && t.database != 0 {
-		t.locks.taking.addDatabase(t.database)
+		t.locks.taking.AddDatabase(t.database)
 	}
 	return false
 }
 
 // HasParts reports whether the shard has parts of transactions that were logged up to an index.
 func (m *ShardState) HasParts(upTo katakv.Index) bool {
-	return slices.ContainsFunc(m.recent.locks, func(l *lock) bool { return l.index <= upTo })
+	return slices.ContainsFunc(m.recent.locks, func(l *locks.Lock) bool { return l.Index <= upTo })
 }
 
 // LocksFrom reports whether transactions have locked keys in a slot or a higher one. Then the shard must not be split
 // there: a part is applied by one shard.
-func (m *ShardState) LocksFrom(s katakv.Slot) bool { return m.recent.locks.from(s) }
+func (m *ShardState) LocksFrom(s katakv.Slot) bool { return m.recent.locks.From(s) }
 
 // LocksFrom is [ShardState.LocksFrom] for the state after all proposed entries.
-func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.from(s) }
+func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From(s) }
 
 // Transaction names a transaction over several slots of which a shard has a part or the decision.
 type Transaction struct {
@@ -128,12 +129,12 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 	known := make(map[txn.ID]int)
 	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots), func(key, value []byte) (failure error) {
 		sub := key[layout.SlotKeyBytes]
-		s, id := splitTransactionKey(key)
+		s, id := locks.SplitTransactionKey(key)
 		t := Transaction{ID: id, Anchor: s}
-		if sub == subPart {
-			var p loggedPart
-			p, failure = decodeLoggedPart(key, value)
-			t.Anchor = p.anchor
+		if sub == locks.SubPart {
+			var p locks.Prepared
+			p, failure = locks.DecodePrepared(key, value)
+			t.Anchor = p.Anchor
 		}
 		at, found := known[t.ID]
 		if !found {
@@ -141,7 +142,7 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 			known[t.ID], all = at, append(all, t)
 		}
 		all[at].Slots = append(all[at].Slots, s)
-		all[at].Locks = all[at].Locks || sub == subPart
+		all[at].Locks = all[at].Locks || sub == locks.SubPart
 		return failure
 	})
 	return all, err

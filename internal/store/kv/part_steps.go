@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 var errNotAnchor = &katakv.Error{
@@ -26,23 +27,23 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 func (t *tx) stepTransaction(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	if made, found := t.decision(id, s); found {
 		if step == txn.StepForget || step == txn.StepForgetOld && t.old(&made) {
-			t.writer.draft.delete(transactionKey(subDecision, s, id))
+			t.writer.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
 			t.writer.draft.transactions--
 			return txn.State{}
 		}
-		return txn.State{Outcome: txn.Committed, Slots: made.slots}
+		return txn.State{Outcome: txn.Committed, Slots: made.Slots}
 	}
-	key := transactionKey(subPart, s, id)
+	key := locks.TransactionKey(locks.SubPart, s, id)
 	data, found := t.raw(key)
 	if !found {
 		return t.stepWithoutPart(id, s, step)
 	}
-	logged, err := decodeLoggedPart(key, data)
+	logged, err := locks.DecodePrepared(key, data)
 	if err != nil {
 		t.fail(err, fmt.Sprintf("read the part of transaction %v", id))
 		return txn.State{}
 	}
-	isAnchor := logged.anchor == s
+	isAnchor := logged.Anchor == s
 	switch step {
 	case txn.StepCommit, txn.StepAbort:
 		if isAnchor {
@@ -67,7 +68,7 @@ func (t *tx) stepTransaction(id txn.ID, s katakv.Slot, step txn.Step) txn.State 
 // stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
 func (t *tx) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
-	if r, found := t.remembered(abortedID(s, id)); found && t.writer.draft.state.Clock < r.Until {
+	if r, found := t.remembered(locks.AbortedID(s, id)); found && t.writer.draft.state.Clock < r.Until {
 		return aborted
 	}
 	if step != txn.StepAsk && step != txn.StepAbort {
@@ -79,22 +80,22 @@ func (t *tx) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State 
 
 // decide logs the decision at the anchor, which applies or drops its part in the same entry.
 func (t *tx) decide(
-	id txn.ID, s katakv.Slot, logged *loggedPart, commit bool,
+	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
 ) txn.State {
 	t.endPart(s, id, logged, commit)
 	if !commit {
 		t.refusePart(id, s)
 		return txn.State{Outcome: txn.Aborted}
 	}
-	made := decision{clock: t.writer.draft.state.Clock, slots: t.slotsOf(logged)}
-	t.writer.draft.set(transactionKey(subDecision, s, id), made.encode())
+	made := locks.Decision{Clock: t.writer.draft.state.Clock, Slots: t.slotsOf(logged)}
+	t.writer.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
 	t.writer.draft.transactions++
-	return txn.State{Outcome: txn.Committed, Slots: made.slots}
+	return txn.State{Outcome: txn.Committed, Slots: made.Slots}
 }
 
 // refusePart remembers that the transaction was aborted, or that its part is not accepted any more.
 func (t *tx) refusePart(transaction txn.ID, s katakv.Slot) {
-	e, id := t.writer, abortedID(s, transaction)
+	e, id := t.writer, locks.AbortedID(s, transaction)
 	if old, found := t.remembered(id); found {
 		e.forget(id, old.Until)
 	}
@@ -109,24 +110,24 @@ func (t *tx) refusePart(transaction txn.ID, s katakv.Slot) {
 }
 
 // decision returns the logged decision to commit a transaction.
-func (t *tx) decision(id txn.ID, s katakv.Slot) (d decision, found bool) {
-	data, found := t.raw(transactionKey(subDecision, s, id))
+func (t *tx) decision(id txn.ID, s katakv.Slot) (d locks.Decision, found bool) {
+	data, found := t.raw(locks.TransactionKey(locks.SubDecision, s, id))
 	if !found {
 		return d, false
 	}
-	d, err := decodeDecision(data)
+	d, err := locks.DecodeDecision(data)
 	t.fail(err, fmt.Sprintf("read the decision on transaction %v", id))
 	return d, true
 }
 
 // old reports whether the coordinator cannot ask for a decision any more.
-func (t *tx) old(d *decision) bool {
-	return t.writer.draft.state.Clock >= d.clock+txn.Retention.Milliseconds()
+func (t *tx) old(d *locks.Decision) bool {
+	return t.writer.draft.state.Clock >= d.Clock+txn.Retention.Milliseconds()
 }
 
 // slotsOf returns the first slots of all shards of the transaction, if the part is the anchor's.
-func (t *tx) slotsOf(logged *loggedPart) []katakv.Slot {
-	_, p, err := logged.part()
+func (t *tx) slotsOf(logged *locks.Prepared) []katakv.Slot {
+	_, p, err := logged.Part()
 	if err != nil {
 		t.fail(err, "read the slots of a transaction")
 		return nil

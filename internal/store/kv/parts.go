@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // A shard's side of transactions over several slots: docs/decisions/0046-transactions-over-shards.md has the protocol.
@@ -36,13 +37,13 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 	answer := t.preparePart(p)
 	switch {
 	case t.refusal == errLocked:
-		if e.RefuseParts || !t.locks.met.mayBeAwaitedBy(p.Transaction, p.Repeats) {
+		if e.RefuseParts || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = txn.PartAnswer{Outcome: txn.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
 			if !e.RefuseParts && e.FeatureLevel >= feature.Level11 {
 				answer.HasPriority = true
 				if t.locks.met != reservedLock {
-					answer.Priority = t.locks.met.repeats
+					answer.Priority = t.locks.met.Repeats
 				}
 			}
 		}
@@ -54,8 +55,8 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 
 func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	e := t.writer
-	if _, aborted := t.remembered(abortedID(p.Slot, p.Transaction)); aborted ||
-		e.draft.locks.position(p.Slot, p.Transaction) >= 0 {
+	if _, aborted := t.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
+		e.draft.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.PartAnswer{Outcome: txn.PartRefused}
 	}
 	if e.RefuseParts {
@@ -66,9 +67,9 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 			return answer
 		}
 	}
-	logged := loggedPart{anchor: p.Anchor, trial: trial{
-		index: e.draft.index, position: e.draft.position, time: e.draft.state.Time, random: uint64(t.random),
-		maxValue: e.MaxValueBytes, level12: e.FeatureLevel >= feature.Level12,
+	logged := locks.Prepared{Anchor: p.Anchor, Trial: locks.Trial{
+		Index: e.draft.index, Position: e.draft.position, Time: e.draft.state.Time, Random: uint64(t.random),
+		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.Level12,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -77,21 +78,21 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 			return txn.PartAnswer{}
 		}
 	}
-	logged.lock = &lock{
-		holder: p.Transaction, home: p.Slot, index: e.draft.index, repeats: p.Repeats,
-		slots: slot.Range{First: p.Slot, Last: p.Slot},
+	logged.Lock = &locks.Lock{
+		Holder: p.Transaction, Home: p.Slot, Index: e.draft.index, Repeats: p.Repeats,
+		Slots: slot.Range{First: p.Slot, Last: p.Slot},
 	}
-	t.locks.taking = logged.lock
+	t.locks.taking = logged.Lock
 	before, changes := e.draft.mark(), t.changes
 	replies, unchanged := t.executePart(p)
 	changed := e.draft.bytes - before.bytes
-	logged.changes = t.changes - changes + e.draft.changes - before.changes + len(e.draft.events) - len(before.events)
+	logged.Changes = t.changes - changes + e.draft.changes - before.changes + len(e.draft.events) - len(before.events)
 	e.draft.decide(before, false)
 	t.last, t.locks.taking = found{}, nil
 	if t.refusal != nil {
 		return txn.PartAnswer{}
 	}
-	if e.SplitAt != 0 && logged.lock.slots.Last >= e.SplitAt { // else the split might wait for ever
+	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // else the split might wait for ever
 		return txn.PartAnswer{Outcome: txn.PartConflict}
 	}
 	if !unchanged {
@@ -145,32 +146,32 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 }
 
 // logPart writes the part, which locks its keys. changed is about how much its commands change.
-func (t *tx) logPart(p *txn.Part, logged *loggedPart, changed int) {
+func (t *tx) logPart(p *txn.Part, logged *locks.Prepared, changed int) {
 	d := &t.writer.draft
 	if p.Once != nil {
-		logged.changes++ // the slots will remember the replies
+		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
 	if p.Writers > 1 {
-		logged.changes++ // change feeds count the part, even if it changes nothing
+		logged.Changes++ // change feeds count the part, even if it changes nothing
 		d.level = max(d.level, byte(feature.Level11))
 	}
 	if changed+partsReserve > maxChangeBytes {
 		t.refuse(errLargeTransaction)
 		return
 	}
-	logged.lock.seal()
-	d.set(transactionKey(subPart, p.Slot, p.Transaction), logged.encode(t.op))
-	d.locks = d.locks.with(logged.lock)
+	logged.Lock.Seal()
+	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(t.op))
+	d.locks = d.locks.With(logged.Lock)
 	d.transactions++
 	d.level = max(d.level, byte(feature.Level10))
 }
 
 // endPart executes a logged part for good, or drops it, and releases its keys.
-func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *loggedPart, commit bool) {
+func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
 	e := t.writer
-	if commit && logged.changes > 0 {
-		op, p, err := logged.part()
+	if commit && logged.Changes > 0 {
+		op, p, err := logged.Part()
 		if err != nil {
 			t.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
 			return
@@ -184,20 +185,20 @@ func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *loggedPart, commit bool) 
 			t.rememberPart(p, replies)
 		}
 	}
-	e.draft.delete(transactionKey(subPart, s, id))
-	e.draft.locks = e.draft.locks.without(s, id)
+	e.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
+	e.draft.locks = e.draft.locks.Without(s, id)
 	e.draft.transactions--
 	e.releases++
 }
 
 // replayPart executes the part again as at its trial. Since then nobody has changed its keys.
-func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *loggedPart) []command.Reply {
+func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply {
 	e := t.writer
 	d := &e.draft
 	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
-	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.time, random(logged.random), logged.maxValue
+	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
 	level := e.FeatureLevel
-	d.trial, e.FeatureLevel = &logged.trial, logged.featureLevel(level)
+	d.trial, e.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	replies, _ := t.executePart(&commands)

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // Recent is what a replica keeps in memory of its latest entries: the locks of transactions, which keys were
@@ -13,7 +14,7 @@ import (
 // on any goroutine.
 type Recent struct {
 	applied katakv.Index
-	locks   lockTable
+	locks   locks.Table
 	// deletions are ordered by index, and only appended to. They tell a dated read since when a key may be absent.
 	// Deletions up to the index forgotten may be missing.
 	deletions []deletion
@@ -50,14 +51,14 @@ func (r *Recent) note(index katakv.Index, kind layout.Effect, key, value []byte)
 		r.noteDeletion(deletion{index, layout.SlotOf(key)})
 	case isRecord && kind == layout.EffectDeleteRange:
 		r.deletions, r.forgotten = nil, index
-	case isPreparedKey(key) && kind == layout.EffectDelete:
-		r.locks = r.locks.without(splitTransactionKey(key))
-	case isPreparedKey(key) && kind == layout.EffectPut:
-		p, err := decodeLoggedPart(key, value)
+	case locks.IsPreparedKey(key) && kind == layout.EffectDelete:
+		r.locks = r.locks.Without(locks.SplitTransactionKey(key))
+	case locks.IsPreparedKey(key) && kind == layout.EffectPut:
+		p, err := locks.DecodePrepared(key, value)
 		if err != nil {
 			return err
 		}
-		r.locks = r.locks.with(p.lock)
+		r.locks = r.locks.With(p.Lock)
 	}
 	return nil
 }
@@ -102,7 +103,7 @@ func (t *tx) versionOf(s katakv.Slot, f *found) command.Version {
 // answered. The writes of a part have the revisions of its trial, so the version ends before the oldest open part.
 func (t *tx) settled() command.Version {
 	var v command.Version
-	var open lockTable
+	var open locks.Table
 	if t.writer == nil {
 		v, open = command.Version{Index: t.recent.applied, Time: t.time()}, t.recent.locks
 	} else {
@@ -110,7 +111,7 @@ func (t *tx) settled() command.Version {
 		v, open = command.Version{Index: d.index - 1, Time: d.before.Time}, d.before.locks
 	}
 	for _, l := range open {
-		v.Index = min(v.Index, l.index-1)
+		v.Index = min(v.Index, l.Index-1)
 	}
 	return v
 }

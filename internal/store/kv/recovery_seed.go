@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // RecoverySeed describes the replica from which a shard that has lost its majority is recovered. At first it is the
@@ -50,14 +51,14 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Met
 // replica has missed a split, and so the end of the parts that lock keys beyond it. No shard could apply those: they
 // are deleted, and lost like other entries that the replica has missed.
 func keepTransactionsIn(r engine.Reader, b engine.Batch, slots slot.Range) (int64, error) {
-	n, err := transactionsIn(r, slots)
+	n, err := locks.TransactionsIn(r, slots)
 	if err != nil {
 		return 0, err
 	}
-	held, err := readLocks(r, slots)
+	held, err := locks.Read(r, slots)
 	for _, l := range held {
-		if l.slots.Last > slots.Last {
-			b.Delete(transactionKey(subPart, l.home, l.holder))
+		if l.Slots.Last > slots.Last {
+			b.Delete(locks.TransactionKey(locks.SubPart, l.Home, l.Holder))
 			n--
 		}
 	}

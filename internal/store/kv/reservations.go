@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // A [txn.Reservation] exists only in the leader's evaluator, and ends with it. It affects other operations so:
@@ -45,12 +46,12 @@ type reservation struct {
 }
 
 // reservedLock stands for any reservation where a lock is expected. No transaction may wait for it.
-var reservedLock = &lock{repeats: math.MaxUint64}
+var reservedLock = &locks.Lock{Repeats: math.MaxUint64}
 
 // precedes reports whether r may take a key from another reservation.
 func (r *reservation) precedes(other *reservation) bool {
-	held := lock{holder: other.Holder, repeats: other.Priority}
-	return r.Holder == other.Holder || r.Priority > 0 && held.mayBeAwaitedBy(r.Holder, r.Priority)
+	held := locks.Lock{Holder: other.Holder, Repeats: other.Priority}
+	return r.Holder == other.Holder || r.Priority > 0 && held.MayBeAwaitedBy(r.Holder, r.Priority)
 }
 
 // find returns the reservation of a key at a time of the shard's clock.

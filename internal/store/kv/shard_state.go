@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -64,7 +65,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
-		if m.recent.locks, err = readLocks(r, *meta.Slots); err != nil {
+		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {
 			return nil, fmt.Errorf("%v: %w", shard, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
 // applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
@@ -45,7 +46,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	}
 	transactions := int64(0)
 	if meta.Transactions > 0 {
-		if transactions, err = transactionsIn(w.engine, slots); err != nil {
+		if transactions, err = locks.TransactionsIn(w.engine, slots); err != nil {
 			return err
 		}
 	}

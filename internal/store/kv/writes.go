@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
@@ -46,7 +47,7 @@ type writes struct {
 	// transactions is by how much the entry changes [Meta.Transactions].
 	transactions int
 	// locks are those of the shard after the entry.
-	locks lockTable
+	locks locks.Table
 	// sealed is the length of list after the last annotated part. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
