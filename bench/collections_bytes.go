@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -122,7 +123,7 @@ func heapBytes() int64 {
 
 // writeCollections fills collections of a size through the code of the commands.
 func writeCollections(e engine.Engine, kind string, size int) error {
-	if err := kv.MakeEmpty(e, 1, 1, &slot.All); err != nil {
+	if err := inventory.MakeEmpty(e, 1, 1, &slot.All); err != nil {
 		return err
 	}
 	m, err := kv.Open(e, 1)

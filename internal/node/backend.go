@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -56,13 +56,13 @@ func (n *Node) assemble() error {
 	if err := n.openEngine(m); err != nil {
 		return err
 	}
-	clusterMap = kv.NewestMap(m.engine, clusterMap)
-	metas, err := kv.ListMetas(m.engine)
+	clusterMap = inventory.NewestMap(m.engine, clusterMap)
+	metas, err := inventory.ListMetas(m.engine)
 	if err == nil {
 		err = checkOwnMap(m.engine)
 	}
 	if err == nil {
-		err = kv.CheckReplicas(clusterMap, id.Node, metas)
+		err = inventory.CheckReplicas(clusterMap, id.Node, metas)
 	}
 	m.tickets = &tickets{}
 	var logged []raftlog.RecoveredReplica
@@ -126,7 +126,7 @@ func (n *Node) openEngine(m *backend) error {
 
 // buildCore builds core i with its share of the replicas.
 func (n *Node) buildCore(
-	m *backend, i int, metas []kv.ShardMeta, logged []raftlog.RecoveredReplica, cfg core.Config,
+	m *backend, i int, metas []inventory.ShardMeta, logged []raftlog.RecoveredReplica, cfg core.Config,
 ) error {
 	cfg.Owns = func(shard katakv.ShardID) bool { return machine.CoreOf(shard, n.cfg.Cores) == i }
 	var shards []katakv.ShardID

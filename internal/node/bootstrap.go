@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // A cluster is created in two steps, so that a node whose disk was wiped can never return under its old id and vote a
@@ -99,7 +99,7 @@ func (n *Node) prepare(self katakv.NodeID, m *placement.Map) error {
 		return err
 	}
 	id := datadir.Identity{Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true}
-	return n.found(id, m, func(e *pebble.Engine) error { return kv.WriteInitialState(e, self, m) })
+	return n.found(id, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 
 // found turns the empty data directory into that of a member; fill writes the first contents of the new state engine.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/machine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 const (
@@ -75,7 +75,7 @@ func (f *flusher) pressed() bool {
 
 // release tells each log which entries the engine has on disk.
 func (f *flusher) release() error {
-	metas, err := kv.ListDurableMetas(f.backend.engine)
+	metas, err := inventory.ListDurableMetas(f.backend.engine)
 	if err != nil {
 		return err
 	}

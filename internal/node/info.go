@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -216,7 +216,7 @@ func (n *Node) Checksums() ([]Checksum, error) {
 	}
 	view := m.engine.NewSnapshot()
 	defer func() { _ = view.Close() }() // a view of memory: nothing is lost
-	metas, err := kv.ListMetas(view)
+	metas, err := inventory.ListMetas(view)
 	if err != nil {
 		return nil, fmt.Errorf("list replicas: %w", err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 const (
@@ -177,12 +177,12 @@ type size struct {
 
 // sizeOf measures the size of a replica. It looks for the middle only if the replica is at least half as large as one
 // that needs a split.
-func sizeOf(e engine.Engine, m *kv.ShardMeta, large int64) (size, error) {
-	bytes, err := kv.DiskUsage(e, m.Shard, m.Slots)
+func sizeOf(e engine.Engine, m *inventory.ShardMeta, large int64) (size, error) {
+	bytes, err := inventory.DiskUsage(e, m.Shard, m.Slots)
 	if err != nil || m.Slots == nil || bytes < large/2 {
 		return size{bytes: bytes}, err
 	}
-	half, err := kv.HalfBytes(e, *m.Slots)
+	half, err := inventory.HalfBytes(e, *m.Slots)
 	return size{bytes, half}, err
 }
 
@@ -190,7 +190,7 @@ func sizeOf(e engine.Engine, m *kv.ShardMeta, large int64) (size, error) {
 // measured again only after sizeInterval, and if the disk or the map has changed.
 func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
 	e := n.backend.Load().engine
-	metas, err := kv.ListMetas(e)
+	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // ticketDesk is a node alone, with two shards and their tickets.
@@ -54,7 +54,7 @@ func newTicketDesk(t *testing.T) *ticketDesk {
 	}
 	d := &ticketDesk{tickets: make(map[katakv.ShardID]*replica.Ticket), engine: engine.NewMemory()}
 	d.topology = router.NewTopology(m.Nodes[0].ID, m, func(katakv.ShardID) katakv.NodeID { return m.Nodes[0].ID })
-	if err := kv.WriteInitialState(d.engine, m.Nodes[0].ID, m); err != nil {
+	if err := inventory.WriteInitialState(d.engine, m.Nodes[0].ID, m); err != nil {
 		t.Fatal(err)
 	}
 	c := core.New(core.Config{Self: m.Nodes[0].ID, Engine: d.engine, Leases: true, Tickets: d})

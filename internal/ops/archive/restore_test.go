@@ -23,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
@@ -219,7 +220,7 @@ func TestRestoreEqualsTheCluster(t *testing.T) {
 					t.Fatalf("planned the moment %v, want %v", p.Time, m.Time)
 				}
 				must(t, c.archive.Rebuild(t.Context(), p, dir, func(view engine.Reader) error {
-					metas, err := kv.ListMetas(view)
+					metas, err := inventory.ListMetas(view)
 					if len(metas) != len(m.Shards) {
 						t.Errorf("moment %d: %d shards, want %d", i, len(metas), len(m.Shards))
 					}

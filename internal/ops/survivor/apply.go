@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/store/datadir"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -106,7 +106,7 @@ func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 			layout.DeleteShard(b, shard.ID, shard.Slots)
 		}
 		if shard.Node == self {
-			if err := kv.Reseed(s, b, recoverySeed(shard, plan), meta); err != nil {
+			if err := inventory.Reseed(s, b, recoverySeed(shard, plan), meta); err != nil {
 				return err
 			}
 		}
@@ -154,9 +154,9 @@ func errHasRun(r *recovery.Replica, self katakv.NodeID) error {
 		"all survivors again, and make another plan", self, r.Shard, r.Index, r.Term)
 }
 
-func recoverySeed(s *recovery.Shard, plan *recovery.Plan) *kv.RecoverySeed {
+func recoverySeed(s *recovery.Shard, plan *recovery.Plan) *inventory.RecoverySeed {
 	placed := plan.Map.Shard(s.ID)
-	return &kv.RecoverySeed{
+	return &inventory.RecoverySeed{
 		Shard: s.ID, Replica: placed.Replicas[0].ID, Slots: s.Slots, Index: s.Index, Term: s.Term,
 		Configured: placed.Configured,
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/store/datadir"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // Inspect reports what the data directory of a stopped node holds. fatal is called if the files of its state are
@@ -37,6 +37,6 @@ func inspect(dir *datadir.Rebuild, fatal func(error)) (*recovery.Report, error) 
 	id := dir.Identity()
 	return &recovery.Report{
 		Version: recovery.Version, Cluster: id.Cluster, Node: id.Node, Suspect: s.suspect, Replicas: s.replicas,
-		Map: kv.NewestMap(s, cached),
+		Map: inventory.NewestMap(s, cached),
 	}, s.Close()
 }

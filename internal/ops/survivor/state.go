@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -79,7 +80,7 @@ func (s *state) replay() error {
 	done := map[katakv.ShardID]bool{}
 	for before := -1; before < len(done); {
 		before = len(done)
-		metas, err := kv.ListMetas(s)
+		metas, err := inventory.ListMetas(s)
 		if err != nil {
 			return err
 		}

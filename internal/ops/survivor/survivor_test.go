@@ -22,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -53,7 +54,7 @@ func newSurvivor(t *testing.T, self katakv.NodeID, m *placement.Map, updates ...
 	must(t, err)
 	e, err := pebble.Open(dir.StatePath(), pebble.Options{})
 	must(t, err)
-	must(t, kv.WriteInitialState(e, self, m), e.Close())
+	must(t, inventory.WriteInitialState(e, self, m), e.Close())
 	log, _, err := raftlog.Open(dir.LogPath(0), raftlog.Options{SegmentBytes: 1 << 16})
 	must(t, err)
 	for i := range updates {
@@ -71,7 +72,7 @@ func newSurvivor(t *testing.T, self katakv.NodeID, m *placement.Map, updates ...
 func evaluate(t *testing.T, m *placement.Map, shard katakv.ShardID, index, term uint64, op command.Operation) *raftpb.Entry {
 	t.Helper()
 	e := engine.NewMemory()
-	must(t, kv.WriteInitialState(e, 1, m))
+	must(t, inventory.WriteInitialState(e, 1, m))
 	machine, err := kv.Open(e, shard)
 	must(t, err)
 	leader := kv.NewEvaluator(e, machine)

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -400,7 +401,7 @@ func (c *Core) SnapshotReceived(
 ) {
 	m, ok := c.members[shard]
 	if !ok || c.nodeOf[katakv.ReplicaID(message.GetFrom())] != from ||
-		kv.CheckFree(c.cfg.Engine, shard, staged.Slots()) != nil {
+		inventory.CheckFree(c.cfg.Engine, shard, staged.Slots()) != nil {
 		staged.Abort()
 		return
 	}

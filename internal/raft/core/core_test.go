@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // seed makes the tests repeat.
@@ -72,7 +73,7 @@ func (h *harness) newCore(self katakv.NodeID, change []func(*core.Config)) *core
 	h.t.Helper()
 	e := engine.NewMemory()
 	h.engines = append(h.engines, e)
-	if err := kv.WriteInitialState(e, self, h.m); err != nil {
+	if err := inventory.WriteInitialState(e, self, h.m); err != nil {
 		h.t.Fatal(err)
 	}
 	var shards []katakv.ShardID

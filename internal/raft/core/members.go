@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -106,14 +107,14 @@ func (c *Core) makeMissing() error {
 
 // makeEmpty creates a replica without state, unless it has to wait; see [kv.MayMake] and [Core.StartReplicas].
 func (c *Core) makeEmpty(s *placement.Shard, here placement.Replica) error {
-	metas, err := kv.ListMetas(c.cfg.Engine)
-	if err != nil || !kv.MayMake(metas, c.clusterMap, s) {
+	metas, err := inventory.ListMetas(c.cfg.Engine)
+	if err != nil || !inventory.MayMake(metas, c.clusterMap, s) {
 		return err
 	}
 	if !here.Learner && c.lost(s.ID, here.ID) {
 		return errors.New("replica state is missing, but its log exists: let the node rejoin as a new one")
 	}
-	if err := kv.MakeEmpty(c.cfg.Engine, s.ID, here.ID, s.Slots); err != nil {
+	if err := inventory.MakeEmpty(c.cfg.Engine, s.ID, here.ID, s.Slots); err != nil {
 		return err
 	}
 	return c.addReplica(s.ID)

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -195,7 +195,7 @@ func TestReplicaMoves(t *testing.T) {
 			if h.here(source-1, 1) != 0 || h.here(3, 1) == 0 {
 				t.Errorf("the source has replica %v, the target %v", h.here(source-1, 1), h.here(3, 1))
 			}
-			if metas, err := kv.ListMetas(h.engines[source-1]); err != nil || len(metas) != 1 {
+			if metas, err := inventory.ListMetas(h.engines[source-1]); err != nil || len(metas) != 1 {
 				t.Errorf("the source holds %v, %v; want the meta shard alone", metas, err)
 			}
 			sums := make(map[uint64]bool)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -66,17 +66,17 @@ func (c *Core) lost(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 // dropStrays deletes leftover data of shards that were split off and then moved away, while this node still had an
 // older state of the shard from which they were split.
 func (c *Core) dropStrays() error {
-	metas, err := kv.ListMetas(c.cfg.Engine)
+	metas, err := inventory.ListMetas(c.cfg.Engine)
 	if err != nil {
 		return err
 	}
 	for i := range c.clusterMap.Shards {
 		s := &c.clusterMap.Shards[i]
 		if _, here := s.ReplicaOn(c.cfg.Self); here || s.Parent == 0 || !c.owns(s.ID) ||
-			!kv.MayMake(metas, c.clusterMap, s) {
+			!inventory.MayMake(metas, c.clusterMap, s) {
 			continue
 		}
-		if err := kv.DeleteStrays(c.cfg.Engine, *s.Slots); err != nil {
+		if err := inventory.DeleteStrays(c.cfg.Engine, *s.Slots); err != nil {
 			return err
 		}
 	}

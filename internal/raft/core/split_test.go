@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -19,7 +20,7 @@ import (
 func (h *harness) missed(logged ...raftlog.RecoveredReplica) *core.Core {
 	h.t.Helper()
 	e := engine.NewMemory()
-	if err := kv.WriteInitialState(e, 3, h.m); err != nil {
+	if err := inventory.WriteInitialState(e, 3, h.m); err != nil {
 		h.t.Fatal(err)
 	}
 	for i := range h.m.Shards {
@@ -131,7 +132,7 @@ func TestWhoMissedASplitOfASplit(t *testing.T) {
 		h.change(placement.Change{SplitShard: &placement.SplitShard{Shard: from.ID, At: at, Configured: from.Configured}})
 		h.change(placement.Change{FinishSplit: &placement.FinishSplit{Shard: from.ID + 1}})
 	}
-	if err := kv.WriteInitialState(h.engines[0], 1, h.m); err != nil { // who has not missed them
+	if err := inventory.WriteInitialState(h.engines[0], 1, h.m); err != nil { // who has not missed them
 		t.Fatal(err)
 	}
 	c := h.missed()

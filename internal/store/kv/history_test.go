@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/history"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
@@ -306,7 +307,7 @@ func TestHistoryInSnapshots(t *testing.T) {
 			if err := kv.Destroy(other, n); err != nil {
 				t.Fatal(err)
 			}
-			if key, err := kv.FirstKey(other, 1, half(1)); key != nil || err != nil {
+			if key, err := inventory.FirstKey(other, 1, half(1)); key != nil || err != nil {
 				t.Errorf("the removed replica leaves key %x, %v", key, err)
 			}
 		})
@@ -320,8 +321,8 @@ func TestRecoveryEndsTheHistory(t *testing.T) {
 	changeHistory(t, w, m, 1)
 	apply(t, w, m, set("a", "b"))
 	last, b := m.Meta().Applied, e.NewBatch()
-	seed := kv.RecoverySeed{Shard: 1, Replica: 50, Slots: every(), Index: 1000, Term: 9, Configured: 7}
-	if err := errors.Join(kv.Reseed(e, b, &seed, *m.Meta()), e.Commit(b)); err != nil {
+	seed := inventory.RecoverySeed{Shard: 1, Replica: 50, Slots: every(), Index: 1000, Term: 9, Configured: 7}
+	if err := errors.Join(inventory.Reseed(e, b, &seed, *m.Meta()), e.Commit(b)); err != nil {
 		t.Fatal(err)
 	}
 	m = openState(t, e, 1)

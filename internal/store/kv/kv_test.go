@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -149,7 +150,7 @@ func TestWriterBatches(t *testing.T) {
 	if err := errors.Join(w.Commit(), w.Commit()); err != nil {
 		t.Fatal(err)
 	}
-	metas, err := kv.ListMetas(e)
+	metas, err := inventory.ListMetas(e)
 	if err != nil || len(metas) != 2 {
 		t.Fatalf("got %v, %v", metas, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
@@ -40,7 +41,7 @@ func (r *Replay) Install(shard katakv.ShardID, slots slot.Range, stream func(add
 	if err := r.Commit(); err != nil {
 		return err
 	}
-	if err := CheckFree(r.engine, shard, &slots); err != nil {
+	if err := inventory.CheckFree(r.engine, shard, &slots); err != nil {
 		return err
 	}
 	in, err := snapshot.NewInstaller(r.engine, shard, 1, &slots)

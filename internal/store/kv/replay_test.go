@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
@@ -132,7 +133,7 @@ func TestReplay(t *testing.T) {
 			if err := replay.Drop(1); err != nil {
 				t.Fatal(err)
 			}
-			if key, err := kv.FirstKey(scratch, 1, &slot.Range{First: 0, Last: 7999}); key != nil || err != nil {
+			if key, err := inventory.FirstKey(scratch, 1, &slot.Range{First: 0, Last: 7999}); key != nil || err != nil {
 				t.Errorf("key %x is left (%v)", key, err)
 			}
 			if got, want := digest(t, scratch, 7), digest(t, source, 7); got != want {

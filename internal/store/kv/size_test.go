@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // TestHalfBytes puts records into slots 4, 5 and 7 of the range 0 to 9, of the sizes that are given: into database 0, into another
@@ -35,7 +35,7 @@ func TestHalfBytes(t *testing.T) {
 			if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
 				t.Fatal(err)
 			}
-			if got, err := kv.HalfBytes(e, slot.Range{First: 0, Last: 9}); err != nil || got != test.want {
+			if got, err := inventory.HalfBytes(e, slot.Range{First: 0, Last: 9}); err != nil || got != test.want {
 				t.Errorf("%v under %c: got %d, %v; want %d", test.sizes, prefix, got, err, test.want)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -58,7 +59,7 @@ func TestSplitLeavesNothingWithoutAnHeir(t *testing.T) {
 	low, high, at := halves()
 	apply(t, w, m, set(low, "1"), set(high, strings.Repeat("2", 40_000)))
 	applyEntry(t, w, m, splitAt(at, 98).Entry(every()))
-	if key, err := kv.FirstKey(e, 7, &slot.Range{First: at, Last: katakv.SlotCount - 1}); key != nil || err != nil || len(w.Splits()) > 0 {
+	if key, err := inventory.FirstKey(e, 7, &slot.Range{First: at, Last: katakv.SlotCount - 1}); key != nil || err != nil || len(w.Splits()) > 0 {
 		t.Errorf("key %x is left (%v)", key, err)
 	}
 }

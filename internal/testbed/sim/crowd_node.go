@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -49,10 +50,10 @@ type crowdMessage struct {
 func newCrowdNode(c *Crowd, id katakv.NodeID) (*crowdNode, error) {
 	n := &crowdNode{crowd: c, id: id, topology: router.NewTopology(id, nil, nil)}
 	e := engine.NewMemory()
-	if err := kv.WriteInitialState(e, id, c.first); err != nil {
+	if err := inventory.WriteInitialState(e, id, c.first); err != nil {
 		return nil, err
 	}
-	metas, err := kv.ListMetas(e)
+	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return nil, fmt.Errorf("list replicas: %w", err)
 	}

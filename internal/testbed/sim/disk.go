@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 )
 
@@ -62,10 +62,10 @@ func newStorage(c *Cluster, self katakv.NodeID, m *placement.Map) (*storage, err
 	if err != nil {
 		return nil, err
 	}
-	if err := kv.WriteInitialState(e, self, m); err != nil {
+	if err := inventory.WriteInitialState(e, self, m); err != nil {
 		return nil, err
 	}
-	metas, err := kv.ListMetas(e)
+	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return nil, err
 	}

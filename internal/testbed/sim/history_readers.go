@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/history"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
@@ -163,7 +164,7 @@ func (r *historyReader) copy(view engine.Snapshot, shard katakv.ShardID) error {
 		return err
 	}
 	meta := stream.Meta()
-	if !stored.History.On() || kv.CheckFree(r.engine, shard, meta.Slots) != nil {
+	if !stored.History.On() || inventory.CheckFree(r.engine, shard, meta.Slots) != nil {
 		return nil
 	}
 	err = r.replay.Install(shard, *meta.Slots, func(add func([]byte) error) error {

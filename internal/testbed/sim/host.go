@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -281,7 +282,7 @@ func (n *Node) workDurable(w *machine.Work) {
 		meta, err := layout.ReadMeta(n.disk.engine, shard)
 		c.fail(err)
 		c.logf("%v has split %v off at index %d", n.id, shard, meta.Applied)
-		c.witness.replicaSplitOff(&kv.ShardMeta{Shard: shard, Meta: meta})
+		c.witness.replicaSplitOff(&inventory.ShardMeta{Shard: shard, Meta: meta})
 		c.splitOff(shard, meta.Applied)
 	}
 }

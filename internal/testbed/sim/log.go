@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv/internal/node/machine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -92,7 +92,7 @@ func (n *Node) flush() {
 
 // releaseLog releases the log entries whose effects the engine has made durable.
 func (n *Node) releaseLog() error {
-	metas, err := kv.ListDurableMetas(n.disk.engine)
+	metas, err := inventory.ListDurableMetas(n.disk.engine)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/controller"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // movesTime returns how long moves may take to finish. A node takes part in few moves at a time, and each of a move's
@@ -53,11 +53,11 @@ func (c *Cluster) memberMismatch() error {
 		if !n.reachable() {
 			continue
 		}
-		metas, err := kv.ListMetas(n.disk.engine)
+		metas, err := inventory.ListMetas(n.disk.engine)
 		if err != nil {
 			return err
 		}
-		here := make(map[katakv.ShardID]*kv.ShardMeta)
+		here := make(map[katakv.ShardID]*inventory.ShardMeta)
 		for i := range metas {
 			here[metas[i].Shard] = &metas[i]
 		}
@@ -87,13 +87,13 @@ func (c *Cluster) memberMismatch() error {
 }
 
 // strayData returns an error if the node holds data of a shard of which it has no replica.
-func (n *Node) strayData(here map[katakv.ShardID]*kv.ShardMeta) error {
+func (n *Node) strayData(here map[katakv.ShardID]*inventory.ShardMeta) error {
 	for i := range n.savedMap.Shards {
 		s := &n.savedMap.Shards[i]
 		if here[s.ID] != nil {
 			continue
 		}
-		key, err := kv.FirstKey(n.disk.engine, s.ID, s.Slots)
+		key, err := inventory.FirstKey(n.disk.engine, s.ID, s.Slots)
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/disk"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -162,13 +162,13 @@ func (n *Node) recover() error {
 		return fmt.Errorf("open log: %w", err)
 	}
 	n.log = log
-	metas, err := kv.ListMetas(e)
+	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return fmt.Errorf("list replicas: %w", err)
 	}
-	n.savedMap = kv.NewestMap(e, n.savedMap)
+	n.savedMap = inventory.NewestMap(e, n.savedMap)
 	n.coreMap = n.savedMap
-	if err := kv.CheckReplicas(n.savedMap, n.id, metas); err != nil {
+	if err := inventory.CheckReplicas(n.savedMap, n.id, metas); err != nil {
 		return err
 	}
 	shards := make([]katakv.ShardID, len(metas))

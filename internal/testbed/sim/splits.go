@@ -8,17 +8,17 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // replicaSplitOff follows a new replica that a split has created.
-func (w *witness) replicaSplitOff(meta *kv.ShardMeta) {
+func (w *witness) replicaSplitOff(meta *inventory.ShardMeta) {
 	m, at := check.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
 	if w.hasState[m.Shard] {
 		w.report(w.durability.Synced(m, check.Update{Snapshot: &at, HardState: true, Term: at.Term}))
 		w.report(w.progress.DurableState(m, at.Index))
 	} else {
-		w.bootstrapped([]kv.ShardMeta{*meta})
+		w.bootstrapped([]inventory.ShardMeta{*meta})
 	}
 	w.report(w.logs.Restart(m, at, nil))
 }

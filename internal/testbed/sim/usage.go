@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
 // splitPause is the least time between two splits by a controller. It is far shorter than in a real one, so that shards
@@ -60,7 +60,7 @@ func (n *Node) completed(completions []replica.Completion) {
 
 // measure publishes the size and load of this node's replicas by gossip, as a real node does.
 func (n *Node) measure() {
-	metas, err := kv.ListMetas(n.disk.engine)
+	metas, err := inventory.ListMetas(n.disk.engine)
 	var replicas []usage.Replica
 	for i := range metas {
 		m := &metas[i]
@@ -69,10 +69,10 @@ func (n *Node) measure() {
 			r.Count, r.HalfLoad = a.Count, usage.HalfLoad(*m.Slots, a.samples)
 		}
 		if err == nil {
-			r.Bytes, err = kv.DiskUsage(n.disk.engine, m.Shard, m.Slots)
+			r.Bytes, err = inventory.DiskUsage(n.disk.engine, m.Shard, m.Slots)
 		}
 		if err == nil && m.Slots != nil {
-			r.HalfBytes, err = kv.HalfBytes(n.disk.engine, *m.Slots)
+			r.HalfBytes, err = inventory.HalfBytes(n.disk.engine, *m.Slots)
 		}
 		replicas = append(replicas, r)
 	}

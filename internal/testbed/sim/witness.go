@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -84,7 +84,7 @@ func (w *witness) recordReplicas(m *placement.Map) {
 func (w *witness) report(err error) { w.cluster.fail(err) }
 
 // bootstrapped is called with the initial state of a node's replicas.
-func (w *witness) bootstrapped(metas []kv.ShardMeta) {
+func (w *witness) bootstrapped(metas []inventory.ShardMeta) {
 	for i := range metas {
 		meta := &metas[i]
 		m, at := check.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
@@ -97,7 +97,7 @@ func (w *witness) bootstrapped(metas []kv.ShardMeta) {
 }
 
 // started is called when a node has recovered and before it does anything else.
-func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas []kv.ShardMeta) error {
+func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas []inventory.ShardMeta) error {
 	w.routes.Restarted(n.id)
 	for shard, replicas := range w.replicas {
 		for _, r := range replicas {
@@ -411,7 +411,7 @@ func (w *witness) synced(done []pendingBatch) {
 }
 
 // flushed is called when a node has flushed its state.
-func (w *witness) flushed(metas []kv.ShardMeta) {
+func (w *witness) flushed(metas []inventory.ShardMeta) {
 	for i := range metas {
 		m := check.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}
 		w.report(w.progress.DurableState(m, metas[i].Applied))

@@ -1,4 +1,4 @@
-package kv
+package inventory
 
 import (
 	"go.etcd.io/raft/v3/raftpb"

@@ -1,4 +1,4 @@
-package kv
+package inventory
 
 import (
 	"encoding/binary"
