@@ -34,7 +34,7 @@ type Lane struct {
 	out  *router.Batch
 
 	workspace *kv.Workspace
-	limits    kv.WorkspaceLimits
+	limits    kv.SandboxLimits
 	// locked are keys that the previous group's transaction may not have released yet.
 	locked     []txn.WatchedIn
 	contention contention
@@ -93,7 +93,7 @@ func (l *Lane) begin() {
 		l.conflicts, l.schedule.lead = max(l.conflicts, m.conflicts), max(l.schedule.lead, m.lead)
 	}
 	topology := l.host.Topology()
-	limits := kv.WorkspaceLimits{
+	limits := kv.SandboxLimits{
 		MaxValueBytes: topology.Map.Settings.MaxValueBytes, FeatureLevel: topology.Map.FeatureLevel,
 		Full: l.members[0].full, Journals: topology.Map.Settings.Feed, Subscribers: l.executor.cfg.Subscribers,
 	}

@@ -18,8 +18,8 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	if e == nil {
 		return nil
 	}
-	if e.workspace != nil {
-		e.workspace.group.demands.add(op)
+	if t.sandbox != nil {
+		t.sandbox.Demands.add(op)
 	}
 	if e.WriteRefusal != nil && e.draft.trial == nil && op.DeclaresWrites() {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
@@ -45,8 +45,8 @@ func (t *tx) mayGrow(op *command.Operation) *katakv.Error {
 // checked before its trial, and must do the same when it is applied.
 func (t *tx) databaseFull() bool {
 	e := t.writer
-	if e.workspace != nil {
-		return e.workspace.limits.Full
+	if t.sandbox != nil {
+		return t.sandbox.limits.Full
 	}
 	return e.limited != nil && !t.locks.inPart && e.limited.full(t.database)
 }
@@ -56,16 +56,4 @@ func (t *tx) databaseFull() bool {
 func (l *limited) full(database uint8) bool {
 	return l.counts(database) && l.held.known && l.held.bytes[database] > l.limits[database].MaxBytes &&
 		(l.limits[database].Eviction == placement.NoEviction || l.hands[database].barren)
-}
-
-// Demands are the checks that a shard would have applied to the commands on a [Workspace], including those that scripts
-// have called. The transaction that stores the results must pass the same checks.
-type Demands struct {
-	// Writes is set if a shard that accepts no writes would have refused a command, and DenyOOM if a full database
-	// would have.
-	Writes, DenyOOM bool
-}
-
-func (d *Demands) add(op *command.Operation) {
-	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
 }

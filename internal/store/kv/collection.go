@@ -139,8 +139,8 @@ func (c *elements) Head() []byte {
 // Expired implements [collection.Store].
 func (c *elements) Expired(at int64) bool {
 	expired := c.tx.timeReached(at)
-	if w := c.tx.workspace(); w != nil {
-		w.noteFieldTime(c.record.ValueID(c.tx.database, c.slot), at, expired)
+	if s := c.tx.sandbox; s != nil {
+		s.host.FieldChecked(c.record.ValueID(c.tx.database, c.slot), at, expired)
 	}
 	return expired
 }

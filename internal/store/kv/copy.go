@@ -13,7 +13,7 @@ import (
 )
 
 // maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
-// delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a [Workspace].
+// delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a workspace.
 const maxInlineCopyBytes = 2 << 20
 
 // Copy implements [command.Tx].
@@ -71,23 +71,24 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 		return
 	}
 	t.addNewEvent(to)
-	var stageable *cachedKey
-	if w := t.workspace(); w != nil && w.limits.FeatureLevel >= feature.Level11 {
-		stageable = w.cache.owners[source]
+	var staged []byte
+	stageable := false
+	if t.sandbox != nil {
+		staged, stageable = t.sandbox.host.Staged(source, t.database, to)
 	}
-	if stageable != nil && t.adoptStaged(stageable, r, to) {
+	if staged != nil && t.adoptStaged(staged, source, r, to) {
 		return
 	}
 	t.clear(to, t.lookupEvenDamaged(to))
 	t.last = found{}
 	s, beside := slot.In(t.database, to), r.MayHaveParts()
 	r.Creation, r.Revision, r.Written = t.creation(), t.writer.revision(), 0
-	bounded := stageable != nil || t.Reach() == command.OwnShard && s != source.Slot
+	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
 	case !beside || t.copyParts(source, s, &r, bounded):
 		t.putRecord(to, r)
-	case stageable != nil:
-		t.stage(stageable, to, move)
+	case stageable:
+		t.sandbox.host.Stage(source, t.database, to, move)
 	default:
 		t.refuse(command.ErrLacksSlots)
 	}
@@ -125,7 +126,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if r.IsCollection() && r.MayHaveParts() { // see partsWritten
 		d.delete(d.partKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.workspace() != nil) {
+	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
 		d.delete(d.partKey(t.database, s, layout.RenameMarkCreation, name))
 	}
@@ -141,4 +142,26 @@ func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	t.annotateEdits(key, &r, nil)
 	t.putRecord(key, r)
 	return r.Revision
+}
+
+// adoptStaged renames the staged copy of a collection to the key to. r is the present record of the collection.
+func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, to []byte) (adopted bool) {
+	f := *t.lookup(staged)
+	if !f.stored {
+		return false
+	}
+	t.detach(staged, &f.record)
+	// The copy was read from the shard, so it lacks what the sandbox has changed in the source.
+	d, prefix, s := &t.writer.draft, source.Span().Start, slot.In(t.database, to)
+	for _, change := range d.list { // the loop does not see what it appends
+		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
+			if change.Key = d.partKey(t.database, s, f.record.Creation, name); change.Effect == layout.EffectDeleteRange {
+				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
+			}
+			d.put(change)
+		}
+	}
+	r.Creation, r.Written = f.record.Creation, layout.ManyParts
+	t.attach(to, r)
+	return true
 }

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // An entry may delete a range of a collection's parts, and later commands may read and write there again.
@@ -19,9 +19,9 @@ func (w *writes) noteRange(span engine.Span) {
 	if _, name := layout.SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
-	w.ordered().AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
-		if w.list[p.at].Effect == layout.EffectPut {
-			w.delete(p.key)
+	w.ordered().AscendRange(parttree.Part{Key: span.Start}, parttree.Part{Key: span.End}, func(p parttree.Part) bool {
+		if w.list[p.At].Effect == layout.EffectPut {
+			w.delete(p.Key)
 		}
 		return true
 	})
@@ -56,9 +56,9 @@ func overlap(a, b engine.Span) bool {
 }
 
 // hide reports whether a later entry deletes a part that a proposed one has written.
-func (all deletedRanges) hide(p *unappliedPart) bool {
+func (all deletedRanges) hide(p *parttree.Part) bool {
 	for _, c := range all {
-		if c.index > p.index && within(c.spans, p.key) {
+		if c.index > p.Index && within(c.spans, p.Key) {
 			return true
 		}
 	}
@@ -84,20 +84,4 @@ func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine
 		slices.Reverse(pieces)
 	}
 	return pieces
-}
-
-// forgetRange is for a range of parts that a workspace has deleted. Replicas that lack the deletion supply no parts
-// any more.
-func (k *cachedKey) forgetRange(span engine.Span) {
-	if k.base = katakv.MaxRevision; k.parts == nil {
-		return
-	}
-	var deleted [][]byte
-	k.parts.AscendRange(unappliedPart{key: span.Start}, unappliedPart{key: span.End}, func(p unappliedPart) bool {
-		deleted = append(deleted, p.key)
-		return true
-	})
-	for _, key := range deleted {
-		k.putPart(key, nil, false)
-	}
 }

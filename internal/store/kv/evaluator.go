@@ -54,8 +54,6 @@ type Evaluator struct {
 	recalled bool
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
-	// workspace is the workspace whose commands are executed; nil in a shard.
-	workspace *Workspace
 	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a
 	// whole at its first write command; one that only reads is executed.
 	WriteRefusal *katakv.Error
@@ -341,7 +339,7 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	size := 0
 	end := layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation+1)
 	switch {
-	case !r.MayHaveParts(), e.workspace != nil: // the shard that applies the patch deletes them
+	case !r.MayHaveParts(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return
 	case r.Kind == layout.KindLong:
 		count := r.Parts()

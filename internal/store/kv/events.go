@@ -72,8 +72,8 @@ func (t *tx) addMissEvents(op *command.Operation) {
 // addNewEvent adds the event that a key is created, if clients subscribe to it. Call it before the record is written. A
 // key that the current command has deleted does not count as new.
 func (t *tx) addNewEvent(key []byte) {
-	if w := t.workspace(); w != nil && !w.knows(t.database, key) { // see lacksNewEvent
-		return
+	if s := t.sandbox; s != nil && !s.host.HasRead(t.database, key) && !s.Written(t.database, key) {
+		return // a blind write must not fetch the key: see lacksNewEvent
 	}
 	if t.writer.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
 		t.Event(keyevent.New, "new", key)

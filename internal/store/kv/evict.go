@@ -133,7 +133,7 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t := &e.tx
 	t.begin()
 	t.database = database
-	if _, written := e.draft.find(layout.AppendRecordKey(nil, database, key)); written {
+	if e.draft.hasRecord(database, key) {
 		return
 	}
 	f := t.lookupEvenDamaged(key)

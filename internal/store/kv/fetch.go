@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// A fetch reads a key for a [Workspace] on another node. Numbers are uvarints, and names and values have their length
+// A fetch reads a key for a workspace on another node. Numbers are uvarints, and names and values have their length
 // in front:
 //
 //	query:  revision  { flags  budget  from  to }

@@ -70,8 +70,8 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 		return false
 	case t.locks.taking != nil:
 		t.locks.taking.Add(s, t.database, key)
-	case t.workspace() != nil:
-		t.workspace().noteUse(t.database, key)
+	case t.sandbox != nil:
+		t.sandbox.host.KeyUsed(t.database, key)
 	}
 	return true
 }
@@ -84,7 +84,7 @@ func (t *tx) refuseLocked(l *locks.Lock, key []byte) {
 // awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
 // outside the log have waited before: only those of the replica know when they came.
 func (t *tx) awaitsParts(slots slot.Range) bool {
-	if t.workspace() != nil {
+	if t.sandbox != nil {
 		t.refuse(errOnlyCopies)
 		return true
 	}

@@ -110,7 +110,7 @@ func (t *tx) runScript(
 		}
 		return reply, ok
 	})
-	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.workspace() != nil
+	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
 	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
 		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
 	}

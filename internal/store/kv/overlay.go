@@ -5,6 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // overlay holds the effects of entries that were proposed and are not applied yet.
@@ -16,7 +17,7 @@ type overlay struct {
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
 	// unapplied holds the parts that the first inOrder layers write, sorted.
-	unapplied *unapplied
+	unapplied *parttree.Tree
 	inOrder   int
 }
 

@@ -84,7 +84,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	return r.Revision
 }
 
-// lacksNewEvent reports whether a patch has events, but none for the creation of its key. A [Workspace] overwrites a
+// lacksNewEvent reports whether a patch has events, but none for the creation of its key. A workspace overwrites a
 // key without reading it, so only the shard knows whether the key is new.
 func lacksNewEvent(events []patch.Event) bool {
 	for _, e := range events {

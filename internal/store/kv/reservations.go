@@ -135,3 +135,9 @@ func (t *tx) Unreserve(key []byte, holder txn.ID) {
 		e.releases++
 	}
 }
+
+// UsedKey is a key that commands have used.
+type UsedKey struct {
+	DB  uint8
+	Key string
+}

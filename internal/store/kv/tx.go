@@ -20,9 +20,10 @@ import (
 // tx executes commands on a shard, one after the other. It implements [command.Tx], through which commands read and
 // write.
 type tx struct {
-	reader engine.Reader
-	shard  *ShardState
-	writer *Evaluator // nil if commands may only read
+	reader  engine.Reader
+	shard   *ShardState
+	writer  *Evaluator // nil if commands may only read
+	sandbox *Sandbox   // nil in a shard
 
 	database uint8
 	op       *command.Operation // the one that is being executed
@@ -307,15 +308,15 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 		return
 	}
 	t.last.record, t.last.stored = r, true
-	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.workspace() != nil {
-		t.workspace().noteHidden(t.database, key)
+	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.sandbox != nil {
+		t.sandbox.host.KeyExpired(t.database, key)
 	}
 }
 
 // Now implements [command.Tx].
 func (t *tx) Now() int64 {
-	if w := t.workspace(); w != nil {
-		w.group.usedTime = true
+	if s := t.sandbox; s != nil {
+		s.UsedTime = true
 	}
 	return max(t.time(), t.presentTime)
 }
@@ -364,7 +365,7 @@ func (t *tx) ownsSlot(s katakv.Slot) bool {
 // Reach implements [command.Tx].
 func (t *tx) Reach() command.Reach {
 	switch {
-	case t.workspace() != nil:
+	case t.sandbox != nil:
 		return command.AllShards
 	case t.op != nil && t.op.AnySlot:
 		return command.OwnShard
@@ -432,7 +433,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	creation, revision := e.nextRevision()
-	if e.workspace == nil && e.extraKeys.mayBeIn(t, s) {
+	if t.sandbox == nil && e.extraKeys.mayBeIn(t, s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
 	t.addNewEvent(key)
@@ -483,7 +484,7 @@ func (t *tx) Delete(key []byte) {
 // clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
 // replaces the record.
 func (t *tx) clear(key []byte, old *found) {
-	if t.workspace() != nil { // the shard that applies the patch does it
+	if t.sandbox != nil { // the shard that applies the patch does it
 		return
 	}
 	if old.damage != nil {

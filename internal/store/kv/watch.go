@@ -19,7 +19,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 		t.Delete(key)
 	}
 	d := &t.writer.draft
-	if _, written := d.find(layout.AppendRecordKey(nil, t.database, key)); written {
+	if d.hasRecord(t.database, key) {
 		return d.index
 	}
 	return d.index - 1 // the draft may never become an entry, and then another one gets its index

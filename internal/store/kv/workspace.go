@@ -1,14 +1,10 @@
 package kv
 
 import (
-	"bytes"
 	"cmp"
-	"math"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -28,13 +24,13 @@ import (
 // The workspace keeps its committed writes, so the next group need not wait until a replica has applied them. It is
 // plain data, for one goroutine at a time.
 type Workspace struct {
-	limits    WorkspaceLimits
-	seed      uint64
-	evaluator *Evaluator
-	cache     keyCache
-	group     group
-	run       memberRun
-	needs     needs
+	limits  SandboxLimits
+	seed    uint64
+	sandbox *Sandbox
+	cache   keyCache
+	group   group
+	run     memberRun
+	needs   needs
 	// sealed has the key of each write of the sealed group; nil for a rename.
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
@@ -42,21 +38,6 @@ type Workspace struct {
 	// index is that of the open group's draft. foreign is the last index given to a value that a shard has created.
 	index, foreign katakv.Index
 	finished       uint64 // members
-}
-
-// WorkspaceLimits are what the cluster allows commands.
-type WorkspaceLimits struct {
-	MaxValueBytes int
-	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
-	FeatureLevel katakv.FeatureLevel
-	// Journals is [Evaluator.Journals].
-	Journals bool
-	// Full makes commands see their database as full.
-	Full bool
-	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
-	DatabaseZero uint8
-	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
 }
 
 // Source returns a snapshot of a local replica that holds a slot, however stale, or nil if there is none.
@@ -81,19 +62,12 @@ type Result struct {
 	Keys []UsedKey
 }
 
-// UsedKey is a key that commands have used.
-type UsedKey struct {
-	DB  uint8
-	Key string
-}
-
-// group is what the finished members of the open group have read and demanded. Their writes are in the draft.
+// group is what the finished members of the open group have read. Their writes are in the sandbox.
 type group struct {
-	members  int
-	reads    []*keyRead
-	byKey    map[UsedKey]*keyRead
-	demands  Demands
-	usedTime bool
+	members int
+	reads   []*keyRead
+	byKey   map[UsedKey]*keyRead
+	time    int64
 	// retrying is set after an incomplete run.
 	retrying bool
 	guesses  guesses
@@ -115,7 +89,7 @@ type memberRun struct {
 	local      Source
 	now        int64
 	incomplete bool
-	misses     int // reads of records and parts that have to be fetched
+	missed     bool // the running command has read a record or part that has to be fetched
 	keys       []UsedKey
 	used       map[UsedKey]bool
 }
@@ -132,18 +106,12 @@ const (
 
 var (
 	errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
-	errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
-		"a transaction on keys in several slots cannot go through all keys: do that before")
 )
 
 // NewWorkspace returns an empty workspace. seed makes the random choices of commands differ from those on others.
-func NewWorkspace(seed uint64, limits WorkspaceLimits) *Workspace {
+func NewWorkspace(seed uint64, limits SandboxLimits) *Workspace {
 	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, foreign: firstWorkspaceIndex}
-	all := slot.All
-	e := NewEvaluator(workspaceReader{w}, &ShardState{meta: layout.Meta{Slots: &all}})
-	e.workspace, e.MaxValueBytes, e.FeatureLevel = w, limits.MaxValueBytes, limits.FeatureLevel
-	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
-	w.evaluator, e.Journals, e.Subscribers = e, limits.Journals, limits.Subscribers
+	w.sandbox = NewSandbox(host{w}, limits)
 	w.Reset()
 	return w
 }
@@ -155,14 +123,13 @@ func (w *Workspace) Reset() {
 }
 
 func (w *Workspace) beginGroup() {
-	w.evaluator.shard.meta.Applied = w.index
 	w.index++
-	w.evaluator.Begin(w.index, layout.Stamp{})
+	w.sandbox.Begin(w.index)
 	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[layout.ValueID]*cachedKey)
 }
 
 // Bytes returns the approximate size of the open group's changes.
-func (w *Workspace) Bytes() int { return w.evaluator.Bytes() }
+func (w *Workspace) Bytes() int { return w.sandbox.Bytes() }
 
 // Execute executes a member after the earlier ones of its group. now is in milliseconds since 1970; all members of a
 // group get the time of the first. local is used only during the call, and may be nil. The slices of the member must
@@ -177,30 +144,29 @@ func (w *Workspace) Explore(commands []command.Operation, now int64, local Sourc
 }
 
 func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Result {
-	e, g := w.evaluator, &w.group
-	t := &e.tx
-	if g.members == 0 && (!g.retrying || now-e.draft.state.Time > maxRetryAge) {
-		e.draft.state.Time = now
+	g := &w.group
+	if g.members == 0 && (!g.retrying || now-g.time > maxRetryAge) {
+		g.time = now
 	}
 	if w.limits.FeatureLevel < feature.Level11 {
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[UsedKey]bool)}
 	w.cache.runs++
-	reads, demands := len(g.reads), g.demands
-	t.begin()
-	t.used, t.failure, t.random = 0, nil, seeded(w.seed, w.finished) // a repeated run makes the same random choices
-	t.allowRollback()
-	result := w.executeMember(&m)
-	if !w.needs.filtersListings && w.readAbsentListedKey() {
-		w.needs.filtersListings, w.run.incomplete = true, true
-	}
-	if w.run.incomplete {
-		t.refuse(errIncomplete)
-	}
-	t.endSavepoint()
-	if t.op = nil; t.refusal != nil {
-		result, g.demands = Result{Err: t.refusal}, demands
+	reads := len(g.reads)
+	var result Result
+	// Only finished members count, so a repeated run makes the same random choices.
+	refusal := w.sandbox.Run(g.time, w.seed, w.finished, func() {
+		result = w.executeMember(&m)
+		if !w.needs.filtersListings && w.readAbsentListedKey() {
+			w.needs.filtersListings, w.run.incomplete = true, true
+		}
+		if w.run.incomplete {
+			w.stop()
+		}
+	})
+	if refusal != nil {
+		result = Result{Err: refusal}
 	}
 	if g.retrying = w.run.incomplete; g.retrying {
 		result = Result{Incomplete: true}
@@ -218,11 +184,9 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 }
 
 func (w *Workspace) executeMember(m *Member) (result Result) {
-	t := &w.evaluator.tx
 	for _, watched := range m.Watched {
-		t.useDatabase(watched.DB)
-		_, written := t.writer.draft.find(layout.AppendRecordKey(nil, watched.DB, watched.Key))
-		if t.Find(watched.Key).Revision != watched.Revision || written {
+		if w.sandbox.Revision(watched.DB, watched.Key) != watched.Revision ||
+			w.sandbox.Written(watched.DB, watched.Key) {
 			result.Changed = true
 		}
 	}
@@ -230,15 +194,14 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 		return result
 	}
 	for _, watched := range m.Watched {
-		if r := w.group.byKey[UsedKey{watched.DB, string(watched.Key)}]; r != nil && watched.AbsentSince != 0 {
+		if r := w.group.byKey[keyOf(watched.DB, watched.Key)]; r != nil && watched.AbsentSince != 0 {
 			r.absentSince = min(cmp.Or(r.absentSince, watched.AbsentSince), watched.AbsentSince)
 		}
 	}
 	result.Replies = make([]command.Reply, 0, len(m.Commands))
 	for i := range m.Commands {
-		t.database, t.op = m.Commands[i].DB, &m.Commands[i]
-		reply, ok := t.nextOrGuess(t.op)
-		if !ok || len(m.Commands) > 1 && t.abortedBy(&reply) {
+		reply, ok := w.sandbox.Next(&m.Commands[i], len(m.Commands) > 1)
+		if !ok {
 			break
 		}
 		result.Replies = append(result.Replies, reply)
@@ -254,39 +217,27 @@ func (w *Workspace) dropReads(n int) {
 	w.group.reads = w.group.reads[:n]
 }
 
-// workspace returns the workspace on which commands are executed; nil in a shard.
-func (t *tx) workspace() *Workspace {
-	if t.writer == nil {
-		return nil
-	}
-	return t.writer.workspace
-}
-
-// noteUse records that the running member reads or writes a key.
-func (w *Workspace) noteUse(database uint8, key []byte) {
-	if id := (UsedKey{database, string(key)}); !w.run.used[id] && !command.IsStaging(key) {
+// KeyUsed implements [kv.SandboxHost].
+func (w host) KeyUsed(database uint8, key []byte) {
+	if id := keyOf(database, key); !w.run.used[id] && !command.IsStaging(key) {
 		w.run.used[id], w.run.keys = true, append(w.run.keys, id)
 	}
 }
 
-// knows reports whether the open group has read or written a key.
-func (w *Workspace) knows(database uint8, key []byte) bool {
-	if w.group.byKey[UsedKey{database, string(key)}] != nil {
-		return true
-	}
-	_, written := w.evaluator.draft.find(layout.AppendRecordKey(nil, database, key))
-	return written
+// HasRead implements [kv.SandboxHost].
+func (w host) HasRead(database uint8, key []byte) bool {
+	return w.group.byKey[keyOf(database, key)] != nil
 }
 
-// noteHidden records that a stored record has counted as absent.
-func (w *Workspace) noteHidden(database uint8, key []byte) {
-	if r := w.group.byKey[UsedKey{database, string(key)}]; r != nil {
+// KeyExpired implements [kv.SandboxHost].
+func (w host) KeyExpired(database uint8, key []byte) {
+	if r := w.group.byKey[keyOf(database, key)]; r != nil {
 		r.hidden = true
 	}
 }
 
-// noteFieldTime records that a command depends on whether a field of a hash, which expires at a time, has expired.
-func (w *Workspace) noteFieldTime(of layout.ValueID, at int64, expired bool) {
+// FieldChecked implements [kv.SandboxHost].
+func (w host) FieldChecked(of layout.ValueID, at int64, expired bool) {
 	owner := w.cache.owners[of]
 	if owner == nil { // the group has created the hash
 		return
@@ -300,33 +251,4 @@ func (w *Workspace) noteFieldTime(of layout.ValueID, at int64, expired bool) {
 	}
 }
 
-// DatabaseZero implements [command.Tx].
-func (t *tx) DatabaseZero() uint8 {
-	if w := t.workspace(); w != nil {
-		return w.limits.DatabaseZero
-	}
-	return 0
-}
-
-// WrittenKeys implements [command.Tx].
-func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInfo)) {
-	if t.workspace() == nil {
-		return
-	}
-	d := &t.writer.draft
-	for i := range d.list {
-		engineKey := d.list[i].Key
-		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {
-			continue
-		}
-		key := bytes.Clone(layout.ClientKey(engineKey))
-		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
-			continue
-		}
-		t.last = found{}
-		t.readStored(layout.SlotOf(engineKey), key, engineKey)
-		existed := t.last.present
-		t.last = found{}
-		visit(key, existed, t.Find(key))
-	}
-}
+func keyOf(database uint8, key []byte) UsedKey { return UsedKey{DB: database, Key: string(key)} }

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // keyCache holds the keys of a [Workspace] as they are before its open group.
@@ -41,7 +42,7 @@ type cachedKey struct {
 	// parts holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
 	// at any revision from base to revision supplies the other parts. Within the covered spans, which are ascending and
 	// disjoint, there are no others.
-	parts     *unapplied
+	parts     *parttree.Tree
 	covered   []engine.Span
 	partBytes int
 	base      katakv.Revision
@@ -80,10 +81,10 @@ func (k *cachedKey) value() layout.ValueID {
 // putPart stores a part, or that it is absent. It keeps the slices.
 func (k *cachedKey) putPart(key, value []byte, present bool) {
 	if k.parts == nil {
-		k.parts = newUnapplied()
+		k.parts = parttree.New()
 	}
-	old, _ := k.parts.ReplaceOrInsert(unappliedPart{key: key, pending: pending{present: present, value: value}})
-	k.partBytes += len(key) + len(value) - len(old.key) - len(old.value)
+	old, _ := k.parts.ReplaceOrInsert(parttree.Part{Key: key, Present: present, Value: value})
+	k.partBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
 }
 
 // cover records that k.parts has all parts in a span.
@@ -224,12 +225,12 @@ func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
 	return k.replica, err
 }
 
-// workspaceReader is the engine below a workspace's evaluator. What it lacks, it reports as absent and adds to the
+// host is the engine below a workspace's sandbox. What it lacks, it reports as absent and adds to the
 // requests. The run continues, so that one round of requests covers many keys, but its result is discarded.
-type workspaceReader struct{ *Workspace }
+type host struct{ *Workspace }
 
 // GetShared implements [engine.Reader].
-func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
+func (w host) GetShared(key []byte) ([]byte, error) {
 	if layout.IsPart(key) {
 		return w.part(key)
 	}
@@ -240,7 +241,7 @@ func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := UsedKey{database, string(client)}
+	id := keyOf(database, client)
 	switch k, err := w.read(id, key); {
 	case err != nil:
 		return nil, err
@@ -253,20 +254,20 @@ func (w workspaceReader) GetShared(key []byte) ([]byte, error) {
 }
 
 // Get implements [engine.Reader].
-func (w workspaceReader) Get(key []byte) ([]byte, error) {
+func (w host) Get(key []byte) ([]byte, error) {
 	value, err := w.GetShared(key)
 	return bytes.Clone(value), err
 }
 
-func (w workspaceReader) part(key []byte) ([]byte, error) {
+func (w host) part(key []byte) ([]byte, error) {
 	of, name := layout.SplitPartKey(key)
 	k := w.cache.owners[of]
 	if k == nil || !k.record.MayHaveParts() {
 		return nil, engine.ErrNotFound
 	}
 	if k.parts != nil {
-		if p, ok := k.parts.Get(unappliedPart{key: key}); ok && p.present {
-			return p.value, nil
+		if p, ok := k.parts.Get(parttree.Part{Key: key}); ok && p.Present {
+			return p.Value, nil
 		} else if ok {
 			return nil, engine.ErrNotFound
 		}
@@ -285,17 +286,17 @@ func (w workspaceReader) part(key []byte) ([]byte, error) {
 }
 
 // Scan implements [engine.Reader].
-func (w workspaceReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+func (w host) Scan(span engine.Span, visit func(key, value []byte) bool) error {
 	return w.scan(span, false, visit)
 }
 
 // ScanDown implements [engine.Reader].
-func (w workspaceReader) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
+func (w host) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
 	return w.scan(span, true, visit)
 }
 
 // scan visits the parts in a span of one value. At a gap in the cache it stops the run.
-func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
+func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
 	if !layout.IsPart(span.Start) || len(span.Start) < layout.CreationBytes {
 		return nil
 	}
@@ -310,14 +311,15 @@ func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value
 		read += len(key) + len(value) + fetchPartCost
 		return visit(key, value)
 	}
-	if goOn, err := k.merge(nil, known, down, counted); !goOn || bytes.Equal(rest.Start, rest.End) {
+	cached := k.merge(known, down, counted)
+	if err := cached.Run(nil); cached.Stopped || bytes.Equal(rest.Start, rest.End) {
 		return err
 	}
 	replica, err := w.replicaOf(k)
 	switch {
 	case err != nil:
 	case replica != nil:
-		_, err = k.merge(replica, rest, down, visit)
+		err = k.merge(rest, down, visit).Run(replica, rest)
 	default:
 		w.miss(k.id, k).addWalk(of.Span(), rest, down, read)
 		w.stop()
@@ -328,43 +330,26 @@ func (w workspaceReader) scan(span engine.Span, down bool, visit func(key, value
 // stop ends the running member as incomplete.
 func (w *Workspace) stop() {
 	w.run.incomplete = true
-	w.evaluator.tx.refuse(errIncomplete)
+	w.sandbox.Tx().Refuse(errIncomplete)
 }
 
-// merge visits the cached parts in a span, and those of a replica unless that is nil. It returns false if visit did.
-func (k *cachedKey) merge(
-	replica engine.Reader, span engine.Span, down bool, visit func(key, value []byte) bool,
-) (goOn bool, err error) {
-	cached := &queue{}
-	if k.parts != nil {
-		cached = newQueue(k.parts, span, down)
+// merge returns an iteration over the cached parts in a span.
+func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *parttree.Merge {
+	return &parttree.Merge{Down: down, Cursors: []*parttree.Cursor{parttree.NewCursor(k.parts, span, down)}, Visit: visit}
+}
+
+// forgetRange is for a range of parts that a workspace has deleted. Replicas that lack the deletion supply no parts
+// any more.
+func (k *cachedKey) forgetRange(span engine.Span) {
+	if k.base = katakv.MaxRevision; k.parts == nil {
+		return
 	}
-	goOn = true
-	// upTo visits the cached parts up to a key, or all if it is nil, and reports whether the key itself was among them.
-	upTo := func(key []byte) (replaced bool) {
-		for p := cached.next(); goOn && !replaced && p != nil; p = cached.next() {
-			if key != nil && before(key, p.key, down) {
-				break
-			}
-			goOn, replaced = !p.present || visit(p.key, p.value), bytes.Equal(p.key, key)
-			cached.skip(p.key)
-		}
-		return replaced
+	var deleted [][]byte
+	k.parts.AscendRange(parttree.Part{Key: span.Start}, parttree.Part{Key: span.End}, func(p parttree.Part) bool {
+		deleted = append(deleted, p.Key)
+		return true
+	})
+	for _, key := range deleted {
+		k.putPart(key, nil, false)
 	}
-	if replica != nil {
-		scan := replica.Scan
-		if down {
-			scan = replica.ScanDown
-		}
-		err = scan(span, func(key, value []byte) bool {
-			if !upTo(key) && goOn {
-				goOn = visit(key, value)
-			}
-			return goOn
-		})
-	}
-	if err == nil {
-		upTo(nil)
-	}
-	return goOn, err
 }

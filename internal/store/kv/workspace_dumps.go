@@ -9,9 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
-	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
@@ -27,16 +24,14 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 		w.keep(&cachedKey{id: id})
 		return nil
 	}
-	e := NewEvaluator(engine.NewMemory(), w.evaluator.shard)
 	w.foreign--
-	e.Begin(w.foreign, layout.Stamp{})
 	restore := keyspace.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
-	if reply := e.tx.execute(&restore); reply.Kind == command.ReplyError {
-		return reply.Err
+	patches, records, refusal := w.sandbox.LegacyRestore(w.foreign, &restore)
+	if refusal != nil {
+		return refusal
 	}
-	patches, records, err := logical.DraftPatches(e.draft.index, e.draft.list, logical.Annotations{})
-	if err != nil || len(records) != 1 || records[0].Record == nil {
+	if len(records) != 1 || records[0].Record == nil {
 		return errFetchReply
 	}
 	r := records[0].Record
@@ -50,13 +45,12 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 // rewrites completes an outcome with the whole value of each key that a patch changes, and forgets all keys.
 func (w *Workspace) rewrites(o Outcome, patches []patch.Patch) (Outcome, *katakv.Error) {
 	defer clear(w.cache.keys)
-	t := &w.evaluator.tx
 	w.run = memberRun{used: make(map[UsedKey]bool)}
 	for _, p := range patches {
 		key := bytes.Clone(p.Key)
 		dump := command.New("dump", key)
-		dump.DB, t.used = p.DB, 0
-		value := t.execute(&dump)
+		dump.DB = p.DB
+		value := w.sandbox.LegacyDump(&dump)
 		if value.Kind == command.ReplyError {
 			return Outcome{}, value.Err
 		}

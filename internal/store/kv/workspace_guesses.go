@@ -76,32 +76,26 @@ func (g *guesses) guess(op *command.Operation) (command.Reply, bool) {
 	return command.Reply{}, false
 }
 
-// nextOrGuess is [tx.next], except that on a workspace it may guess the reply to a command that lacks data.
-func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
-	w := t.workspace()
-	if w == nil || w.group.guesses.runs < runsBeforeGuessing || op.NumKeys() == 0 || op.MayHaveScripts() {
-		return t.next(op)
-	}
-	g, misses, before := &w.group.guesses, w.run.misses, t.writer.draft.mark()
-	reply, ok := t.next(op)
-	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
-	switch {
-	case !w.run.incomplete:
-		g.learn(op, reply)
-	case w.run.misses > misses:
+// MayGuess implements [kv.SandboxHost].
+func (w host) MayGuess(op *command.Operation) bool {
+	w.run.missed = false
+	return w.group.guesses.runs >= runsBeforeGuessing && op.NumKeys() > 0 && !op.MayHaveScripts()
+}
+
+// Guess implements [kv.SandboxHost].
+func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, bool) {
+	if !w.run.incomplete {
+		w.group.guesses.learn(op, reply)
+	} else if w.run.missed {
 		w.needSiblings(op)
-		if guess, found := g.guess(op); found {
-			t.refusal, t.failure = nil, nil
-			return guess, true
-		}
+		return w.group.guesses.guess(op)
 	}
-	return reply, ok
+	return reply, false
 }
 
 // miss records that the running command lacks a record or parts, and returns the need to which it adds them.
 func (w *Workspace) miss(id UsedKey, state *cachedKey) *keyNeed {
-	w.run.incomplete = true
-	w.run.misses++
+	w.run.incomplete, w.run.missed = true, true
 	return w.needs.of(id, state)
 }
 
@@ -110,7 +104,7 @@ func (w *Workspace) miss(id UsedKey, state *cachedKey) *keyNeed {
 func (w *Workspace) needSiblings(op *command.Operation) {
 	keys := make([]UsedKey, op.NumKeys())
 	for i := range keys {
-		keys[i] = UsedKey{op.DB, string(op.Key(i))}
+		keys[i] = keyOf(op.DB, op.Key(i))
 	}
 	walks := func(id UsedKey) bool { return w.needs.byKey[id] != nil && len(w.needs.byKey[id].walks) > 0 }
 	at := slices.IndexFunc(keys, walks)

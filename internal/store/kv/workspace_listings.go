@@ -15,7 +15,7 @@ func (w *Workspace) readAbsentListedKey() bool {
 	for _, a := range w.needs.answers {
 		page, _ := keyspace.DecodeKeyPage(&a.reply) // an error lists no keys
 		for key := range page.Keys.All() {
-			if r := w.group.byKey[UsedKey{a.database, string(key)}]; r != nil && !r.present() {
+			if r := w.group.byKey[keyOf(a.database, key)]; r != nil && !r.present() {
 				return true
 			}
 		}
@@ -25,19 +25,40 @@ func (w *Workspace) readAbsentListedKey() bool {
 
 // withoutAbsentKeys removes the keys from a listing that are known to be absent. It reads them, so that the commit
 // validates their absence.
-func (t *tx) withoutAbsentKeys(listing command.Reply) command.Reply {
+func (w *Workspace) withoutAbsentKeys(listing command.Reply) (command.Reply, error) {
 	page, err := keyspace.DecodeKeyPage(&listing)
 	if err != nil {
-		return listing
+		return listing, nil // the shard's error is the reply
 	}
+	tx := w.sandbox.Tx()
 	var kept []byte
 	for key := range page.Keys.All() {
-		k, err := t.workspace().newest(UsedKey{t.database, string(key)}, layout.AppendRecordKey(nil, t.database, key))
-		t.fail(err, "look up a listed key")
-		if k == nil || k.record != nil && !t.expired(k.record) && layout.NextFieldExpiry(k.record) == 0 || t.Exists(key) {
+		k, err := w.newest(keyOf(tx.Database(), key), layout.AppendRecordKey(nil, tx.Database(), key))
+		if err != nil {
+			return listing, err
+		}
+		if k == nil || k.record != nil && !k.record.ExpiredAt(w.group.time) && layout.NextFieldExpiry(k.record) == 0 ||
+			tx.Exists(key) {
 			kept = command.AppendBytes(kept, key)
 		}
 	}
 	page.Keys = kept // Count stays: it determines the next question of a SCAN, whose answer may be there already
-	return page.Reply()
+	return page.Reply(), nil
+}
+
+// Ask implements [kv.SandboxHost].
+func (w host) Ask(op command.Operation) (reply command.Reply, ok bool, err error) {
+	encoded := command.AppendOperation(nil, &op)
+	if a, ok := w.needs.answers[string(encoded)]; ok {
+		if w.needs.filtersListings {
+			a.reply, err = w.withoutAbsentKeys(a.reply)
+		}
+		return a.reply, true, err
+	}
+	own, _, err := command.DecodeOperation(encoded) // a copy that the script cannot change
+	if err == nil {
+		w.needs.questions = append(w.needs.questions, own)
+	}
+	w.stop()
+	return reply, false, err
 }

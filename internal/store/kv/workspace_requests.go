@@ -44,7 +44,7 @@ var (
 type needs struct {
 	keys  []*keyNeed
 	byKey map[UsedKey]*keyNeed
-	// questions are the reads of [tx.Ask] without a reply. answers has the replies by encoded operation.
+	// questions are the reads of [host.Ask] without a reply. answers has the replies by encoded operation.
 	questions []command.Operation
 	answers   map[string]listed
 	// filtersListings is set once the running member has found a listed key absent.
@@ -135,7 +135,7 @@ func (n *keyNeed) ranges() []fetchRange {
 // needDeclared requests the keys that an incomplete member names and has not reached yet.
 func (w *Workspace) needDeclared(m *Member) {
 	add := func(database uint8, key []byte) {
-		id := UsedKey{database, string(key)}
+		id := keyOf(database, key)
 		if w.cache.keys[id] == nil && !w.run.used[id] &&
 			(w.run.local == nil || w.run.local(slot.In(database, key)) == nil) {
 			w.needs.of(id, nil)
@@ -256,7 +256,7 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 // takeChanged handles a key that no longer has the state whose parts were requested. If it was about to expire, it
 // counts as absent, which the commit validates. Starting again would not end if many keys expire.
 func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
-	if at := k.record.ExpireAt; at == 0 || at > w.evaluator.tx.time()+expiresSoon || w.group.byKey[k.id] != nil {
+	if at := k.record.ExpireAt; at == 0 || at > w.group.time+expiresSoon || w.group.byKey[k.id] != nil {
 		return ErrStale
 	}
 	w.keep(&cachedKey{id: k.id, revision: katakv.MaxRevision})
@@ -317,29 +317,4 @@ func (k *cachedKey) takeParts(ranges []fetchRange, pages []command.Reply) *katak
 		k.cover(span)
 	}
 	return nil
-}
-
-// Ask implements [command.Tx].
-func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
-	w := t.workspace()
-	if w == nil {
-		if t.Reach() == command.OwnShard {
-			t.refuse(command.ErrLacksSlots)
-		}
-		return command.Reply{}, false
-	}
-	encoded := command.AppendOperation(nil, &op)
-	if a, ok := w.needs.answers[string(encoded)]; ok {
-		if w.needs.filtersListings {
-			return t.withoutAbsentKeys(a.reply), true
-		}
-		return a.reply, true
-	}
-	own, _, err := command.DecodeOperation(encoded) // a copy that the script cannot change
-	t.fail(err, "ask another shard")
-	if err == nil {
-		w.needs.questions = append(w.needs.questions, own)
-	}
-	w.stop()
-	return command.Reply{}, false
 }

@@ -36,8 +36,8 @@ type Outcome struct {
 // Seal ends the open group. The workspace continues as if the writes had taken effect. If there are any, call
 // [Workspace.Committed] or [Workspace.Reset] before the next Requests or Seal. After an error, call Reset.
 func (w *Workspace) Seal() (Outcome, *katakv.Error) {
-	d, g := &w.evaluator.draft, &w.group
-	o := Outcome{Demands: g.demands, Time: d.state.Time, UsedTime: g.usedTime}
+	g := &w.group
+	o := Outcome{Demands: w.sandbox.Demands, Time: g.time, UsedTime: w.sandbox.UsedTime}
 	o.Demands.DenyOOM = o.Demands.DenyOOM && !w.limits.Full // otherwise those commands were refused already
 	o.Watched = slices.Grow(o.Watched, len(g.reads))
 	for _, r := range g.reads {
@@ -80,20 +80,19 @@ func (r *keyRead) watched() txn.WatchedIn {
 	return txn.WatchedIn{DB: r.key.id.DB, Watched: watched}
 }
 
-// patches is draftPatches for the open group, with its events.
+// patches returns the changes of the open group with their events. The last ones belong to the records.
 func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
-	d := &w.evaluator.draft
-	patches, records, err := logical.DraftPatches(d.index, d.list, w.evaluator.finalAnnotations())
+	patches, records, events, err := w.sandbox.Patches()
 	if err != nil {
 		return nil, nil, err
 	}
 	byKey := make(map[UsedKey]*patch.Patch, len(records))
 	for i := len(patches) - len(records); i < len(patches); i++ {
-		byKey[UsedKey{patches[i].DB, string(patches[i].Key)}] = &patches[i]
+		byKey[keyOf(patches[i].DB, patches[i].Key)] = &patches[i]
 	}
 	var notices []*patch.Patch
-	for _, e := range d.events {
-		key := UsedKey{e.Database, string(e.Key)}
+	for _, e := range events {
+		key := keyOf(e.Database, e.Key)
 		p := byKey[key]
 		if p == nil && e.Class&(keyevent.Expired|keyevent.Miss) == 0 { // a read must not become a write
 			p = &patch.Patch{Kind: patch.KindNotify, DB: e.Database, Key: e.Key}
@@ -115,7 +114,7 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 
 // stateAfter returns the pending state of a key after a patch, which writes the record r.
 func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
-	k := &cachedKey{id: UsedKey{p.DB, string(p.Key)}, pending: true, base: katakv.MaxRevision}
+	k := &cachedKey{id: keyOf(p.DB, p.Key), pending: true, base: katakv.MaxRevision}
 	if old := w.cache.keys[k.id]; old != nil {
 		k.revision = old.revision
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -66,57 +67,40 @@ func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 	return deletions
 }
 
-// stagingKey returns the name of the staging key for a copy from source to a key of the command's database. It skips
+// stagingKey returns the name of the staging key for a copy from source to a key of a database. It skips
 // names that the open group has used up.
-func (t *tx) stagingKey(source *cachedKey, to []byte) UsedKey {
-	s, hash := slot.In(t.database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
+func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) UsedKey {
+	s, hash := slot.In(database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
 	for n := 0; ; n++ {
 		name := slot.Range{First: s, Last: s}.Key(fmt.Sprintf("%s%x:%d:", command.StagingPrefix, hash, n))
-		if _, used := t.writer.draft.find(layout.AppendRecordKey(nil, t.database, []byte(name))); !used {
-			return UsedKey{t.database, name}
+		if !w.sandbox.Written(database, []byte(name)) {
+			return UsedKey{DB: database, Key: name}
 		}
 	}
 }
 
-// stage stops the run, and requests a copy of a collection for the key to.
-func (t *tx) stage(source *cachedKey, to []byte, allowOOM bool) {
-	w, key := t.workspace(), t.stagingKey(source, to)
+// Staged implements [kv.SandboxHost].
+func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, stageable bool) {
+	source := w.cache.owners[of]
+	if source == nil || w.limits.FeatureLevel < feature.Level11 {
+		return nil, false
+	}
+	for _, c := range w.needs.copies {
+		if c.done && c.source.revision == source.revision && c.key == w.stagingKey(source, database, to) {
+			return []byte(c.key.Key), true
+		}
+	}
+	return nil, true
+}
+
+// Stage implements [kv.SandboxHost].
+func (w host) Stage(of layout.ValueID, database uint8, to []byte, allowOOM bool) {
+	source := w.cache.owners[of]
+	key := w.stagingKey(source, database, to)
 	w.needs.copies = append(slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.key == key }),
 		&stagedCopy{source: source, key: key, allowOOM: allowOOM, expireAt: w.run.now + stagingLife})
 	w.staged = append(w.staged, w.needs.copies[len(w.needs.copies)-1])
 	w.stop()
-}
-
-// adoptStaged gives the key to the staged copy of a collection, if there is one. r is the present record of the
-// collection, which the open group may have changed.
-func (t *tx) adoptStaged(source *cachedKey, r layout.Record, to []byte) (adopted bool) {
-	w := t.workspace()
-	if len(w.needs.copies) == 0 {
-		return false
-	}
-	key := t.stagingKey(source, to)
-	if !slices.ContainsFunc(w.needs.copies, func(c *stagedCopy) bool {
-		return c.done && c.key == key && c.source.revision == source.revision
-	}) {
-		return false
-	}
-	f := *t.lookup([]byte(key.Key))
-	if !f.stored {
-		return false
-	}
-	t.detach([]byte(key.Key), &f.record)
-	d, prefix, s := &t.writer.draft, source.value().Span().Start, slot.In(t.database, to)
-	for _, change := range d.list { // the loop does not see what it appends
-		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
-			if change.Key = d.partKey(t.database, s, f.record.Creation, name); change.Effect == layout.EffectDeleteRange {
-				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
-			}
-			d.put(change)
-		}
-	}
-	r.Creation, r.Written = f.record.Creation, layout.ManyParts
-	t.attach(to, r)
-	return true
 }
 
 // addRequests adds the write of the oldest page and the fetch of the next one.

@@ -31,7 +31,7 @@ type host struct {
 }
 
 func newHost(t *testing.T, level katakv.FeatureLevel) *host {
-	limits := kv.WorkspaceLimits{MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: level}
+	limits := kv.SandboxLimits{MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: level}
 	return &host{place: newPlace(t), ws: kv.NewWorkspace(1, limits)}
 }
 

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -234,62 +233,6 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 			w.batch.DeleteRange(engine.Span{Start: key, End: value})
 		}
 		data = rest
-	}
-	return nil
-}
-
-// applyCommands applies an entry of an older release. It holds commands, which every replica executes, instead of
-// effects.
-func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
-	if err := w.Commit(); err != nil {
-		return err
-	}
-	meta := &m.meta
-	m.recent.forgotten, m.censuses = index, nil
-	s := commandlog.Shard{
-		Slots: meta.Slots, Clock: meta.Clock,
-		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
-	}
-	orders, err := commandlog.Apply(w.engine, w.batch, &s, index, data)
-	if err != nil {
-		return err
-	}
-	meta.Clock, meta.Remembered, meta.SweepAt, meta.SweepSlot = s.Clock, s.Remembered, s.SweepAt, s.SweepSlot
-	if orders.Audit {
-		m.audited = index
-	}
-	if m.shard == katakv.MetaShard {
-		if err := w.changeMap(orders.MapChanges); err != nil {
-			return err
-		}
-	}
-	if orders.Split != nil {
-		return w.split(m, index, term, orders.Split)
-	}
-	return nil
-}
-
-// changeMap applies changes of the cluster map from an entry of an older release. A change that does not fit the map is
-// skipped.
-func (w *Writer) changeMap(changes [][]byte) error {
-	for _, change := range changes {
-		encoded := w.openMap
-		if encoded == nil {
-			var err error
-			if encoded, err = layout.ReadMap(w.engine); errors.Is(err, engine.ErrNotFound) {
-				return nil
-			} else if err != nil {
-				return err
-			}
-		}
-		next, _, _, err := changedMap(encoded, change)
-		if err != nil {
-			return err
-		}
-		if next != nil {
-			w.openMap = next
-			layout.WriteMap(w.batch, next)
-		}
 	}
 	return nil
 }

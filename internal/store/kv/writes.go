@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
@@ -32,7 +33,7 @@ type writes struct {
 	kept     int
 	replaced []replaced
 	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
-	unapplied *unapplied
+	unapplied *parttree.Tree
 	inOrder   int
 	gaps      gaps // valid as long as unapplied is
 	bytes     int
@@ -294,4 +295,10 @@ func (w *writes) appendTo(dst []byte) []byte {
 		dst = layout.AppendRecord(dst, next.Record)
 	}
 	return dst
+}
+
+// hasRecord reports whether the entry writes or deletes the record of a client's key.
+func (w *writes) hasRecord(database uint8, key []byte) bool {
+	_, written := w.find(layout.AppendRecordKey(nil, database, key))
+	return written
 }

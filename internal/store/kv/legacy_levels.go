@@ -1,0 +1,92 @@
+package kv
+
+import (
+	"errors"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/commandlog"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
+)
+
+// applyCommands applies an entry of an older release. It holds commands, which every replica executes, instead of
+// effects.
+func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
+	if err := w.Commit(); err != nil {
+		return err
+	}
+	meta := &m.meta
+	m.recent.forgotten, m.censuses = index, nil
+	s := commandlog.Shard{
+		Slots: meta.Slots, Clock: meta.Clock,
+		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
+	}
+	orders, err := commandlog.Apply(w.engine, w.batch, &s, index, data)
+	if err != nil {
+		return err
+	}
+	meta.Clock, meta.Remembered, meta.SweepAt, meta.SweepSlot = s.Clock, s.Remembered, s.SweepAt, s.SweepSlot
+	if orders.Audit {
+		m.audited = index
+	}
+	if m.shard == katakv.MetaShard {
+		if err := w.changeMap(orders.MapChanges); err != nil {
+			return err
+		}
+	}
+	if orders.Split != nil {
+		return w.split(m, index, term, orders.Split)
+	}
+	return nil
+}
+
+// changeMap applies changes of the cluster map from an entry of an older release. A change that does not fit the map is
+// skipped.
+func (w *Writer) changeMap(changes [][]byte) error {
+	for _, change := range changes {
+		encoded := w.openMap
+		if encoded == nil {
+			var err error
+			if encoded, err = layout.ReadMap(w.engine); errors.Is(err, engine.ErrNotFound) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+		next, _, _, err := changedMap(encoded, change)
+		if err != nil {
+			return err
+		}
+		if next != nil {
+			w.openMap = next
+			layout.WriteMap(w.batch, next)
+		}
+	}
+	return nil
+}
+
+// LegacyRestore returns what a restore writes to an empty shard at an index. Below feature level 11, that is how a host
+// obtains the record and parts of a key.
+func (s *Sandbox) LegacyRestore(
+	index katakv.Index, restore *command.Operation,
+) ([]patch.Patch, []logical.WrittenRecord, *katakv.Error) {
+	e := NewEvaluator(engine.NewMemory(), s.e.shard)
+	e.Begin(index, layout.Stamp{})
+	if reply := e.tx.execute(restore); reply.Kind == command.ReplyError {
+		return nil, nil, reply.Err
+	}
+	patches, records, err := logical.DraftPatches(index, e.draft.list, logical.Annotations{})
+	if err != nil {
+		return nil, nil, katakv.Errorf(katakv.CodeInternal, "convert a dumped key: %v", err)
+	}
+	return patches, records, nil
+}
+
+// LegacyDump executes a DUMP outside Run. Below feature level 11, changed keys are written whole.
+func (s *Sandbox) LegacyDump(dump *command.Operation) command.Reply {
+	s.e.tx.used = 0
+	return s.e.tx.execute(dump)
+}

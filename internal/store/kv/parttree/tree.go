@@ -1,0 +1,172 @@
+package parttree
+
+import (
+	"bytes"
+
+	"github.com/google/btree"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// Tree holds writes and deletions of parts, sorted by engine key.
+type Tree = btree.BTreeG[Part]
+
+// Part is a write of one part, or its deletion unless Present is set.
+type Part struct {
+	Key, Value []byte
+	Present    bool
+	// Index and At are for the tree's owner: the log entry that has the write, or its position in a draft.
+	Index katakv.Index
+	At    int
+}
+
+// degree is the degree of the B-trees, which are small and live for some milliseconds.
+const degree = 16
+
+// New returns an empty tree.
+func New() *Tree {
+	return btree.NewG(degree, func(a, b Part) bool { return bytes.Compare(a.Key, b.Key) < 0 })
+}
+
+// Merge iterates over stored parts together with the writes that replace them.
+type Merge struct {
+	Down bool
+	// Cursors supply the writes, the newest first. Resolve, unless nil, completes each write before it is used.
+	Cursors []*Cursor
+	Resolve func(Part) Part
+	// Visit is called for each part that exists. Stopped is set once it has returned false.
+	Visit   func(key, value []byte) bool
+	Stopped bool
+}
+
+// Run merges the cursors with what r holds in some spans, which must be in the order of the iteration.
+func (m *Merge) Run(r engine.Reader, spans ...engine.Span) error {
+	scan := engine.Reader.Scan
+	if m.Down {
+		scan = engine.Reader.ScanDown
+	}
+	for _, span := range spans {
+		if err := scan(r, span, m.stored); err != nil || m.Stopped {
+			return err
+		}
+	}
+	m.upTo(nil)
+	return nil
+}
+
+func (m *Merge) stored(key, value []byte) bool {
+	if !m.upTo(key) && !m.Stopped {
+		m.Stopped = !m.Visit(key, value)
+	}
+	return !m.Stopped
+}
+
+// upTo visits the writes up to a key, or all if it is nil. It reports whether one has replaced or deleted that key.
+func (m *Merge) upTo(key []byte) (replaced bool) {
+	for !m.Stopped && !replaced {
+		next := first(m.Cursors, m.Down)
+		if next == nil || key != nil && before(key, next.Key, m.Down) {
+			break
+		}
+		p := *next
+		for _, c := range m.Cursors {
+			c.skip(p.Key) // also drops older writes of the key
+		}
+		if m.Resolve != nil {
+			p = m.Resolve(p)
+		}
+		m.Stopped = p.Present && !m.Visit(p.Key, p.Value)
+		replaced = bytes.Equal(p.Key, key)
+	}
+	return replaced
+}
+
+// before reports whether an iteration in that direction comes to a before b.
+func before(a, b []byte, down bool) bool {
+	if down {
+		return bytes.Compare(a, b) > 0
+	}
+	return bytes.Compare(a, b) < 0
+}
+
+// first returns the next part of all cursors, or nil if they are empty. Of equal keys, the one in the first cursor
+// counts.
+func first(cursors []*Cursor, down bool) *Part {
+	var next *Part
+	for _, c := range cursors {
+		if p := c.next(); p != nil && (next == nil || before(p.Key, next.Key, down)) {
+			next = p
+		}
+	}
+	return next
+}
+
+// Cursor returns the parts of a span one after the other. It reads them from the tree in batches.
+type Cursor struct {
+	from  *Tree
+	span  engine.Span // the rest, which is still to be read from the tree
+	down  bool
+	taken []Part // the current batch, in room
+	room  []Part
+	each  int // size of the next batch; zero at the end
+}
+
+// maxTaken is the largest batch. The first one has one part, since most iterations are short, and each next one twice
+// as many.
+const maxTaken = 32
+
+// NewCursor returns a cursor over a span of a tree. A nil tree is empty.
+func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
+	return &Cursor{from: from, span: span, down: down, each: 1}
+}
+
+// next returns the first part, or nil if there is none.
+func (c *Cursor) next() *Part {
+	if len(c.taken) == 0 && c.each > 0 && c.from != nil {
+		c.take()
+	}
+	if len(c.taken) == 0 {
+		return nil
+	}
+	return &c.taken[0]
+}
+
+// skip removes the first part if it has that key.
+func (c *Cursor) skip(key []byte) {
+	if len(c.taken) > 0 && bytes.Equal(c.taken[0].Key, key) {
+		c.taken = c.taken[1:]
+	}
+}
+
+func (c *Cursor) take() {
+	if cap(c.room) < c.each {
+		c.room = make([]Part, c.each)
+	}
+	c.taken = c.room[:0]
+	visit := func(p Part) bool {
+		if c.down && bytes.Equal(p.Key, c.span.End) {
+			return true
+		}
+		if !c.span.Contains(p.Key) {
+			return false
+		}
+		c.taken = append(c.taken, p)
+		return len(c.taken) < c.each
+	}
+	if c.down {
+		c.from.DescendLessOrEqual(Part{Key: c.span.End}, visit)
+	} else {
+		c.from.AscendGreaterOrEqual(Part{Key: c.span.Start}, visit)
+	}
+	if len(c.taken) < c.each {
+		c.each = 0 // that was all
+		return
+	}
+	c.each = min(2*c.each, maxTaken)
+	if last := c.taken[len(c.taken)-1].Key; c.down {
+		c.span.End = last
+	} else {
+		c.span.Start = append(last[:len(last):len(last)], 0)
+	}
+}

@@ -1,0 +1,196 @@
+package kv
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/logical"
+)
+
+// Sandbox executes commands on keys of any slots, over a reader that stands in for the engine. Its changes never become
+// a log entry: they are turned into patches, which the shards apply.
+type Sandbox struct {
+	limits SandboxLimits
+	host   SandboxHost
+	e      *Evaluator
+	// Demands are those of the runs since Begin that were not refused. UsedTime is set once a command has read the time.
+	Demands  Demands
+	UsedTime bool
+}
+
+// SandboxHost supplies a sandbox with data, and observes what its commands depend on.
+type SandboxHost interface {
+	engine.Reader
+	// KeyUsed is called before a key is read or written, and KeyExpired when its stored record counts as absent.
+	KeyUsed(database uint8, key []byte)
+	KeyExpired(database uint8, key []byte)
+	// FieldChecked is called when a command depends on whether a hash field with an expiry time has expired.
+	FieldChecked(of layout.ValueID, at int64, expired bool)
+	// HasRead reports whether the record of a key was read since Begin.
+	HasRead(database uint8, key []byte) bool
+	// MayGuess is called before a command. If it returns true, Guess follows, and may replace the command's result.
+	MayGuess(op *command.Operation) bool
+	Guess(op *command.Operation, reply command.Reply) (guess command.Reply, ok bool)
+	// Ask returns a shard's reply to a read. If that is not available yet, it refuses the run.
+	Ask(op command.Operation) (reply command.Reply, ok bool, err error)
+	// Staged returns the staging key that has a complete copy of a collection for the key to, or nil. stageable reports
+	// whether Stage can make one, which refuses the run.
+	Staged(source layout.ValueID, database uint8, to []byte) (key []byte, stageable bool)
+	Stage(source layout.ValueID, database uint8, to []byte, allowOOM bool)
+}
+
+// SandboxLimits are what the cluster allows commands.
+type SandboxLimits struct {
+	MaxValueBytes int
+	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
+	FeatureLevel katakv.FeatureLevel
+	// Journals is [Evaluator.Journals].
+	Journals bool
+	// Full makes commands see their database as full.
+	Full bool
+	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
+	DatabaseZero uint8
+	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
+	Subscribers command.SubscriberCounter
+}
+
+// Demands are the checks that a shard would have applied to the commands on a workspace, including those that scripts
+// have called. The transaction that stores the results must pass the same checks.
+type Demands struct {
+	// Writes is set if a shard that accepts no writes would have refused a command, and DenyOOM if a full database
+	// would have.
+	Writes, DenyOOM bool
+}
+
+func (d *Demands) add(op *command.Operation) {
+	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
+}
+
+// NewSandbox returns a sandbox. Call Begin first.
+func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
+	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}})
+	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
+	e.Journals, e.Subscribers = limits.Journals, limits.Subscribers
+	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
+	e.tx.sandbox = &Sandbox{limits: limits, host: host, e: e}
+	return e.tx.sandbox
+}
+
+// Begin discards all changes. New ones get revisions at an index, which must be above that of everything in the host.
+func (s *Sandbox) Begin(index katakv.Index) {
+	s.e.shard.meta.Applied, s.Demands, s.UsedTime = index-1, Demands{}, false
+	s.e.Begin(index, layout.Stamp{})
+}
+
+// Run calls do, which executes commands at a time, and rolls their changes back if they are refused. Runs with the same
+// seed and number make the same random choices.
+func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katakv.Error) {
+	t, demands := &s.e.tx, s.Demands
+	t.begin()
+	s.e.draft.state.Time, t.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
+	t.allowRollback()
+	do()
+	t.endSavepoint()
+	if t.op = nil; t.refusal != nil {
+		s.Demands = demands
+	}
+	return t.refusal
+}
+
+// Next executes a command during Run. It returns false if the run is refused.
+func (s *Sandbox) Next(op *command.Operation, inTransaction bool) (command.Reply, bool) {
+	t := &s.e.tx
+	t.database, t.op = op.DB, op
+	reply, ok := t.nextOrGuess(op)
+	return reply, ok && !(inTransaction && t.abortedBy(&reply))
+}
+
+// Tx returns the state as the running command sees it.
+func (s *Sandbox) Tx() command.Tx { return &s.e.tx }
+
+// Revision reads the revision of a key during Run.
+func (s *Sandbox) Revision(database uint8, key []byte) katakv.Revision {
+	s.e.tx.useDatabase(database)
+	return s.e.tx.Find(key).Revision
+}
+
+// Written reports whether a key was written or deleted since Begin.
+func (s *Sandbox) Written(database uint8, key []byte) bool { return s.e.draft.hasRecord(database, key) }
+
+// Bytes returns the approximate size of the changes.
+func (s *Sandbox) Bytes() int { return s.e.Bytes() }
+
+// Patches returns the changes as [logical.DraftPatches] does, and their key events.
+func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.Event, error) {
+	patches, records, err := logical.DraftPatches(s.e.draft.index, s.e.draft.list, s.e.finalAnnotations())
+	return patches, records, s.e.draft.events, err
+}
+
+var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
+	"a transaction on keys in several slots cannot go through all keys: do that before")
+
+// nextOrGuess is [tx.next], except that the host of a sandbox may guess the reply to a command that lacks data.
+func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
+	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
+		return t.next(op)
+	}
+	before := t.writer.draft.mark()
+	reply, ok := t.next(op)
+	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
+	if guess, found := t.sandbox.host.Guess(op, reply); found {
+		t.refusal, t.failure = nil, nil // the host refuses the run at its end
+		return guess, true
+	}
+	return reply, ok
+}
+
+// Ask implements [command.Tx].
+func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
+	if t.sandbox != nil {
+		reply, ok, err := t.sandbox.host.Ask(op)
+		t.fail(err, "list the keys of another shard")
+		return reply, ok
+	}
+	if t.Reach() == command.OwnShard {
+		t.refuse(command.ErrLacksSlots)
+	}
+	return command.Reply{}, false
+}
+
+// DatabaseZero implements [command.Tx].
+func (t *tx) DatabaseZero() uint8 {
+	if s := t.sandbox; s != nil {
+		return s.limits.DatabaseZero
+	}
+	return 0
+}
+
+// WrittenKeys implements [command.Tx].
+func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInfo)) {
+	if t.sandbox == nil {
+		return
+	}
+	d := &t.writer.draft
+	for i := range d.list {
+		engineKey := d.list[i].Key
+		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {
+			continue
+		}
+		key := bytes.Clone(layout.ClientKey(engineKey))
+		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
+			continue
+		}
+		t.last = found{}
+		t.readStored(layout.SlotOf(engineKey), key, engineKey)
+		existed := t.last.present
+		t.last = found{}
+		visit(key, existed, t.Find(key))
+	}
+}
