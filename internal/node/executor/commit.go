@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 // maxTimeError is by how many milliseconds the time of a group may differ from that of a shard when it commits. Nodes
@@ -49,7 +50,7 @@ func (l *Lane) seal() {
 
 // admissionProbes returns a write that changes nothing, if the group has write commands without effect that a leader
 // may have to refuse. Otherwise LMOVE from an empty list would succeed in a read-only cluster, and BLMOVE would wait.
-func (l *Lane) admissionProbes(o *kv.Outcome) []command.Operation {
+func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	if len(o.Writes) > 0 || !o.Demands.Writes {
 		return nil
 	}
@@ -65,7 +66,7 @@ func (l *Lane) admissionProbes(o *kv.Outcome) []command.Operation {
 
 // limitTime makes a shard check the time from which the group has computed expiry times and stream ids. After a
 // mismatch, the next attempt takes its time from the shards.
-func (l *Lane) limitTime(o *kv.Outcome) {
+func (l *Lane) limitTime(o *workspace.Outcome) {
 	switch {
 	case l.limits.FeatureLevel < feature.Level11:
 		for i := range o.Watched {

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 // requestID makes a member take effect once, however often it is sent. The transaction that writes its changes also
@@ -42,7 +43,7 @@ func (id *requestID) equal(other *requestID) bool {
 }
 
 // remember returns the operation that stores a result.
-func (id *requestID) remember(result *kv.Result) command.Operation {
+func (id *requestID) remember(result *workspace.Result) command.Operation {
 	r := id.Remembered
 	if r.Reply = transactionReply(result); id.single {
 		r.Reply = result.Replies[0]
@@ -51,16 +52,16 @@ func (id *requestID) remember(result *kv.Result) command.Operation {
 }
 
 // recalled returns the result that a stored reply stands for.
-func (id *requestID) recalled(reply *command.Reply, commands int) kv.Result {
+func (id *requestID) recalled(reply *command.Reply, commands int) workspace.Result {
 	switch {
 	case id.single:
-		return kv.Result{Replies: []command.Reply{*reply}}
+		return workspace.Result{Replies: []command.Reply{*reply}}
 	case reply.Kind == command.ReplyNil:
-		return kv.Result{Changed: true}
+		return workspace.Result{Changed: true}
 	case len(reply.Array) != commands:
-		return kv.Result{Err: katakv.Errorf(katakv.CodeReused, "this request id was used for another command")}
+		return workspace.Result{Err: katakv.Errorf(katakv.CodeReused, "this request id was used for another command")}
 	}
-	return kv.Result{Replies: reply.Array}
+	return workspace.Result{Replies: reply.Array}
 }
 
 // recall answers the members whose request ids the shards know.

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 const (
@@ -33,7 +34,7 @@ type Lane struct {
 	step func()
 	out  *router.Batch
 
-	workspace *kv.Workspace
+	workspace *workspace.Workspace
 	limits    kv.SandboxLimits
 	// locked are keys that the previous group's transaction may not have released yet.
 	locked     []txn.WatchedIn
@@ -101,7 +102,7 @@ func (l *Lane) begin() {
 		limits.DatabaseZero = slot.Single
 	}
 	if l.workspace == nil || limits != l.limits {
-		l.workspace, l.limits = kv.NewWorkspace(l.number+uint64(l.host.Monotonic()), limits), limits
+		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
 	l.reserve(l.recall)
 }

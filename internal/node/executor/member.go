@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 var errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
@@ -57,7 +58,7 @@ func unsupported(commands ...command.Operation) *katakv.Error {
 
 // member is the request of one client.
 type member struct {
-	kv.Member
+	workspace.Member
 	batch   router.Batch
 	done    func()
 	arrived time.Duration
@@ -69,7 +70,7 @@ type member struct {
 
 	// keys are those that the commands name, and after a run those that they have used.
 	keys   []kv.UsedKey
-	result kv.Result
+	result workspace.Result
 	// conflicts counts the attempts that have failed validation.
 	conflicts int
 	// expiries counts those of them during which a key has expired. lead is the [schedule.lead] of the next attempt.
@@ -188,7 +189,7 @@ func (m *member) reply(served []katakv.Served, epoch katakv.Epoch) {
 }
 
 // transactionReply returns a result as EXEC does.
-func transactionReply(result *kv.Result) command.Reply {
+func transactionReply(result *workspace.Result) command.Reply {
 	if result.Changed {
 		return command.Reply{}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 const (
@@ -173,7 +174,7 @@ func (l *Lane) shardTimes() (earliest, latest int64) {
 }
 
 // expectReserved tells the workspace the revisions of the reserved keys. It returns false if some must be fetched.
-func (l *Lane) expectReserved(local kv.Source) (ready bool) {
+func (l *Lane) expectReserved(local workspace.Source) (ready bool) {
 	r := &l.reservation
 	ready = true
 	for i := range r.answers {

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 const (
@@ -71,7 +71,7 @@ func (l *Lane) run() {
 }
 
 // localReplicas returns the source of the slots of which this node has a sound replica.
-func (l *Lane) localReplicas(snapshot engine.Reader) kv.Source {
+func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
 	if snapshot == nil || l.conflicts > maxLocalConflicts {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (l *Lane) localReplicas(snapshot engine.Reader) kv.Source {
 }
 
 // runMembers continues with the first unfinished member. It returns false if data must be fetched.
-func (l *Lane) runMembers(local kv.Source) (complete bool) {
+func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 	p, now := &l.progress, l.time()
 	if p.finished+p.runs == 0 {
 		p.began = l.host.Monotonic()
@@ -107,7 +107,7 @@ func (l *Lane) runMembers(local kv.Source) (complete bool) {
 			break
 		}
 		if m.recreated {
-			m.result = kv.Result{Changed: true}
+			m.result = workspace.Result{Changed: true}
 			continue
 		}
 		if m.result = l.workspace.Execute(m.Member, now, local); len(m.result.Keys) > 0 {
@@ -131,7 +131,7 @@ func (l *Lane) runMembers(local kv.Source) (complete bool) {
 
 // explore requests what the members after an incomplete one will probably need. Workers that each pop a job and read it
 // then share one round trip.
-func (l *Lane) explore(now int64, local kv.Source) {
+func (l *Lane) explore(now int64, local workspace.Source) {
 	rest := l.members[l.progress.finished:]
 	if len(rest) <= 2 || l.progress.explorations == maxExplorations {
 		return
@@ -156,7 +156,7 @@ func (l *Lane) fetch() {
 		}
 		l.send(requests, nil, func(calls []router.Call) {
 			switch err := l.workspace.Answer(repliesOf(calls)); {
-			case err == kv.ErrStale:
+			case err == workspace.ErrStale:
 				l.conflicted(nil)
 			case err != nil:
 				l.failed(err)

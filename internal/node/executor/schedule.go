@@ -2,7 +2,7 @@ package executor
 
 import (
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 // Reservations stop writers, but not expiry. If one of a group's keys expires during every attempt, the group is
@@ -39,7 +39,7 @@ func (l *Lane) time() int64 {
 
 // applySchedule records the times of a sealed group, and makes the shards wait for that of a scheduled one. It returns
 // false if no shard would wait because the group has read no key. The group must then run again at the present time.
-func (l *Lane) applySchedule(o *kv.Outcome) bool {
+func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	s := &l.schedule
 	_, s.sealedAt = l.shardTimes()
 	if s.ranAt, s.expiry = o.Time-s.lead, o.Expiry; s.lead == 0 {

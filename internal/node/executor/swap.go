@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 const (
@@ -38,7 +38,7 @@ type databaseCopy struct {
 
 // swapDatabases lists the keys of both databases, copies them, and commits if neither database has changed.
 func (l *Lane) swapDatabases(m *member) {
-	m.result = kv.Result{Replies: []command.Reply{command.OKReply()}}
+	m.result = workspace.Result{Replies: []command.Reply{command.OKReply()}}
 	s := m.swap
 	listings := make([]command.Operation, len(s))
 	for i := range s {

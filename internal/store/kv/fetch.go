@@ -19,42 +19,42 @@ import (
 // With revision zero the query accepts any record; otherwise the reply leaves the record out. The reply is nil if the
 // key is absent or has another revision. It leaves out the last ranges if it is full, or has all parts already.
 const (
-	fetchDown   = 1 // the range is read in descending order
-	fetchNeeded = 2 // its first part is returned even if it exceeds the budget
-	fetchFew    = 4 // it ends after fewParts parts
+	FetchDown   = 1 // the range is read in descending order
+	FetchNeeded = 2 // its first part is returned even if it exceeds the budget
+	FetchFew    = 4 // it ends after fewParts parts
 
 	// fewParts is about how many elements a group of scripts takes from one end of a queue.
 	fewParts = 8
 
-	// maxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
-	maxFetchBytes = katakv.MaxReplyBytes / 2
-	// fetchPartCost is what a part counts besides its bytes, because reading many small parts takes time.
-	fetchPartCost = 64
+	// MaxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
+	MaxFetchBytes = katakv.MaxReplyBytes / 2
+	// FetchPartCost is what a part counts besides its bytes, because reading many small parts takes time.
+	FetchPartCost = 64
 )
 
 var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "these arguments are not a fetch")
 
-// fetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
-type fetchRange struct {
-	flags    uint64
-	budget   int
-	from, to []byte
+// FetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
+type FetchRange struct {
+	Flags    uint64
+	Budget   int
+	From, To []byte
 }
 
-func encodeFetch(revision katakv.Revision, ranges []fetchRange) []byte {
+func EncodeFetch(revision katakv.Revision, ranges []FetchRange) []byte {
 	query := binary.AppendUvarint(nil, uint64(revision))
 	for _, r := range ranges {
-		query = binary.AppendUvarint(binary.AppendUvarint(query, r.flags), uint64(r.budget))
-		query = command.AppendBytes(command.AppendBytes(query, r.from), r.to)
+		query = binary.AppendUvarint(binary.AppendUvarint(query, r.Flags), uint64(r.Budget))
+		query = command.AppendBytes(command.AppendBytes(query, r.From), r.To)
 	}
 	return query
 }
 
-// span returns the engine keys of the range within the span of all parts of a value.
-func (r *fetchRange) span(all engine.Span) engine.Span {
+// Span returns the engine keys of the range within the span of all parts of a value.
+func (r *FetchRange) Span(all engine.Span) engine.Span {
 	prefix := all.Start[:len(all.Start):len(all.Start)]
-	if all.Start = append(prefix, r.from...); len(r.to) > 0 {
-		all.End = append(prefix, r.to...)
+	if all.Start = append(prefix, r.From...); len(r.To) > 0 {
+		all.End = append(prefix, r.To...)
 	}
 	return all
 }
@@ -72,17 +72,17 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 		replies[0].Bulk = layout.AppendRecord(make([]byte, 0, f.record.Bytes()), &f.record)
 	}
 	of := f.record.ValueID(t.database, slot.In(t.database, key))
-	for left := maxFetchBytes; left > 0 && len(q.Data) > 0 && t.refusal == nil; {
-		r := fetchRange{flags: q.Uvarint(fetchDown | fetchNeeded | fetchFew), budget: int(q.Uvarint(maxFetchBytes))}
-		if r.from, r.to = q.Bytes(), q.Bytes(); q.Failed {
+	for left := MaxFetchBytes; left > 0 && len(q.Data) > 0 && t.refusal == nil; {
+		r := FetchRange{Flags: q.Uvarint(FetchDown | FetchNeeded | FetchFew), Budget: int(q.Uvarint(MaxFetchBytes))}
+		if r.From, r.To = q.Bytes(), q.Bytes(); q.Failed {
 			return command.ErrorReply(errNoFetch)
 		}
 		page, cost := []byte{1}, 0
-		if r.budget = min(r.budget, left); f.record.MayHaveParts() {
+		if r.Budget = min(r.Budget, left); f.record.MayHaveParts() {
 			page, cost = t.fetchParts(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
-		if page[0] == 1 && len(r.from)+len(r.to) == 0 {
+		if page[0] == 1 && len(r.From)+len(r.To) == 0 {
 			break
 		}
 	}
@@ -90,19 +90,19 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 }
 
 // fetchParts returns the encoded parts of one range, and how much of the budget they take.
-func (t *tx) fetchParts(of layout.ValueID, r *fetchRange) (page []byte, cost int) {
+func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
-	page, span := []byte{1}, r.span(all)
+	page, span := []byte{1}, r.Span(all)
 	if string(span.Start) >= string(span.End) || !t.mayReadMore(0) {
 		return page, 0
 	}
-	t.fail(t.merge(span, r.flags&fetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
+	t.fail(t.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
-		size := len(name) + len(value) + fetchPartCost
-		if r.flags&fetchFew != 0 {
-			size = max(size, r.budget/fewParts)
+		size := len(name) + len(value) + FetchPartCost
+		if r.Flags&FetchFew != 0 {
+			size = max(size, r.Budget/fewParts)
 		}
-		if cost+size > r.budget && (cost > 0 || r.flags&fetchNeeded == 0) {
+		if cost+size > r.Budget && (cost > 0 || r.Flags&FetchNeeded == 0) {
 			page[0] = 0
 			return false
 		}
@@ -112,8 +112,8 @@ func (t *tx) fetchParts(of layout.ValueID, r *fetchRange) (page []byte, cost int
 	return page, cost
 }
 
-// decodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
-func decodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
+// DecodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
+func DecodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
 	d := layout.Decoder{Data: page}
 	complete = d.Uvarint(1) == 1
 	for len(d.Data) > 0 {

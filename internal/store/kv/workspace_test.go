@@ -16,13 +16,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 // host drives a workspace against one shard, which stands for all leaders.
 type host struct {
 	*place
-	ws    *kv.Workspace
-	local kv.Source
+	ws    *workspace.Workspace
+	local workspace.Source
 	// rounds counts rounds of requests, traffic the bytes of their replies and of writes. largest is the largest entry.
 	rounds, traffic, largest int
 	events                   []string
@@ -32,7 +33,7 @@ type host struct {
 
 func newHost(t *testing.T, level katakv.FeatureLevel) *host {
 	limits := kv.SandboxLimits{MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: level}
-	return &host{place: newPlace(t), ws: kv.NewWorkspace(1, limits)}
+	return &host{place: newPlace(t), ws: workspace.New(1, limits)}
 }
 
 // send executes an operation on the shard, through the encoding between nodes.
@@ -57,7 +58,7 @@ func (h *host) send(op command.Operation) command.Reply {
 }
 
 // execute runs a member until it is complete.
-func (h *host) execute(m kv.Member) kv.Result {
+func (h *host) execute(m workspace.Member) workspace.Result {
 	h.t.Helper()
 	for {
 		result := h.ws.Execute(m, h.clock, h.local)
@@ -74,7 +75,7 @@ func (h *host) execute(m kv.Member) kv.Result {
 				replies = append(replies, h.send(op))
 			}
 			if err := h.ws.Answer(replies); err != nil {
-				return kv.Result{Err: err}
+				return workspace.Result{Err: err}
 			}
 			if h.rounds++; h.afterRound != nil {
 				h.afterRound()
@@ -83,7 +84,7 @@ func (h *host) execute(m kv.Member) kv.Result {
 	}
 }
 
-func (h *host) seal() kv.Outcome {
+func (h *host) seal() workspace.Outcome {
 	h.t.Helper()
 	o, err := h.ws.Seal()
 	if err != nil {
@@ -93,7 +94,7 @@ func (h *host) seal() kv.Outcome {
 }
 
 // commit validates and writes an outcome as the part of a transaction, and reports whether it was valid.
-func (h *host) commit(o kv.Outcome) bool {
+func (h *host) commit(o workspace.Outcome) bool {
 	h.t.Helper()
 	id := attempt(uint64(h.m.Meta().Applied))
 	part := txn.Part{Transaction: id, Slots: []katakv.Slot{0}, Watched: o.Watched, Commands: o.Writes}
@@ -114,14 +115,16 @@ func (h *host) commit(o kv.Outcome) bool {
 // atomically runs commands as a group of one member, and shows the replies.
 func (h *host) atomically(commands ...command.Operation) string {
 	h.t.Helper()
-	result := h.execute(kv.Member{Commands: commands})
+	result := h.execute(workspace.Member{Commands: commands})
 	if result.Err != nil || !h.commit(h.seal()) {
 		h.t.Fatalf("the member failed or was not valid: %v", result.Err)
 	}
 	return strings.TrimSuffix(texts(result.Replies), "; ")
 }
 
-func everywhere(r engine.Reader) kv.Source { return func(katakv.Slot) engine.Reader { return r } }
+func everywhere(r engine.Reader) workspace.Source {
+	return func(katakv.Slot) engine.Reader { return r }
+}
 
 // contentsOf shows a key independently of how it is stored.
 func contentsOf(h *host, database uint8, key string) string {
@@ -169,7 +172,7 @@ func TestWorkspaceAgreesWithAShard(t *testing.T) {
 				}
 				return replica
 			}
-			members := make([]kv.Member, 1+rng.IntN(4))
+			members := make([]workspace.Member, 1+rng.IntN(4))
 			for i := range members {
 				members[i] = drawMember(rng)
 			}
@@ -199,11 +202,11 @@ func TestWorkspaceAgreesWithAShard(t *testing.T) {
 }
 
 // drawMember returns some commands of one database, or a script that fails after it has written.
-func drawMember(rng *rand.Rand) (m kv.Member) {
+func drawMember(rng *rand.Rand) (m workspace.Member) {
 	if rng.IntN(10) == 0 {
 		source := "redis.pcall('rpush', ARGV[1], 'x'); redis.call('del', ARGV[2]); error('failed')"
 		script := do("eval", source, "0", drawnKeys[rng.IntN(8)], drawnKeys[rng.IntN(8)])
-		return kv.Member{Commands: []command.Operation{anySlot(script)}}
+		return workspace.Member{Commands: []command.Operation{anySlot(script)}}
 	}
 	database := []uint8{0, 0, 0, 3}[rng.IntN(4)]
 	for range 1 + rng.IntN(4) {
@@ -212,7 +215,7 @@ func drawMember(rng *rand.Rand) (m kv.Member) {
 	return m
 }
 
-func (h *host) tryGroup(members []kv.Member) (replies string, valid bool) {
+func (h *host) tryGroup(members []workspace.Member) (replies string, valid bool) {
 	for _, m := range members {
 		result := h.execute(m)
 		if result.Err != nil {
@@ -226,7 +229,7 @@ func (h *host) tryGroup(members []kv.Member) (replies string, valid bool) {
 	return replies, h.commit(h.seal())
 }
 
-func (h *host) oneByOne(members []kv.Member) (replies string) {
+func (h *host) oneByOne(members []workspace.Member) (replies string) {
 	for _, m := range members {
 		for _, op := range m.Commands {
 			replies += sortedText(h.send(op)) + "\n"
@@ -296,7 +299,7 @@ func TestWorkspaceKeepsItsWritesWhileTheReplicaLags(t *testing.T) {
 	h := newHost(t, katakv.MaxFeatureLevel)
 	h.do(manyElements("rpush", "queue", 0, 5000))
 	h.local = everywhere(h.e.NewSnapshot())
-	pop := kv.Member{Commands: []command.Operation{do("lmove", "queue", "active", "left", "right")}}
+	pop := workspace.Member{Commands: []command.Operation{do("lmove", "queue", "active", "left", "right")}}
 	h.execute(pop)
 	for i := 1; i < 600; i++ {
 		sealed := h.seal()
@@ -309,14 +312,14 @@ func TestWorkspaceKeepsItsWritesWhileTheReplicaLags(t *testing.T) {
 
 func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 	for name, c := range map[string]struct {
-		member  kv.Member
+		member  workspace.Member
 		between command.Operation
 		wait    int64
 	}{
-		"an empty list": {member: kv.Member{Commands: []command.Operation{do("lmove", "none", "x", "left", "left")}}, between: do("lpush", "none", "1")},
-		"an error":      {member: kv.Member{Commands: []command.Operation{do("eval", "return redis.pcall('lpop', 'h')", "0")}}, between: do("del", "h")},
-		"a watch":       {member: kv.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("h")}}}}, between: do("del", "h")},
-		"a field's TTL": {member: kv.Member{Commands: []command.Operation{do("hget", "h", "a")}}, wait: 100},
+		"an empty list": {member: workspace.Member{Commands: []command.Operation{do("lmove", "none", "x", "left", "left")}}, between: do("lpush", "none", "1")},
+		"an error":      {member: workspace.Member{Commands: []command.Operation{do("eval", "return redis.pcall('lpop', 'h')", "0")}}, between: do("del", "h")},
+		"a watch":       {member: workspace.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("h")}}}}, between: do("del", "h")},
+		"a field's TTL": {member: workspace.Member{Commands: []command.Operation{do("hget", "h", "a")}}, wait: 100},
 	} {
 		for _, changes := range []bool{false, true} {
 			h := newHost(t, katakv.MaxFeatureLevel)
@@ -337,11 +340,11 @@ func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 
 func TestWorkspaceWatchSeesEarlierMembers(t *testing.T) {
 	h := newHost(t, katakv.MaxFeatureLevel)
-	watcher := kv.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("k")}}}}
+	watcher := workspace.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("k")}}}}
 	if h.execute(watcher).Changed {
 		t.Error("the absent key counts as changed")
 	}
-	h.execute(kv.Member{Commands: []command.Operation{set("k", "1"), do("del", "k")}})
+	h.execute(workspace.Member{Commands: []command.Operation{set("k", "1"), do("del", "k")}})
 	if !h.execute(watcher).Changed {
 		t.Error("the key that was created and deleted counts as unchanged")
 	}
@@ -369,7 +372,7 @@ func TestWorkspaceWritesInheritDenyOOM(t *testing.T) {
 	h := newHost(t, katakv.MaxFeatureLevel)
 	h.do(do("rpush", "list", "a", "b"))
 	for _, op := range []command.Operation{do("lpop", "list"), do("rpush", "list", "c")} {
-		h.execute(kv.Member{Commands: []command.Operation{op}})
+		h.execute(workspace.Member{Commands: []command.Operation{op}})
 		if o := h.seal(); o.Writes[0].DenyOOM() != op.DenyOOM() || !h.commit(o) {
 			t.Errorf("%s: the patch has DenyOOM %v", op.Args, o.Writes[0].DenyOOM())
 		}
@@ -413,7 +416,7 @@ func TestWorkspaceStagesLargeCollections(t *testing.T) {
 			h.do(do("hincrby", "b", "new", "1"))
 		}
 	}
-	if result := h.execute(kv.Member{Commands: []command.Operation{do("rename", "b", "d")}}); result.Err != kv.ErrStale {
+	if result := h.execute(workspace.Member{Commands: []command.Operation{do("rename", "b", "d")}}); result.Err != workspace.ErrStale {
 		t.Errorf("a source that changes during the copy: got %v", result.Err)
 	}
 	for range 5 {

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"bytes"
@@ -10,13 +10,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // keyCache holds the keys of a [Workspace] as they are before its open group.
 type keyCache struct {
-	keys map[UsedKey]*cachedKey
+	keys map[kv.UsedKey]*cachedKey
 	// owners has the key of each collection and long string that the open group has read.
 	owners map[layout.ValueID]*cachedKey
 	runs   uint64 // calls of Execute
@@ -26,7 +27,7 @@ type keyCache struct {
 
 // cachedKey is one state of a key: its record, and what is known of its parts.
 type cachedKey struct {
-	id UsedKey
+	id kv.UsedKey
 	// record is nil if the key is absent. data is its encoded form.
 	record *layout.Record
 	data   []byte
@@ -63,7 +64,7 @@ const (
 	maxKeptParts, maxKeptPartBytes = 2048, 4 << 20
 )
 
-func newCachedKey(id UsedKey, data []byte) (*cachedKey, error) {
+func newCachedKey(id kv.UsedKey, data []byte) (*cachedKey, error) {
 	k := &cachedKey{id: id, data: data}
 	if data == nil {
 		return k, nil
@@ -140,7 +141,7 @@ func (w *Workspace) CachedBytes() (n int) {
 }
 
 // Revision returns the revision of a key that the workspace has kept or fetched; zero if the key is absent.
-func (w *Workspace) Revision(key UsedKey) (revision katakv.Revision, known bool) {
+func (w *Workspace) Revision(key kv.UsedKey) (revision katakv.Revision, known bool) {
 	k := w.cache.keys[key]
 	if known = k != nil && !k.pending && !k.local; known && k.record != nil {
 		revision = k.revision
@@ -150,7 +151,7 @@ func (w *Workspace) Revision(key UsedKey) (revision katakv.Revision, known bool)
 
 // read returns the state of a key before the open group, and adds it to the group's reads. It returns nil if the key
 // has to be fetched.
-func (w *Workspace) read(id UsedKey, engineKey []byte) (*cachedKey, error) {
+func (w *Workspace) read(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	if r := w.group.byKey[id]; r != nil {
 		return r.key, nil
 	}
@@ -168,7 +169,7 @@ func (w *Workspace) read(id UsedKey, engineKey []byte) (*cachedKey, error) {
 
 // newest returns the cached state of a key or that of the local replica, whichever seems newer; nil if there is
 // neither.
-func (w *Workspace) newest(id UsedKey, engineKey []byte) (*cachedKey, error) {
+func (w *Workspace) newest(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	k := w.cache.keys[id]
 	if k != nil && k.pending {
 		return k, nil
@@ -191,7 +192,7 @@ func (w *Workspace) newest(id UsedKey, engineKey []byte) (*cachedKey, error) {
 
 // readLocal returns the state of a key in a local replica; nil if there is no replica. For a damaged record it also
 // returns nil, so that the leader decides.
-func (w *Workspace) readLocal(id UsedKey, engineKey []byte) (*cachedKey, error) {
+func (w *Workspace) readLocal(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	if w.run.local == nil {
 		return nil, nil
 	}
@@ -308,7 +309,7 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 	known, rest := k.divide(span, down)
 	read := 0
 	counted := func(key, value []byte) bool {
-		read += len(key) + len(value) + fetchPartCost
+		read += len(key) + len(value) + kv.FetchPartCost
 		return visit(key, value)
 	}
 	cached := k.merge(known, down, counted)

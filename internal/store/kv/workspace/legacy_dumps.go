@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"bytes"
@@ -9,13 +9,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
 // and writes it with [keyspace.Rewrite].
 
 // takeDump takes the reply to a [kata.DumpRecord].
-func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
+func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error {
 	described, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
 		return refusal
@@ -45,7 +46,7 @@ func (w *Workspace) takeDump(id UsedKey, reply *command.Reply) *katakv.Error {
 // rewrites completes an outcome with the whole value of each key that a patch changes, and forgets all keys.
 func (w *Workspace) rewrites(o Outcome, patches []patch.Patch) (Outcome, *katakv.Error) {
 	defer clear(w.cache.keys)
-	w.run = memberRun{used: make(map[UsedKey]bool)}
+	w.run = memberRun{used: make(map[kv.UsedKey]bool)}
 	for _, p := range patches {
 		key := bytes.Clone(p.Key)
 		dump := command.New("dump", key)

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
@@ -30,7 +31,7 @@ const stagingLife, stagingLifePerPage = 60_000, 1000
 type stagedCopy struct {
 	source *cachedKey
 	// key is the staging key. Its name depends on source and target, so a retry replaces an abandoned copy.
-	key      UsedKey
+	key      kv.UsedKey
 	allowOOM bool
 	expireAt int64
 	// pages are fetched and not written yet. next is the name at which the next one begins.
@@ -69,12 +70,12 @@ func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 
 // stagingKey returns the name of the staging key for a copy from source to a key of a database. It skips
 // names that the open group has used up.
-func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) UsedKey {
+func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.UsedKey {
 	s, hash := slot.In(database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
 	for n := 0; ; n++ {
 		name := slot.Range{First: s, Last: s}.Key(fmt.Sprintf("%s%x:%d:", command.StagingPrefix, hash, n))
 		if !w.sandbox.Written(database, []byte(name)) {
-			return UsedKey{DB: database, Key: name}
+			return kv.UsedKey{DB: database, Key: name}
 		}
 	}
 }
@@ -111,7 +112,7 @@ func (c *stagedCopy) addRequests(
 		add(c.key.DB, c.write(), func(reply *command.Reply) *katakv.Error { return c.takeWritten(w, reply) })
 	}
 	if !c.fetched && len(c.pages) < 2 {
-		query := encodeFetch(c.source.revision, []fetchRange{{flags: fetchNeeded, budget: maxFetchBytes, from: c.next}})
+		query := kv.EncodeFetch(c.source.revision, []kv.FetchRange{{Flags: kv.FetchNeeded, Budget: kv.MaxFetchBytes, From: c.next}})
 		add(c.source.id.DB, internode.Fetch([]byte(c.source.id.Key), query), c.takePage)
 	}
 }
@@ -124,7 +125,7 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 		return ErrStale
 	}
 	var page []patch.PartChange
-	complete, ok := decodeFetched(bytes.Clone(reply.Array[1].Bulk), func(name, value []byte) {
+	complete, ok := kv.DecodeFetched(bytes.Clone(reply.Array[1].Bulk), func(name, value []byte) {
 		page = append(page, patch.PartChange{Kind: patch.PartSet, Name: name, Value: value})
 	})
 	if !ok || !complete && len(page) == 0 {

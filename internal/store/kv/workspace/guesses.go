@@ -1,10 +1,11 @@
-package kv
+package workspace
 
 import (
 	"bytes"
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // A run that lacks data continues, so that one round of requests covers many keys. But a script often fails or stops if
@@ -94,7 +95,7 @@ func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, 
 }
 
 // miss records that the running command lacks a record or parts, and returns the need to which it adds them.
-func (w *Workspace) miss(id UsedKey, state *cachedKey) *keyNeed {
+func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyNeed {
 	w.run.incomplete, w.run.missed = true, true
 	return w.needs.of(id, state)
 }
@@ -102,11 +103,11 @@ func (w *Workspace) miss(id UsedKey, state *cachedKey) *keyNeed {
 // needSiblings reads ahead for a command like SUNION, which has stopped in its walk through one of several keys. It
 // requests the next parts of the later keys, unless much more is known of them than of that one.
 func (w *Workspace) needSiblings(op *command.Operation) {
-	keys := make([]UsedKey, op.NumKeys())
+	keys := make([]kv.UsedKey, op.NumKeys())
 	for i := range keys {
 		keys[i] = keyOf(op.DB, op.Key(i))
 	}
-	walks := func(id UsedKey) bool { return w.needs.byKey[id] != nil && len(w.needs.byKey[id].walks) > 0 }
+	walks := func(id kv.UsedKey) bool { return w.needs.byKey[id] != nil && len(w.needs.byKey[id].walks) > 0 }
 	at := slices.IndexFunc(keys, walks)
 	if at < 0 {
 		return

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"github.com/katakv/katakv/internal/store/command"

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -43,7 +44,7 @@ var (
 // needs are the requests of a workspace.
 type needs struct {
 	keys  []*keyNeed
-	byKey map[UsedKey]*keyNeed
+	byKey map[kv.UsedKey]*keyNeed
 	// questions are the reads of [host.Ask] without a reply. answers has the replies by encoded operation.
 	questions []command.Operation
 	answers   map[string]listed
@@ -62,19 +63,19 @@ type listed struct {
 
 // keyNeed is what is missing of a key: its record if state is nil, and otherwise parts of that state.
 type keyNeed struct {
-	id        UsedKey
+	id        kv.UsedKey
 	state     *cachedKey
 	names     [][]byte
 	nameBytes int
-	walks     []fetchRange
+	walks     []kv.FetchRange
 }
 
 // of returns the need of a key, which it adds if necessary.
-func (n *needs) of(id UsedKey, state *cachedKey) *keyNeed {
+func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyNeed {
 	need := n.byKey[id]
 	if need == nil {
 		if n.byKey == nil {
-			n.byKey = make(map[UsedKey]*keyNeed)
+			n.byKey = make(map[kv.UsedKey]*keyNeed)
 		}
 		need = &keyNeed{}
 		n.byKey[id], n.keys = need, append(n.keys, need)
@@ -94,39 +95,39 @@ func (n *keyNeed) addPart(name []byte) {
 // addWalk adds the rest of a walk through a value. all is the span of all its parts, and read the cost of those that
 // the walk has visited.
 func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
-	r := fetchRange{
-		flags: fetchNeeded, budget: min(walkGrowth*read, maxFetchBytes), from: bytes.Clone(rest.Start[len(all.Start):]),
+	r := kv.FetchRange{
+		Flags: kv.FetchNeeded, Budget: min(walkGrowth*read, kv.MaxFetchBytes), From: bytes.Clone(rest.Start[len(all.Start):]),
 	}
 	if !bytes.Equal(rest.End, all.End) {
-		r.to = bytes.Clone(rest.End[len(all.Start):])
+		r.To = bytes.Clone(rest.End[len(all.Start):])
 	}
 	if down {
-		r.flags |= fetchDown
+		r.Flags |= kv.FetchDown
 	}
 	n.walks = append(n.walks, r)
 }
 
 // ranges returns the ranges to fetch: what is missing first, then the read-ahead.
-func (n *keyNeed) ranges() []fetchRange {
+func (n *keyNeed) ranges() []kv.FetchRange {
 	if n.state == nil {
-		return []fetchRange{
-			{flags: fetchFew, budget: firstReadAhead}, {flags: fetchFew | fetchDown, budget: firstReadAhead},
+		return []kv.FetchRange{
+			{Flags: kv.FetchFew, Budget: firstReadAhead}, {Flags: kv.FetchFew | kv.FetchDown, Budget: firstReadAhead},
 		}
 	}
 	slices.SortFunc(n.names, bytes.Compare)
 	n.names = slices.CompactFunc(n.names, bytes.Equal)
-	budget := min(seekReadAhead<<min(n.state.fetches, 16), maxFetchBytes) / (len(n.walks) + len(n.names))
-	var missing, ahead []fetchRange
+	budget := min(seekReadAhead<<min(n.state.fetches, 16), kv.MaxFetchBytes) / (len(n.walks) + len(n.names))
+	var missing, ahead []kv.FetchRange
 	for _, name := range n.names {
 		next := append(name[:len(name):len(name)], 0)
-		missing = append(missing, fetchRange{flags: fetchNeeded, from: name, to: next})
+		missing = append(missing, kv.FetchRange{Flags: kv.FetchNeeded, From: name, To: next})
 		if budget >= minReadAhead && len(name) < minReadAhead {
-			ahead = append(ahead, fetchRange{budget: budget / 2, from: next},
-				fetchRange{flags: fetchDown, budget: budget / 2, to: name})
+			ahead = append(ahead, kv.FetchRange{Budget: budget / 2, From: next},
+				kv.FetchRange{Flags: kv.FetchDown, Budget: budget / 2, To: name})
 		}
 	}
 	for _, r := range n.walks {
-		r.budget = max(r.budget, budget)
+		r.Budget = max(r.Budget, budget)
 		missing = append(missing, r)
 	}
 	return append(missing, ahead...)
@@ -150,7 +151,7 @@ func (w *Workspace) needDeclared(m *Member) {
 
 // Expect takes the revision that a key has at its leader, before the first member of a group runs. If neither the
 // workspace nor a local replica has that revision, it requests the key and returns false.
-func (w *Workspace) Expect(id UsedKey, revision katakv.Revision, local Source) (available bool) {
+func (w *Workspace) Expect(id kv.UsedKey, revision katakv.Revision, local Source) (available bool) {
 	if revision == 0 {
 		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
 		return true
@@ -241,11 +242,11 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 	}
 	ranges := need.ranges()
 	if k == nil {
-		return internode.Fetch([]byte(id.Key), encodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {
+		return internode.Fetch([]byte(id.Key), kv.EncodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {
 			return w.takeRecord(id, ranges, reply)
 		}
 	}
-	return internode.Fetch([]byte(id.Key), encodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
+	return internode.Fetch([]byte(id.Key), kv.EncodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
 		if len(reply.Array) == 0 {
 			return w.takeChanged(k)
 		}
@@ -264,7 +265,7 @@ func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
 }
 
 // takeRecord takes the reply to the first fetch of a key.
-func (w *Workspace) takeRecord(id UsedKey, ranges []fetchRange, reply *command.Reply) *katakv.Error {
+func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *command.Reply) *katakv.Error {
 	switch {
 	case reply.Kind == command.ReplyNil:
 		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
@@ -290,7 +291,7 @@ func (w *Workspace) keep(k *cachedKey) {
 }
 
 // takeParts takes the replies to the ranges of a fetch.
-func (k *cachedKey) takeParts(ranges []fetchRange, pages []command.Reply) *katakv.Error {
+func (k *cachedKey) takeParts(ranges []kv.FetchRange, pages []command.Reply) *katakv.Error {
 	if len(pages) == 0 || len(pages) > len(ranges) {
 		return errFetchReply
 	}
@@ -298,18 +299,18 @@ func (k *cachedKey) takeParts(ranges []fetchRange, pages []command.Reply) *katak
 	all := k.value().Span()
 	for i := range pages {
 		var last []byte
-		complete, ok := decodeFetched(bytes.Clone(pages[i].Bulk), func(name, value []byte) {
+		complete, ok := kv.DecodeFetched(bytes.Clone(pages[i].Bulk), func(name, value []byte) {
 			last = slices.Concat(all.Start, name)
 			k.putPart(last, value, true)
 		})
-		span := ranges[i].span(all)
+		span := ranges[i].Span(all)
 		switch {
 		case !ok:
 			return errFetchReply
 		case complete:
 		case last == nil:
 			continue
-		case ranges[i].flags&fetchDown != 0:
+		case ranges[i].Flags&kv.FetchDown != 0:
 			span.Start = last
 		default:
 			span.End = slices.Concat(last, []byte{0})

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -24,9 +25,9 @@ import (
 // The workspace keeps its committed writes, so the next group need not wait until a replica has applied them. It is
 // plain data, for one goroutine at a time.
 type Workspace struct {
-	limits  SandboxLimits
+	limits  kv.SandboxLimits
 	seed    uint64
-	sandbox *Sandbox
+	sandbox *kv.Sandbox
 	cache   keyCache
 	group   group
 	run     memberRun
@@ -59,14 +60,14 @@ type Result struct {
 	// Err is set if the member was refused and rolled back. With [katakv.CodeNoRoom] it belongs into the next group.
 	Err *katakv.Error
 	// Keys are the keys that the member has used so far, without staging keys.
-	Keys []UsedKey
+	Keys []kv.UsedKey
 }
 
 // group is what the finished members of the open group have read. Their writes are in the sandbox.
 type group struct {
 	members int
 	reads   []*keyRead
-	byKey   map[UsedKey]*keyRead
+	byKey   map[kv.UsedKey]*keyRead
 	time    int64
 	// retrying is set after an incomplete run.
 	retrying bool
@@ -90,8 +91,8 @@ type memberRun struct {
 	now        int64
 	incomplete bool
 	missed     bool // the running command has read a record or part that has to be fetched
-	keys       []UsedKey
-	used       map[UsedKey]bool
+	keys       []kv.UsedKey
+	used       map[kv.UsedKey]bool
 }
 
 const (
@@ -108,24 +109,24 @@ var (
 	errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
 )
 
-// NewWorkspace returns an empty workspace. seed makes the random choices of commands differ from those on others.
-func NewWorkspace(seed uint64, limits SandboxLimits) *Workspace {
+// New returns an empty workspace. seed makes the random choices of commands differ from those on others.
+func New(seed uint64, limits kv.SandboxLimits) *Workspace {
 	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, foreign: firstWorkspaceIndex}
-	w.sandbox = NewSandbox(host{w}, limits)
+	w.sandbox = kv.NewSandbox(host{w}, limits)
 	w.Reset()
 	return w
 }
 
 // Reset forgets all keys and the open group. Call it after a commit that has failed or whose result is unknown.
 func (w *Workspace) Reset() {
-	w.cache.keys, w.cache.sweepAt, w.needs, w.sealed = make(map[UsedKey]*cachedKey), 0, needs{}, nil
+	w.cache.keys, w.cache.sweepAt, w.needs, w.sealed = make(map[kv.UsedKey]*cachedKey), 0, needs{}, nil
 	w.beginGroup()
 }
 
 func (w *Workspace) beginGroup() {
 	w.index++
 	w.sandbox.Begin(w.index)
-	w.group, w.cache.owners = group{byKey: make(map[UsedKey]*keyRead)}, make(map[layout.ValueID]*cachedKey)
+	w.group, w.cache.owners = group{byKey: make(map[kv.UsedKey]*keyRead)}, make(map[layout.ValueID]*cachedKey)
 }
 
 // Bytes returns the approximate size of the open group's changes.
@@ -151,7 +152,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	if w.limits.FeatureLevel < feature.Level11 {
 		local = nil
 	}
-	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[UsedKey]bool)}
+	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}
 	w.cache.runs++
 	reads := len(g.reads)
 	var result Result
@@ -251,4 +252,4 @@ func (w host) FieldChecked(of layout.ValueID, at int64, expired bool) {
 	}
 }
 
-func keyOf(database uint8, key []byte) UsedKey { return UsedKey{DB: database, Key: string(key)} }
+func keyOf(database uint8, key []byte) kv.UsedKey { return kv.UsedKey{DB: database, Key: string(key)} }

@@ -1,4 +1,4 @@
-package kv
+package workspace
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
@@ -25,7 +26,7 @@ type Outcome struct {
 	// Writes must be executed in order. They are empty if nothing has changed.
 	Writes []command.Operation
 	// Demands are those of the commands. Writes inherit them; without writes it is up to the caller to enforce them.
-	Demands Demands
+	Demands kv.Demands
 	// Time is the time of the group. UsedTime is set if a command has read it, for instance to compute an expiry time.
 	Time     int64
 	UsedTime bool
@@ -86,7 +87,7 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	byKey := make(map[UsedKey]*patch.Patch, len(records))
+	byKey := make(map[kv.UsedKey]*patch.Patch, len(records))
 	for i := len(patches) - len(records); i < len(patches); i++ {
 		byKey[keyOf(patches[i].DB, patches[i].Key)] = &patches[i]
 	}
@@ -168,7 +169,7 @@ func (w *Workspace) updateCache(now int64) {
 	if len(w.cache.keys) < w.cache.sweepAt {
 		return
 	}
-	maps.DeleteFunc(w.cache.keys, func(_ UsedKey, k *cachedKey) bool {
+	maps.DeleteFunc(w.cache.keys, func(_ kv.UsedKey, k *cachedKey) bool {
 		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
 		return k.local || now-k.keptAt > keptFor
 	})
