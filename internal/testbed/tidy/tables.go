@@ -107,7 +107,9 @@ var Packages = map[string]Rule{
 	"internal/store/kv/layout":              {Pure: true},
 	"internal/store/kv/locks":               {Pure: true},
 	"internal/store/kv/logical":             {Pure: true},
+	"internal/store/kv/parttree":            {Pure: true},
 	"internal/store/kv/snapshot":            {Pure: true},
+	"internal/store/kv/workspace":           {Pure: true},
 	"internal/store/lcs":                    {Pure: true},
 	"internal/store/lua":                    {Pure: true},
 	"internal/store/rdb":                    {Pure: true},
@@ -255,7 +257,7 @@ var Owners = []Owner{
 	{"golang.org/x/sync", []string{"internal/node"}},
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
-		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv",
+		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/parttree",
 		"internal/store/collection/collectiontest",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
@@ -265,7 +267,7 @@ var Owners = []Owner{
 	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
 	{"github.com/zeebo/xxh3", []string{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
-		"internal/store/kv",
+		"internal/store/kv/workspace",
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
