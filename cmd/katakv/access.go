@@ -77,8 +77,7 @@ func passwordHint(err error) string {
 	if _, wanted := adminapi.Refused(err); !wanted && (!ok || reply.Prefix != "NOAUTH" && reply.Prefix != "WRONGPASS") {
 		return ""
 	}
-	return fmt.Sprintf("\nGive the password with --%s or in $%s, "+
-		"and the user, unless it is the default one, with --%s.",
+	return fmt.Sprintf("\nPass the password with --%s or $%s. For a user other than default, add --%s.",
 		passwordFileVariable, config.EnvName(passwordVariable), userVariable)
 }
 
@@ -92,12 +91,12 @@ func (f *accessFlags) read() (*access, error) {
 		}
 	}
 	if a.user != "" && a.password == "" {
-		return nil, fmt.Errorf("there is no password for user %s: it belongs into $%s, or into a file that --%s names",
+		return nil, fmt.Errorf("no password for user %s: set $%s or pass --%s",
 			a.user, config.EnvName(passwordVariable), passwordFileVariable)
 	}
 	if f.files.CA == "" {
 		if f.files != (secure.Files{}) {
-			return nil, errors.New("tls-ca: name the authority's certificates, too")
+			return nil, errors.New("--tls-cert and --tls-key require --tls-ca")
 		}
 		return a, nil
 	}
@@ -127,7 +126,7 @@ func nodeDialer(ctx context.Context) (transport.DialFunc, error) {
 		return transport.DialTCP, nil
 	}
 	if files.Cert == "" {
-		return nil, usagef("nodes hear only who has a node's certificate: name one with --tls-cert and --tls-key")
+		return nil, usagef("peer ports require a node certificate: pass one with --tls-cert and --tls-key")
 	}
 	keeper, err := secure.Open(files, slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -25,7 +25,7 @@ func TestWhoSignsIn(t *testing.T) {
 		{"without a password", "", accessFlags{user: "ops"}, "", "KATAKV_PASSWORD"},
 		{"without the file", "x", accessFlags{passwordFile: file + "2"}, "", "password-file"},
 		{"a certificate alone", "", accessFlags{files: secure.Files{Cert: file}}, "", "tls-ca"},
-		{"an authority that is none", "", accessFlags{files: secure.Files{CA: file}}, "", "holds no certificate"},
+		{"an authority that is none", "", accessFlags{files: secure.Files{CA: file}}, "", "contains no certificate"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("KATAKV_PASSWORD", c.variable)

@@ -116,7 +116,7 @@ type nodeAddress struct {
 func (a *nodeAddress) add(cmd *cobra.Command, port discovery.Port) {
 	a.cmd, a.resolver.Accept = cmd, []discovery.Port{port}
 	cmd.Flags().StringVar(&a.given, "addr", "",
-		"any client port of any node, HOST:PORT; of a list, the first that responds"+addressDefault)
+		"any client port of any node, HOST:PORT; with a list, the first node that responds"+addressDefault)
 }
 
 // get returns the address. The first call resolves it, so a command that needs no node contacts none.

@@ -51,7 +51,7 @@ func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 	}
 	plan := &adminapi.Plan{}
 	if err := json.Unmarshal(textfile.Decode(data), plan); err != nil || plan.Change.Epoch == 0 {
-		return nil, fmt.Errorf("%s holds no plan: make one with katakv plan ... --json", path)
+		return nil, fmt.Errorf("%s is not a plan: create one with 'katakv plan ... --json'", path)
 	}
 	return plan, nil
 }

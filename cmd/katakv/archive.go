@@ -46,8 +46,8 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), v)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is whole: %d shards restored as they were at %s. "+
-				"Copies that equal what the changes lead to: %d\n",
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is intact: %d shards restored as of %s. "+
+				"Base copies that match the replayed changes: %d\n",
 				v.Shards, v.Moment.Local().Format(momentFormat), v.Copies)
 			return err
 		},
@@ -84,7 +84,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	if err != nil {
 		return nil, errors.Join(err, dir.remove())
 	}
-	say("The archive is rebuilt: %s.", room)
+	say("Rebuilding the archive: %s.", room)
 	display := newCopyDisplay(cmd.ErrOrStderr(), p.CopyBytes+p.ChangeBytes, quiet)
 	v, err := a.Verify(ctx, p, dir.path, archive.RestoreOptions{
 		OnProgress: func(bytes int64) { display.showAs("", bytes) }, Fatal: dir.fatal(cmd),

@@ -78,11 +78,12 @@ func (f *archiveFlags) open(ctx context.Context, url string) (*archive.Archive, 
 	}
 	switch {
 	case len(clusters) == 0:
-		return nil, fmt.Errorf("there is no archive at %s: 'katakv status' shows where the cluster has its own", url)
+		return nil, fmt.Errorf("there is no archive at %s: 'katakv status --json' shows the cluster's archive setting",
+			url)
 	case f.cluster != "":
 		return nil, usagef("the archive has no cluster %s: it has %s", f.cluster, strings.Join(names, ", "))
 	}
-	return nil, usagef("the archive has several clusters: name one of them with --cluster: %s",
+	return nil, usagef("the archive has several clusters: select one with --cluster: %s",
 		strings.Join(names, ", "))
 }
 
@@ -112,7 +113,7 @@ func (f *archiveFlags) makeScratch(name string) (*scratch, error) {
 		s.unlock, err = backup.Lock(s.path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make a directory to restore in: %w", err)
+		return nil, fmt.Errorf("create the scratch directory: %w", err)
 	}
 	return s, nil
 }
@@ -121,7 +122,7 @@ func (f *archiveFlags) makeScratch(name string) (*scratch, error) {
 func (s *scratch) remove() error {
 	s.unlock()
 	if err := os.RemoveAll(s.path); err != nil {
-		return fmt.Errorf("remove the directory in which the archive was rebuilt: %w", err)
+		return fmt.Errorf("remove the scratch directory: %w", err)
 	}
 	if s.parent != "" {
 		_ = os.Remove(s.parent) // somebody else may use it by now
@@ -134,7 +135,7 @@ func (s *scratch) remove() error {
 func (s *scratch) room(p *archive.Plan, times int64) (string, error) {
 	free, _, err := disk.Space(s.path)
 	if err != nil {
-		return "", fmt.Errorf("see how much space %s has: %w", s.path, err)
+		return "", fmt.Errorf("check the free space in %s: %w", s.path, err)
 	}
 	text := fmt.Sprintf("it takes up to %s in %s, where %s are free", sizeText(times*(p.CopyBytes+p.ChangeBytes)),
 		s.path, sizeText(int64(free)))
@@ -172,7 +173,7 @@ func planAt(ctx context.Context, a *archive.Archive, text string, say func(forma
 			say("%s", assumed)
 		}
 		if moment.After(now) {
-			return nil, usagef("--at: %s is still to come: leave it out to restore the newest moment",
+			return nil, usagef("--at: %s is in the future: omit --at to use the latest restore point",
 				moment.Format(momentFormat))
 		}
 	}
@@ -185,9 +186,9 @@ func planAt(ctx context.Context, a *archive.Archive, text string, say func(forma
 	case earlier == nil:
 		return nil, err
 	case text != "":
-		return nil, fmt.Errorf("%w\nThe newest moment before it that can be restored: --at %q", err,
+		return nil, fmt.Errorf("%w\nThe nearest earlier restore point: --at %q", err,
 			momentText(earlier))
 	}
-	say("%v. The newest moment that can be restored is taken.", err)
+	say("%v. Using the latest complete restore point.", err)
 	return earlier, nil
 }

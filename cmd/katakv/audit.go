@@ -45,7 +45,8 @@ Unreachable replicas are skipped. The exit code is 1 if a replica differs or cou
 					return err
 				}
 				audits = append(audits, result)
-				if _, err := fmt.Fprintf(out, auditColumns, shard, uint64(result.Index), describeAudit(result)); err != nil {
+				_, err = fmt.Fprintf(out, auditColumns, shard, uint64(result.Index), describeAudit(result))
+				if err != nil {
 					return fmt.Errorf("write the audits: %w", err)
 				}
 			}
@@ -98,12 +99,12 @@ func summarize(w io.Writer, audits []*audit.Result) error {
 	}
 	if differ > 0 {
 		_, _ = fmt.Fprintf(w, "\nReplicas differ in %d of %d shards. "+
-			"Those that are quarantined are replaced: katakv status --wait shows it.\n",
+			"Quarantined replicas are replaced automatically: follow this with 'katakv status --wait'.\n",
 			differ, len(audits))
 	}
 	if partial > 0 {
-		_, _ = fmt.Fprintf(w, "\nNot everything was compared in %d of %d shards: "+
-			"start the nodes that do not answer, then audit again.\n",
+		_, _ = fmt.Fprintf(w, "\nThe audit is incomplete for %d of %d shards: "+
+			"start the unreachable nodes, then audit again.\n",
 			partial, len(audits))
 	}
 	if differ+partial > 0 {

@@ -49,12 +49,12 @@ to start over.`,
 			m, err := backup.Save(cmd.Context(), args[0], cluster, backup.SaveOptions{
 				Release:    versionString(),
 				OnProgress: func(c backup.Counts) { display.show(c.Records, c.Bytes) },
-				OnRetry:    func(err error) { display.say("The backup begins anew: %v", err) },
+				OnRetry:    func(err error) { display.say("Restarting the backup: %v", err) },
 			})
 			display.end()
 			if err != nil {
 				if interrupted(cmd.Context()) {
-					err = errors.New("interrupted: run it again with the same directory, and it begins anew")
+					err = errors.New("interrupted: run the command again with the same directory to start over")
 				}
 				return fmt.Errorf("backup: %w", err)
 			}
@@ -152,17 +152,17 @@ func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJ
 	}
 	for i := range damaged {
 		if _, err := fmt.Fprintf(w, "DAMAGED: %v: %s\n", &damaged[i].File, damaged[i].Problem); err != nil {
-			return fmt.Errorf("write the answer: %w", err)
+			return fmt.Errorf("write the output: %w", err)
 		}
 	}
-	verdict := "everything is whole"
+	verdict := "all files are intact"
 	if len(damaged) > 0 {
 		verdict = fmt.Sprintf("%d of %d files are damaged: use another copy of them, or another backup",
 			len(damaged), len(m.Files))
 	}
 	if _, err := fmt.Fprintf(w, "Backup of cluster %s at %s, %s, %d keys, %s: %s\n",
 		m.Cluster, m.To.Format(time.RFC3339), consistencyText(m), m.Records, sizeText(m.Bytes), verdict); err != nil {
-		return fmt.Errorf("write the answer: %w", err)
+		return fmt.Errorf("write the output: %w", err)
 	}
 	return nil
 }

@@ -154,8 +154,8 @@ func writeBench(w io.Writer, r *bench.Result) error {
 		_, _ = fmt.Fprintf(w, "%d redirects were followed\n", r.Redirects)
 	}
 	if r.Unsent > 0 {
-		_, _ = fmt.Fprintf(w, "%d operations were not sent, since no client was free: "+
-			"the cluster is too slow for this rate, or give more --connections\n",
+		_, _ = fmt.Fprintf(w, "%d operations were not sent, because all clients were busy: "+
+			"lower --rate or raise --connections\n",
 			r.Unsent)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(r.Errors)) {

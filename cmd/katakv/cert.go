@@ -50,8 +50,8 @@ needs ca.key.`,
 			if err := certdir.Dir(dir).CreateCA(); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is for every node and client. Keep %s to yourself.\n"+
-				"Next: katakv cert node NAME HOST... --dir %s\n", ca.Cert, ca.Key, dir)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Copy %s to every node and client. Keep %s secret.\nNext: "+
+				"katakv cert node NAME HOST... --dir %s\n", ca.Cert, ca.Key, dir)
 			return err
 		},
 	}
@@ -100,7 +100,7 @@ func (f *certFlags) add(cmd *cobra.Command) {
 
 func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {
 	if f.life <= 0 {
-		return usagef("valid-for: a certificate lasts longer than %v", f.life)
+		return usagef("valid-for: %v is not a positive duration", f.life)
 	}
 	subject.Life = f.life
 	if err := certdir.Dir(f.dir).Issue(subject); errors.Is(err, certdir.ErrName) {
@@ -109,7 +109,7 @@ func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {
 		return err
 	}
 	files := certdir.Dir(f.dir).Files(subject.Name)
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s and %s last until %s.\n", files.Cert, files.Key,
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s and %s are valid until %s.\n", files.Cert, files.Key,
 		time.Now().Add(f.life).Format(time.DateOnly))
 	return err
 }

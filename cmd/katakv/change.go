@@ -89,7 +89,7 @@ func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
 		return err
 	}
 	if _, err = waitSettled(cmd, &f.node, progress, awaitedShards); err == nil && !f.asJSON {
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), "\nDone: every replica is where it belongs.")
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), "\nDone: rebalancing is complete.")
 	}
 	return err
 }
@@ -120,7 +120,8 @@ func writePlan(w io.Writer, plan *adminapi.Plan, heading string) error {
 		_, _ = fmt.Fprintf(t, "%v\t%s\t%s\t%s\n", m.Shard, nodeOrNone(m.Source), nodeOrNone(m.Target), size)
 	}
 	if len(plan.Moves) > 0 && plan.Spare > 0 {
-		_, _ = fmt.Fprintf(t, "\nMeanwhile any %s may be lost, and every shard goes on.\n", nodesText(plan.Spare))
+		_, _ = fmt.Fprintf(t, "\nDuring the change, all shards tolerate the failure of any %s.\n",
+			nodesText(plan.Spare))
 	}
 	for _, risk := range plan.Risks {
 		_, _ = fmt.Fprintf(t, "Note: %s.\n", risk)
@@ -139,19 +140,19 @@ func describeCost(plan *adminapi.Plan) string {
 			copies++
 		}
 	}
-	text := fmt.Sprintf("%d replicas are to be copied, %d to be given up. No plan can do with fewer than %d moves.",
+	text := fmt.Sprintf("%d replicas will be copied and %d removed. The minimum is %d moves.",
 		copies, len(plan.Moves)-copies, plan.Least)
 	switch cost := plan.Cost; {
 	case copies == 0:
 		return text
 	case cost == nil:
 		return text +
-			"\nHow many bytes that is, and how long it takes, is not known: some shards were not measured yet."
+			"\nSize and duration are unknown: some shards have not been measured yet."
 	case cost.Measured:
-		return text + fmt.Sprintf("\n%s are copied in about %s, at recent rates.",
+		return text + fmt.Sprintf("\nCopying %s takes about %s at recent rates.",
 			sizeText(cost.Bytes), secondsText(cost.Seconds))
 	default:
-		return text + fmt.Sprintf("\n%s are copied in %s at best, which is as fast as nodes may send.",
+		return text + fmt.Sprintf("\nCopying %s takes %s at the full copy-rate.",
 			sizeText(cost.Bytes), secondsText(cost.Seconds))
 	}
 }

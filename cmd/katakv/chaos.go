@@ -68,10 +68,10 @@ func (f *chaosFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	}
 	o := &f.options
 	if o.Clients < 1 || o.Rate < 1 || o.Duration <= 0 {
-		return usagef("clients, rate and duration are positive")
+		return usagef("--clients, --rate and --duration must be positive")
 	}
 	if o.Nodes < chaos.DefaultNodes || o.Nodes > chaos.MaxNodes {
-		return usagef("%d nodes: a cluster that survives the loss of one has %d, and this machine takes %d at most",
+		return usagef("--nodes %d is out of range: use %d to %d",
 			o.Nodes, chaos.DefaultNodes, chaos.MaxNodes)
 	}
 	return f.play(ctx, scenarios, stdout, stderr)
@@ -81,10 +81,10 @@ func (f *chaosFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 func (f *chaosFlags) play(ctx context.Context, scenarios []*chaos.Scenario, stdout, stderr io.Writer) (err error) {
 	o := &f.options
 	if o.Binary, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the katakv executable: %w", err)
 	}
 	if o.Dir, err = os.MkdirTemp("", "katakv-chaos-"); err != nil {
-		return fmt.Errorf("make a directory for the clusters: %w", err)
+		return fmt.Errorf("create a directory for the clusters: %w", err)
 	}
 	o.Progress = stderr
 	var reporting error
@@ -99,7 +99,7 @@ func (f *chaosFlags) play(ctx context.Context, scenarios []*chaos.Scenario, stdo
 	err = errors.Join(err, reporting)
 	failed := slices.ContainsFunc(results, func(r *chaos.Result) bool { return !r.OK() && r.Skipped == "" })
 	if failed && f.report == "" {
-		_, _ = fmt.Fprintf(stderr, "What is left of the scenarios that failed is kept in %s\n", o.Dir)
+		_, _ = fmt.Fprintf(stderr, "The files of the failed scenarios are in %s\n", o.Dir)
 	} else {
 		err = errors.Join(err, os.RemoveAll(o.Dir))
 	}
@@ -166,7 +166,7 @@ func writeChaos(w io.Writer, results []*chaos.Result, took time.Duration) error 
 		sum.Scenarios, took.Round(time.Second), sum.Checked, sum.Kills, sum.PowerCuts, sum.Violations)
 	for _, r := range results {
 		if r.Skipped != "" {
-			_, _ = fmt.Fprintf(w, "%s was left out: %s\n", r.Scenario, r.Skipped)
+			_, _ = fmt.Fprintf(w, "%s was skipped: %s\n", r.Scenario, r.Skipped)
 		}
 		if r.Trouble != "" {
 			_, _ = fmt.Fprintf(w, "%s has no verdict: %s\n", r.Scenario, r.Trouble)

@@ -56,7 +56,7 @@ client has full access, and nodes without --insecure-listen accept only local cl
 
 func (f *createFlags) run(cmd *cobra.Command) error {
 	if f.peers = config.TrimList(f.peers); len(f.peers) == 0 {
-		return usagef("name the nodes: --peers HOST:PORT,...")
+		return usagef("no nodes given: pass --peers HOST:PORT,...")
 	}
 	options, err := f.settings.check()
 	if err != nil {
@@ -66,7 +66,7 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
-		question := fmt.Sprintf("Make one cluster of %d nodes?", len(f.peers))
+		question := fmt.Sprintf("Create a cluster of %d nodes?", len(f.peers))
 		if err := askYes(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {
 			return err
 		}
@@ -92,9 +92,9 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	outcome := "created"
 	switch {
 	case result.Existed:
-		outcome = "was there already; nothing was done"
+		outcome = "already exists; nothing was changed"
 	case result.Resumed:
-		outcome = "created: an earlier attempt was finished"
+		outcome = "created by completing an earlier attempt"
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Cluster %v %s: %d nodes, %d shards, %d replicas each.\n"+
 		"Try: katakv cluster status --addr %s%s\n",
@@ -130,7 +130,7 @@ func askYes(in io.Reader, out io.Writer, question string) error {
 	case "n", "no":
 		return usagef("nothing was done")
 	default:
-		return usagef("nothing was done, as the answer was %q: answer y, or add --yes, with which nobody is asked",
+		return usagef("nothing was done, because the answer was %q: answer y, or pass --yes to skip the prompt",
 			answer)
 	}
 }

@@ -36,9 +36,9 @@ func strays() []config.Stray {
 // describeStray says what is wrong with a variable, and what to do.
 func describeStray(s config.Stray) string {
 	if s.Near != "" {
-		return fmt.Sprintf("the variable %s is no setting and is ignored: did you mean %s?", s.Name, s.Near)
+		return fmt.Sprintf("the variable %s is not a setting and is ignored: did you mean %s?", s.Name, s.Near)
 	}
-	return fmt.Sprintf("the variable %s is no setting and is ignored: 'katakv serve --help' names those that are",
+	return fmt.Sprintf("the variable %s is not a setting and is ignored: 'katakv serve --help' lists the settings",
 		s.Name)
 }
 

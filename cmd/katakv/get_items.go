@@ -126,7 +126,8 @@ func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key string,
 	}
 	items := command.ItemsOf(kind.Text())
 	if items == nil {
-		return fmt.Errorf("the key holds a %s, which this katakv cannot show: is the node newer?", kind.Text())
+		return fmt.Errorf("the key holds a %s, which this version of katakv cannot print: upgrade it, or use redis-cli",
+			kind.Text())
 	}
 	size, err := sendOperation(ctx, conn, items.Size([]byte(key)))
 	if err != nil {
@@ -148,7 +149,7 @@ func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key string,
 		return err
 	}
 	if wanted > 0 && size.Int > int64(wanted) && !f.asJSON {
-		_, err = fmt.Fprintf(notes, "These are %d of %d; --limit 0 prints all.\n", wanted, size.Int)
+		_, err = fmt.Fprintf(notes, "Showing %d of %d; --limit 0 prints all.\n", wanted, size.Int)
 	}
 	return err
 }

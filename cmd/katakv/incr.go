@@ -19,7 +19,7 @@ func newIncrCommand() *cobra.Command {
 			if len(args) == 2 {
 				var err error
 				if by, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-					return usagef("%q is not a whole number of 64 bits", args[1])
+					return usagef("%q is not a 64-bit integer", args[1])
 				}
 			}
 			reply, err := f.write(cmd.Context(), "INCRBY", args[0], by)

@@ -80,7 +80,7 @@ record differs.`,
 
 func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if f.verify && (f.statePath != "" || f.restart) {
-		return usagef("--verify reads everything: it does not go with --resume or --restart")
+		return usagef("--verify cannot be combined with --resume or --restart")
 	}
 	for _, addr := range f.config.Addrs {
 		if err := config.CheckDialled(addr); err != nil {
@@ -122,7 +122,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	if err := run(ctx, in, display, stdout); !errors.Is(err, load.ErrNoKey) {
 		return err
 	}
-	return usagef("%s is no listing of GET /v1/kv: name the field that holds the key with --key", name)
+	return usagef("%s is not a listing from GET /v1/kv: select the key field with --key", name)
 }
 
 // loadAnswer is the output of `katakv load --json`.
@@ -142,7 +142,7 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 		}
 	}
 	if f.config.From.Bytes > 0 {
-		display.say("Resuming after line %d, as %s says (--restart begins anew).", f.config.From.Lines, f.statePath)
+		display.say("Resuming after line %d from %s (use --restart to start over).", f.config.From.Lines, f.statePath)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -174,16 +174,16 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	}
 	switch {
 	case incomplete:
-		return fmt.Errorf("load: %w; the %d records that are there were written", err, progress.Records)
+		return fmt.Errorf("load: %w; the %d complete records were written", err, progress.Records)
 	case err != nil && f.statePath != "" && progress.Lines > 0:
-		return fmt.Errorf("load: %w (everything up to line %d is there; start it again to go on)", err, progress.Lines)
+		return fmt.Errorf("load: %w (loaded up to line %d; run the command again to resume)", err, progress.Lines)
 	case err != nil:
 		return fmt.Errorf("load: %w", err)
 	case f.asJSON:
 		return nil
 	}
-	_, err = fmt.Fprintf(stdout, "%d records written in %.1f s, %.0f records/s; "+
-		"%d bad lines skipped, %d records sent again\n",
+	_, err = fmt.Fprintf(stdout, "%d records written in %.1f s, %.0f records/s; %d bad lines skipped, %d records "+
+		"retried\n",
 		progress.Records, took.Seconds(), float64(progress.Records)/max(took.Seconds(), 1e-9),
 		progress.Bad, progress.Retries)
 	return err
@@ -218,10 +218,10 @@ func (f *loadFlags) runVerify(ctx context.Context, in io.Reader, display *loadDi
 		if f.asJSON {
 			return errSilent
 		}
-		return errors.New("what is stored is not what the file says")
+		return errors.New("the stored data differs from the file")
 	}
 	if incomplete != nil {
-		return fmt.Errorf("verify: %w; the records that are there were compared", incomplete)
+		return fmt.Errorf("verify: %w; the complete records were compared", incomplete)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (d *loadDisplay) show(p load.Progress) {
 	}
 	if p.Problem != "" && !d.reasonShown && time.Since(d.progressed) >= stuckAfter {
 		d.reasonShown = true
-		d.say("Nothing gets through, and it is sent again until something does: %s", p.Problem)
+		d.say("No progress, retrying: %s", p.Problem)
 	}
 	seconds := time.Since(d.began).Seconds()
 	text := fmt.Sprintf("%d records, %.0f/s", p.Records, float64(p.Records)/max(seconds, 1e-9))
@@ -45,7 +45,7 @@ func (d *loadDisplay) show(p load.Progress) {
 		text += fmt.Sprintf(", %d bad", p.Bad)
 	}
 	if p.Retries > 0 {
-		text += fmt.Sprintf(", %d again", p.Retries)
+		text += fmt.Sprintf(", %d retried", p.Retries)
 	}
 	if d.total > 0 {
 		done := float64(p.Bytes) / float64(d.total)

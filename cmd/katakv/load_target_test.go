@@ -71,7 +71,7 @@ func TestLoadGoesOnInTheSameCluster(t *testing.T) {
 				return run(t.Context(), args, strings.NewReader(""), &out, &out), out.String()
 			}
 			first, second := &target{cluster: test.first, takes: lines / 2}, &target{cluster: test.second, takes: lines}
-			if code, out := load(first.start(t)); code != exitFailure || !strings.Contains(out, "start it again to go on") {
+			if code, out := load(first.start(t)); code != exitFailure || !strings.Contains(out, "run the command again to resume") {
 				t.Fatalf("the load that is cut short: got exit code %d, %s", code, out)
 			}
 			addr := second.start(t)

@@ -41,7 +41,7 @@ func TestLoadDisplay(t *testing.T) {
 	display.end()
 	got := strings.Split(lines.String(), "\n")
 	if len(got) != 3 || !strings.HasPrefix(got[0], " 25 %  5 records") || !strings.Contains(got[0], "1 bad") ||
-		!strings.HasPrefix(got[1], "100 %  20 records") || !strings.Contains(got[1], "3 again") {
+		!strings.HasPrefix(got[1], "100 %  20 records") || !strings.Contains(got[1], "3 retried") {
 		t.Errorf("lines: got %q", got)
 	}
 	lines.Reset()

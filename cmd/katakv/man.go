@@ -23,7 +23,7 @@ func newManCommand() *cobra.Command {
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
-				return fmt.Errorf("make the directory of manual pages: %w", err)
+				return fmt.Errorf("create the directory for manual pages: %w", err)
 			}
 			return writeManuals(cmd.Root(), args[0])
 		},

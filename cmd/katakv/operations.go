@@ -106,8 +106,7 @@ be rebalanced.`,
 			if len(args) > 1 {
 				at, err := strconv.ParseUint(args[1], 10, 16)
 				if err != nil || at == 0 || at >= katakv.SlotCount {
-					return placement.Change{}, fmt.Errorf("%q is no slot at which a shard can be split: "+
-						"choose one from 1 to %d",
+					return placement.Change{}, fmt.Errorf("%q is not a valid split point: choose a slot from 1 to %d",
 						args[1], katakv.SlotCount-1)
 				}
 				split.At = katakv.Slot(at)
@@ -130,7 +129,7 @@ func stateParser(state placement.NodeState) func([]string) (placement.Change, er
 func parseNode(text string) (katakv.NodeID, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(text, "n"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, fmt.Errorf("%q is no node: write it like n4", text)
+		return 0, fmt.Errorf("%q is not a node id: use the form n4", text)
 	}
 	return katakv.NodeID(id), nil
 }
@@ -139,7 +138,7 @@ func parseNode(text string) (katakv.NodeID, error) {
 func parseShard(text string) (katakv.ShardID, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(text, "s"), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no shard: write it like s4", text)
+		return 0, fmt.Errorf("%q is not a shard id: use the form s4", text)
 	}
 	return katakv.ShardID(id), nil
 }

@@ -27,7 +27,7 @@ func (v positiveValue) Set(text string) error {
 		return err
 	}
 	if value := v.String(); value == "0" || value == "0s" || strings.HasPrefix(value, "-") {
-		return errors.New("it must be positive; without the flag the default holds")
+		return errors.New("it must be positive; omit the flag to use the default")
 	}
 	return nil
 }

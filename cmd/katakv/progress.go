@@ -88,7 +88,7 @@ func (p *progress) draw(now *progressView) {
 	if p.lines > 0 {
 		_, _ = fmt.Fprintf(&b, "\x1b[%dA\r\x1b[J", p.lines)
 	}
-	_, _ = fmt.Fprintf(&b, "%s%d of %d replicas moved, %d under way\n",
+	_, _ = fmt.Fprintf(&b, "%s%d of %d replicas moved, %d in progress\n",
 		bar(float64(now.Done)/float64(now.Total)), now.Done, now.Total, len(now.Moves))
 	drawn := now.Moves[:min(len(now.Moves), maxMovesDrawn)]
 	for i := range drawn {
@@ -104,13 +104,13 @@ func (m *moveView) line() string {
 	case m.Stage == placement.MoveCancelled:
 		return fmt.Sprintf("%v is cancelled", m.Shard)
 	case m.Stage != placement.MoveCopying:
-		return fmt.Sprintf("%s%v is copied, and what was there before goes", bar(1), m.Shard)
+		return fmt.Sprintf("%s%v is copied; removing the old replica", bar(1), m.Shard)
 	case m.Copy == nil:
-		return fmt.Sprintf("%s%v to %v begins", bar(0), m.Shard, m.Node)
+		return fmt.Sprintf("%s%v to %v is starting", bar(0), m.Shard, m.Node)
 	case m.Copy.SentBytes == 0 && m.Copy.BehindEntries == 0:
-		return fmt.Sprintf("%s%v to %v has everything", bar(1), m.Shard, m.Node)
+		return fmt.Sprintf("%s%v to %v has caught up", bar(1), m.Shard, m.Node)
 	case m.Copy.SentBytes == 0:
-		return fmt.Sprintf("%s%v to %v: %d entries of the log are left", bar(1), m.Shard, m.Node, m.Copy.BehindEntries)
+		return fmt.Sprintf("%s%v to %v: %d log entries behind", bar(1), m.Shard, m.Node, m.Copy.BehindEntries)
 	}
 	whole := m.Copy.SentBytes + m.Copy.LeftBytes
 	return fmt.Sprintf("%s%v to %v: %s of %s", bar(float64(m.Copy.SentBytes)/float64(whole)), m.Shard, m.Node,

@@ -31,7 +31,7 @@ majority of the shard's replicas have the value on disk; an error says whether t
 					return fmt.Errorf("read the value: %w", err)
 				}
 				if len(value) > katakv.MaxValueBytes {
-					return fmt.Errorf("the value is larger than any value may be (%d MiB)", katakv.MaxValueBytes>>20)
+					return fmt.Errorf("the value exceeds the limit of %d MiB", katakv.MaxValueBytes>>20)
 				}
 			}
 			command := []any{"SET", args[0], value}

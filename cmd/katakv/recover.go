@@ -46,7 +46,7 @@ contains no keys or values.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if out == "" {
-				return usagef("say with --out where the report goes")
+				return usagef("no report file given: pass --out FILE")
 			}
 			report, err := survivor.Inspect(args[0], engineDamaged(cmd.ErrOrStderr()))
 			if err != nil {
@@ -82,7 +82,7 @@ omitted node is running.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (out == "") != (len(accept) == 0) {
-				return usagef("--accept and --out belong together: without them the plan is only shown")
+				return usagef("--accept and --out must be used together: omit both to preview the plan")
 			}
 			reports, err := readReports(args, engineDamaged(cmd.ErrOrStderr()))
 			if err != nil {
@@ -176,7 +176,7 @@ func readFile(path string, value any) error {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if err := json.Unmarshal(data, value); err != nil {
-		return fmt.Errorf("%s is not what katakv recover writes: %w", path, err)
+		return fmt.Errorf("%s is not a recovery report or plan: %w", path, err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 // lost.
 func writeRecovery(w io.Writer, p *recovery.Plan) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintf(t, "Cluster %v, whose map was last heard of at epoch %d.\n\nNODE\tSTATE\tPEER\n",
+	_, _ = fmt.Fprintf(t, "Cluster %v, last known epoch %d.\n\nNODE\tSTATE\tPEER\n",
 		p.Old, p.LastEpoch())
 	for _, s := range p.Survivors {
 		state := "survives"
@@ -39,7 +39,7 @@ func writeRecovery(w io.Writer, p *recovery.Plan) error {
 	_, _ = fmt.Fprintln(t)
 	for _, s := range p.Survivors {
 		if s.Suspect != "" {
-			_, _ = fmt.Fprintf(t, "Node %v may have less than it had acknowledged: %s.\n", s.Node, s.Suspect)
+			_, _ = fmt.Fprintf(t, "Node %v may have lost acknowledged writes: %s.\n", s.Node, s.Suspect)
 		}
 	}
 	for _, loss := range p.Needs() {
@@ -47,15 +47,14 @@ func writeRecovery(w io.Writer, p *recovery.Plan) error {
 	}
 	for _, s := range p.Shards {
 		if len(s.Copies) > 0 && s.Copies[0].Quarantined {
-			_, _ = fmt.Fprintf(t, "Shard %v goes on from a state of which some records are wrong, "+
-				"as an audit had found: there is no other.\n",
+			_, _ = fmt.Fprintf(t, "Shard %v is recovered from a replica that failed an audit, because no other "+
+				"survives. Some records are wrong.\n",
 				s.ID)
 		}
 	}
 	if len(p.GivenUp) > 0 {
-		_, _ = fmt.Fprintln(t, "Nodes that are given up must never start again with their old data: "+
-			"together they would be the old\n"+
-			"cluster, beside the new one. If one of their disks can still be read, plan with that, too.")
+		_, _ = fmt.Fprintln(t, "Never restart a node that is given up with its old data: that risks a split brain.\n"+
+			"If its disk is still readable, include it in the plan.")
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write the plan: %w", err)
@@ -65,11 +64,10 @@ func writeRecovery(w io.Writer, p *recovery.Plan) error {
 
 var lossMeaning = map[recovery.Loss]string{
 	recovery.LossWrites: "lost-writes: shards that lost the majority of their voters " +
-		`go on from the survivor listed first.
-  Writes that were acknowledged and had not reached it are lost. Whether there are any, and which, nobody
-  can know any more. The other way round, a write that was answered as failed or unknown may be there.`,
-	recovery.LossShard: "empty-shards: of some shards no replica survives. " +
-		"All keys in their slots are lost: they begin empty.",
+		`are recovered from the survivor listed first.
+  Acknowledged writes that had not reached it are lost, and cannot be identified. Conversely, a write
+  that was reported as failed or unknown may have been applied.`,
+	recovery.LossShard: "empty-shards: some shards have no surviving replica. All keys in their slots are lost.",
 }
 
 func describeCopies(s *recovery.Shard) string {
@@ -130,8 +128,8 @@ func writeAccepted(w io.Writer, p *recovery.Plan, accept []string, out string) e
 	if err := writeFile(out, p); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nThe plan is in %s. No data was changed yet. "+
-		"Next, with that file, for each survivor:\n\n", out)
+	_, err := fmt.Fprintf(w, "\nThe plan is in %s. No data was changed yet. Next, run this on each surviving node:\n\n",
+		out)
 	for _, s := range p.Survivors {
 		if err == nil {
 			_, err = fmt.Fprintf(w, "  katakv recover apply %s DIR    # the data directory of node %v\n", out, s.Node)
@@ -141,14 +139,14 @@ func writeAccepted(w io.Writer, p *recovery.Plan, accept []string, out string) e
 }
 
 func writeApplied(w io.Writer, p *recovery.Plan, done *survivor.Done) error {
-	kept := "It was so already, and nothing was changed."
+	kept := "The plan was already applied, and nothing was changed."
 	if done.Kept != "" {
-		kept = fmt.Sprintf("What was there before is kept: delete it once all is well.\n\n  %s", done.Kept)
+		kept = fmt.Sprintf("The previous state is kept here. Delete it once the cluster is healthy.\n\n  %s", done.Kept)
 	}
-	_, err := fmt.Fprintf(w, `Node %v is part of cluster %v now, which goes on from what survived.
+	_, err := fmt.Fprintf(w, `Node %v now belongs to the recovered cluster %v.
 %s
 
-Next: when the plan is applied on every survivor, start them as ever. Then let new nodes join:
+Next: when the plan is applied on every survivor, start them as usual. Then add new nodes:
 
   katakv serve --data NEWDIR --join %s
 `, done.Node, p.Map.Cluster, kept, p.Map.Node(done.Node).Addresses.Peer)

@@ -57,7 +57,7 @@ With --database and --into, restore one database into an empty database of a liv
 			}
 			for _, name := range []string{"at", "list", "prefix", "cluster", "scratch"} {
 				if cmd.Flags().Changed(name) {
-					return usagef("--%s is for archives, and %s is none", name, args[0])
+					return usagef("--%s requires an archive, but %s is not one", name, args[0])
 				}
 			}
 			return f.run(cmd, args[0])
@@ -117,7 +117,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	written, err := f.restore(ctx, dir, cluster, newCopyDisplay(cmd.ErrOrStderr(), total, f.quiet))
 	if err != nil {
 		if interrupted(ctx) {
-			err = errors.New("interrupted: run it again, and it goes on where it was")
+			err = errors.New("interrupted: run the command again to resume")
 		}
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -132,11 +132,11 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	}
 	writeLeftOut(cmd.OutOrStdout(), written.LeftOut)
 	if written.Users > 0 {
-		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Users restored: %d. Clients sign in as in the old cluster\n",
+		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Users restored: %d. Clients authenticate as in the old cluster\n",
 			written.Users)
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys restored in %v, as the cluster counts them too; "+
-		"%d had expired since the backup\n",
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys restored in %v, key count verified; %d had expired since the "+
+		"backup\n",
 		written.Records, took.Round(time.Millisecond), written.Expired)
 	return err
 }
@@ -146,7 +146,7 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 ) (*backup.Written, error) {
 	defer display.end()
 	f.options.OnResume = func(w backup.Written) {
-		display.say("Going on behind %d keys that were restored before (--restart begins anew).", w.Records)
+		display.say("Resuming after %d restored keys (use --restart to start over).", w.Records)
 		display.from = w.Bytes
 	}
 	f.options.OnProgress = func(w backup.Written) { display.show(w.Records, w.Bytes) }
@@ -154,7 +154,7 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 	f.options.OnTrouble = func(err error) {
 		if now := time.Now(); now.Sub(lastNotice) > plainProgressInterval {
 			lastNotice = now
-			display.say("Something is sent again: %v", err)
+			display.say("Retrying: %v", err)
 		}
 	}
 	return backup.Restore(ctx, dir, cluster, f.options)
@@ -164,7 +164,7 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 func (f *restoreFlags) choose() error {
 	if f.database < 0 {
 		if f.into >= 0 {
-			return usagef("--into goes with --database, which says what to restore there")
+			return usagef("--into requires --database")
 		}
 		return nil
 	}
@@ -172,8 +172,8 @@ func (f *restoreFlags) choose() error {
 		f.into = f.database
 	}
 	if f.database > slot.Single || f.into > slot.Single {
-		return usagef("databases are numbered 0 to 15, "+
-			"and %d is the one that only the plain port has where plain-database-0 is single",
+		return usagef("databases are numbered 0 to 15; with plain-database-0=single, use %d for database 0 of the "+
+			"plain port",
 			slot.Single)
 	}
 	f.options.Choice = backup.Choice{One: true, From: uint8(f.database), Into: uint8(f.into)}

@@ -39,7 +39,7 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	say("The cluster is restored as it was at %s.", momentText(p))
+	say("Restoring the cluster as of %s.", momentText(p))
 	if err := f.rebuild(cmd, a, p, dir, say); err != nil {
 		if interrupted(ctx) {
 			err = errors.New("interrupted: nothing has been written to the cluster")
@@ -47,7 +47,7 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 		return fmt.Errorf("restore: %w", errors.Join(err, dir.remove()))
 	}
 	if err := f.run(cmd, filepath.Join(dir.path, archive.BackupName)); err != nil {
-		say("To go on, run the command again with --at %q. Until then, %s keeps what is needed.", momentText(p),
+		say("To resume, run the command again with --at %q. The rebuilt data is kept in %s.", momentText(p),
 			dir.path)
 		return err
 	}
@@ -79,7 +79,7 @@ func (f *restoreFlags) rebuild(
 	if err != nil {
 		return err
 	}
-	say("First it is rebuilt on this machine: %s.", room)
+	say("Rebuilding the data on this machine: %s.", room)
 	options := archive.RestoreOptions{Release: versionString(), Fatal: dir.fatal(cmd)}
 	if f.database >= 0 || f.prefix != "" {
 		options.Keep = func(database uint8, key []byte) bool {
@@ -88,7 +88,7 @@ func (f *restoreFlags) rebuild(
 	}
 	reading := newCopyDisplay(cmd.ErrOrStderr(), p.CopyBytes+p.ChangeBytes, f.quiet)
 	options.OnProgress = func(bytes int64) { reading.showAs("reading the archive, ", bytes) }
-	options.OnDamage = func(err error) { say("An older copy is used: %v", err) }
+	options.OnDamage = func(err error) { say("Using an older base copy: %v", err) }
 	var writing *copyDisplay
 	options.OnExport = func(c backup.Counts) {
 		if writing == nil {
@@ -103,7 +103,7 @@ func (f *restoreFlags) rebuild(
 		writing.end()
 	}
 	if err == nil && options.Keep != nil && m.Records == 0 {
-		err = errors.New("there were no such keys at that moment")
+		err = errors.New("no keys match at that restore point: check --database, --prefix and --at")
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archiv
 	text := func(t time.Time) string { return t.Local().Format(momentFormat) }
 	_, _ = fmt.Fprintf(&b, "Cluster %s: %s in %d objects\n", c.Cluster, sizeText(c.Bytes), c.Objects)
 	if n := len(c.Copies); n > 0 {
-		_, _ = fmt.Fprintf(&b, "Copies of shards: %d, from %s to %s\n", n, text(c.Copies[0].Time),
+		_, _ = fmt.Fprintf(&b, "Base copies: %d, from %s to %s\n", n, text(c.Copies[0].Time),
 			text(c.Copies[n-1].Time))
 	}
 	if c.Verified == nil {
@@ -133,14 +133,14 @@ func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archiv
 		_, _ = fmt.Fprintf(&b, "MISSING: %s\n", c.Problem)
 	}
 	if len(c.Periods) == 0 {
-		_, _ = fmt.Fprintln(&b, "No moment can be restored")
+		_, _ = fmt.Fprintln(&b, "No restore points")
 	}
 	for _, p := range c.Periods {
-		_, _ = fmt.Fprintf(&b, "Any second can be restored from %s\n                             to %s\n",
+		_, _ = fmt.Fprintf(&b, "Restorable from %s\n             to %s\n",
 			text(p.From), text(p.To))
 	}
 	if _, err := out.Write(b.Bytes()); err != nil {
-		return fmt.Errorf("write the answer: %w", err)
+		return fmt.Errorf("write the output: %w", err)
 	}
 	return nil
 }

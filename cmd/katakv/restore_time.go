@@ -50,12 +50,13 @@ func parseMoment(text string, now time.Time) (moment time.Time, assumed string, 
 	}
 	for _, shift := range []time.Duration{-time.Hour, time.Hour} {
 		if other := moment.Add(shift); other.Format(wall) == moment.Format(wall) {
-			return moment, "", fmt.Errorf("%s came twice on that day, as clocks were put back: add %s or %s", parts[2],
+			return moment, "", fmt.Errorf("%s is ambiguous on that day, because clocks were put back: add %s or %s",
+				parts[2],
 				moment.Format("-0700"), other.Format("-0700"))
 		}
 	}
 	if !known {
-		assumed = fmt.Sprintf("%q has no time zone: the one of this machine is assumed, %s", text,
+		assumed = fmt.Sprintf("%q has no time zone: assuming local time, %s", text,
 			moment.Format("MST (-0700)"))
 	}
 	return moment, assumed, nil
@@ -80,6 +81,6 @@ func parseZone(text string, local *time.Location) (zone *time.Location, known bo
 			return zone, true, nil
 		}
 	}
-	return nil, false, fmt.Errorf("time zone %q: write the difference to UTC, such as +0100, or a name such as "+
-		"Europe/Berlin", text)
+	return nil, false, fmt.Errorf("time zone %q: use a UTC offset, such as +0100, or a name such as Europe/Berlin",
+		text)
 }

@@ -115,7 +115,7 @@ func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("a line is longer than a key may be, %d bytes", katakv.MaxKeyBytes)
+		return fmt.Errorf("a line exceeds the maximum key size of %d bytes", katakv.MaxKeyBytes)
 	}
 	return lines.Err()
 }

@@ -29,7 +29,7 @@ func TestRingCompare(t *testing.T) {
 		{"standard input", []string{"--keys", "-", "--svg", drawing}, "a\r\nb\n\nc", exitOK, "3 keys (from standard input)"},
 		{"as JSON", []string{"--json"}, "", exitOK, `"name":"KataKV"`},
 		{"no file", []string{"--keys", filepath.Join(dir, "none")}, "", exitFailure, "read the keys"},
-		{"long line", []string{"--keys", "-"}, strings.Repeat("k", 70000), exitFailure, "longer than a key may be"},
+		{"long line", []string{"--keys", "-"}, strings.Repeat("k", 70000), exitFailure, "exceeds the maximum key size"},
 		{"too few nodes", []string{"--nodes", "3", "--copies", "3"}, "", exitUsage, "want more nodes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -73,7 +73,7 @@ func redisHint(cmd *cobra.Command, args []string) string {
 	if !known {
 		return ""
 	}
-	return fmt.Sprintf("%s is a command of Redis: send it with redis-cli to a plain port (7300 by default). "+
+	return fmt.Sprintf("%s is a Redis command: send it with redis-cli to a plain port (7300 by default). "+
 		"'katakv get KEY' shows keys of any type.\n",
 		strings.ToUpper(spec.Name))
 }
@@ -97,9 +97,9 @@ func group(cmd *cobra.Command, args []string) error {
 		names = append(names, c.Name())
 	}
 	if near := config.Nearest(args[0], names); near != "" {
-		return usagef("there is no command %q: did you mean %s?", args[0], near)
+		return usagef("unknown command %q: did you mean %s?", args[0], near)
 	}
-	return usagef("there is no command %q; there are: %s", args[0], strings.Join(names, ", "))
+	return usagef("unknown command %q: use one of %s", args[0], strings.Join(names, ", "))
 }
 
 // suggestFlag adds to the error for an unknown flag which one was probably meant.
@@ -113,8 +113,8 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	if near := config.Nearest(unknown.GetSpecifiedName(), names); near != "" {
 		err = fmt.Errorf("%w: did you mean --%s?", err, near)
 	} else if cmd.GroupID == "data" {
-		err = fmt.Errorf("%w: a key or value that begins with a dash stands last, behind --, "+
-			"as in 'katakv incr stock -- -3'",
+		err = fmt.Errorf("%w: put a key or value that begins with a dash last, after --, as in 'katakv incr "+
+			"stock -- -3'",
 			err)
 	}
 	return &usageError{err}

@@ -50,7 +50,7 @@ interrupted, run it again.`,
 			return f.report(cmd, switchedOver{s.Follow, pause.Seconds()}, text)
 		},
 	}
-	f.add(cmd, "go ahead although users, scripts, functions or size limits were not replicated")
+	f.add(cmd, "proceed even if users, scripts, functions or size limits were not replicated")
 	flags := cmd.Flags()
 	flags.StringVar(&s.Primary, "primary", "", "any client port of the primary (default: from the standby's setting)")
 	flags.StringVar(&s.Follow, "follow", "",

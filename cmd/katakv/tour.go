@@ -48,10 +48,10 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	}
 	o := &f.options
 	if o.Binary, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the katakv executable: %w", err)
 	}
 	if o.Dir, err = os.MkdirTemp("", "katakv-tour-"); err != nil {
-		return fmt.Errorf("make a directory for the cluster: %w", err)
+		return fmt.Errorf("create a directory for the cluster: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	out := cmd.OutOrStdout()

@@ -111,9 +111,9 @@ func camelCase(name string) string {
 
 var (
 	// errNotShown means that the command itself was answered, and only its journey cannot be shown.
-	errNotShown = errors.New("the command was answered, but its journey cannot be shown")
+	errNotShown = errors.New("the command completed, but its trace cannot be shown")
 	// errNoJourney is the error for a reply to KATA JOURNEY in an unknown form.
-	errNoJourney = errors.New("the answer is no journey: is the node of another version?")
+	errNoJourney = errors.New("unexpected reply to KATA JOURNEY: use the same version of katakv as the node")
 )
 
 // parseJourney splits the answer to KATA JOURNEY into the reply of the traced command and its journey.

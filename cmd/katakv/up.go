@@ -107,12 +107,12 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 		return err
 	}
 	if f.options.FirstPort < 0 {
-		return usagef("%s: a port is a number from 1 to 65535, and 0 means any that are free", firstPortFlag)
+		return usagef("%s: use a port from 1 to 65535, or 0 for any free ports", firstPortFlag)
 	}
 	f.options.SetCluster(settings)
 	f.options.Sentinel, f.options.RestartHung = true, true
 	if f.options.Binary, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the katakv executable: %w", err)
 	}
 	f.options.ServeArgs = strings.Fields(f.serveArgs)
 	signIn, err := f.access.read()
@@ -149,8 +149,8 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 		_, _ = fmt.Fprintln(progress, "All nodes have stopped. The data is kept.")
 	}()
 	if c.PortTaken != "" {
-		_, _ = fmt.Fprintf(progress, "%s is taken, so other ports were chosen. "+
-			"They are kept; --%s chooses those of a new cluster.\n",
+		_, _ = fmt.Fprintf(progress, "%s is taken, so other ports were chosen. Later runs reuse them. "+
+			"Use --%s to choose the ports of a new cluster.\n",
 			c.PortTaken, firstPortFlag)
 	}
 	replaceLost(starting, progress, c)
@@ -169,7 +169,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	}
 	_, err = adminapi.FetchCluster(ctx, c.Nodes[0].HTTP, watchTimeout)
 	if _, wrong := adminapi.Refused(err); wrong && signIn.password != "" {
-		_, _ = fmt.Fprintln(progress, "The password is wrong: the cluster runs, and tells nothing of itself here.")
+		_, _ = fmt.Fprintln(progress, "The password is wrong: the cluster is running, but its status cannot be shown.")
 		ctx = adminapi.WithClientOptions(ctx, anonymous) // each further wrong password would delay the next answer
 	}
 	watch(ctx, progress, c, events)
@@ -180,11 +180,11 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 // copies of their replicas.
 func replaceLost(ctx context.Context, progress io.Writer, c *localcluster.Cluster) {
 	for _, n := range c.Lost {
-		_, _ = fmt.Fprintf(progress, "%s is gone. "+
-			"Another node has joined in its place, and gets copies from the others.\n",
+		_, _ = fmt.Fprintf(progress, "%s is missing. "+
+			"A replacement node has joined, and its replicas are being rebuilt.\n",
 			n.Data)
 		if err := declareDead(ctx, c.Nodes[0].HTTP, n.Peer); err != nil {
-			_, _ = fmt.Fprintf(progress, "It has to wait until the old one is declared dead (%v): "+
+			_, _ = fmt.Fprintf(progress, "Rebuilding waits until the old node is declared dead (%v): "+
 				"see 'katakv dead --help'.\n", err)
 		}
 	}

@@ -65,7 +65,7 @@ func writeReady(w io.Writer, c *localcluster.Cluster, took time.Duration, ca str
 	}
 	if locked {
 		redis, own = redis+" --askpass", own+" --"+passwordFileVariable+" FILE"
-		_, _ = fmt.Fprintf(w, "\nThe cluster wants a password. "+
+		_, _ = fmt.Fprintf(w, "\nThe cluster requires a password. "+
 			"redis-cli asks for it below; katakv reads it from FILE, or from $%s.\n",
 			config.EnvName(passwordVariable))
 	}
@@ -83,7 +83,7 @@ Try:
   %s get user:101 --addr %s%s
   %s status --addr %s%s
   %s://%s/readyz
-%sOpen %s://%s in a browser to see all of it. Ctrl-C stops all nodes.
+%sOpen %s://%s in a browser for the web console. Ctrl-C stops all nodes.
 
 `, set, redis, port(last.Plain), width, fmt.Sprintf("%s -c -p %s", redis, port(first.Cluster)),
 		os.Args[0], last.Plain, own,

@@ -45,7 +45,7 @@ func watch(ctx context.Context, w io.Writer, c *localcluster.Cluster, events <-c
 func describe(e localcluster.Event) string {
 	switch {
 	case e.Started:
-		return fmt.Sprintf("node n%d was started again as process %d", e.Node.ID, e.Node.PID())
+		return fmt.Sprintf("node n%d was restarted as process %d", e.Node.ID, e.Node.PID())
 	case e.Hung:
 		return fmt.Sprintf("node n%d hung and was killed by sentinel-watchdog (log: %s)", e.Node.ID, e.Node.Log)
 	case e.Err != nil:
@@ -62,8 +62,8 @@ func look(ctx context.Context, c *localcluster.Cluster) string {
 		view, err := adminapi.FetchCluster(ctx, n.HTTP, watchTimeout)
 		switch refused, _ := adminapi.Refused(err); {
 		case refused:
-			return "the cluster wants a password: with --" + passwordFileVariable +
-				" FILE what happens in it is shown here"
+			return "the cluster requires a password: pass --" + passwordFileVariable +
+				" FILE to see its status here"
 		case err != nil:
 			continue
 		}
@@ -77,5 +77,5 @@ func look(ctx context.Context, c *localcluster.Cluster) string {
 		}
 		return fmt.Sprintf("%s; leaders: %s; epoch %d", state, strings.Join(leaders, ", "), view.Epoch)
 	}
-	return "no node answers"
+	return "no node is reachable"
 }

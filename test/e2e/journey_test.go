@@ -28,7 +28,7 @@ func TestJourney(t *testing.T) {
 		}
 		if strings.Contains(put.Stderr, "forwarded to") {
 			forwarded++
-			harness.WantTold(t, "put", put.Stderr, "received the forward", "has the answer of", "~ told by another node")
+			harness.WantTold(t, "put", put.Stderr, "received the forward", "has the answer of", "~ timed on another node")
 		}
 		wantTrace(t, trace, "SET")
 		token := "--session=" + harness.Do(t, writer, "KATA", "SESSION").Text()

@@ -173,9 +173,9 @@ func TestReadLevelsRefuseTokens(t *testing.T) {
 	conn := harness.Dial(t, c.Nodes[0].Plain)
 	for name, tt := range map[string]struct{ token, want string }{
 		"forged":  {string(forged), "checksum"},
-		"cut":     {mine[:len(mine)-3], "cut"},
+		"cut":     {mine[:len(mine)-3], "truncated"},
 		"foreign": {token(other.Nodes[0].Plain), "belongs to cluster"},
-		"empty":   {"", "cut short"},
+		"empty":   {"", "truncated"},
 	} {
 		_, err := conn.Do(t.Context(), "KATA", "SESSION", tt.token)
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), "KATA SESSION") {

@@ -33,7 +33,7 @@ func TestHealthIsWhatWritesFind(t *testing.T) {
 					t.Errorf("%d nodes killed: every shard takes writes, so this shows nothing", killed+1)
 				}
 			}
-			if r := harness.RunKatakv(t, "audit", "--addr", survivors[0].HTTP); r.Code != 1 || !strings.Contains(r.Stdout, "Not everything was compared") {
+			if r := harness.RunKatakv(t, "audit", "--addr", survivors[0].HTTP); r.Code != 1 || !strings.Contains(r.Stdout, "The audit is incomplete") {
 				t.Errorf("an audit without node 1: %+v", r)
 			}
 			harness.Eventually(t, func() error { // the timeout may expire before the first answer

@@ -66,7 +66,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	harness.WantFailure(t, 1, "you did not accept: lost-writes", "recover", "plan", survivor.Data, "--accept", "empty-shards", "--out", plan)
 	t.Log(mustRun(t, "recover", "plan", survivor.Data, "--accept", "lost-writes", "--out", plan))
 	applyCutShort(t, plan, survivor)
-	harness.WantTold(t, "applying it again", mustRun(t, "recover", "apply", plan, survivor.Data), "It was so already")
+	harness.WantTold(t, "applying it again", mustRun(t, "recover", "apply", plan, survivor.Data), "already applied")
 
 	if err := survivor.Start(); err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestRecoverFromTwoSurvivors(t *testing.T) {
 		mustRun(t, "recover", "inspect", n.Data, "--out", reports[i])
 	}
 	planning := append([]string{"recover", "plan"}, reports...)
-	harness.WantFailure(t, 1, "node n1, which would be given up, runs", planning...)
+	harness.WantFailure(t, 1, "node n1 would be removed, but is still running", planning...)
 	for _, n := range survivors {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ func TestNodeJoins(t *testing.T) {
 	}})
 	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "SET", "k", "v")
 	harness.WantGet(t, harness.Join(t, c).Plain, "k", "v")
-	harness.WantTold(t, "drain --wait", harness.Change(t, c, "drain", "n2", "--wait"), "Begun:", "are to be copied", "Done: every replica is where it belongs.\n")
+	harness.WantTold(t, "drain --wait", harness.Change(t, c, "drain", "n2", "--wait"), "Begun:", "will be copied", "Done: rebalancing is complete.\n")
 	harness.Change(t, c, "remove", "n2")
 	if err := <-ended; err != nil || strings.Contains(c.Nodes[1].LogTail(), "level=ERROR") {
 		t.Errorf("the node that was removed ended with %v, and logged\n%s", err, c.Nodes[1].LogTail())

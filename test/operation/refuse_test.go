@@ -20,12 +20,12 @@ func TestBadFlags(t *testing.T) {
 		{"unknown command", []string{"seve"}},
 		{"did you mean --peer-listen?", []string{"serve", "--data", "x", "--peer-lisen", "127.0.0.1:1"}},
 		{`"lots" is not a size`, []string{"serve", "--data", "x", "--memory", "lots"}},
-		{"name the nodes: --peers", []string{"cluster", "create"}},
+		{"pass --peers", []string{"cluster", "create"}},
 		{"did you mean create?", []string{"cluster", "crate"}},
 		{"max-value-bytes", []string{"cluster", "create", "--peers", "127.0.0.1:1", "--max-value-bytes", "1GiB"}},
 		{"between 1s and 24h", []string{"cluster", "create", "--peers", "127.0.0.1:1", "--request-retention", "25h"}},
 		{"received 0: katakv get KEY", []string{"get"}},
-		{"not a whole number", []string{"incr", "k", "much"}},
+		{"not an integer", []string{"incr", "k", "much"}},
 	}
 	for _, test := range tests {
 		harness.WantFailure(t, 2, test.words, test.args...)

@@ -125,8 +125,8 @@ func TestStrangersAreRefused(t *testing.T) {
 		args       []string
 		here, told string // what the node's log says, and the stranger's
 	}{
-		{"without a certificate", nil, "it speaks no TLS", "it speaks TLS only"},
-		{"of another authority", theirs.files("node"), "refuses this one's certificate", "not of the authority"},
+		{"without a certificate", nil, "it does not use TLS", "it speaks TLS only"},
+		{"of another authority", theirs.files("node"), "rejected this certificate", "not signed by a trusted CA"},
 	} {
 		t.Run(stranger.name, func(t *testing.T) {
 			var attempts atomic.Int64
@@ -182,12 +182,12 @@ func TestStrangersAreRefused(t *testing.T) {
 	if cookies := signedIn.Cookies(); len(cookies) != 1 || !cookies[0].Secure {
 		t.Errorf("a browser that signs in over TLS gets %s, %v, want a cookie for TLS only", signedIn.Status, cookies)
 	}
-	harness.WantFailure(t, 1, "not for a node", append([]string{"cluster", "create", "--peers", n.Peer}, ours.files("app")...)...)
+	harness.WantFailure(t, 1, "not a node certificate", append([]string{"cluster", "create", "--peers", n.Peer}, ours.files("app")...)...)
 
 	ours.make(t, "node", "node") // renews it
 	harness.Eventually(t, func() error {
 		log, err := os.ReadFile(n.Log)
-		if err == nil && !strings.Contains(string(log), "new TLS files are in force") {
+		if err == nil && !strings.Contains(string(log), "reloaded the TLS files") {
 			err = errors.New("the node has not taken its new certificate")
 		}
 		return err

@@ -179,7 +179,7 @@ func TestUpGoesOnWithoutLostData(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	harness.WantFailure(t, 1, "2 of 3 nodes have no data any more", "up", "--data", dir)
+	harness.WantFailure(t, 1, "2 of 3 nodes have lost their data", "up", "--data", dir)
 }
 
 // TestNoNodeOutlivesUp kills up itself, with one of its nodes paused.
@@ -264,7 +264,7 @@ func TestUpWithAPassword(t *testing.T) {
 		password, want string
 		args           []string
 	}{
-		{"", "with --password-file FILE what happens in it is shown here", nil},
+		{"", "pass --password-file FILE to see its status here", nil},
 		{"hush", "  ready; leaders: n1", []string{"--password-file", password}},
 		{"wrong", "The password is wrong", []string{"--password-file", password}},
 	} {
@@ -284,7 +284,7 @@ func TestUpWithAPassword(t *testing.T) {
 		t.Cleanup(func() { _ = cmd.Process.Kill() })
 		harness.Eventually(t, func() error {
 			text, err := os.ReadFile(shown.Name())
-			if err == nil && (!strings.Contains(string(text), "The cluster wants a password.") || !strings.Contains(string(text), test.want)) {
+			if err == nil && (!strings.Contains(string(text), "The cluster requires a password.") || !strings.Contains(string(text), test.want)) {
 				err = fmt.Errorf("want %q in %s", test.want, text)
 			}
 			return err

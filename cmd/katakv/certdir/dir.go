@@ -20,7 +20,7 @@ import (
 const CA = "ca"
 
 // ErrName rejects a subject whose name is reserved, or is not a plain file name.
-var ErrName = errors.New("cannot be the name of a certificate's files")
+var ErrName = errors.New("is not a valid certificate name: use a plain file name other than ca")
 
 // Dir is the path of a certificate directory.
 type Dir string
@@ -40,11 +40,11 @@ func (d Dir) CreateCA() error {
 	ca := d.Files(CA)
 	for _, path := range []string{ca.Cert, ca.Key} {
 		if _, err := os.Lstat(path); err == nil {
-			return fmt.Errorf("%s exists: move it away if you want another authority", path)
+			return fmt.Errorf("%s exists: move it away to create a new CA", path)
 		}
 	}
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
-		return fmt.Errorf("make a directory for certificates: %w", err)
+		return fmt.Errorf("create a directory for certificates: %w", err)
 	}
 	host, _ := os.Hostname() // time and host in the name distinguish authorities
 	now := time.Now()
@@ -69,9 +69,9 @@ func (d Dir) Issue(subject authority.Subject) error {
 	cert, err := textfile.Read(ca.Cert)
 	key, failed := textfile.Read(ca.Key)
 	if err = errors.Join(err, failed); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no authority in %s: make one with katakv cert ca --dir %s", d, d)
+		return fmt.Errorf("no CA found in %s: create one with katakv cert ca --dir %s", d, d)
 	} else if err != nil {
-		return fmt.Errorf("read the authority: %w", err)
+		return fmt.Errorf("read the CA: %w", err)
 	}
 	issued, err := authority.Pair{Cert: cert, Key: key}.Issue(subject, time.Now())
 	if err != nil {

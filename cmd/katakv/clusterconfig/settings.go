@@ -45,7 +45,7 @@ var Settings = []Setting{
 		"interval between replica audits of each shard", func(value string) (placement.Change, error) {
 			d, err := time.ParseDuration(value)
 			return placement.Change{SetAuditEvery: &placement.SetAuditEvery{AuditEvery: d}},
-				notZero(d, err, "for hardly any audits give a long time, such as 8760h")
+				notZero(d, err, "to audit rarely, use a long interval, such as 8760h")
 		},
 	},
 	{
@@ -69,7 +69,7 @@ var Settings = []Setting{
 		"on-disk size at which a shard is split", func(value string) (placement.Change, error) {
 			n, err := config.ParseBytes(value)
 			return placement.Change{SetSplitBytes: &placement.SetSplitBytes{SplitBytes: n}},
-				notZero(n, err, "auto-split=false keeps shards from being split")
+				notZero(n, err, "auto-split=false disables automatic splits")
 		},
 	},
 	{
@@ -78,7 +78,7 @@ var Settings = []Setting{
 		func(value string) (placement.Change, error) {
 			n, err := strconv.Atoi(value)
 			return placement.Change{SetMoves: &placement.SetMoves{Moves: n}},
-				notZero(n, err, "hold=true keeps moves from beginning")
+				notZero(n, err, "hold=true pauses replica moves")
 		},
 	},
 	{
@@ -222,7 +222,7 @@ var Settings = []Setting{
 		func(value string) (placement.Change, error) {
 			n, err := config.ParseBytes(value)
 			return placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: n}},
-				notZero(n, err, "archive=none, feed=false and feed-streams=none keep shards from having a history")
+				notZero(n, err, "archive=none, feed=false and feed-streams=none disable the change history")
 		},
 	},
 	{
@@ -308,7 +308,7 @@ func Parse(args []string) (_ placement.Change, err error) {
 func parseSetting(arg string) (placement.Change, error) {
 	name, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return placement.Change{}, fmt.Errorf("%q is no setting: write NAME=VALUE", arg)
+		return placement.Change{}, fmt.Errorf("%q is not a setting: use NAME=VALUE", arg)
 	}
 	names := make([]string, len(Settings))
 	for i, s := range Settings {
@@ -328,6 +328,6 @@ func parseSetting(arg string) (placement.Change, error) {
 		}
 		return change, nil
 	}
-	return placement.Change{}, fmt.Errorf("there is no setting %q of a running cluster: there are %s",
+	return placement.Change{}, fmt.Errorf("unknown cluster setting %q: use one of %s",
 		name, strings.Join(names, ", "))
 }

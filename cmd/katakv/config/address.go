@@ -58,9 +58,9 @@ func (c *Config) checkExposure(name, host, address string) error {
 	}
 	why, remedy := "this node has no TLS", "give it a certificate (--tls-cert, --tls-key, --tls-ca)"
 	if c.Secured() {
-		why, remedy = "with --tls-mode prefer it also speaks without TLS", "use --tls-mode require"
+		why, remedy = "with --tls-mode prefer it also accepts plaintext", "use --tls-mode require"
 	}
-	danger := "passwords and data could be read on their way"
+	danger := "passwords and data could be read in transit"
 	if name == "peer" {
 		danger = "anyone who connects could read and change everything"
 	}
@@ -74,7 +74,7 @@ func (c *Config) checkExposure(name, host, address string) error {
 func checkAdvertised(listenHost, listen, advertised string) error {
 	if advertised == "" {
 		if isUnspecified(listenHost) {
-			return fmt.Errorf("others cannot dial %s: say how they reach this node, HOST:PORT", listen)
+			return fmt.Errorf("others cannot dial %s: set the HOST:PORT at which they reach this node", listen)
 		}
 		return nil
 	}
@@ -96,7 +96,7 @@ func CheckDialled(address string) error {
 // splitAddress returns the host and the port of "host:port".
 func splitAddress(address string) (host string, port uint16, err error) {
 	if len(address) > placement.MaxAddressBytes {
-		return "", 0, fmt.Errorf("%d bytes are more than an address has", len(address))
+		return "", 0, fmt.Errorf("the address is too long (%d bytes)", len(address))
 	}
 	i := strings.LastIndexByte(address, ':')
 	if i < 0 {
@@ -109,7 +109,7 @@ func splitAddress(address string) (host string, port uint16, err error) {
 		return "", 0, fmt.Errorf("%q: put the IPv6 address in brackets, like [::1]:7100", address)
 	}
 	if strings.ContainsAny(host, " \t\r\n/@") {
-		return "", 0, errors.New("a host name holds no blanks, slashes or @: write HOST:PORT")
+		return "", 0, errors.New("a host name cannot contain spaces, slashes or @: write HOST:PORT")
 	}
 	n, err := strconv.ParseUint(address[i+1:], 10, 16)
 	if err != nil {

@@ -120,10 +120,10 @@ func (c *Config) findings() []error {
 	var errs []error
 	finding := func(name, format string, args ...any) { errs = append(errs, invalid(name, format, args...)) }
 	if c.Data == "" {
-		errs = append(errs, errors.New("say where to keep data: --data DIR"))
+		errs = append(errs, errors.New("no data directory given: pass --data DIR"))
 	}
 	if len(c.Zone) > placement.MaxZoneBytes {
-		finding("zone", "%d bytes are more than %d", len(c.Zone), placement.MaxZoneBytes)
+		finding("zone", "%d bytes exceed the limit of %d", len(c.Zone), placement.MaxZoneBytes)
 	}
 	if c.Cores < 0 || c.Cores > MaxCores {
 		finding("cores", "%d is not between 1 and %d", c.Cores, MaxCores)
@@ -133,7 +133,7 @@ func (c *Config) findings() []error {
 			FormatBytes(c.MemoryBytes), FormatBytes(MinMemoryBytes))
 	}
 	if c.CopyBytesPerSecond < minCopyBytesPerSecond {
-		finding("copy-rate", "%s a second are too few: allow at least %s",
+		finding("copy-rate", "%s per second is too low: use at least %s",
 			FormatBytes(c.CopyBytesPerSecond), FormatBytes(minCopyBytesPerSecond))
 	}
 	if c.TickInterval < minTickInterval || c.TickInterval > maxTickInterval {
@@ -150,11 +150,10 @@ func (c *Config) findings() []error {
 		finding("log-format", "%q is neither text nor json", c.LogFormat)
 	}
 	if given, missing := c.tlsFiles(); len(given) > 0 && len(missing) > 0 {
-		finding(given[0], "a node that speaks TLS needs %s, too: it shows its certificate, and judges others by the "+
-			"authority", strings.Join(missing, " and "))
+		finding(given[0], "TLS also requires %s", strings.Join(missing, " and "))
 	}
 	if c.TLSAuthClients && !c.Secured() {
-		finding("tls-auth-clients", "a node without TLS sees no certificates: add --tls-cert, --tls-key and --tls-ca")
+		finding("tls-auth-clients", "mutual TLS requires TLS: add --tls-cert, --tls-key and --tls-ca")
 	}
 	if c.Join != "" && c.Formation.Peers != "" {
 		finding("join", "it cannot be combined with --peers, which also joins an existing cluster")

@@ -124,7 +124,7 @@ func parse(data []byte) (map[string]string, error) {
 	}
 	var more yaml.Node
 	if err := decoder.Decode(&more); !errors.Is(err, io.EOF) {
-		return nil, errors.New("it holds more than one document")
+		return nil, errors.New("it contains more than one document")
 	}
 	parsed := make(map[string]string, len(nodes))
 	for name, node := range nodes {
@@ -142,9 +142,9 @@ func parse(data []byte) (map[string]string, error) {
 
 func unknownSetting(name string) error {
 	if near := Nearest(name, Names()); near != "" {
-		return fmt.Errorf("there is no setting %q: did you mean %s?", name, near)
+		return fmt.Errorf("unknown setting %q: did you mean %s?", name, near)
 	}
-	return fmt.Errorf("there is no setting %q", name)
+	return fmt.Errorf("unknown setting %q", name)
 }
 
 // Names returns the names of all settings.

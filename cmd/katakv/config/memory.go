@@ -63,8 +63,8 @@ func (c *Config) MemoryProblem(limit int64) string {
 	if least := int64(MinMemoryBytes / containerNumerator * containerDenominator); limit < least {
 		advice = fmt.Sprintf("give the container at least %s", FormatBytes(least))
 	}
-	return fmt.Sprintf("the node is to use up to %s of memory, and its container has %s: under load the kernel will "+
-		"kill it; %s",
+	return fmt.Sprintf("the node may use up to %s of memory, but its container is limited to %s: "+
+		"under load the kernel will kill it; %s",
 		FormatBytes(c.MemoryBytes), FormatBytes(limit), advice)
 }
 

@@ -36,7 +36,7 @@ func ParseBytes(text string) (int64, error) {
 	}
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n < 0 || n > math.MaxInt64/unit {
-			return 0, errors.New("a size is between 0 and 8 EiB")
+			return 0, errors.New("a size must be between 0 and 8 EiB")
 		}
 		return n * unit, nil
 	}
@@ -45,7 +45,7 @@ func ParseBytes(text string) (int64, error) {
 		return 0, fmt.Errorf("%q is not a size: write it like 512MiB or 2GiB", text)
 	}
 	if f *= float64(unit); f < 0 || f >= math.MaxInt64 {
-		return 0, errors.New("a size is between 0 and 8 EiB")
+		return 0, errors.New("a size must be between 0 and 8 EiB")
 	}
 	return int64(f), nil
 }

@@ -73,7 +73,7 @@ var settings = []setting{
 				return nil
 			}
 			if c.Cores, err = strconv.Atoi(s); err != nil {
-				return fmt.Errorf("%q is not a whole number", s)
+				return fmt.Errorf("%q is not an integer", s)
 			}
 			return nil
 		},
@@ -135,7 +135,7 @@ var settings = []setting{
 		func(c *Config, s string) error {
 			var level slog.Level
 			if err := level.UnmarshalText([]byte(s)); err != nil {
-				return fmt.Errorf("%q is none of debug, info, warn, error", s)
+				return fmt.Errorf("%q is not a log level: use debug, info, warn or error", s)
 			}
 			c.LogLevel = level
 			return nil

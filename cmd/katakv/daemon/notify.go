@@ -24,6 +24,6 @@ func notify(state string, logger *slog.Logger) {
 		_ = conn.Close()
 	}
 	if err != nil {
-		logger.Warn("cannot tell systemd how far the node is", "state", state, "error", err)
+		logger.Warn("failed to notify systemd", "state", state, "error", err)
 	}
 }

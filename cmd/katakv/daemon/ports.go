@@ -46,7 +46,7 @@ func listen(cfg *Config) (*openPorts, error) {
 			for _, o := range opened {
 				err = errors.Join(err, o.Close())
 			}
-			return nil, fmt.Errorf("open the %s port: %w: stop what uses it, or choose another --%s-listen",
+			return nil, fmt.Errorf("open the %s port: %w: stop the process that uses it, or choose another --%s-listen",
 				port.name, err, port.name)
 		}
 		opened = append(opened, l)

@@ -34,11 +34,11 @@ func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {
-		err := entry.Change(ctx, resettingNode{n, logger}, auth.SetUser(katakv.DefaultUser, access.FullAccessRules(password)),
-			"by", "--reset-password-file")
+		err := entry.Change(ctx, resettingNode{n, logger},
+			auth.SetUser(katakv.DefaultUser, access.FullAccessRules(password)), "by", "--reset-password-file")
 		if err == nil {
-			logger.Warn("the default user has the password of --reset-password-file and may do everything: " +
-				"start the node without that flag from now on")
+			logger.Warn("reset the default user's password and permissions: " +
+				"remove --reset-password-file before the next start")
 			return
 		}
 		if m := n.Topology().Map; m != nil && err.Error() != lastError {

@@ -70,7 +70,7 @@ func (s *Switchover) Run(ctx context.Context) (pause time.Duration, err error) {
 		}
 	}
 	if err := adminapi.Post(ctx, s.Standby, standby.PromotePath, request, &role); err != nil {
-		return 0, fmt.Errorf("promote the standby: %w\nThe primary stays closed for writes: repeat the command", err)
+		return 0, fmt.Errorf("promote the standby: %w\nThe primary remains read-only: repeat the command", err)
 	}
 	if request.From != nil {
 		pause = clock.Monotonic() - closed
@@ -86,7 +86,7 @@ func (s *Switchover) check(role *standby.Role) error {
 	switch {
 	case role.Promoted && role.Handover != nil:
 	case role.Follow == "" || role.Promoted:
-		return errors.New("this cluster is not a standby: give --addr a node of the cluster that is to be the primary")
+		return errors.New("this cluster is not a standby: set --addr to a node of the standby")
 	case role.Instant.IsZero():
 		return standby.ErrInconsistent
 	case role.LeftOut != "" && !s.Force:
@@ -159,7 +159,7 @@ func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 		}
 	}
 	if probed.Primary.Cluster != role.Cluster {
-		return fmt.Errorf("%s leads the primary to another cluster than the standby: check --follow", s.Follow)
+		return fmt.Errorf("%s points to a cluster other than the standby: check --follow", s.Follow)
 	}
 	if !s.Force {
 		if err := s.checkLimits(ctx); err != nil {
@@ -220,8 +220,8 @@ func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen
 			return nil, fmt.Errorf("the switchover has failed, and the primary accepts writes again: %w", err)
 		}
 	}
-	return nil, fmt.Errorf("the switchover has failed: %w\nThe primary may be closed for writes: repeat the command, "+
-		"or run 'katakv set read-only=false' there", err)
+	return nil, fmt.Errorf("the switchover has failed: %w\nThe primary may be read-only: "+
+		"repeat the command, or run 'katakv set read-only=false' there", err)
 }
 
 // demote makes the old primary a standby, and waits until it has applied a cut or begun to copy a shard.

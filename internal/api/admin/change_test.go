@@ -44,7 +44,7 @@ func TestPlanAndApply(t *testing.T) {
 func TestNoChange(t *testing.T) {
 	address := serve(t, &fakeBackend{clusterMap: testMap(t)})
 	for _, test := range []struct{ kind, body, want string }{
-		{"", `[]`, "400 invalid decode map change: an array stands where an object belongs (byte 1)"},
+		{"", `[]`, "400 invalid decode map change: found an array, expected an object (byte 1)"},
 		{"", strings.Repeat(" ", 1<<17), "413 too-large the change exceeds the limit of 64 KiB"},
 		{"multipart/form-data; boundary=x", "--x--", "400 invalid multipart bodies are not supported"},
 	} {

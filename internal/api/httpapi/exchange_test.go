@@ -165,10 +165,10 @@ func TestTokensThatAreRefused(t *testing.T) {
 		tokens []string
 	}{
 		"forged":  {"checksum", []string{string(forged)}},
-		"cut":     {"cut", []string{good[:len(good)-3]}},
+		"cut":     {"truncated", []string{good[:len(good)-3]}},
 		"foreign": {"belongs to cluster", []string{foreign.Token(1)}},
-		"empty":   {"cut short", []string{""}},
-		"long":    {"longer than", []string{strings.Repeat("A", 64<<10)}},
+		"empty":   {"truncated", []string{""}},
+		"long":    {"too long", []string{strings.Repeat("A", 64<<10)}},
 		"two":     {"2 times", []string{good, good}},
 	} {
 		for _, r := range [][2]string{{"GET", "/k"}, {"PUT", "/k"}, {"DELETE", "/k"}, {"GET", ""}} {

@@ -94,7 +94,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	large := strings.Repeat("x", maxValueBytes+1)
 	for body, want := range map[string]string{
-		"": "400 the body is not a valid transaction", "{}": "400 the transaction is empty", "[]": "400 the body is not a valid transaction: an array stands", `{"do":[]} x`: "400 something follows its end",
+		"": "400 the body is not a valid transaction", "{}": "400 the transaction is empty", "[]": "400 the body is not a valid transaction: an array stands", `{"do":[]} x`: "400 unexpected data after the JSON value",
 		`{"do":[{"get":{"key":"\xff"}}]}`:                                       "400 the body is not valid UTF-8",
 		`{"do":[{"get":{"key":"a"}},{}]}`:                                       "400 operation 2: name one of",
 		`{"do":[{"get":{"key":"a"},"delete":{"key":"a"}}]}`:                     "400 operation 1: name one of",

@@ -19,7 +19,7 @@ func TestInADatabase(t *testing.T) {
 		{"SET a single", "+OK"},
 		{"KATA IN 0 SET a spread", "+OK"},
 		{"KATA IN 3 KATA ONCE id SET a three", "+OK"},
-		{"kata in 3 kata with default x GET a", "-ERR the session token was cut, or is no token: take a new one with KATA SESSION, or over HTTP from the answer to a request without one"},
+		{"kata in 3 kata with default x GET a", "-ERR the session token is truncated or malformed: get a new one with KATA SESSION, or from the HTTP response to a request without one"},
 		{"GET a", `"single"`},
 		{"KATA IN 0 GET a", `"spread"`},
 		{"KATA IN 3 MGET a b", `["three" nil]`},

@@ -64,7 +64,8 @@ func (p Pair) Issue(s Subject, now time.Time) (Pair, error) {
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if template.NotAfter.After(parent.NotAfter) {
-		return Pair{}, fmt.Errorf("the authority ends at %v, before the certificate would", parent.NotAfter)
+		return Pair{}, fmt.Errorf("the CA expires at %v, before the certificate would: "+
+			"shorten --valid-for or create a new CA", parent.NotAfter)
 	}
 	if s.Node {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
@@ -85,14 +86,14 @@ func (p Pair) Issue(s Subject, now time.Time) (Pair, error) {
 func create(template, parent *x509.Certificate, signer *ecdsa.PrivateKey) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("make a key: %w", err)
+		return Pair{}, fmt.Errorf("generate a key: %w", err)
 	}
 	if parent == nil {
 		parent, signer = template, key
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {
-		return Pair{}, fmt.Errorf("make a certificate: %w", err)
+		return Pair{}, fmt.Errorf("create a certificate: %w", err)
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -109,19 +110,19 @@ func (p Pair) parse() (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	cert, _ := pem.Decode(p.Cert)
 	key, _ := pem.Decode(p.Key)
 	if cert == nil || key == nil {
-		return nil, nil, errors.New("the authority's certificate or key is no PEM")
+		return nil, nil, errors.New("the CA certificate or key is not in PEM format")
 	}
 	parent, err := x509.ParseCertificate(cert.Bytes)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the authority's certificate: %w", err)
+		return nil, nil, fmt.Errorf("parse the CA certificate: %w", err)
 	}
 	private, err := x509.ParsePKCS8PrivateKey(key.Bytes)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the authority's key: %w", err)
+		return nil, nil, fmt.Errorf("parse the CA key: %w", err)
 	}
 	signer, ok := private.(*ecdsa.PrivateKey)
 	if !ok || !parent.IsCA || !signer.PublicKey.Equal(parent.PublicKey) {
-		return nil, nil, errors.New("certificate and key are no authority that 'katakv cert' has made")
+		return nil, nil, errors.New("the certificate and key are not a CA from 'katakv cert ca'")
 	}
 	return parent, signer, nil
 }

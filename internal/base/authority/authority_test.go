@@ -31,7 +31,7 @@ func TestIssue(t *testing.T) {
 		{"a client", authority.Subject{Name: "app"}, "", x509.ExtKeyUsageClientAuth, ""},
 		{"a client as a node", authority.Subject{Name: "app"}, "", x509.ExtKeyUsageServerAuth, "incompatible key usage"},
 		{"an address with a port", authority.Subject{Hosts: []string{"db1:7100"}}, "", x509.ExtKeyUsageAny, "leave the port out"},
-		{"longer than the authority", authority.Subject{Life: 11 * 365 * 24 * time.Hour}, "", x509.ExtKeyUsageAny, "authority ends"},
+		{"longer than the authority", authority.Subject{Life: 11 * 365 * 24 * time.Hour}, "", x509.ExtKeyUsageAny, "CA expires"},
 	} {
 		issued, err := root.Issue(c.subject, now)
 		if err == nil {

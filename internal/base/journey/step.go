@@ -59,7 +59,7 @@ var kinds = [lastOfReplica]struct {
 }{
 	Received:     {"received", (*Step).received},
 	Routed:       {"routed", (*Step).routed},
-	Waiting:      {"waiting", plain("waits for a leader, or for another try")},
+	Waiting:      {"waiting", plain("waits for a leader or a retry")},
 	Forwarded:    {"forwarded", withPeer("forwarded to %v")},
 	Heard:        {"heard", withPeer("has the answer of %v")},
 	Queued:       {"queued", plain("queued for the core")},
@@ -82,13 +82,13 @@ var kinds = [lastOfReplica]struct {
 	Quorum:      {"quorum", withIndex("quorum: entry %d is committed")},
 	Applied:     {"applied", withIndex("entry %d applied")},
 	QuorumAsked: {"quorum-asked", plain("asks a quorum whether it still leads")},
-	LeaderAsked: {"leader-asked", withPeer("asks the leader, %v, how far the shard is")},
-	Confirmed:   {"confirmed", withIndex("leads, says a quorum; the shard is at %d")},
-	Leased:      {"leased", withIndex("leads, by its lease; the shard is at %d")},
-	Told:        {"told", withIndex("told by the leader: the shard is at %d")},
+	LeaderAsked: {"leader-asked", withPeer("asks the leader, %v, for the read index")},
+	Confirmed:   {"confirmed", withIndex("leadership confirmed by a quorum; read index %d")},
+	Leased:      {"leased", withIndex("leadership confirmed by its lease; read index %d")},
+	Told:        {"told", withIndex("the leader returned read index %d")},
 	Behind:      {"behind", withIndex("waits until entry %d is applied here")},
 	Read:        {"read", withIndex("read from the state at %d")},
-	TooSlow:     {"too-slow", plain("cannot answer in time: up to the leader")},
+	TooSlow:     {"too-slow", plain("cannot answer in time: falls back to the leader")},
 }
 
 // Valid reports whether this version knows the kind.
@@ -192,14 +192,14 @@ func (s *Step) received() string {
 
 func (s *Step) routed() string {
 	if s.Peer == 0 {
-		return fmt.Sprintf("shard %v, which nobody leads as far as is known", s.Shard)
+		return fmt.Sprintf("shard %v, leader unknown", s.Shard)
 	}
 	return fmt.Sprintf("shard %v, led by %v", s.Shard, s.Peer)
 }
 
 func (s *Step) refused() string {
 	if s.Code == katakv.CodeUnknown {
-		return fmt.Sprintf("no word from %v: its connection or its leadership is lost", s.Peer)
+		return fmt.Sprintf("no reply from %v: connection or leadership lost", s.Peer)
 	}
 	return fmt.Sprintf("refused by %v: %v", s.Peer, s.Code)
 }

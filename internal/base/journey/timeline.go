@@ -158,7 +158,7 @@ func drawArrow(row []rune, at, other int, k Kind) {
 
 func (t *timeline) foot(r Report) {
 	if t.margin > 0 {
-		fmt.Fprintf(&t.out, "~ told by another node, whose clock is not compared: right to within %s ms\n",
+		fmt.Fprintf(&t.out, "~ timed on another node: accurate to within %s ms\n",
 			milliseconds(t.margin))
 	}
 	if r.Dropped > 0 {

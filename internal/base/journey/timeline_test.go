@@ -34,7 +34,7 @@ func TestTimeline(t *testing.T) {
 ~    1.200             │    ●    │    leader    on its own disk
     12.345    11.145   ●◀────────│    router    has the answer of n13
     12.345             ●    │    │    router    answered
-~ told by another node, whose clock is not compared: right to within 0.081 ms
+~ timed on another node: accurate to within 0.081 ms
 2 more steps are left out
 `
 	if got != want {

@@ -21,7 +21,7 @@ func ReadClientConfig(files Files, prefix string) (*tls.Config, error) {
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("%sca: %s holds no certificate", prefix, files.CA)
+			return nil, fmt.Errorf("%sca: %s contains no certificate", prefix, files.CA)
 		}
 	}
 	if files.Cert != "" || files.Key != "" {
@@ -52,7 +52,7 @@ func ReadNewPassword(flag, file string) (string, error) {
 	}
 	password, err := ReadPassword(flag, file)
 	if err == nil && password == "" {
-		err = fmt.Errorf("%s: %s holds no password", flag, file)
+		err = fmt.Errorf("%s: %s contains no password", flag, file)
 	}
 	return password, err
 }

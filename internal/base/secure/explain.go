@@ -17,7 +17,7 @@ type Error struct {
 	err  error
 }
 
-var errNoTLS = NewError("it speaks no TLS, which --tls-mode require asks for")
+var errNoTLS = NewError("it does not use TLS: enable TLS there, or use --tls-mode prefer")
 
 // NewError returns an error that was found without package tls.
 func NewError(text string) *Error { return &Error{text: text} }
@@ -41,19 +41,20 @@ func Explain(err error) error {
 	)
 	switch {
 	case errors.As(err, &unknown):
-		return &Error{"its certificate is not of the authority that this side trusts (--tls-ca)", err}
+		return &Error{"its certificate is not signed by a trusted CA: check --tls-ca", err}
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return &Error{"its certificate has ended, or has not begun yet: renew it, or set the clock", err}
+		return &Error{"its certificate has expired or is not yet valid: renew it, or correct the clock", err}
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return &Error{"its certificate is not for a node, which needs one for servers and clients alike", err}
+		return &Error{"its certificate is not a node certificate: it must allow both server and client authentication",
+			err}
 	case errors.As(err, &host):
 		return &Error{"its certificate is for other addresses: " + host.Error(), err}
 	case errors.As(err, &verify):
 		return &Error{"its certificate: " + verify.Err.Error(), err}
 	case errors.As(err, &remote) && remote.Op == "remote error":
-		return &Error{fmt.Sprintf("the other side refuses this one's certificate or its TLS: %v", remote.Err), err}
+		return &Error{fmt.Sprintf("the peer rejected this certificate or the TLS handshake: %v", remote.Err), err}
 	case errors.As(err, &record):
-		return &Error{"it speaks no TLS", err}
+		return &Error{"it does not use TLS", err}
 	}
 	return err
 }

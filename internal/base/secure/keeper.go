@@ -85,12 +85,13 @@ func (k *Keeper) Refresh() {
 	if !k.mu.checked {
 		k.mu.checked = true
 		if err != nil {
-			k.log.Error("the new TLS files cannot be used, so the old ones stay in force", "error", err)
+			k.log.Error("failed to reload the TLS files: using the previous ones until they are corrected",
+				"error", err)
 			return
 		}
 		k.current.Store(m)
 		k.mu.notified = time.Time{}
-		k.log.Info("new TLS files are in force", "cert", k.files.Cert, "until", m.expires)
+		k.log.Info("reloaded the TLS files", "cert", k.files.Cert, "until", m.expires)
 	}
 	k.warnOfExpiry()
 }
@@ -100,7 +101,7 @@ func (k *Keeper) warnOfExpiry() {
 	now, expires := clock.Wall(), k.current.Load().expires
 	if expires.Sub(now) < expiryNotice && now.Sub(k.mu.notified) > 24*time.Hour {
 		k.mu.notified = now
-		k.log.Warn("the TLS certificate ends soon: replace its files, which needs no restart", "cert", k.files.Cert,
+		k.log.Warn("the TLS certificate expires soon: replace its files, which needs no restart", "cert", k.files.Cert,
 			"until", expires)
 	}
 }
@@ -132,14 +133,14 @@ func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 func parse(cert, key, ca []byte) (*material, error) {
 	m := &material{pool: x509.NewCertPool()}
 	if !m.pool.AppendCertsFromPEM(ca) {
-		return nil, errors.New("the authority's file holds no certificate")
+		return nil, errors.New("the CA file contains no certificate")
 	}
 	var err error
 	if m.cert, err = tls.X509KeyPair(cert, key); err != nil {
 		return nil, err
 	}
 	if m.expires, err = m.checkNode(m.cert.Leaf, m.cert.Certificate[1:]); err != nil {
-		return nil, fmt.Errorf("the certificate cannot be that of a node of this authority: %w", Explain(err))
+		return nil, fmt.Errorf("invalid node certificate for this CA: %w", Explain(err))
 	}
 	base := tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{m.cert}, ClientCAs: m.pool}
 	m.clients, m.knownClients, m.nodes = base.Clone(), base.Clone(), base.Clone()

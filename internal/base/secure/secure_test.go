@@ -161,10 +161,10 @@ func TestWhoIsHeard(t *testing.T) {
 		{"a node", nodes, asNode(ours, secure.Require), "hello"},
 		{"a node during the change", rolling, asNode(ours, secure.Prefer), "hello"},
 		{"a node without TLS during the change", rolling, dialTCP, "hello"},
-		{"a node without TLS", nodes, dialTCP, "speaks no TLS"},
-		{"a node of another authority", nodes, asNode(theirs, secure.Require), "not of the authority"},
-		{"a node of another authority during the change", rolling, asNode(theirs, secure.Prefer), "not of the authority"},
-		{"a client among nodes", nodes, asClient(&root), "not for a node"},
+		{"a node without TLS", nodes, dialTCP, "does not use TLS"},
+		{"a node of another authority", nodes, asNode(theirs, secure.Require), "not signed by a trusted CA"},
+		{"a node of another authority during the change", rolling, asNode(theirs, secure.Prefer), "not signed by a trusted CA"},
+		{"a client among nodes", nodes, asClient(&root), "not a node certificate"},
 		{"nobody's certificate among nodes", nodes, asClient(nil), "didn't provide a certificate"},
 		{"a client", clients, asClient(nil), "hello"},
 		{"a client without TLS", clients, dialTCP, "TLS, please"},
@@ -221,7 +221,7 @@ func TestDialWithoutTLS(t *testing.T) {
 		}
 	}()
 	keeper := newKeeper(t, newAuthority(t, "ours"))
-	for mode, want := range map[secure.Mode]string{secure.Prefer: "", secure.Require: "speaks no TLS"} {
+	for mode, want := range map[secure.Mode]string{secure.Prefer: "", secure.Require: "does not use TLS"} {
 		heard, err := say(keeper.Dial(t.Context(), mode, listener.Addr().String(), dialTCP))
 		if want == "" && (err != nil || heard != "hello") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v: got %q, %v", mode, heard, err)
@@ -253,7 +253,7 @@ func TestNewFiles(t *testing.T) {
 		}
 	}
 	write(t, files, root, authority.Subject{Name: "second", Node: true})
-	if refresh(); shown() != "second" || log.count("new TLS files are in force") != 1 {
+	if refresh(); shown() != "second" || log.count("reloaded the TLS files") != 1 {
 		t.Errorf("renewed: %s is shown; log: %s", shown(), log.text.String())
 	}
 	for i, spoil := range []func(){
@@ -268,7 +268,7 @@ func TestNewFiles(t *testing.T) {
 		}
 	}
 	write(t, files, root, authority.Subject{Name: "fifth", Node: true, Life: time.Hour})
-	if refresh(); shown() != "fifth" || log.count("ends soon") != 1 {
+	if refresh(); shown() != "fifth" || log.count("expires soon") != 1 {
 		t.Errorf("mended: %s is shown; log: %s", shown(), log.text.String())
 	}
 }

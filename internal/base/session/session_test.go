@@ -114,12 +114,12 @@ func TestTokensThatAreRefused(t *testing.T) {
 	raw, _ := base64.RawURLEncoding.DecodeString(good)
 	newer := append([]byte{9}, raw[1:]...)
 	for _, c := range []struct{ name, token, want string }{
-		{"empty", "", "cut short"},
-		{"a word", "hello!", "is no token"},
-		{"cut", good[:len(good)-4], "cut"},
+		{"empty", "", "truncated"},
+		{"a word", "hello!", "malformed"},
+		{"cut", good[:len(good)-4], "truncated"},
 		{"another cluster's", full(5).Token(7), "belongs to cluster 0000000000000007"},
 		{"a later version's", base64.RawURLEncoding.EncodeToString(newer), "version 9"},
-		{"long", strings.Repeat("A", 1<<20), "longer"},
+		{"long", strings.Repeat("A", 1<<20), "too long"},
 	} {
 		_, err := session.Parse([]byte(c.token), cluster)
 		if err == nil || err.Code != katakv.CodeInvalid || !strings.Contains(err.Message, c.want) || !strings.Contains(err.Message, "KATA SESSION") {

@@ -59,15 +59,15 @@ func unseal(text []byte, version byte) (b []byte, problem string) {
 	b, err := tokenText.DecodeString(string(text))
 	switch {
 	case err != nil, bytes.ContainsAny(text, "\r\n"): // the decoder ignores line breaks
-		return nil, "was cut, or is no token"
+		return nil, "is truncated or malformed"
 	case len(b) < headBytes+checksumBytes:
-		return nil, "is cut short"
+		return nil, "is truncated"
 	case b[0] != version:
 		return nil, fmt.Sprintf("is of version %d, this node reads version %d", b[0], version)
 	}
 	body := b[:len(b)-checksumBytes]
 	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(b[len(body):]) {
-		return nil, "was cut or changed: its checksum is wrong"
+		return nil, "is truncated or corrupt (checksum mismatch)"
 	}
 	return body, ""
 }
@@ -75,7 +75,7 @@ func unseal(text []byte, version byte) (b []byte, problem string) {
 // Parse decodes a token. Its errors have CodeInvalid, and say what to do.
 func Parse(token []byte, cluster katakv.ClusterID) (*Session, *katakv.Error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
-		return nil, refuse("is longer than any token")
+		return nil, refuse("is too long")
 	}
 	body, problem := unseal(token, tokenVersion)
 	if problem != "" {
@@ -92,8 +92,9 @@ func Parse(token []byte, cluster katakv.ClusterID) (*Session, *katakv.Error) {
 }
 
 func refuse(format string, args ...any) *katakv.Error {
-	return katakv.Errorf(katakv.CodeInvalid, "the session token %s: take a new one with KATA SESSION, or over HTTP "+
-		"from the answer to a request without one", fmt.Sprintf(format, args...))
+	return katakv.Errorf(katakv.CodeInvalid, "the session token %s: "+
+		"get a new one with KATA SESSION, or from the HTTP response to a request without one",
+		fmt.Sprintf(format, args...))
 }
 
 // parseBody decodes the part between the cluster and the checksum.
@@ -137,11 +138,11 @@ func (r *reader) number() uint64 {
 // ClusterOf returns the cluster of a token. It does not check the rest: see [Parse].
 func ClusterOf(token []byte) (katakv.ClusterID, error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
-		return 0, refuse("is longer than any token")
+		return 0, refuse("is too long")
 	}
 	b, err := tokenText.DecodeString(string(token))
 	if err != nil || len(b) < headBytes+checksumBytes {
-		return 0, refuse("was cut, or is no token")
+		return 0, refuse("is truncated or malformed")
 	}
 	return katakv.ClusterID(binary.LittleEndian.Uint64(b[1:])), nil
 }

@@ -15,7 +15,7 @@ const pieceBytes = maxDirectBytes - 4<<10
 // a peer that reads nothing.
 const maxHeldBytes = 2 * maxDirectBytes
 
-var errFlooded = errors.New("the other side takes no answers to its TLS messages")
+var errFlooded = errors.New("the peer sends TLS messages but does not read the responses")
 
 // TLS is a TLS connection over a TCP socket. In addition to what [tls.Conn] does, it can write without waiting. After a
 // failed write, for example at the deadline, it cannot be used any more: the other side may have got only a part of a

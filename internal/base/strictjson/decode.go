@@ -19,7 +19,7 @@ func Decode(data []byte, into any) error {
 		return explain(err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something follows its end")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }
@@ -32,7 +32,7 @@ func explain(err error) error {
 		if field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]; field != "" {
 			where = fmt.Sprintf(" in %q", field)
 		}
-		return fmt.Errorf("%s stands%s where %s belongs (byte %d)", nameOf(wrong.Value), where, jsonKind(wrong.Type),
+		return fmt.Errorf("found %s%s, expected %s (byte %d)", nameOf(wrong.Value), where, jsonKind(wrong.Type),
 			wrong.Offset)
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -42,7 +42,7 @@ func explain(err error) error {
 	case errors.Is(err, io.EOF):
 		return errors.New("it is empty")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("it ends too early")
+		return errors.New("it is truncated")
 	case strings.HasPrefix(err.Error(), "json: "): // an unknown field
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
@@ -80,9 +80,9 @@ func jsonKind(t reflect.Type) string {
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return "a whole number"
+		return "an integer"
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return "a whole number without a sign"
+		return "a non-negative integer"
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	case reflect.Slice, reflect.Array:

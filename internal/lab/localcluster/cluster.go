@@ -146,8 +146,7 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 		joining, options.Nodes = options.Nodes-len(kept.Nodes), len(kept.Nodes)
 		if err = errors.Join(kept.checkPorts(&options), kept.checkPortsFree()); joining < 0 &&
 			joining != -len(kept.Nodes) {
-			err = fmt.Errorf("%s holds a cluster of %d nodes, not %d: "+
-				"leave the number out, or choose another directory",
+			err = fmt.Errorf("%s holds a cluster of %d nodes, not %d: omit --nodes, or choose another directory",
 				dir, len(kept.Nodes), len(kept.Nodes)+joining)
 		}
 	}
@@ -261,7 +260,8 @@ func (c *Cluster) startNodes(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		if err := n.WaitAnswering(ctx); err != nil {
 			if c.Resumed && !n.Running() && len(c.Nodes) > 2 {
-				err = fmt.Errorf("%w\nIf the other nodes are sound, move %s away: then another node joins in its place",
+				err = fmt.Errorf("%w\nIf the other nodes are healthy, move %s away, and a new node will replace "+
+					"this one",
 					err, filepath.Dir(n.Log))
 			}
 			return err

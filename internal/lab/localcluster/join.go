@@ -44,7 +44,7 @@ func (c *Cluster) Join(ctx context.Context) (*Node, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("let a node join: %w", err)
+		return nil, fmt.Errorf("add a node: %w", err)
 	}
 	c.layoutMu.Lock()
 	defer c.layoutMu.Unlock()
@@ -74,7 +74,7 @@ func (c *Cluster) resumeChanged(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		answer, err := c.dial.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
 		if err != nil {
-			return fmt.Errorf("see whether node %d has its data: %w", n.ID, err)
+			return fmt.Errorf("check whether node %d has its data: %w", n.ID, err)
 		}
 		status, ok := answer.(*wire.NodeStatus)
 		switch {
@@ -89,8 +89,8 @@ func (c *Cluster) resumeChanged(ctx context.Context) error {
 		}
 	}
 	if len(lost) > 0 && 2*len(lost) >= len(c.Nodes) {
-		return fmt.Errorf("%d of %d nodes have no data any more, and the others are no majority: "+
-			"put the directories back, or go on from what is left, as 'katakv recover --help' shows",
+		return fmt.Errorf("%d of %d nodes have lost their data, and the rest have no quorum: "+
+			"restore the directories, or see 'katakv recover --help'",
 			len(lost), len(c.Nodes))
 	}
 	if has != nil {

@@ -174,7 +174,7 @@ func (l *layout) checkPorts(options *Options) error {
 		return nil
 	}
 	return fmt.Errorf("%s holds a cluster whose node %d has its peer port at %s, and it keeps its ports: "+
-		"leave the first port out, or choose another directory",
+		"omit --first-port, or choose another directory",
 		options.Dir, first.ID, first.Peer)
 }
 
@@ -187,8 +187,8 @@ func (l *layout) checkPortsFree() error {
 				continue
 			}
 			if err := freeport.Probe(address); err != nil {
-				return fmt.Errorf("node %d needs %s as before, but cannot listen there (%w): stop what uses it, "+
-					"or start a new cluster in another directory", n.ID, address, err)
+				return fmt.Errorf("node %d needs %s as before, but cannot listen there (%w): "+
+					"stop the process that uses it, or start a new cluster in another directory", n.ID, address, err)
 			}
 		}
 	}

@@ -120,7 +120,7 @@ func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if p := n.mu.process; p != nil && !p.ended() {
-		return fmt.Errorf("node %d runs already, as process %d", n.ID, p.cmd.Process.Pid)
+		return fmt.Errorf("node %d is already running as process %d", n.ID, p.cmd.Process.Pid)
 	}
 	if n.cluster.stopping() {
 		return errors.New("the local cluster is stopping")
@@ -245,7 +245,7 @@ func (n *Node) beginEnd(signal syscall.Signal) (*process, error) {
 	p := n.mu.process
 	if p == nil || p.ended() {
 		n.mu.Unlock()
-		return nil, fmt.Errorf("node %d does not run", n.ID)
+		return nil, fmt.Errorf("node %d is not running", n.ID)
 	}
 	p.requested = true
 	n.mu.Unlock()
@@ -258,7 +258,7 @@ func (n *Node) beginEnd(signal syscall.Signal) (*process, error) {
 func (n *Node) signal(signal syscall.Signal) error {
 	p := n.lastProcess()
 	if p == nil {
-		return fmt.Errorf("node %d does not run", n.ID)
+		return fmt.Errorf("node %d is not running", n.ID)
 	}
 	if err := p.cmd.Process.Signal(signal); err != nil {
 		return fmt.Errorf("signal node %d: %w", n.ID, err)

@@ -33,7 +33,7 @@ func choosePorts(options *Options, id, count int) (ports []int, taken string, er
 	}
 	ports = portsFrom(options.FirstPort, id, count)
 	if last := ports[len(ports)-1]; id+count-1 > portDistance || last > maxPort {
-		err = fmt.Errorf("%d nodes have no room from port %d on", id+count-1, options.FirstPort)
+		err = fmt.Errorf("too few ports for %d nodes from port %d: lower --first-port", id+count-1, options.FirstPort)
 	}
 	for _, port := range ports {
 		if err != nil {
@@ -41,7 +41,8 @@ func choosePorts(options *Options, id, count int) (ports []int, taken string, er
 		}
 		if err = freeport.Probe(loopback(port)); err != nil {
 			taken = loopback(port)
-			err = fmt.Errorf("%s is not free (%w): stop what uses it, or choose another first port", taken, err)
+			err = fmt.Errorf("%s is not free (%w): stop the process that uses it, or choose another first port",
+				taken, err)
 		}
 	}
 	if err == nil || options.RequirePorts {

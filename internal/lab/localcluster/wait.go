@@ -82,7 +82,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 func (n *Node) poll(ctx context.Context, try func(context.Context) error) error {
 	p := n.lastProcess()
 	if p == nil {
-		return fmt.Errorf("node %d does not run", n.ID)
+		return fmt.Errorf("node %d is not running", n.ID)
 	}
 	for {
 		attempt, cancel := context.WithTimeout(ctx, askTimeout)

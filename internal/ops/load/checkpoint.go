@@ -71,28 +71,28 @@ func (s *Checkpoint) Begin(in *bufio.Reader, restart bool) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("load: read its progress: %w", err)
+		return fmt.Errorf("load: read the progress file: %w", err)
 	}
 	var file checkpointFile
 	if err := json.Unmarshal(data, &file); err != nil ||
 		file.Version != checkpointVersion || file.Bytes < 0 || file.Lines < 0 {
-		return fmt.Errorf("load: %s does not hold the progress of a load: remove it, or begin anew with --restart",
+		return fmt.Errorf("load: %s is not a valid progress file: remove it, or start over with --restart",
 			s.path)
 	}
 	if file.Head != s.hash(file.Bytes) || file.Key != s.config.Key ||
 		file.Prefix != s.config.Prefix || file.Database != s.config.Database {
 		return fmt.Errorf("load: %s belongs to the load of another file, key, prefix or database: "+
-			"remove it, or begin anew with --restart", s.path)
+			"remove it, or start over with --restart", s.path)
 	}
 	if file.Bytes == 0 { // nothing was written, so the cluster does not matter
 		return nil
 	}
 	if s.cluster, err = s.target(); err != nil {
-		return fmt.Errorf("load: find out whether %s tells of this cluster: %w", s.path, err)
+		return fmt.Errorf("load: check that %s belongs to this cluster: %w", s.path, err)
 	}
 	if file.Cluster != "" && file.Cluster != s.cluster {
-		return fmt.Errorf("load: %s tells how far the load into another cluster came (%s, and this is %s): "+
-			"remove it, or begin anew with --restart",
+		return fmt.Errorf("load: %s belongs to a load into another cluster (%s, and this is %s): "+
+			"remove it, or start over with --restart",
 			s.path, file.Cluster, s.cluster)
 	}
 	s.config.From = file.Position
@@ -124,7 +124,7 @@ func (s *Checkpoint) Save(p Progress) error {
 		return err
 	}
 	if err := disk.Replace(s.path, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write the progress of the load: %w", err)
+		return fmt.Errorf("write the progress file: %w", err)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (s *Checkpoint) Remove() error {
 		return nil
 	}
 	if err := os.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove the progress of the load: %w", err)
+		return fmt.Errorf("remove the progress file: %w", err)
 	}
 	return nil
 }

@@ -4,8 +4,8 @@
 //
 // # After a crash
 //
-// Inspect and Apply work on a copy of the state in the same directory: tables are linked instead of copied, and the logs
-// are applied to them.
+// Inspect and Apply work on a copy of the state in the same directory: tables are linked instead of copied, and the
+// logs are applied to them.
 //
 // Inspect deletes the copy, so the directory stays as it was. Apply turns the copy into the new state. Once
 // that is durable, it replaces the old state, which is kept (datadir.Rebuild). If Apply is called again after a crash,

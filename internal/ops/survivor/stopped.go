@@ -27,10 +27,10 @@ func CheckStopped(ctx context.Context, dial transport.DialFunc, plan *recovery.P
 			answer, err := dial.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
 			status, ok := answer.(*wire.NodeStatus)
 			if handshake, listening := errors.AsType[*secure.Error](err); listening {
-				errs[i] = fmt.Errorf("node %v would be given up, "+
-					"and something answers at %s that cannot be asked who it is: %w", n.ID, n.Addresses.Peer, handshake)
+				errs[i] = fmt.Errorf("node %v would be removed, but the server at %s cannot be identified: %w",
+					n.ID, n.Addresses.Peer, handshake)
 			} else if err == nil && ok && status.Cluster == plan.Old && status.Node == n.ID {
-				errs[i] = fmt.Errorf("node %v, which would be given up, runs and answers at %s: "+
+				errs[i] = fmt.Errorf("node %v would be removed, but is still running at %s: "+
 					"stop it and inspect its data directory, too", n.ID, n.Addresses.Peer)
 			}
 		})
