@@ -16,7 +16,7 @@ func (*Activity) Class() Class { return ClassBulk }
 // An Activity is
 //
 //	id(uvarint) response(1 B) body(uvarint + bytes)
-func appendActivity(dst []byte, m *Activity) []byte {
+func (m *Activity) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindActivity)), m.ID)
 	return appendBytes(appendBool(dst, m.Response), m.Body)
 }

@@ -1,11 +1,9 @@
 package wire
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -45,84 +43,7 @@ const (
 
 // Append appends the payload of m, its kind and its body, to dst and returns the longer slice. It keeps no reference to
 // m. It does not check the limits of this package, which receivers do: [AppendFrames] checks them.
-func Append(dst []byte, m Message) []byte {
-	switch m := m.(type) {
-	case *RaftBatch:
-		dst = appendBatchHeader(dst, m)
-		for i := range m.Items {
-			dst = appendItem(dst, &m.Items[i])
-		}
-		return dst
-	case *Forward:
-		return appendForward(dst, m)
-	case *ForwardReply:
-		return appendForwardReply(dst, m)
-	case *Gossip:
-		return appendGossip(dst, m)
-	case *WrittenRequest:
-		return appendBool(append(dst, byte(kindWrittenRequest)), m.Now)
-	case *WrittenReports:
-		return appendWrittenReports(dst, m)
-	case *TracesRequest:
-		return appendTracesRequest(dst, m)
-	case *TracesPage:
-		return appendTracesPage(dst, m)
-	case *MapRequest:
-		return appendBool(binary.AppendUvarint(append(dst, byte(kindMapRequest)), uint64(m.Epoch)), m.Differences)
-	case *MapReply:
-		return appendMapReply(dst, m)
-	case *SnapshotChunk:
-		return appendSnapshotChunk(dst, m)
-	case *SnapshotAck:
-		return appendSnapshotAck(dst, m)
-	case *Probe:
-		return appendProbe(dst, m)
-	case *ProbeAnswer:
-		return appendProbeAnswer(dst, m)
-	case *Activity:
-		return appendActivity(dst, m)
-	case *Publication:
-		return appendPublication(dst, m)
-	case *SubscriptionsRequest:
-		return appendSubscriptionsRequest(dst, m)
-	case *SubscriberCounts:
-		return appendSubscriberCounts(dst, m)
-	case *SubscriberCountsAck:
-		return appendSubscriberCountsAck(dst, m)
-	case *Subscriptions:
-		return appendSubscriptions(dst, m)
-	default:
-		return appendAdmin(dst, m)
-	}
-}
-
-// appendAdmin encodes a Hello or a message of an admin connection.
-func appendAdmin(dst []byte, m Message) []byte {
-	switch m := m.(type) {
-	case *Hello:
-		return appendHello(dst, m)
-	case *NodeStatusRequest:
-		return append(dst, byte(kindNodeStatusRequest))
-	case *NodeStatus:
-		return appendNodeStatus(dst, m)
-	case *BootstrapRequest:
-		dst = append(dst, byte(kindBootstrapRequest))
-		dst = binary.AppendUvarint(dst, uint64(m.Node))
-		dst = appendBool(dst, m.Activate)
-		return appendBytes(dst, m.Map)
-	case *BootstrapReply:
-		return appendText(append(dst, byte(kindBootstrapReply)), m.Error)
-	case *AdminError:
-		return appendText(append(dst, byte(kindAdminError)), m.Error)
-	case *JoinRequest:
-		return appendJoinRequest(dst, m)
-	case *JoinReply:
-		return appendJoinReply(dst, m)
-	default:
-		invariant.Check(false, "encode message of type %T", m)
-		return dst
-	}
-}
+func Append(dst []byte, m Message) []byte { return m.appendTo(dst) }
 
 // Decode decodes one payload. The byte slices of Forward, ForwardReply, MapReply, SnapshotChunk, NodeStatus,
 // BootstrapRequest and JoinReply share memory with payload (see [Aliases]); every other message is a copy. It ignores

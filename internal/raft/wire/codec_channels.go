@@ -44,7 +44,7 @@ const MaxSubscriptionBytes = 32 << 20
 // A Publication is
 //
 //	kind of name(1 B) channel data (uvarint + bytes)
-func appendPublication(dst []byte, m *Publication) []byte {
+func (m *Publication) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindPublication), m.Kind)
 	return appendBytes(appendBytes(dst, m.Channel), m.Data)
 }
@@ -56,7 +56,7 @@ func decodePublication(d *decoder) Message {
 // A SubscriptionsRequest is
 //
 //	id(uvarint) kind of name(1 B) pattern count(uvarint) name*
-func appendSubscriptionsRequest(dst []byte, m *SubscriptionsRequest) []byte {
+func (m *SubscriptionsRequest) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindSubscriptionsAsk)), m.ID)
 	dst = appendBytes(append(dst, m.Kind), m.Pattern)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Names)))
@@ -77,7 +77,7 @@ func decodeSubscriptionsRequest(d *decoder) Message {
 // Subscriptions are
 //
 //	id count(uvarints) { name(uvarint + bytes) subscribers(uvarint) }*
-func appendSubscriptions(dst []byte, m *Subscriptions) []byte {
+func (m *Subscriptions) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindSubscriptions)), m.ID)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Names)))
 	for i, name := range m.Names {

@@ -7,27 +7,21 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// appendHello encodes a Hello:
+// appendTo encodes a Hello:
 //
 //	kind version oldest cluster from to boot (uvarints) carries(1 B) purpose(1 B) error(text)
 //	[marks(text) outdated(1 B) [level max-level epoch (uvarints)]]
 //
 // Nothing up to the end of error ever changes, so that nodes of any two versions can tell each other why they refuse
 // the connection. Later versions added the fields in brackets.
-func appendHello(dst []byte, m *Hello) []byte {
+func (m *Hello) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindHello))
-	dst = binary.AppendUvarint(dst, uint64(m.Version))
-	dst = binary.AppendUvarint(dst, uint64(m.Oldest))
-	dst = binary.AppendUvarint(dst, uint64(m.Cluster))
-	dst = binary.AppendUvarint(dst, uint64(m.From))
-	dst = binary.AppendUvarint(dst, uint64(m.To))
-	dst = binary.AppendUvarint(dst, uint64(m.Boot))
+	dst = appendUvarints(dst,
+		uint64(m.Version), uint64(m.Oldest), uint64(m.Cluster), uint64(m.From), uint64(m.To), uint64(m.Boot))
 	dst = append(dst, byte(m.Carries), byte(m.Purpose))
 	dst = appendText(dst, m.Error)
 	dst = appendBool(appendText(dst, m.Marks), m.Outdated)
-	dst = binary.AppendUvarint(dst, uint64(m.FeatureLevel))
-	dst = binary.AppendUvarint(dst, uint64(m.MaxFeatureLevel))
-	return binary.AppendUvarint(dst, uint64(m.Epoch))
+	return appendUvarints(dst, uint64(m.FeatureLevel), uint64(m.MaxFeatureLevel), uint64(m.Epoch))
 }
 
 func decodeHello(d *decoder) Message {
@@ -51,10 +45,9 @@ func decodeHello(d *decoder) Message {
 	return m
 }
 
-func appendNodeStatus(dst []byte, m *NodeStatus) []byte {
+func (m *NodeStatus) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindNodeStatus))
-	dst = binary.AppendUvarint(dst, uint64(m.Cluster))
-	dst = binary.AppendUvarint(dst, uint64(m.Node))
+	dst = appendUvarints(dst, uint64(m.Cluster), uint64(m.Node))
 	dst = appendBool(dst, m.Empty)
 	dst = appendBool(dst, m.Active)
 	dst = appendText(dst, m.Zone)
@@ -89,7 +82,7 @@ func (d *decoder) addresses() placement.Addresses {
 	return placement.Addresses{Peer: d.text(), Cluster: d.text(), Plain: d.text(), HTTP: d.text()}
 }
 
-func appendJoinRequest(dst []byte, m *JoinRequest) []byte {
+func (m *JoinRequest) appendTo(dst []byte) []byte {
 	dst = appendText(append(dst, byte(kindJoinRequest)), m.Token)
 	dst = appendText(dst, m.Zone)
 	dst = binary.AppendUvarint(dst, uint64(m.Weight))
@@ -103,7 +96,7 @@ func decodeJoinRequest(d *decoder) Message {
 	}
 }
 
-func appendJoinReply(dst []byte, m *JoinReply) []byte {
+func (m *JoinReply) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindJoinReply)), uint64(m.Node))
 	dst = appendBytes(dst, m.Map)
 	dst = appendText(dst, m.Error)
@@ -114,4 +107,21 @@ func decodeJoinReply(d *decoder) Message {
 	return &JoinReply{
 		Node: katakv.NodeID(d.uvarint()), Map: d.bytes(placement.MaxMapBytes), Error: d.text(), Again: d.bool(),
 	}
+}
+
+func (*NodeStatusRequest) appendTo(dst []byte) []byte {
+	return append(dst, byte(kindNodeStatusRequest))
+}
+
+func (m *BootstrapRequest) appendTo(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, byte(kindBootstrapRequest)), uint64(m.Node))
+	return appendBytes(appendBool(dst, m.Activate), m.Map)
+}
+
+func (m *BootstrapReply) appendTo(dst []byte) []byte {
+	return appendText(append(dst, byte(kindBootstrapReply)), m.Error)
+}
+
+func (m *AdminError) appendTo(dst []byte) []byte {
+	return appendText(append(dst, byte(kindAdminError)), m.Error)
 }

@@ -24,11 +24,8 @@ func appendReport(dst []byte, r *journey.Report) []byte {
 	for i := range r.Steps {
 		s := &r.Steps[i]
 		dst = append(dst, byte(s.Kind), byte(s.Role))
-		for _, n := range [...]uint64{
-			uint64(s.At - before), uint64(s.Node), uint64(s.Shard), uint64(s.Peer), uint64(s.Term), uint64(s.Index),
-		} {
-			dst = binary.AppendUvarint(dst, n)
-		}
+		dst = appendUvarints(dst,
+			uint64(s.At-before), uint64(s.Node), uint64(s.Shard), uint64(s.Peer), uint64(s.Term), uint64(s.Index))
 		dst = append(dst, byte(s.Code))
 		before = s.At
 	}

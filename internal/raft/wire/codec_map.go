@@ -17,11 +17,15 @@ const MaxDifferences = 1 << 10
 // and a MapReply
 //
 //	kind map (bytes); from later versions only: count (uvarint), then each difference (bytes)
+func (m *MapRequest) appendTo(dst []byte) []byte {
+	return appendBool(binary.AppendUvarint(append(dst, byte(kindMapRequest)), uint64(m.Epoch)), m.Differences)
+}
+
 func decodeMapRequest(d *decoder) Message {
 	return &MapRequest{Epoch: katakv.Epoch(d.uvarint()), Differences: d.more() && d.bool()}
 }
 
-func appendMapReply(dst []byte, m *MapReply) []byte {
+func (m *MapReply) appendTo(dst []byte) []byte {
 	dst = appendBytes(append(dst, byte(kindMapReply)), m.Map)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Differences)))
 	for _, difference := range m.Differences {
@@ -35,11 +39,6 @@ func decodeMapReply(d *decoder) Message {
 	if !d.more() {
 		return m
 	}
-	if count := d.count(MaxDifferences); count > 0 {
-		m.Differences = make([][]byte, count)
-		for i := range m.Differences {
-			m.Differences[i] = d.bytes(placement.MaxMapBytes)
-		}
-	}
+	m.Differences = decodeList(d, MaxDifferences, func() []byte { return d.bytes(placement.MaxMapBytes) })
 	return m
 }

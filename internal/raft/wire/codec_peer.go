@@ -16,14 +16,11 @@ import (
 //	[table(1 B) count (operation entry)* (uvarints)]
 //
 // with a read as in codec_read.go. The last part lists the scripts that use the [ScriptTable].
-func appendForward(dst []byte, m *Forward) []byte {
+func (m *Forward) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindForward))
-	dst = binary.AppendUvarint(dst, m.ID)
-	dst = binary.AppendUvarint(dst, uint64(m.Shard))
-	dst = binary.AppendUvarint(dst, uint64(m.Epoch))
+	dst = appendUvarints(dst, m.ID, uint64(m.Shard), uint64(m.Epoch))
 	dst = appendConsistency(dst, m.Read)
-	dst = binary.AppendUvarint(dst, uint64(m.Index))
-	dst = binary.AppendUvarint(dst, uint64(len(m.Operations)))
+	dst = appendUvarints(dst, uint64(m.Index), uint64(len(m.Operations)))
 	for i := range m.Operations {
 		dst = command.AppendOperation(dst, &m.Operations[i])
 	}
@@ -75,10 +72,9 @@ func decodeForward(d *decoder) Message {
 //	kind id index (uvarints) level(1 B) age count (uvarints) reply* failed(1 B) [error reply] report
 //
 // where age is one more than the nanoseconds, 0 if it is not known. A report is as in codec_journey.go.
-func appendForwardReply(dst []byte, m *ForwardReply) []byte {
+func (m *ForwardReply) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindForwardReply))
-	dst = binary.AppendUvarint(dst, m.ID)
-	dst = binary.AppendUvarint(dst, uint64(m.Index))
+	dst = appendUvarints(dst, m.ID, uint64(m.Index))
 	dst = binary.AppendUvarint(append(dst, byte(m.Consistency)), uint64(m.Age+1))
 	dst = binary.AppendUvarint(dst, uint64(len(m.Replies)))
 	for i := range m.Replies {
@@ -96,13 +92,7 @@ func decodeForwardReply(d *decoder) Message {
 	m := &ForwardReply{
 		ID: d.uvarint(), Index: katakv.Index(d.uvarint()), Consistency: d.consistencyLevel(), Age: d.age(),
 	}
-	count := d.count(MaxForwardOperations)
-	if count > 0 {
-		m.Replies = make([]command.Reply, 0, count)
-	}
-	for range count {
-		m.Replies = append(m.Replies, d.reply())
-	}
+	m.Replies = decodeList(d, MaxForwardOperations, d.reply)
 	if d.bool() {
 		reply := d.reply()
 		if m.Err = reply.Err; m.Err == nil {
@@ -139,13 +129,11 @@ func (d *decoder) reply() command.Reply {
 //	busy(1 B)
 //
 // with what was measured as in codec_measured.go.
-func appendGossip(dst []byte, m *Gossip) []byte {
+func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindGossip)), m.GossipVersion)
-	dst = binary.AppendUvarint(dst, uint64(m.Epoch))
-	dst = binary.AppendUvarint(dst, uint64(len(m.Leading)))
+	dst = appendUvarints(dst, uint64(m.Epoch), uint64(len(m.Leading)))
 	for _, l := range m.Leading {
-		dst = binary.AppendUvarint(dst, uint64(l.Shard))
-		dst = binary.AppendUvarint(dst, uint64(l.Term))
+		dst = appendUvarints(dst, uint64(l.Shard), uint64(l.Term))
 	}
 	dst = appendBool(appendText(dst, m.Peer), m.Stopping)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Suspects)))
@@ -156,14 +144,12 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 	dst = appendBool(dst, m.DiskNearlyFull)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Lagging)))
 	for _, l := range m.Lagging {
-		dst = binary.AppendUvarint(dst, uint64(l.Shard))
-		dst = binary.AppendUvarint(dst, uint64(l.Node))
+		dst = appendUvarints(dst, uint64(l.Shard), uint64(l.Node))
 	}
 	dst = appendBool(appendText(binary.AppendUvarint(dst, m.ArchivedUntil), m.ArchiveProblem), m.SameMeasured)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Locked)))
 	for _, l := range m.Locked {
-		dst = binary.AppendUvarint(dst, uint64(l.Shard))
-		dst = binary.AppendUvarint(dst, l.Since)
+		dst = appendUvarints(dst, uint64(l.Shard), l.Since)
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	return appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
@@ -171,25 +157,18 @@ func appendGossip(dst []byte, m *Gossip) []byte {
 
 func decodeGossip(d *decoder) Message {
 	m := &Gossip{GossipVersion: d.uvarint(), Epoch: katakv.Epoch(d.uvarint())}
-	count := d.count(katakv.MaxShards + 1)
-	if count > 0 {
-		m.Leading = make([]Leading, 0, count)
-	}
-	for range count {
-		m.Leading = append(m.Leading, Leading{Shard: katakv.ShardID(d.uvarint()), Term: katakv.Term(d.uvarint())})
-	}
+	m.Leading = decodeList(d, katakv.MaxShards+1, func() Leading {
+		return Leading{Shard: katakv.ShardID(d.uvarint()), Term: katakv.Term(d.uvarint())}
+	})
 	m.Peer = d.text()
 	m.Stopping = d.bool()
-	if count := d.count(katakv.MaxNodes); count > 0 {
-		m.Suspects = make([]katakv.NodeID, count)
-		for i := range m.Suspects {
-			m.Suspects[i] = katakv.NodeID(d.uvarint())
-		}
-	}
+	m.Suspects = decodeList(d, katakv.MaxNodes, func() katakv.NodeID { return katakv.NodeID(d.uvarint()) })
 	m.Measured, m.Version = d.measured(), d.text()
 	m.DiskNearlyFull = d.more() && d.bool()
 	if d.more() {
-		m.Lagging = d.lagging()
+		m.Lagging = decodeList(d, (katakv.MaxShards+1)*katakv.MaxReplicas, func() Lagging {
+			return Lagging{Shard: katakv.ShardID(d.uvarint()), Node: katakv.NodeID(d.uvarint())}
+		})
 	}
 	if d.more() {
 		m.ArchivedUntil = d.uvarint()
@@ -199,7 +178,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	m.SameMeasured = d.more() && d.bool()
 	if d.more() {
-		m.Locked = d.locked()
+		m.Locked = decodeList(d, katakv.MaxShards+1, func() Locked {
+			return Locked{Shard: katakv.ShardID(d.uvarint()), Since: d.uvarint()}
+		})
 	}
 	if d.more() {
 		m.Clients = d.clients()
@@ -213,42 +194,14 @@ func decodeGossip(d *decoder) Message {
 	return m
 }
 
-func (d *decoder) locked() []Locked {
-	count := d.count(katakv.MaxShards + 1)
-	if count == 0 {
-		return nil
-	}
-	rows := make([]Locked, count)
-	for i := range rows {
-		rows[i] = Locked{Shard: katakv.ShardID(d.uvarint()), Since: d.uvarint()}
-	}
-	return rows
-}
-
-func (d *decoder) lagging() []Lagging {
-	count := d.count((katakv.MaxShards + 1) * katakv.MaxReplicas)
-	if count == 0 {
-		return nil
-	}
-	rows := make([]Lagging, count)
-	for i := range rows {
-		rows[i] = Lagging{Shard: katakv.ShardID(d.uvarint()), Node: katakv.NodeID(d.uvarint())}
-	}
-	return rows
-}
-
 // A SnapshotChunk is
 //
 //	kind stream shard from to sequence (uvarints) flags(1 B) [raft message] data
 //
 // where data is all that remains.
-func appendSnapshotChunk(dst []byte, m *SnapshotChunk) []byte {
+func (m *SnapshotChunk) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindSnapshotChunk))
-	dst = binary.AppendUvarint(dst, m.Stream)
-	dst = binary.AppendUvarint(dst, uint64(m.Shard))
-	dst = binary.AppendUvarint(dst, uint64(m.From))
-	dst = binary.AppendUvarint(dst, uint64(m.To))
-	dst = binary.AppendUvarint(dst, uint64(m.Sequence))
+	dst = appendUvarints(dst, m.Stream, uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Sequence))
 	dst = appendBool(dst, m.Final)
 	dst = appendBool(dst, m.Message != nil)
 	if m.Message != nil {
@@ -275,10 +228,9 @@ func decodeSnapshotChunk(d *decoder) Message {
 	return m
 }
 
-func appendSnapshotAck(dst []byte, m *SnapshotAck) []byte {
+func (m *SnapshotAck) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindSnapshotAck))
-	dst = binary.AppendUvarint(dst, m.Stream)
-	dst = binary.AppendUvarint(dst, uint64(m.Sequence))
+	dst = appendUvarints(dst, m.Stream, uint64(m.Sequence))
 	dst = appendBool(dst, m.Done)
 	return appendText(dst, m.Error)
 }
@@ -296,7 +248,7 @@ func decodeSnapshotAck(d *decoder) Message {
 //	kind session boot sent promise gossip-version wall (uvarints)
 //
 // with a session of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
-func appendProbe(dst []byte, m *Probe) []byte {
+func (m *Probe) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindProbe)), uint64(m.Boot))
 	return binary.AppendUvarint(dst, uint64(m.Sent))
 }
@@ -305,11 +257,9 @@ func decodeProbe(d *decoder) Message {
 	return &Probe{Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint())}
 }
 
-func appendProbeAnswer(dst []byte, m *ProbeAnswer) []byte {
+func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	dst = appendSession(append(dst, byte(kindProbeAnswer)), m.Session)
-	dst = binary.AppendUvarint(dst, uint64(m.Boot))
-	dst = binary.AppendUvarint(dst, uint64(m.Sent))
-	dst = binary.AppendUvarint(dst, uint64(m.Promise))
+	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Promise))
 	return binary.AppendUvarint(binary.AppendUvarint(dst, m.GossipVersion), uint64(m.Wall))
 }
 
@@ -322,8 +272,7 @@ func decodeProbeAnswer(d *decoder) Message {
 }
 
 func appendSession(dst []byte, s Session) []byte {
-	dst = binary.AppendUvarint(dst, uint64(s.Boot))
-	return binary.AppendUvarint(dst, s.Count)
+	return appendUvarints(dst, uint64(s.Boot), s.Count)
 }
 
 func (d *decoder) session() Session {

@@ -23,6 +23,14 @@ func appendBatchHeader(dst []byte, b *RaftBatch) []byte {
 	return appendBool(append(dst, byte(kindRaftBatch)), b.Control)
 }
 
+func (b *RaftBatch) appendTo(dst []byte) []byte {
+	dst = appendBatchHeader(dst, b)
+	for i := range b.Items {
+		dst = appendItem(dst, &b.Items[i])
+	}
+	return dst
+}
+
 func appendItem(dst []byte, item *RaftItem) []byte {
 	dst = binary.AppendUvarint(dst, uint64(item.Shard))
 	invariant.Check(item.Message != nil, "encode a missing raft message")

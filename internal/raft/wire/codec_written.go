@@ -16,6 +16,10 @@ type WrittenRequest struct {
 // Class returns ClassBulk.
 func (*WrittenRequest) Class() Class { return ClassBulk }
 
+func (m *WrittenRequest) appendTo(dst []byte) []byte {
+	return appendBool(append(dst, byte(kindWrittenRequest)), m.Now)
+}
+
 // WrittenReports say what leaders have written. The reports of a shard follow each other without a gap, unless one was
 // lost.
 type WrittenReports struct{ Reports []Written }
@@ -54,13 +58,11 @@ const maxWrittenReports = katakv.SlotCount + 1
 // WrittenReports are
 //
 //	count { shard term after index(uvarints) all(1 B) keys(uvarint + bytes) }*
-func appendWrittenReports(dst []byte, m *WrittenReports) []byte {
+func (m *WrittenReports) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindWrittenReports)), uint64(len(m.Reports)))
 	for i := range m.Reports {
 		w := &m.Reports[i]
-		for _, n := range []uint64{uint64(w.Shard), uint64(w.Term), uint64(w.After), uint64(w.Index)} {
-			dst = binary.AppendUvarint(dst, n)
-		}
+		dst = appendUvarints(dst, uint64(w.Shard), uint64(w.Term), uint64(w.After), uint64(w.Index))
 		dst = appendBytes(appendBool(dst, w.All), w.Keys)
 	}
 	return dst

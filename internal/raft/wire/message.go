@@ -40,6 +40,8 @@ func (c Class) String() string {
 type Message interface {
 	// Class returns the kind of connection on which the message travels.
 	Class() Class
+	// appendTo implements [Append].
+	appendTo(dst []byte) []byte
 }
 
 // RaftBatch has the Raft messages of one pass of the core for one peer and one class.

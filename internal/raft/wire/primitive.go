@@ -15,6 +15,13 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)
 }
 
+func appendUvarints(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
 func appendBytes(dst, b []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b)))
 	return append(dst, b...)
@@ -117,4 +124,17 @@ func (d *decoder) count(limit int) int {
 		return 0
 	}
 	return int(n)
+}
+
+// decodeList reads a count of at most limit, and then that many elements. An empty list is nil.
+func decodeList[T any](d *decoder, limit int, element func() T) []T {
+	count := d.count(limit)
+	if count == 0 {
+		return nil
+	}
+	list := make([]T, count)
+	for i := range list {
+		list[i] = element()
+	}
+	return list
 }

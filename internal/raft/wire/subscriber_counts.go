@@ -42,11 +42,11 @@ type SubscriberCountsAck struct {
 // Class returns ClassControl.
 func (*SubscriberCountsAck) Class() Class { return ClassControl }
 
-// appendSubscriberCounts encodes:
+// appendTo encodes:
 //
 //	boot sequence(uvarints) reset complete(1 B each) count(uvarint)
 //	{ channel(uvarint) pattern(uvarint + bytes) subscribers(uvarint) }*
-func appendSubscriberCounts(dst []byte, m *SubscriberCounts) []byte {
+func (m *SubscriberCounts) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindSubscriberCounts)), uint64(m.Boot))
 	dst = appendBool(appendBool(binary.AppendUvarint(dst, m.Sequence), m.Reset), m.Complete)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Counts)))
@@ -66,8 +66,8 @@ func decodeSubscriberCounts(d *decoder) Message {
 	return m
 }
 
-// appendSubscriberCountsAck encodes: boot sequence (uvarints).
-func appendSubscriberCountsAck(dst []byte, m *SubscriberCountsAck) []byte {
+// appendTo encodes: boot sequence (uvarints).
+func (m *SubscriberCountsAck) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindSubscriberAck)), uint64(m.Boot))
 	return binary.AppendUvarint(dst, m.Sequence)
 }

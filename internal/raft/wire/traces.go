@@ -26,8 +26,8 @@ type TracesPage struct {
 // Class returns ClassBulk.
 func (*TracesPage) Class() Class { return ClassBulk }
 
-// appendTracesRequest encodes: shard cursor (uvarints).
-func appendTracesRequest(dst []byte, m *TracesRequest) []byte {
+// appendTo encodes: shard cursor (uvarints).
+func (m *TracesRequest) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindTracesRequest)), uint64(m.Shard))
 	return binary.AppendUvarint(dst, m.Cursor)
 }
@@ -36,8 +36,8 @@ func decodeTracesRequest(d *decoder) Message {
 	return &TracesRequest{Shard: katakv.ShardID(d.uvarint()), Cursor: d.uvarint()}
 }
 
-// appendTracesPage encodes: shard next (uvarints) page(uvarint + bytes).
-func appendTracesPage(dst []byte, m *TracesPage) []byte {
+// appendTo encodes: shard next (uvarints) page(uvarint + bytes).
+func (m *TracesPage) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindTracesPage)), uint64(m.Shard))
 	return appendBytes(binary.AppendUvarint(dst, m.Next), m.Page)
 }
