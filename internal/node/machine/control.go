@@ -18,7 +18,7 @@ const ControlInterval = 100 * time.Millisecond
 type Task struct {
 	Batch router.Batch
 	// Changes are the map changes that the calls propose, if they do.
-	Changes []placement.Change // the map changes that the calls propose, if they do
+	Changes []placement.Change
 	// Done is called when the batch has its replies; nil: nobody needs them. For a controller's task it must be called
 	// by the goroutine that has the controller.
 	Done func()

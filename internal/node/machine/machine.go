@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -243,11 +244,7 @@ func (m *Machine) Follow(self katakv.NodeID, clusterMap *placement.Map) {
 	m.Route(func(r *router.Router) {
 		r.SetMap(self, clusterMap)
 		m.gossip.due = true
-		for id := range m.lastGossip {
-			if clusterMap.Node(id) == nil {
-				delete(m.lastGossip, id)
-			}
-		}
+		maps.DeleteFunc(m.lastGossip, func(id katakv.NodeID, _ *wire.Gossip) bool { return clusterMap.Node(id) == nil })
 	})
 	m.watchAll()
 	m.recordChange(before, clusterMap)

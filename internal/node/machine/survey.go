@@ -33,11 +33,7 @@ func (m *Machine) Survey() usage.Survey {
 	}
 	suspects, _ := m.PeerStates()
 	s := usage.Combine(t.Map, t.Leaders, func(id katakv.NodeID) *wire.Measured {
-		if id == t.Self {
-			own := m.host.Own()
-			return &own.Measured
-		}
-		gossip := m.LastGossip(id)
+		gossip := m.gossipOf(t.Self, id)
 		if gossip == nil || slices.Contains(suspects, id) {
 			return nil
 		}
@@ -54,11 +50,7 @@ func (m *Machine) unarchived(clusterMap *placement.Map, suspects []katakv.NodeID
 	self := m.host.Topology().Self
 	for i := range clusterMap.Nodes {
 		id := clusterMap.Nodes[i].ID
-		gossip := m.LastGossip(id)
-		if id == self {
-			own := m.host.Own()
-			gossip = &own
-		}
+		gossip := m.gossipOf(self, id)
 		if gossip != nil && gossip.ArchivedUntil != 0 && !slices.Contains(suspects, id) {
 			since := time.Unix(int64(gossip.ArchivedUntil), 0).UTC()
 			found = append(found, usage.Unarchived{Node: id, Since: since, Problem: gossip.ArchiveProblem})
@@ -71,18 +63,18 @@ func (m *Machine) unarchived(clusterMap *placement.Map, suspects []katakv.NodeID
 func (m *Machine) nearlyFull(clusterMap *placement.Map) (full []katakv.NodeID) {
 	self := m.host.Topology().Self
 	for i := range clusterMap.Nodes {
-		if id := clusterMap.Nodes[i].ID; m.diskNearlyFull(self, id) {
+		id := clusterMap.Nodes[i].ID
+		if gossip := m.gossipOf(self, id); gossip != nil && gossip.DiskNearlyFull {
 			full = append(full, id)
 		}
 	}
 	return full
 }
 
-// diskNearlyFull reports whether the disk of a node is nearly full, by its gossip.
-func (m *Machine) diskNearlyFull(self, id katakv.NodeID) bool {
+// gossipOf returns what a node, which may be this one, says of itself; nil: nothing yet.
+func (m *Machine) gossipOf(self, id katakv.NodeID) *wire.Gossip {
 	if id == self {
-		return m.host.Own().DiskNearlyFull
+		return new(m.host.Own())
 	}
-	gossip := m.LastGossip(id)
-	return gossip != nil && gossip.DiskNearlyFull
+	return m.LastGossip(id)
 }

@@ -134,12 +134,7 @@ func describe(start []byte) string {
 			return "it speaks HTTP"
 		}
 	}
-	switch {
-	case speaksRedis(start):
-		return "it speaks the Redis protocol"
-	default:
-		return fmt.Sprintf("it begins with %q", start)
-	}
+	return fmt.Sprintf("it begins with %q", start)
 }
 
 // errRedisClient says that a Redis client connected to the port for nodes.

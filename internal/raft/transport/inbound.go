@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -33,11 +34,9 @@ func (t *Transport) accept() {
 			return
 		}
 		if err != nil {
-			wait = min(max(2*wait, t.cfg.Limits.MinBackoff), maxAcceptWait)
+			wait = backoff.Exponential{First: t.cfg.Limits.MinBackoff, Max: maxAcceptWait}.Next(wait)
 			t.log.Error("accept a connection from a node", "error", err, "retry in", wait)
-			select {
-			case <-clock.After(wait):
-			case <-t.group.Stopped():
+			if !clock.SleepUnless(t.group.Stopped(), wait) {
 				return
 			}
 			continue

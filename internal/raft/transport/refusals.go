@@ -2,6 +2,7 @@ package transport
 
 import (
 	"log/slog"
+	"maps"
 	"net"
 	"strings"
 	"sync"
@@ -58,9 +59,5 @@ func (r *refusals) logNth(nth int, conn net.Conn, who, reason string) {
 func (r *refusals) forget(who string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for key := range r.mu.seen {
-		if key.who == who {
-			delete(r.mu.seen, key)
-		}
-	}
+	maps.DeleteFunc(r.mu.seen, func(key refusal, _ int) bool { return key.who == who })
 }

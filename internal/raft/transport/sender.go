@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/base/socket"
@@ -167,11 +168,7 @@ func closeWhenPeerCloses(conn net.Conn, broken chan<- struct{}) {
 // wait waits before the next attempt to connect. The time doubles with each failure, up to a limit, and half of it is
 // random. It returns false when the transport stops.
 func (s *sender) wait(failures int) bool {
-	limits := &s.t.cfg.Limits
-	longest := limits.MaxBackoff
-	if shift := min(failures, 20); limits.MinBackoff<<shift < longest {
-		longest = limits.MinBackoff << shift
-	}
+	longest := backoff.Exponential{First: s.t.cfg.Limits.MinBackoff, Max: s.t.cfg.Limits.MaxBackoff}.Delay(failures)
 	timer := clock.NewTimer(longest/2 + time.Duration(s.random.Int64N(int64(longest/2)+1)))
 	defer timer.Stop()
 	select {

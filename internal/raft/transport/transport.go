@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -78,10 +80,7 @@ func (t *Transport) Start() {
 func (t *Transport) Stop() {
 	t.mu.Lock()
 	t.mu.stopping = true
-	open := make([]net.Conn, 0, len(t.mu.conns))
-	for conn := range t.mu.conns {
-		open = append(open, conn)
-	}
+	open := slices.Collect(maps.Keys(t.mu.conns))
 	t.mu.Unlock()
 
 	t.group.Signal()
