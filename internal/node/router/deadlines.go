@@ -26,36 +26,89 @@ func ProposeTimeout(timeout time.Duration) time.Duration {
 	return min(timeout, max(defaultProposeTimeout, time.Duration(inProportion)))
 }
 
-// setDeadlines sets until when a group of a batch is answered, and until when its writes may be proposed.
-func (r *Router) setDeadlines(g *group, b *Batch) {
-	g.deadline = r.now + r.timeout
+// deadlines keeps the unanswered groups in order of their deadlines, and decides which of them get more time.
+type deadlines struct {
+	timeout   time.Duration
+	now       *time.Duration
+	cluster   *clusterView
+	admission *admission
+
+	// active has every unanswered group, and some answered ones, by deadline.
+	active []*group
+	live   int // number of unanswered groups in active
+	// busy are the nodes that report large work; see overtime.go.
+	busy []katakv.NodeID
+}
+
+// minCompact is the length of deadlines.active below which answered groups are not worth removing.
+const minCompact = 1024
+
+// add adds a group to those that wait for an answer. It removes answered groups from the list when they are most
+// of it: else one slow group would keep thousands of them in memory.
+func (d *deadlines) add(g *group) {
+	if len(d.active) >= minCompact && len(d.active) > 4*d.live {
+		d.active = slices.DeleteFunc(d.active, func(g *group) bool { return g.state == answered })
+	}
+	d.live++
+	d.active = append(d.active, g)
+}
+
+// replace puts the parts of a group, which have its deadline, in its place.
+func (d *deadlines) replace(g *group, parts []*group) {
+	d.live += len(parts) - 1
+	// The list must be a new one: a caller may be iterating over the old one.
+	at := slices.Index(d.active, g)
+	d.active = slices.Concat(d.active[:at], parts, d.active[at+1:])
+}
+
+// expire calls overdue for each group whose deadline has passed and cannot be extended. overdue must answer it.
+func (d *deadlines) expire(overdue func(*group)) {
+	n := 0
+	for ; n < len(d.active) && (d.active[n].state == answered || d.active[n].deadline <= *d.now); n++ {
+		g := d.active[n]
+		mayBeRead := g.state != waiting || g.leaderBusy || g.readsAnew
+		switch {
+		case g.state == answered:
+		case g.waits && d.extendWait(g), mayBeRead && d.extendRead(g), g.state != waiting && d.grantOvertime(g):
+			d.active = append(d.active, g) // at the end: it has the latest deadline now
+		default:
+			overdue(g)
+		}
+	}
+	clear(d.active[:n])
+	d.active = d.active[n:]
+}
+
+// set sets until when a group of a batch is answered, and until when its writes may be proposed.
+func (d *deadlines) set(g *group, b *Batch) {
+	g.deadline = *d.now + d.timeout
 	g.sendBy = g.deadline
 	if !g.writes {
 		return
 	}
 	if g.unrepeatable && !b.Meta {
-		g.sendBy = r.now + ProposeTimeout(r.timeout)
+		g.sendBy = *d.now + ProposeTimeout(d.timeout)
 	}
 	if b.Received != 0 {
-		g.request.Until = b.Received + g.sendBy - r.now
+		g.request.Until = b.Received + g.sendBy - *d.now
 	}
 }
 
-// renewDeadlines gives a write as much time as a new one, because it has only waited for a reserved key. The router
+// renew gives a write as much time as a new one, because it has only waited for a reserved key. The router
 // checks that its client is still connected before it sends it again. A write that may have other attempts keeps its
 // deadlines, since shards remember request ids for a limited time.
-func (r *Router) renewDeadlines(g *group) {
+func (d *deadlines) renew(g *group) {
 	if g.doubtful || g.waits || !g.unrepeatable {
 		return
 	}
-	g.postponeDeadlines(r.now + r.timeout - g.deadline)
-	r.moveToEnd(g)
+	g.postponeDeadlines(*d.now + d.timeout - g.deadline)
+	d.moveToEnd(g)
 }
 
-// moveToEnd keeps r.active sorted after a group has got the latest deadline.
-func (r *Router) moveToEnd(g *group) {
-	at := slices.Index(r.active, g)
-	r.active = append(slices.Delete(r.active, at, at+1), g)
+// moveToEnd keeps d.active sorted after a group has got the latest deadline.
+func (d *deadlines) moveToEnd(g *group) {
+	at := slices.Index(d.active, g)
+	d.active = append(slices.Delete(d.active, at, at+1), g)
 }
 
 // graceTime is how long a write may still be proposed after its client was last seen connected. The first extension
@@ -63,14 +116,16 @@ func (r *Router) moveToEnd(g *group) {
 const graceTime = 400 * time.Millisecond
 
 // healthy reports whether no node is suspected, and this one is below the overload limit.
-func (r *Router) healthy() bool { return len(r.suspects) == 0 && r.excess.clients <= fewClients }
+func (d *deadlines) healthy() bool {
+	return len(d.cluster.suspects) == 0 && d.admission.clients <= fewClients
+}
 
 // grantGrace extends the time in which an overdue write may be proposed, and reports whether it did. In a healthy
 // cluster the write has waited for a locked key, a busy leader or a leader transfer, and most applications do not retry
 // an error. All extensions end before the group's deadline, which would leave the outcome unknown.
-func (r *Router) grantGrace(g *group) bool {
-	extra := max(r.now-g.sendBy, 0) + graceTime
-	if !r.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !r.coverWithDeadline(g, g.sendBy+extra) {
+func (d *deadlines) grantGrace(g *group) bool {
+	extra := max(*d.now-g.sendBy, 0) + graceTime
+	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.cover(g, g.sendBy+extra) {
 		return false
 	}
 	if g.sendBy += extra; g.request.Until != 0 {
@@ -141,8 +196,8 @@ func (r *Router) notePause(now time.Duration) {
 // routeAgain routes a group that has waited. It drops writes whose client has disconnected, because the client may have
 // sent them again through another node.
 func (r *Router) routeAgain(g *group) {
-	if g.writes && r.liveLeader(g.request.Shard) != 0 && g.batch.Client != nil && g.batch.Client.Gone() {
-		r.fail(g, katakv.Errorf(katakv.CodeClusterDown, "the client has gone; nothing was changed"))
+	if g.writes && r.cluster.liveLeader(g.request.Shard) != 0 && g.batch.Client != nil && g.batch.Client.Gone() {
+		r.fail(g, errGone)
 		return
 	}
 	r.route(g)
@@ -172,9 +227,9 @@ func (g *group) mayReadMuch() bool {
 	return g.leaderBusy || replica.Long(g.request.Operations) || slices.ContainsFunc(g.request.Operations, slow)
 }
 
-// extendDeadline gives a group more time if it only reads, may take long, and its client is still connected. It reports
+// extendRead gives a group more time if it only reads, may take long, and its client is still connected. It reports
 // whether it did.
-func (r *Router) extendDeadline(g *group) bool {
+func (d *deadlines) extendRead(g *group) bool {
 	if g.writes || !g.mayReadMuch() {
 		return false
 	}
@@ -185,14 +240,13 @@ func (r *Router) extendDeadline(g *group) bool {
 		}
 	}
 	gone := g.batch != nil && g.batch.Client != nil && g.batch.Client.Gone()
-	if gone || time.Duration(g.extended)*r.timeout >= most {
+	if gone || time.Duration(g.extended)*d.timeout >= most {
 		return false
 	}
 	g.readsAnew = false
 	g.extended++
-	g.deadline = r.now + r.timeout
+	g.deadline = *d.now + d.timeout
 	g.sendBy = g.deadline
-	r.active = append(r.active, g) // at the end: it has the latest deadline
 	return true
 }
 
@@ -202,23 +256,12 @@ func (r *Router) Awaited(request *replica.Request) bool {
 	return g.state == submitted && (g.batch == nil || g.batch.Client == nil || !g.batch.Client.Gone())
 }
 
-// unanswered returns the error for a group without an answer of which nothing has taken effect.
-func (r *Router) unanswered(g *group) *katakv.Error {
-	if g.state == waiting && !g.leaderBusy {
-		return r.noLeader(g)
+// extendWait extends the deadline of a group that waits for elements. It returns false some time after the wait should
+// have ended, which is up to the leader.
+func (d *deadlines) extendWait(g *group) bool {
+	if g.waitsUntil != forEver && *d.now >= g.waitsUntil+d.timeout {
+		return false
 	}
-	return katakv.Errorf(katakv.CodeTryAgain, "node %v has not answered for %v in time: it has much to do, or large "+
-		"answers are on their way; nothing was changed: try again later, or read less at a time",
-		g.tried, g.request.Shard)
-}
-
-// noLeader returns the error for a group that has waited for a leader in vain.
-func (r *Router) noLeader(g *group) *katakv.Error {
-	if node := r.liveLeader(g.request.Shard); node != 0 {
-		return katakv.Errorf(katakv.CodeClusterDown, "node %v, which leads %v, has not taken the request in time: "+
-			"it cannot reach a majority, is out of reach, or has too much to do; "+
-			"nothing was changed: try again later, or ask another node", node, g.request.Shard)
-	}
-	return katakv.Errorf(katakv.CodeClusterDown, "%v has no leader that can reach a majority, or none that this node "+
-		"can reach; nothing was changed: try again later, or ask another node", g.request.Shard)
+	g.deadline = *d.now + d.timeout
+	return true
 }

@@ -25,8 +25,11 @@ const (
 	servedPerRefusal = 4
 )
 
-// excess counts the batches that wait for answers, and holds those that are to be refused.
-type excess struct {
+// admission counts the batches that wait for answers, and holds back or refuses those that would overload a node.
+type admission struct {
+	cluster *clusterView
+	loads   loads
+
 	clients int      // batches without all their replies
 	held    int      // how many of them are held
 	late    []*Batch // the held batches that are to be refused, in order
@@ -35,31 +38,31 @@ type excess struct {
 }
 
 // answered records that a batch has all its replies.
-func (x *excess) answered() {
-	x.clients--
-	x.served = min(x.served+1, fewClients)
+func (a *admission) answered() {
+	a.clients--
+	a.served = min(a.served+1, fewClients)
 }
 
 // hold keeps a batch for later if one of the nodes that it needs has as much under way as it may. It reports whether it
 // did.
-func (r *Router) hold(b *Batch) bool {
-	if !r.loads.limited || r.excess.clients <= fewClients {
+func (a *admission) hold(b *Batch, now time.Duration) bool {
+	if !a.loads.limited || a.clients <= fewClients {
 		return false
 	}
-	l := r.fullLoad(b)
+	l := a.fullLoad(b)
 	if l == nil {
 		return false
 	}
-	b.held = r.now
+	b.held = now
 	l.hold(b)
-	r.loads.used = true
-	r.excess.held++
+	a.loads.used = true
+	a.held++
 	return true
 }
 
 // fullLoad returns the load of a node that the batch needs and that may get no more; nil: there is none. Changes of the
 // cluster map and traced batches are never held.
-func (r *Router) fullLoad(b *Batch) *load {
+func (a *admission) fullLoad(b *Batch) *load {
 	if b.Meta || b.Journey != nil {
 		return nil
 	}
@@ -69,12 +72,12 @@ func (r *Router) fullLoad(b *Batch) *load {
 			return nil
 		}
 		if op.NumKeys() == 0 {
-			if l := r.fullAt(b, op, op.Slot()); l != nil {
+			if l := a.fullAt(b, op, op.Slot()); l != nil {
 				return l
 			}
 		}
 		for k := range op.NumKeys() {
-			if l := r.fullAt(b, op, op.KeySlot(k)); l != nil {
+			if l := a.fullAt(b, op, op.KeySlot(k)); l != nil {
 				return l
 			}
 		}
@@ -83,56 +86,55 @@ func (r *Router) fullLoad(b *Batch) *load {
 }
 
 // fullAt returns the load of the node that will execute op for the slot, if that node may get no more; else nil.
-func (r *Router) fullAt(b *Batch, op *command.Operation, slot katakv.Slot) *load {
-	_, node := r.topology.ShardAt(slot)
+func (a *admission) fullAt(b *Batch, op *command.Operation, slot katakv.Slot) *load {
+	_, node := a.cluster.topology.ShardAt(slot)
 	switch {
-	case node == r.self:
+	case node == a.cluster.self:
 	case b.Read.Anywhere() && !op.Writes():
-		node = r.self
+		node = a.cluster.self
 	case b.Mode == Redirect: // the client is sent there
 		return nil
 	}
-	return r.loads.full(node)
+	return a.loads.full(node)
 }
 
 // releaseHeld starts held batches as far as their nodes may get more, and refuses those that were held for too long.
 func (r *Router) releaseHeld() {
-	if r.excess.held == 0 {
+	if r.admission.held == 0 {
 		return
 	}
-	for _, l := range r.loads.ordered {
+	for _, l := range r.admission.loads.ordered {
 		for len(l.held) > 0 && r.now-l.held[0].held >= longestHold {
-			r.excess.late = append(r.excess.late, l.next())
+			r.admission.late = append(r.admission.late, l.next())
 		}
 		for len(l.held) > 0 && !l.full() {
 			b := l.next()
-			if other := r.fullLoad(b); other != nil {
+			if other := r.admission.fullLoad(b); other != nil {
 				other.hold(b)
 				break // the next answer, which comes soon, releases more
 			}
-			r.excess.held--
+			r.admission.held--
 			if r.now-b.held > longestHold/2 && b.Client != nil && b.Client.Gone() {
-				r.refuse(b, errGone)
+				r.admission.refuse(b, errGone, &r.out)
 				continue
 			}
 			r.begin(b, false)
 		}
 	}
-	r.refuseLate()
+	r.admission.refuseLate(r.now, &r.out)
 }
 
 // refuseLate refuses as many late batches as servedPerRefusal and latestRefusal allow now.
-func (r *Router) refuseLate() {
-	x := &r.excess
+func (a *admission) refuseLate(now time.Duration, out *Effects) {
 	n := 0
-	for n < len(x.late) && (x.served >= servedPerRefusal || r.now-x.late[n].held >= latestRefusal) {
-		x.served = max(x.served-servedPerRefusal, 0)
-		x.held--
-		r.refuse(x.late[n], errExcess)
+	for n < len(a.late) && (a.served >= servedPerRefusal || now-a.late[n].held >= latestRefusal) {
+		a.served = max(a.served-servedPerRefusal, 0)
+		a.held--
+		a.refuse(a.late[n], errExcess, out)
 		n++
 	}
-	clear(x.late[:n])
-	x.late = x.late[n:]
+	clear(a.late[:n])
+	a.late = a.late[n:]
 }
 
 var (
@@ -142,9 +144,9 @@ var (
 )
 
 // refuse answers a batch that was not started.
-func (r *Router) refuse(b *Batch, err *katakv.Error) {
-	r.excess.refused++
-	r.excess.clients--
+func (a *admission) refuse(b *Batch, err *katakv.Error, out *Effects) {
+	a.refused++
+	a.clients--
 	b.Refuse(err)
-	r.out.Done = append(r.out.Done, b)
+	out.Done = append(out.Done, b)
 }

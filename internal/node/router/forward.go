@@ -14,33 +14,27 @@ import (
 // send forwards a group to another node, whose answer comes to ForwardReply.
 func (r *Router) send(g *group, node katakv.NodeID) {
 	g.state, g.tried = forwarded, node
-	r.loads.begin(g, node)
+	r.admission.loads.begin(g, node)
 	r.nextForward++
 	r.addRequestIDs(g)
 	g.forward = r.nextForward
 	r.forwards[g.forward] = g
-	r.traceLeg(g, journey.Forwarded)
+	r.trace.beginLeg(g, journey.Forwarded)
 	r.out.Frames = append(r.out.Frames, Frame{To: node, Message: &wire.Forward{
-		ID: g.forward, Shard: g.request.Shard, Epoch: r.topology.Map.Epoch,
+		ID: g.forward, Shard: g.request.Shard, Epoch: r.cluster.topology.Map.Epoch,
 		Read: g.request.Read, Index: cmp.Or(g.request.Index, r.deadlineAt(g, node)), Operations: g.request.Operations,
-		Journey: g.request.Leg != nil, UseScriptTable: r.topology.Map.FeatureLevel >= feature.Level11,
+		Journey: g.request.Leg != nil, UseScriptTable: r.cluster.topology.Map.FeatureLevel >= feature.Level11,
 	}})
 }
 
 // Unsent handles a frame for which the transport had no room: a forward waits and is sent again, an answer or the end
 // of a wait is kept for the next Tick.
 func (r *Router) Unsent(f Frame) {
-	switch m := f.Message.(type) {
-	case *wire.Forward:
-		if len(m.Operations) == 0 { // see endWait: it has the id of the forward whose wait it ends
-			r.endWaitLater(f)
-			return
-		}
-		if g := r.takeForward(m.ID); g != nil {
-			r.park(g)
-		}
-	case *wire.ForwardReply:
-		r.replyLater(f, m)
+	// A forward without operations is the end of a wait, and has the id of the forward whose wait it ends.
+	if m, ok := f.Message.(*wire.Forward); !ok || len(m.Operations) == 0 {
+		r.unsent.keep(f, r.now, r.deadlines.timeout)
+	} else if g := r.takeForward(m.ID); g != nil {
+		r.park(g)
 	}
 }
 
@@ -48,59 +42,46 @@ func (r *Router) Unsent(f Frame) {
 // kept, whatever its size.
 const maxUnsentBytes = katakv.MaxValueBytes
 
-// replyLater keeps an answer to a peer until the next Tick, since the peer waits for it. If the answers to reads take
-// too much memory, or have waited for too long, the peer gets CodeTryAgain instead and asks again.
-func (r *Router) replyLater(f Frame, m *wire.ForwardReply) {
-	if f.until == 0 {
-		f.until = r.now + r.timeout
-	}
-	over, read := r.now >= f.until, f.reads && m.Err == nil
-	if over && !read {
-		return // the peer has given up
-	}
-	if read {
+// unsentFrames holds the answers and ends of waits for which the transport had no room. Peers depend on them: a leader
+// that misses the end of a wait gives elements to a client that has gone.
+type unsentFrames struct {
+	frames    []Frame
+	readBytes int // size of the answers to reads
+}
+
+// keep adds a frame, which the next Tick offers to the transport again.
+func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
+	f.until = cmp.Or(f.until, now+timeout)
+	over := now >= f.until
+	if m, ok := f.Message.(*wire.ForwardReply); ok && f.reads && m.Err == nil {
 		size := 0
 		for i := range m.Replies {
 			size += m.Replies[i].Bytes()
 		}
-		if over || r.unsentBytes > 0 && r.unsentBytes+size > maxUnsentBytes {
-			f.until = r.now + r.timeout
+		if over || u.readBytes > 0 && u.readBytes+size > maxUnsentBytes {
+			// A read can be repeated, so a small refusal takes the place of its answer.
+			f.until = now + timeout
 			f.Message = &wire.ForwardReply{ID: m.ID, Journey: m.Journey, Err: katakv.Errorf(katakv.CodeTryAgain,
 				"too many large answers are on their way to this node: ask again")}
 		} else {
-			r.unsentBytes += size
+			u.readBytes += size
 		}
+	} else if over {
+		return // the peer has given up, or accepts nothing
 	}
-	r.unsent = append(r.unsent, f)
-}
-
-// endWaitLater keeps the end of a wait until the next Tick, so that the leader gives no elements to a client that has
-// gone. It is dropped after the timeout, so that few are kept for a peer that takes nothing.
-func (r *Router) endWaitLater(f Frame) {
-	if f.until == 0 {
-		f.until = r.now + r.timeout
-	}
-	if r.now < f.until {
-		r.unsent = append(r.unsent, f)
-	}
-}
-
-// sendAgain offers the kept frames to the transport again.
-func (r *Router) sendAgain() {
-	r.out.Frames = append(r.out.Frames, r.unsent...)
-	r.unsent, r.unsentBytes = nil, 0
+	u.frames = append(u.frames, f)
 }
 
 // Clogged reports whether large answers wait for room in the transport. Then the node should not produce more of them
 // yet.
-func (r *Router) Clogged() bool { return r.unsentBytes > katakv.MaxReplyBytes }
+func (r *Router) Clogged() bool { return r.unsent.readBytes > katakv.MaxReplyBytes }
 
 // PeerDown handles the loss of the bulk connection to a node. Forwards to it may or may not have arrived. Its own long
 // reads and waits end here: if it lives, it asks again.
 func (r *Router) PeerDown(node katakv.NodeID) {
 	lost := katakv.Errorf(katakv.CodeUnknown,
 		"the connection to node %v broke or is dead; the write may or may not take effect: read before you retry", node)
-	for _, g := range r.active {
+	for _, g := range r.deadlines.active {
 		if g.waits && g.batch == nil && g.origin == node {
 			r.endWait(g)
 			continue
@@ -111,7 +92,7 @@ func (r *Router) PeerDown(node katakv.NodeID) {
 			g.readsAnew = !g.writes && g.extended > 0
 			r.refused(g, lost)
 		case g.state == submitted && g.batch == nil && g.origin == node && !g.writes && g.mayReadMuch():
-			r.fail(g, katakv.Errorf(katakv.CodeTryAgain, "the connection to node %v broke: ask again", r.self))
+			r.fail(g, katakv.Errorf(katakv.CodeTryAgain, "the connection to node %v broke: ask again", r.cluster.self))
 		}
 	}
 }
@@ -136,19 +117,19 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	r.countTaken(&m.Operations[0])
 	g := &group{
 		request: replica.Request{Shard: m.Shard, Operations: m.Operations},
-		origin:  from, originID: m.ID, deadline: now + r.timeout,
+		origin:  from, originID: m.ID, deadline: now + r.deadlines.timeout,
 		unrepeatable: true, // the peer sends it again, if anybody does
 	}
 	g.request.Caller, g.writes = g, g.request.Writes()
 	if !g.writes && m.Read.Anywhere() {
 		g.anyReplica, g.request.Read, g.request.Index = true, m.Read, m.Index
 	}
-	r.traceForward(g, m)
+	r.trace.forward(g, m)
 	r.beginWait(g)
 	if g.writes || g.waits {
 		g.request.Until = time.Duration(m.Index)
 	}
-	r.activate(g)
+	r.deadlines.add(g)
 	r.route(g)
 }
 
@@ -157,7 +138,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 	r.now = now
 	g := r.takeForward(m.ID)
 	if g != nil {
-		r.traceReply(g, m)
+		r.trace.reply(g, m)
 	}
 	switch {
 	case g == nil: // it was answered meanwhile
@@ -165,7 +146,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 		if m.Err.Leader != 0 {
 			r.useLeaderHint(g.request.Shard, m.Err.Leader)
 		}
-		r.noteWaited(g, m.Index)
+		r.deadlines.noteWaited(g, m.Index)
 		r.refused(g, m.Err)
 	case len(m.Replies) != len(g.request.Operations):
 		r.refused(g, katakv.Errorf(katakv.CodeUnknown, "node %v answered %d of %d operations: look at its log",
@@ -181,7 +162,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 }
 
 func (r *Router) answerForward(g *group, reply *wire.ForwardReply) {
-	reply.Journey = r.report(g)
+	reply.Journey = r.trace.report(g)
 	r.endGroup(g)
 	reply.ID = g.originID
 	r.out.Frames = append(r.out.Frames, Frame{To: g.origin, Message: reply, reads: !g.writes})

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -81,26 +80,13 @@ type part struct {
 	settled command.Version
 }
 
-// minCompact is the length of Router.active below which answered groups are not worth removing.
-const minCompact = 1024
-
-// activate adds a group to those that wait for an answer. It removes answered groups from the list when they are most
-// of it: else one slow group would keep thousands of them in memory.
-func (r *Router) activate(g *group) {
-	if len(r.active) >= minCompact && len(r.active) > 4*r.live {
-		r.active = slices.DeleteFunc(r.active, func(g *group) bool { return g.state == answered })
-	}
-	r.live++
-	r.active = append(r.active, g)
-}
-
 // endGroup marks a group as answered, and releases what it holds. No answer to it counts from then on.
 func (r *Router) endGroup(g *group) {
 	g.state = answered
 	if g.waits && g.batch == nil {
 		delete(r.waiting, origin{g.origin, g.originID})
 	}
-	r.loads.end(g, true)
+	r.admission.loads.end(g, true)
 	g.batch, g.parts = nil, nil
-	r.live--
+	r.deadlines.live--
 }

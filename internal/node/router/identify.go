@@ -1,7 +1,6 @@
 package router
 
 import (
-	"encoding/binary"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -30,7 +29,7 @@ const (
 
 // addRequestIDs gives the operations of a group request ids before it is forwarded, if they may have some.
 func (r *Router) addRequestIDs(g *group) {
-	ops, level := g.request.Operations, r.topology.Map.FeatureLevel
+	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
 	switch {
 	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
 	case level >= feature.Level6: // leaders give such ids higher limits than those of clients
@@ -40,7 +39,7 @@ func (r *Router) addRequestIDs(g *group) {
 			}
 		}
 		for i := range ops {
-			ops[i].Once = command.NodeOnce(r.self, r.nextForward)
+			ops[i].Once = command.NodeOnce(r.cluster.self, r.nextForward)
 			r.nextForward++ // ids are unique, and the forward has a number of its own
 			// The shard must also remember what changes nothing: executed later, it might undo those behind it.
 			if len(ops) > 1 {
@@ -48,12 +47,8 @@ func (r *Router) addRequestIDs(g *group) {
 			}
 		}
 		g.identified = true
-	case g.waits && ops[0].Once == nil: // leaders of lower levels refuse no operation that waits
-		id := binary.BigEndian.AppendUint64([]byte("wait"), uint64(r.self))
-		ops[0].Once = &command.Once{
-			ID: binary.BigEndian.AppendUint64(id, r.nextForward), Retention: command.NodeRetention,
-		}
-		g.identified = true
+	case g.waits && ops[0].Once == nil:
+		ops[0].Once, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
 	}
 }
 
@@ -77,13 +72,13 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 // markDoubtful records that a group is sent again although an earlier attempt may still take effect. That is safe only
 // while the shard remembers the request id. If no leader is found in that time, the client is told that the outcome is
 // unknown.
-func (r *Router) markDoubtful(g *group) {
+func (d *deadlines) markDoubtful(g *group) {
 	g.doubtful = true
 	ops := g.request.Operations
 	if g.waits {
-		g.sendBy = min(g.waitsUntil, r.now+g.safeTime())
+		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
 	} else {
-		g.sendBy = min(g.sendBy, r.startOf(g)+g.safeTime())
+		g.sendBy = min(g.sendBy, d.startOf(g)+g.safeTime())
 	}
 	if g.identified {
 		for i := range ops {

@@ -13,7 +13,7 @@ func (r *Router) allowAnyReplica(g *group, b *Batch) {
 	}
 	// A session that was served by a newer map may have seen a shard that was split from this one, and that this node
 	// does not know. The opposite case is safe: a new shard begins at the index at which it was split off.
-	known := b.Session != nil && b.Session.Epoch() <= r.topology.Map.Epoch
+	known := b.Session != nil && b.Session.Epoch() <= r.cluster.topology.Map.Epoch
 	if known {
 		g.request.Index, known = b.Session.Seen(g.request.Shard)
 	}
@@ -26,18 +26,18 @@ func (r *Router) allowAnyReplica(g *group, b *Batch) {
 // routeToAnyReplica sends a group to a replica that may answer it, preferably to that of this node. It returns false if
 // the group must go to the leader.
 func (r *Router) routeToAnyReplica(g *group) bool {
-	l := r.leaders[g.request.Shard]
+	l := r.cluster.leaders[g.request.Shard]
 	led := l.node != 0
 	switch {
-	case g.batch != nil && g.batch.Mode == Redirect && (!led || l.node != r.self):
+	case g.batch != nil && g.batch.Mode == Redirect && (!led || l.node != r.cluster.self):
 		return false
-	case r.hosts(g.request.Shard, r.self):
+	case r.cluster.hosts(g.request.Shard, r.cluster.self):
 		r.submit(g)
 		return true
 	case g.batch == nil || led:
 		return false
 	}
-	node := r.anyHost(g.request.Shard)
+	node := r.cluster.anyHost(g.request.Shard)
 	if node == 0 {
 		return false
 	}
@@ -45,31 +45,8 @@ func (r *Router) routeToAnyReplica(g *group) bool {
 	return true
 }
 
-// hosts reports whether a node has a replica of the shard that may lead. Others, such as learners, may lag without
-// bound.
-func (r *Router) hosts(shard katakv.ShardID, node katakv.NodeID) bool {
-	s := r.topology.Map.Shard(shard)
-	if s == nil {
-		return false
-	}
-	member, ok := s.ReplicaOn(node)
-	return ok && member.MayLead()
-}
-
-// anyHost returns a node with a replica of the shard that may lead, or zero.
-func (r *Router) anyHost(shard katakv.ShardID) katakv.NodeID {
-	if s := r.topology.Map.Shard(shard); s != nil {
-		for _, member := range s.Replicas {
-			if member.MayLead() {
-				return member.Node
-			}
-		}
-	}
-	return 0
-}
-
 // requireLeader sends a group only to the leader from now on. It is called when another replica has refused it.
-func (r *Router) requireLeader(g *group) {
+func (g *group) requireLeader() {
 	if g.anyReplica {
 		g.anyReplica, g.request.Read, g.request.Index = false, katakv.Consistency{}, 0
 		g.tried = 0 // that node may also be the leader

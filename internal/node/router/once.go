@@ -7,15 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// completeOnce sets for how long a request id is remembered, unless the client did. The time travels with the request,
-// so that all replicas forget the id at the same point.
-func (r *Router) completeOnce(op *command.Operation) {
-	if op.Once != nil {
-		r.topology.CompleteRetention(op.Once)
-	}
-}
-
-// CompleteRetention sets for how long a request id is remembered, unless that is known.
+// CompleteRetention sets for how long a request id is remembered, unless the client did. The time travels with the
+// request, so that all replicas forget the id at the same point.
 func (t *Topology) CompleteRetention(once *command.Once) {
 	if once.Retention == 0 {
 		once.Retention = cmp.Or(t.Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
@@ -68,7 +61,7 @@ func (g *group) hideRefusals(replies []command.Reply) {
 func (s *splitter) addPartsBySlot(call int, op *command.Operation) {
 	groups := op.KeysBySlot()
 	for _, g := range groups {
-		shard, _ := s.router.topology.ShardAt(g.Of)
+		shard, _ := s.topology.ShardAt(g.Of)
 		s.addPiece(shard.ID, call, op, g.Keys)
 	}
 	s.merge(call, op, len(groups))

@@ -51,7 +51,7 @@ func (t *Topology) serialCalls(calls []Call) []Call {
 // keepSerial is serialCalls for a group whose shard was split while it waited.
 func (r *Router) keepSerial(g *group) {
 	ops := g.request.Operations
-	n := r.topology.inFirstShard(len(ops), func(i int) *command.Operation { return &ops[i] })
+	n := r.cluster.topology.inFirstShard(len(ops), func(i int) *command.Operation { return &ops[i] })
 	for _, p := range g.parts[n:] {
 		call := &g.batch.Calls[p.call]
 		if call.Postpone(); g.doubtful {

@@ -18,54 +18,54 @@ const maxOvertime = 30 * time.Second
 
 // SetBusy records whether a node, which may be this one, has a core with large work.
 func (r *Router) SetBusy(node katakv.NodeID, busy bool) {
-	r.busy = slices.DeleteFunc(r.busy, func(id katakv.NodeID) bool { return id == node })
+	r.deadlines.busy = slices.DeleteFunc(r.deadlines.busy, func(id katakv.NodeID) bool { return id == node })
 	if busy {
-		r.busy = append(r.busy, node)
+		r.deadlines.busy = append(r.deadlines.busy, node)
 	}
 }
 
 // EndOvertime forgets all reports of large work, so that no request delays the shutdown of this node.
-func (r *Router) EndOvertime() { r.busy = nil }
+func (r *Router) EndOvertime() { r.deadlines.busy = nil }
 
 // allowedOvertime returns how much overtime requests may have now.
-func (r *Router) allowedOvertime() time.Duration {
-	isMember := func(id katakv.NodeID) bool { return r.topology.Node(id) != nil }
-	if r.healthy() && slices.ContainsFunc(r.busy, isMember) {
+func (d *deadlines) allowedOvertime() time.Duration {
+	isMember := func(id katakv.NodeID) bool { return d.cluster.topology.Node(id) != nil }
+	if d.healthy() && slices.ContainsFunc(d.busy, isMember) {
 		return maxOvertime
 	}
 	return 0
 }
 
 // grantOvertime lets a group wait for its answer for another request timeout, and reports whether it did. The caller
-// must then move the group to the end of r.active. The time in which writes may be proposed does not change.
-func (r *Router) grantOvertime(g *group) bool {
-	if g.overtime >= r.allowedOvertime() || g.doubtful || g.takesRestorePoint() {
+// must then move the group to the end of d.active. The time in which writes may be proposed does not change.
+func (d *deadlines) grantOvertime(g *group) bool {
+	if g.overtime >= d.allowedOvertime() || g.doubtful || g.takesRestorePoint() {
 		return false
 	}
 	if b := g.batch; b != nil && (b.Meta || b.Client != nil && b.Client.Gone()) {
 		return false
 	}
-	g.overtime += r.now + r.timeout - g.deadline
-	g.deadline = r.now + r.timeout
+	g.overtime += *d.now + d.timeout - g.deadline
+	g.deadline = *d.now + d.timeout
 	return true
 }
 
 // startOf returns the time from which a group's request timeout counts.
-func (r *Router) startOf(g *group) time.Duration { return g.deadline - g.overtime - r.timeout }
+func (d *deadlines) startOf(g *group) time.Duration { return g.deadline - g.overtime - d.timeout }
 
-// coverWithDeadline reports whether a group that no leader has accepted may be sent until sendBy, and still be answered
+// cover reports whether a group that no leader has accepted may be sent until sendBy, and still be answered
 // before its deadline. It grants overtime if necessary.
-func (r *Router) coverWithDeadline(g *group, sendBy time.Duration) bool {
+func (d *deadlines) cover(g *group, sendBy time.Duration) bool {
 	answerBy := sendBy + graceTime
-	switch age := answerBy - r.startOf(g); {
-	case age > r.timeout && !g.maySendLate(age):
+	switch age := answerBy - d.startOf(g); {
+	case age > d.timeout && !g.maySendLate(age):
 		return false
 	case answerBy <= g.deadline:
 		return true
-	case answerBy > r.now+r.timeout || !r.grantOvertime(g):
+	case answerBy > *d.now+d.timeout || !d.grantOvertime(g):
 		return false
 	}
-	r.moveToEnd(g)
+	d.moveToEnd(g)
 	return true
 }
 

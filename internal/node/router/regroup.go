@@ -15,11 +15,11 @@ import (
 // misplaced reports whether a group has operations that belong to another shard by the newest map. It checks a group
 // once for each map.
 func (r *Router) misplaced(g *group) bool {
-	if g.epoch == r.topology.Map.Epoch {
+	if g.epoch == r.cluster.topology.Map.Epoch {
 		return false
 	}
-	g.epoch = r.topology.Map.Epoch
-	shard := r.topology.Map.Shard(g.request.Shard)
+	g.epoch = r.cluster.topology.Map.Epoch
+	shard := r.cluster.topology.Map.Shard(g.request.Shard)
 	if g.batch == nil || shard == nil || shard.Slots == nil {
 		return false
 	}
@@ -47,26 +47,22 @@ func (r *Router) regroup(g *group) {
 	if g.batch.Serial {
 		r.keepSerial(g)
 	}
-	s := splitter{router: r, batch: g.batch}
+	s := splitter{topology: r.cluster.topology, versions: r.versions, batch: g.batch}
 	for i, p := range g.parts {
 		s.addAgain(p, &g.request.Operations[i])
 	}
-	r.requireLeader(g)
+	g.requireLeader()
 	parts := []*group{g}
 	for _, found := range s.groups[1:] {
 		part := *g
 		part.take(found)
 		part.request.Caller = &part
-		r.traceRouted(&part)
+		r.trace.routed(&part)
 		parts = append(parts, &part)
 	}
 	g.take(s.groups[0])
 	g.batch.left += len(parts) - 1
-	r.live += len(parts) - 1
-	// The parts have the deadline of g and take its place in the list. The list must be a new one: a caller may be
-	// iterating over the old one.
-	at := slices.Index(r.active, g)
-	r.active = slices.Concat(r.active[:at], parts, r.active[at+1:])
+	r.deadlines.replace(g, parts)
 	for _, part := range parts {
 		r.route(part)
 	}
@@ -84,7 +80,7 @@ func (g *group) take(from *group) {
 
 // addAgain assigns an operation to the shards that have its slots now. p says which part of its call the operation is.
 func (s *splitter) addAgain(p part, op *command.Operation) {
-	t := s.router.topology
+	t := s.topology
 	p.settled = command.Version{} // it may be that of another shard
 	if shard := t.shardOfKeys(op); shard != nil {
 		s.add(shard.ID, p, *op)

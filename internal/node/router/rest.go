@@ -35,7 +35,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil
 	if !g.doubtful { // it has as much time as a new request
-		rest.postponeDeadlines(r.now + r.timeout - g.deadline)
+		rest.postponeDeadlines(r.now + r.deadlines.timeout - g.deadline)
 	}
 	return &rest
 }

@@ -114,40 +114,22 @@ type Effects struct {
 
 // Router is the state machine. See the package comment.
 type Router struct {
-	self    katakv.NodeID
-	timeout time.Duration
-
-	topology *Topology
-	leaders  map[katakv.ShardID]leader
-	// suspects are the nodes that are probably dead or cut off. Nothing is sent to them.
-	suspects map[katakv.NodeID]bool
-	// busy are the nodes that report large work; see overtime.go.
-	busy []katakv.NodeID
+	cluster      clusterView
+	deadlines    deadlines
+	admission    admission
+	trace        tracer
+	versions     shardVersions
+	unsent       unsentFrames
+	transactions transactions
 
 	nextForward uint64
 	forwards    map[uint64]*group
-	// active has every unanswered group, and some answered ones, by deadline.
-	active []*group
-	live   int // number of unanswered groups in active
-	// changedLeaders are the shards of which leaders has changed since topology was made.
-	changedLeaders []katakv.ShardID
 	// clockLeads has, for each other node, a lower limit for how far its clock is ahead of this node's.
 	clockLeads map[katakv.NodeID]clockLead
-	// unsent are answers and ends of waits for which the transport had no room, and unsentBytes is the size of the
-	// answers to reads among them.
-	unsent      []Frame
-	unsentBytes int
 	// waiting are the forwards from peers that wait here for elements of lists or sorted sets.
 	waiting map[origin]*group
 	// parked are the groups in state waiting, in order of arrival.
 	parked []*group
-
-	// versions has what each shard has reported to dated reads; see views.go.
-	versions map[katakv.ShardID]shardVersion
-
-	loads        loads
-	excess       excess
-	transactions transactions
 
 	// taken counts the batches of clients, and the forwards of them, since the start.
 	taken uint64
@@ -163,18 +145,19 @@ type Router struct {
 // so that an answer to a forward from before a restart is never taken for one to a newer forward.
 func New(timeout time.Duration, boot katakv.BootID) *Router {
 	r := &Router{
-		timeout:     timeout,
 		nextForward: boot.Numbers(),
-		topology:    NewTopology(0, nil, nil),
-		leaders:     make(map[katakv.ShardID]leader),
-		suspects:    make(map[katakv.NodeID]bool),
 		forwards:    make(map[uint64]*group),
 		clockLeads:  make(map[katakv.NodeID]clockLead),
 		waiting:     make(map[origin]*group),
-		loads:       loads{byNode: make(map[katakv.NodeID]*load)},
-		versions:    make(map[katakv.ShardID]shardVersion),
+		versions:    make(shardVersions),
 	}
-	r.transactions.coordinator = coordinator.New(boot, r.homeOf)
+	r.cluster = clusterView{
+		topology: NewTopology(0, nil, nil), leaders: map[katakv.ShardID]leader{}, suspects: map[katakv.NodeID]bool{},
+	}
+	r.admission = admission{cluster: &r.cluster, loads: loads{byNode: make(map[katakv.NodeID]*load)}}
+	r.deadlines = deadlines{timeout: timeout, now: &r.now, cluster: &r.cluster, admission: &r.admission}
+	r.trace = tracer{now: &r.now, cluster: &r.cluster}
+	r.transactions.coordinator = coordinator.New(boot, r.cluster.homeOf)
 	return r
 }
 
@@ -191,13 +174,13 @@ func (r *Router) Effects() Effects {
 func (r *Router) Tick(now time.Duration) {
 	r.notePause(now)
 	r.now, r.ticked = now, now
-	r.sendAgain()
-	r.expireGroups()
+	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
+	r.deadlines.expire(r.timeOut)
 	r.retryParked(func(g *group) bool { return g.retryAt <= now })
-	r.loads.update(now)
+	r.admission.loads.update(now)
 	r.releaseHeld()
 	r.setCoordinatorTime()
-	r.transactions.coordinator.Overtime = r.allowedOvertime()
+	r.transactions.coordinator.Overtime = r.deadlines.allowedOvertime()
 	r.transactions.coordinator.Tick()
 }
 
@@ -212,7 +195,7 @@ func (r *Router) countTaken(first *command.Operation) {
 }
 
 // Refused returns how many batches were refused because nodes had too much to do.
-func (r *Router) Refused() uint64 { return r.excess.refused }
+func (r *Router) Refused() uint64 { return r.admission.refused }
 
 // Start accepts a batch. now is as in Tick.
 func (r *Router) Start(now time.Duration, b *Batch) {
@@ -220,7 +203,7 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 	if len(b.Calls) > 0 {
 		r.countTaken(&b.Calls[0].Operation)
 	}
-	if r.topology.Map == nil {
+	if r.cluster.topology.Map == nil {
 		b.Refuse(ErrNoCluster)
 		r.out.Done = append(r.out.Done, b)
 		return
@@ -230,8 +213,8 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 		r.begin(b, now < r.carefulUntil)
 		return
 	}
-	r.excess.clients++
-	if !r.hold(b) {
+	r.admission.clients++
+	if !r.admission.hold(b, now) {
 		r.begin(b, now < r.carefulUntil)
 	}
 }
@@ -245,19 +228,19 @@ func (r *Router) begin(b *Batch, careful bool) {
 	groups := r.split(b)
 	b.left = len(groups)
 	r.out.Submit = slices.Grow(r.out.Submit, len(groups))
-	r.traceReceived(b)
+	r.trace.received(b)
 	if len(groups) == 0 {
-		r.excess.clients--
+		r.admission.clients--
 		r.out.Done = append(r.out.Done, b)
 		return
 	}
 	for _, g := range groups {
 		g.request.Caller = g
-		r.setDeadlines(g, b)
+		r.deadlines.set(g, b)
 		r.beginWait(g)
 		r.allowAnyReplica(g, b)
-		r.traceRouted(g)
-		r.activate(g)
+		r.trace.routed(g)
+		r.deadlines.add(g)
 		if careful {
 			r.routeAgain(g)
 			continue
@@ -273,19 +256,19 @@ func (r *Router) route(g *group) {
 		r.regroup(g)
 		return
 	}
-	l := r.leaders[g.request.Shard]
+	l := r.cluster.leaders[g.request.Shard]
 	switch {
 	case g.anyReplica && r.routeToAnyReplica(g):
-	case l.node == 0 || r.topology.Node(l.node) == nil: // the map has no such node, yet or any more
+	case l.node == 0 || r.cluster.topology.Node(l.node) == nil: // the map has no such node, yet or any more
 		g.leaderBusy = false
 		r.park(g)
-	case l.node == r.self:
+	case l.node == r.cluster.self:
 		r.submit(g)
 	case g.batch == nil:
-		r.answerForward(g, &wire.ForwardReply{Err: r.notLeader(g.request.Shard)})
+		r.answerForward(g, &wire.ForwardReply{Err: r.cluster.notLeader(g.request.Shard)})
 	case g.batch.Mode == Redirect:
 		r.redirect(g, l.node)
-	case r.suspects[l.node]:
+	case r.cluster.suspects[l.node]:
 		g.leaderBusy = false
 		r.park(g)
 	default:
@@ -295,18 +278,10 @@ func (r *Router) route(g *group) {
 
 // submit gives a group to the local core.
 func (r *Router) submit(g *group) {
-	g.state, g.tried = submitted, r.self
-	r.loads.begin(g, r.self)
-	r.traceLeg(g, journey.Queued)
+	g.state, g.tried = submitted, r.cluster.self
+	r.admission.loads.begin(g, r.cluster.self)
+	r.trace.beginLeg(g, journey.Queued)
 	r.out.Submit = append(r.out.Submit, &g.request)
-}
-
-func (r *Router) notLeader(shard katakv.ShardID) *katakv.Error {
-	err := katakv.Errorf(katakv.CodeNotLeader, "%v is led elsewhere: ask there", shard)
-	if l := r.leaders[shard]; l.node != r.self {
-		err.Leader = l.node
-	}
-	return err
 }
 
 // redirect answers every call of a group with CodeMoved and the node to ask instead.
@@ -324,12 +299,12 @@ func (r *Router) redirect(g *group, node katakv.NodeID) {
 // the peer's own router waits.
 func (r *Router) park(g *group) {
 	if g.batch == nil {
-		r.answerForward(g, &wire.ForwardReply{Err: r.notLeader(g.request.Shard)})
+		r.answerForward(g, &wire.ForwardReply{Err: r.cluster.notLeader(g.request.Shard)})
 		return
 	}
-	r.loads.end(g, false)
+	r.admission.loads.end(g, false)
 	g.state, g.retryAt = waiting, r.now+retryInterval
-	r.traceWaiting(g)
+	r.trace.waiting(g)
 	r.parked = append(r.parked, g)
 }
 
@@ -341,9 +316,9 @@ func (r *Router) retryParked(due func(*group) bool) {
 	for _, g := range parked {
 		switch {
 		case g.state != waiting:
-		case g.sendBy <= r.now && !r.grantGrace(g):
+		case g.sendBy <= r.now && !r.deadlines.grantGrace(g):
 			if !r.answerExpiredWait(g) {
-				r.fail(g, r.noLeader(g))
+				r.fail(g, r.cluster.noLeader(g))
 			}
 		case due(g):
 			r.routeAgain(g)
@@ -353,34 +328,16 @@ func (r *Router) retryParked(due func(*group) bool) {
 	}
 }
 
-// expireGroups answers the groups whose deadline has passed. The outcome of writes that may have reached a leader is
-// unknown.
-func (r *Router) expireGroups() {
-	n := 0
-	for n < len(r.active) && (r.active[n].state == answered || r.active[n].deadline <= r.now) {
-		g := r.active[n]
-		n++
-		if g.state == answered {
-			continue
-		}
-		mayBeRead := g.state != waiting || g.leaderBusy || g.readsAnew
-		if g.waits && r.extendWait(g) || mayBeRead && r.extendDeadline(g) {
-			continue
-		}
-		if g.state != waiting && r.grantOvertime(g) {
-			r.active = append(r.active, g)
-			continue
-		}
-		r.trace(g, journey.Step{Kind: journey.Expired})
-		if g.state == waiting && !g.doubtful || !g.writes {
-			r.fail(g, r.unanswered(g))
-			continue
-		}
-		r.fail(g, katakv.Errorf(katakv.CodeUnknown,
-			"no answer within %v; the write may or may not take effect: %s", r.timeout, g.advice()))
+// timeOut answers a group whose deadline has passed.
+func (r *Router) timeOut(g *group) {
+	r.trace.step(g, journey.Step{Kind: journey.Expired})
+	if g.state == waiting && !g.doubtful || !g.writes {
+		r.fail(g, r.cluster.unanswered(g))
+		return
 	}
-	clear(r.active[:n])
-	r.active = r.active[n:]
+	// The write may have reached a leader.
+	r.fail(g, katakv.Errorf(katakv.CodeUnknown,
+		"no answer within %v; the write may or may not take effect: %s", r.deadlines.timeout, g.advice()))
 }
 
 // Completed handles the answers of the local cores.
@@ -393,26 +350,26 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 		}
 		g := c.Request.Caller.(*group)
 		if g.state == submitted {
-			r.traceCompleted(g)
+			r.trace.completed(g)
 		}
 		switch {
 		case g.state != submitted: // it was answered meanwhile
 		case g.batch == nil:
 			if c.Err != nil && c.Err.Code == katakv.CodeNotLeader {
-				c.Err = r.notLeader(c.Request.Shard)
+				c.Err = r.cluster.notLeader(c.Request.Shard)
 			}
 			r.answerForward(g, &wire.ForwardReply{
 				Index: c.Index, Consistency: c.Consistency, Age: c.Age, Replies: c.Replies, Err: c.Err,
 			})
 		case c.Err != nil:
-			r.noteWaited(g, c.Index)
+			r.deadlines.noteWaited(g, c.Index)
 			r.refused(g, c.Err)
 		case r.learnLastIDs(g, c.Replies):
 		case !g.writes && r.endedEarly(g, c.Replies): // it reads so much that it was not kept waiting: ask again soon
 			r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "%v has nothing yet", g.request.Shard))
 		default:
 			g.served = katakv.Served{
-				Shard: g.request.Shard, Index: c.Index, Node: r.self, Level: c.Consistency, Age: c.Age,
+				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,
 			}
 			r.answerCalls(g, c.Replies)
 		}
@@ -423,19 +380,19 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 // refused handles the refusal of a whole group. If nothing was changed, or the group may be repeated, it is sent to
 // another leader or waits for one. Otherwise its operations fail.
 func (r *Router) refused(g *group, err *katakv.Error) {
-	r.trace(g, journey.Step{Kind: journey.Refused, Peer: g.tried, Code: err.Code})
-	r.requireLeader(g)
-	r.loads.end(g, false)
+	r.trace.step(g, journey.Step{Kind: journey.Refused, Peer: g.tried, Code: err.Code})
+	g.requireLeader()
+	r.admission.loads.end(g, false)
 	if g.unblocked && r.refusedUnblocked(g, err) {
 		return
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
 		if txn.IsReserved(err) {
-			r.renewDeadlines(g)
+			r.deadlines.renew(g)
 		}
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
-		l := r.leaders[g.request.Shard]
+		l := r.cluster.leaders[g.request.Shard]
 		g.hops++
 		if l.node != 0 && l.node != g.tried && g.hops%maxHops != 0 {
 			r.route(g)
@@ -448,13 +405,13 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 			return
 		}
 		if g.mayRepeat() {
-			r.markDoubtful(g)
+			r.deadlines.markDoubtful(g)
 			r.park(g)
 			return
 		}
 		r.fail(g, err)
 	default:
-		if replica.IsOverdue(err) && r.grantGrace(g) {
+		if replica.IsOverdue(err) && r.deadlines.grantGrace(g) {
 			r.routeAgain(g)
 			return
 		}
@@ -472,9 +429,5 @@ func (r *Router) fail(g *group, err *katakv.Error) {
 	if g.doubtful {
 		err = g.unknownOutcome(err)
 	}
-	replies := make([]command.Reply, len(g.request.Operations))
-	for i := range replies {
-		replies[i] = command.ErrorReply(err)
-	}
-	r.answerCalls(g, replies)
+	r.answerCalls(g, slices.Repeat([]command.Reply{command.ErrorReply(err)}, len(g.request.Operations)))
 }

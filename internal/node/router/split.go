@@ -12,14 +12,16 @@ import (
 // split divides the operations of a batch into one group for each shard. Within a group they keep the order of the
 // batch.
 func (r *Router) split(b *Batch) []*group {
-	s := splitter{router: r, batch: b, groups: b.groups[:0]}
+	s := splitter{topology: r.cluster.topology, versions: r.versions, batch: b, groups: b.groups[:0]}
 	calls := b.Calls
 	if b.Serial {
-		calls = r.topology.serialCalls(calls)
+		calls = r.cluster.topology.serialCalls(calls)
 	}
 	for i := range calls {
 		op := &b.Calls[i].Operation
-		r.completeOnce(op)
+		if op.Once != nil {
+			r.cluster.topology.CompleteRetention(op.Once)
+		}
 		b.Calls[i].Torn = false
 		switch {
 		case op.Once != nil && !op.OneSlot():
@@ -28,10 +30,10 @@ func (r *Router) split(b *Batch) []*group {
 			s.add(op.Shard(), part{call: i}, *op)
 		case b.Meta:
 			s.add(katakv.MetaShard, part{call: i}, *op)
-		case b.Dated || r.topology.NeedsView(op, b.Read):
+		case b.Dated || r.cluster.topology.NeedsView(op, b.Read):
 			s.addView(i, *op)
 		default:
-			if shard := r.topology.shardOfKeys(op); shard != nil {
+			if shard := r.cluster.topology.shardOfKeys(op); shard != nil {
 				s.add(shard.ID, part{call: i}, *op)
 			} else {
 				s.addParts(i, op)
@@ -43,9 +45,10 @@ func (r *Router) split(b *Batch) []*group {
 
 // splitter collects the groups of a batch.
 type splitter struct {
-	router *Router
-	batch  *Batch
-	groups []*group
+	topology *Topology
+	versions shardVersions
+	batch    *Batch
+	groups   []*group
 	// byShard has the groups by their shards once there are more than maxSearched.
 	byShard map[katakv.ShardID]*group
 }
@@ -88,7 +91,7 @@ func (s *splitter) include(g *group) {
 func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 	g := s.find(shard)
 	if g == nil {
-		g = &group{batch: s.batch, epoch: s.router.topology.Map.Epoch, request: replica.Request{Shard: shard}}
+		g = &group{batch: s.batch, epoch: s.topology.Map.Epoch, request: replica.Request{Shard: shard}}
 		g.parts, g.request.Operations = g.first.part[:0], g.first.operation[:0]
 		s.include(g)
 	}
@@ -109,7 +112,7 @@ func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 
 // addParts divides an operation by the shards of its keys.
 func (s *splitter) addParts(call int, op *command.Operation) {
-	shares := s.router.topology.shardsOf(op)
+	shares := s.topology.shardsOf(op)
 	for _, sh := range shares {
 		s.addPiece(sh.Of, call, op, sh.Keys)
 	}
@@ -120,7 +123,7 @@ func (s *splitter) addParts(call int, op *command.Operation) {
 func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
 	p := part{call: call, keys: keys}
 	if op.Dated {
-		p.settled = s.router.versions[shard].settled
+		p.settled = s.versions[shard].settled
 	}
 	s.add(shard, p, op.Part(keys))
 }
@@ -144,7 +147,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	}
 	if g.served.Index != 0 && b.Session != nil {
 		b.Session.See(g.served)
-		b.Session.SeeEpoch(r.topology.Map.Epoch)
+		b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 	}
 	for _, p := range parts {
 		g.recordServed(p)
@@ -156,7 +159,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	for i, p := range parts {
 		m := b.merges[p.call]
 		dated := g.request.Operations[i].Dated
-		if (dated || b.Dated) && !r.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
+		if (dated || b.Dated) && !r.versions.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
 			b.Calls[p.call].Torn = true
 		}
 		if m == nil {
@@ -168,20 +171,20 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 		}
 	}
 	if rest != nil {
-		r.activate(rest)
+		r.deadlines.add(rest)
 		r.routeAgain(rest)
 		return
 	}
 	b.left--
 	if b.left == 0 {
 		if b.waiting == nil {
-			r.excess.answered()
+			r.admission.answered()
 		}
 		if b.request != nil {
 			r.transactions.answered = append(r.transactions.answered, b)
 			return
 		}
-		b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.self})
+		b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.cluster.self})
 		r.out.Done = append(r.out.Done, b)
 	}
 }

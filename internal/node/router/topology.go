@@ -110,31 +110,13 @@ func (t *Topology) Node(id katakv.NodeID) *placement.Node {
 
 // SetMap switches to a newer cluster map; an older one is ignored. self is this node's id.
 func (r *Router) SetMap(self katakv.NodeID, m *placement.Map) {
-	if r.topology.Map != nil && m.Epoch <= r.topology.Map.Epoch {
+	if r.cluster.topology.Map != nil && m.Epoch <= r.cluster.topology.Map.Epoch {
 		return
 	}
-	r.self = self
-	r.publish(m)
+	r.cluster.self = self
+	r.out.Topology = r.cluster.rebuildTopology(m)
 	r.retryParked(func(*group) bool { return true })
 }
 
-// publish makes a new view with the map and the known leaders, and puts it into the effects.
-func (r *Router) publish(m *placement.Map) {
-	last := func(s katakv.ShardID) katakv.NodeID {
-		if l := r.leaders[s]; m.Node(l.last) != nil {
-			return l.last
-		}
-		return 0
-	}
-	version := r.topology.Version + 1
-	if m == r.topology.Map {
-		r.topology = r.topology.withChangedLeaders(r.changedLeaders, last)
-	} else {
-		r.topology = NewTopology(r.self, m, last)
-	}
-	r.topology.Version, r.changedLeaders = version, r.changedLeaders[:0]
-	r.out.Topology = r.topology
-}
-
 // Topology returns the current view of the cluster.
-func (r *Router) Topology() *Topology { return r.topology }
+func (r *Router) Topology() *Topology { return r.cluster.topology }

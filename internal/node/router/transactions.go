@@ -56,35 +56,29 @@ func (r *Router) Transactions() coordinator.Figures { return r.transactions.coor
 // Conflicts returns the keys for which transactions have competed most.
 func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coordinator.Conflicts() }
 
-// homeOf returns the first slot of the shard that has a slot.
-func (r *Router) homeOf(s katakv.Slot) katakv.Slot {
-	shard, _ := r.topology.ShardAt(s)
-	return shard.Slots.First
-}
-
 // beginTransaction gives an atomic batch to the coordinator.
 func (r *Router) beginTransaction(b *Batch) {
-	r.traceReceived(b)
+	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil, Barrier: b.Atomic.Barrier,
-		RepeatUntil: r.now + r.timeout, Deadline: r.now + r.timeout, Reserved: b.Atomic.Reserved,
+		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
 		op := b.Calls[i].Operation
-		op.AllowOOM = op.AllowOOM && r.topology.Map.FeatureLevel >= feature.Level11
+		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.Level11
 		t.Commands = append(t.Commands, op)
 	}
 	if t.Once == nil { // the client may send it again
-		t.RepeatUntil = r.now + ProposeTimeout(r.timeout)
+		t.RepeatUntil = r.now + ProposeTimeout(r.deadlines.timeout)
 	} else {
-		r.topology.CompleteRetention(t.Once)
+		r.cluster.topology.CompleteRetention(t.Once)
 	}
 	r.setCoordinatorTime()
-	m := r.topology.Map
+	m := r.cluster.topology.Map
 	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Level11 && m.KeptHistoryBytes() > 0
-	r.transactions.coordinator.Start(r.self, t)
+	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
 // Finish finishes the transactions that replicas on this node have reported. now is as in Tick, boot as in SetBootTime.
@@ -138,7 +132,7 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 			b.Received = outer.Received + t.Delay
 		}
 	}
-	r.excess.clients++
+	r.admission.clients++
 	r.begin(b, careful) // it is never held: it ends what holds up others
 }
 
@@ -160,13 +154,13 @@ func (r *Router) requestAnswered(b *Batch) {
 	if t := b.request.Transaction; t != nil {
 		if outer, waits := t.Caller.(*Batch); waits {
 			r.recordParts(outer, b)
-			r.traceParts(b)
+			r.trace.parts(b)
 		}
 		for _, merged := range t.Merged {
 			r.recordParts(merged.Caller.(*Batch), b)
 		}
 	}
-	r.transactions.coordinator.Healthy = r.healthy()
+	r.transactions.coordinator.Healthy = r.deadlines.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)
 }
 
@@ -179,7 +173,7 @@ func (r *Router) recordParts(b, parts *Batch) {
 			served = addServed(served, s)
 			if b.Session != nil {
 				b.Session.See(s)
-				b.Session.SeeEpoch(r.topology.Map.Epoch)
+				b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 			}
 		}
 	}
@@ -218,10 +212,10 @@ func (r *Router) endTransaction(t *coordinator.Transaction) {
 	b := t.Caller.(*Batch)
 	t.Caller = nil
 	b.SetResult(t)
-	r.excess.answered()
+	r.admission.answered()
 	if t.Err == nil && !t.Changed {
-		b.Journey.Note(r.now, journey.Step{Kind: journey.Committed, Node: r.self})
+		b.Journey.Note(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
 	}
-	b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.self})
+	b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.cluster.self})
 	r.out.Done = append(r.out.Done, b)
 }

@@ -63,27 +63,30 @@ type shardVersion struct {
 	unchanged int
 }
 
+// shardVersions has what each shard has reported to dated reads.
+type shardVersions map[katakv.ShardID]shardVersion
+
 // addView adds a read that is validated. In a pipeline, reads of a quiet shard need no dates: it is
 // enough that the shard answers at the index that the router knows.
 func (s *splitter) addView(call int, op command.Operation) {
 	op.Dated = true
-	shard := s.router.topology.shardOfKeys(&op)
+	shard := s.topology.shardOfKeys(&op)
 	if shard == nil {
 		s.addParts(call, &op)
 		return
 	}
-	known := s.router.versions[shard.ID]
+	known := s.versions[shard.ID]
 	op.Dated = known.unchanged < quietReads || op.NumKeys() > 1 // a split may divide it
 	s.add(shard.ID, part{call: call, settled: known.settled}, op)
 }
 
 // validate removes the versions from a shard's reply to a read. It reports whether the keys were already as they are
 // when the call was sent.
-func (r *Router) validate(g *group, p part, dated bool, reply *command.Reply) (unchanged bool) {
+func (v shardVersions) validate(g *group, p part, dated bool, reply *command.Reply) (unchanged bool) {
 	if !dated && g.served.Index <= p.settled.Index {
 		return true
 	}
-	known := r.versions[g.request.Shard]
+	known := v[g.request.Shard]
 	var since, settled command.Version
 	if dated {
 		*reply, since, settled = reply.Dated()
@@ -92,7 +95,7 @@ func (r *Router) validate(g *group, p part, dated bool, reply *command.Reply) (u
 		known.unchanged = 0
 	}
 	known.settled = known.settled.Max(settled)
-	r.versions[g.request.Shard] = known
+	v[g.request.Shard] = known
 	if !dated {
 		return false
 	}

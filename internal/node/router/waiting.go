@@ -68,7 +68,7 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	if g.asksFor == nil || replies[0].Kind == command.ReplyError {
 		return false
 	}
-	r.loads.end(g, false)
+	r.admission.loads.end(g, false)
 	g.request.Operations = []command.Operation{stream.WithLastIDs(g.asksFor, &replies[0])}
 	g.batch.Calls[0].Operation = g.request.Operations[0] // so that the caller can repeat the read
 	g.began = true
@@ -78,17 +78,6 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	}
 	g.setWaitEnd()
 	r.route(g)
-	return true
-}
-
-// extendWait extends the deadline of a group that waits for elements. It returns false some time after the wait should
-// have ended, which is up to the leader.
-func (r *Router) extendWait(g *group) bool {
-	if g.waitsUntil != forEver && r.now >= g.waitsUntil+r.timeout {
-		return false
-	}
-	g.deadline = r.now + r.timeout
-	r.active = append(r.active, g)
 	return true
 }
 
@@ -115,9 +104,9 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 
 // noteWaited handles that a leader refuses a group which has waited there until index. The leader had no stored reply,
 // so the next one has as much time to find one as after the first loss.
-func (r *Router) noteWaited(g *group, index katakv.Index) {
+func (d *deadlines) noteWaited(g *group, index katakv.Index) {
 	if index != 0 && g.waits && g.doubtful {
-		g.sendBy = min(g.waitsUntil, r.now+g.safeTime())
+		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
 	}
 }
 
@@ -158,7 +147,7 @@ func (r *Router) Unblock(now time.Duration, b *Batch) {
 	if g == nil || g.state == answered {
 		return
 	}
-	g.unblocked, g.waitsUntil = true, now+r.timeout
+	g.unblocked, g.waitsUntil = true, now+r.deadlines.timeout
 	g.sendBy = min(g.sendBy, g.waitsUntil)
 	if g.state != waiting {
 		r.endWait(g)
