@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -71,7 +72,7 @@ func NewClients(c *Cluster, load Workload) *Clients {
 		rng := newRand(c.opts.Seed, purpose)
 		cl := &client{clients: cs, number: i, rng: rng}
 		cl.gen = generator{
-			load: load, rng: rng, prefix: fmt.Sprintf("v%d", i), unknown: cs.unknown,
+			Generator: workload.Generator{Rand: rng, Prefix: fmt.Sprintf("v%d", i)}, load: load, unknown: cs.unknown,
 			readOnly: i < load.Readers, records: records{},
 		}
 		if i < load.Readers || chance(rng, load.Loyal) {
@@ -278,9 +279,9 @@ func toReply(r *command.Reply) check.Reply {
 		return check.Reply{Kind: check.OK}
 	case command.ReplyInt:
 		return check.Reply{Kind: check.Int, Int: r.Int}
-	case command.ReplyBulk:
+	case command.ReplyBulk, command.ReplyDouble:
 		return check.Reply{Kind: check.Bulk, Bulk: string(r.Bulk)}
-	case command.ReplyArray:
+	case command.ReplyArray, command.ReplyPairs:
 		out := check.Reply{Kind: check.Array}
 		for i := range r.Array {
 			out.Array = append(out.Array, toReply(&r.Array[i]))

@@ -11,6 +11,8 @@
 // safety phase faults strike while the checkers watch. In the liveness phase there are no faults, except that a
 // minority may stay dead or cut off; every shard must accept writes again and its replicas must become equal.
 //
+// Workloads that also run against real nodes are in internal/lab/workload; driver.go connects them to a cluster.
+//
 // A node's log and state lie on one simulated disk, and a crash loses what was not synced, except for a random part,
 // down to single bytes. Most plans keep the state in the in-memory engine; some use real Pebble on the same disk, which
 // then flushes only when the simulator tells it to.

@@ -3,10 +3,10 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -32,22 +32,15 @@ const (
 	longKeyLife, longKeyOneIn = 10 * time.Minute, 4
 	// readPause is the longest pause between two reads of a key.
 	readPause = 6 * time.Second
-	// expiryTolerance is how early or late a key may expire: nodes accept clocks that differ by as much.
-	expiryTolerance = 2500 * time.Millisecond
 	// goneReads is how often an expired key is read.
 	goneReads = 6
 )
 
 // expiringKey is a key with an expiry.
 type expiringKey struct {
-	number int
-	key    []byte
-	db     uint8
-	life   time.Duration
-	// called is when its write was sent, written when it was acknowledged.
-	called, written time.Duration
-	// seenGone is when a read first found it expired; zero if none has.
-	seenGone  time.Duration
+	workload.ExpiringKey
+	number    int
+	db        uint8
 	readsLeft int // reads that remain once it has expired, or if it must not expire
 }
 
@@ -86,20 +79,20 @@ func (x *expiring) write() {
 		return
 	}
 	x.keys++
-	m := &expiringKey{
-		number: firstExpiring + x.keys, key: fmt.Appendf(nil, "expiring:%d", x.keys), db: pick(x.rng, uint8(0), 0, 3),
-		life: between(x.rng, 50*time.Millisecond, maxKeyLife).Round(time.Millisecond), called: c.queue.now,
-		readsLeft: goneReads,
+	m := &expiringKey{number: firstExpiring + x.keys, db: pick(x.rng, uint8(0), 0, 3), readsLeft: goneReads}
+	m.ExpiringKey = workload.ExpiringKey{
+		Key: fmt.Sprintf("expiring:%d", x.keys), Call: c.queue.now, WrongClocks: !x.exact,
+		TTL: between(x.rng, 50*time.Millisecond, maxKeyLife).Round(time.Millisecond),
 	}
 	// A single replica has no other clock to correct its own.
 	if c.mostWallsRight() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
-		m.life = longKeyLife
+		m.TTL = longKeyLife
 	}
-	op := command.New("set", m.key, []byte("v"), []byte("px"), strconv.AppendInt(nil, m.life.Milliseconds(), 10))
+	set := m.Set()
+	op := commandOn(set[0], set[1:]...)
 	batch, submit := &router.Batch{}, n.submit
 	if n.router.Topology().Map.FeatureLevel >= feature.Level11 && x.keys%2 == 0 { // the executor chooses the time
-		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", string(m.key),
-			string(op.Args[4]))
+		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", m.Key, set[4])
 		batch.Atomic, submit = &router.Atomic{}, n.submitInStages
 	}
 	op.DB = m.db
@@ -107,17 +100,17 @@ func (x *expiring) write() {
 	submit(m.number, batch, func(calls []router.Call) {
 		if c.trace.hasLog() {
 			c.logf("%s of database %d is to last for %v: %v by %+v",
-				m.key, m.db, m.life, calls[0].Reply.Err, calls[0].Served)
+				m.Key, m.db, m.TTL, calls[0].Reply.Err, calls[0].Served)
 		}
 		if calls[0].Reply.Kind != command.ReplyError { // otherwise the time of the write is unknown
-			m.written = c.queue.now
+			m.Return = c.queue.now
 			x.readLater(m)
 		}
 	})
 }
 
 func (x *expiring) readLater(m *expiringKey) {
-	x.cluster.after(between(x.rng, 0, min(m.life/2+200*time.Millisecond, readPause)), kindClient, uint64(m.number),
+	x.cluster.after(between(x.rng, 0, min(m.TTL/2+200*time.Millisecond, readPause)), kindClient, uint64(m.number),
 		func() { x.read(m) })
 }
 
@@ -129,35 +122,26 @@ func (x *expiring) read(m *expiringKey) {
 		x.readLater(m)
 		return
 	}
-	op, called := command.New("get", m.key), c.queue.now
+	op, called := commandOn("get", m.Key), c.queue.now
 	op.DB = m.db
-	gone := m.seenGone
 	n.submit(m.number, &router.Batch{Calls: []router.Call{{Operation: op}}}, func(calls []router.Call) {
 		now := c.queue.now
 		if c.trace.hasLog() {
-			c.logf("%s of database %d is read: %q by %+v", m.key, m.db, calls[0].Reply.Bulk, calls[0].Served)
+			c.logf("%s of database %d is read: %q by %+v", m.Key, m.db, calls[0].Reply.Bulk, calls[0].Served)
 		}
-		switch reply := &calls[0].Reply; {
-		case reply.Kind == command.ReplyError:
-		case reply.Kind != command.ReplyNil && gone != 0:
-			c.fail(fmt.Errorf("key %q of database %d is back at %v, though it had expired at %v",
-				m.key, m.db, now, gone))
-		case reply.Kind != command.ReplyNil && x.exact && called > m.written+m.life+expiryTolerance:
-			c.fail(fmt.Errorf("key %q of database %d lasts for %v and is there after %v",
-				m.key, m.db, m.life, called-m.written))
-		case reply.Kind == command.ReplyNil && m.life == longKeyLife:
-			c.fail(fmt.Errorf("key %q of database %d lasts for %v and is gone after %v, whatever clocks show",
-				m.key, m.db, m.life, now-m.called))
-		case reply.Kind == command.ReplyNil && x.exact && now < m.called+m.life-expiryTolerance:
-			c.fail(fmt.Errorf("key %q of database %d lasts for %v and is gone after %v",
-				m.key, m.db, m.life, now-m.called))
-		case reply.Kind == command.ReplyNil:
-			if m.seenGone == 0 {
-				m.seenGone = now
+		if kind := calls[0].Reply.Kind; kind != command.ReplyError {
+			exists := kind != command.ReplyNil
+			err := m.Observe(exists, called, now)
+			if !exists && m.TTL == longKeyLife {
+				err = fmt.Errorf("key %q with a TTL of %v is gone after %v, although most clocks are right",
+					m.Key, m.TTL, now-m.Call)
 			}
-			m.readsLeft--
-		case m.life == longKeyLife:
-			m.readsLeft--
+			if err != nil {
+				c.fail(fmt.Errorf("database %d: %w", m.db, err))
+			}
+			if !exists || m.TTL == longKeyLife {
+				m.readsLeft--
+			}
 		}
 		if m.readsLeft > 0 {
 			x.readLater(m)

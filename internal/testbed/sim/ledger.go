@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -136,11 +137,8 @@ func (l *ledger) sendRead(e *request, keys []string, level katakv.Consistency, d
 
 // record completes an operation by its result, and adds it to the history.
 func (l *ledger) record(op *check.Operation, a *requestResult) {
-	op.Call, op.Return, op.Outcome = a.call, a.end, a.outcome
-	if a.outcome == katakv.OutcomeApplied {
-		if op.Reply = toReply(&a.reply); op.Reply.Kind == check.ReplyError {
-			l.cluster.fail(fmt.Errorf("the ledger answers: %v", op))
-		}
+	if *op = a.result().Complete(*op); op.Reply.Kind == check.ReplyError {
+		l.cluster.fail(fmt.Errorf("the ledger answers: %v", op))
 	}
 	l.history = append(l.history, *op)
 	if l.cluster.trace.hasLog() {
@@ -150,9 +148,7 @@ func (l *ledger) record(op *check.Operation, a *requestResult) {
 
 // transfer moves money between two accounts, by a transaction or a script.
 func (b *bookkeeper) transfer() {
-	from := b.rng.IntN(accounts)
-	to := (from + 1 + b.rng.IntN(accounts-1)) % accounts
-	amount := 1 + b.rng.Int64N(largestDelta)
+	from, to, amount := workload.DrawTransfer(b.rng, accounts, largestDelta)
 	b.execute([]check.Operation{
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[from : from+1], Delta: -amount},
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[to : to+1], Delta: amount},
@@ -283,26 +279,12 @@ func (l *ledger) check() error {
 	if l.accounts == nil {
 		return nil
 	}
-	rng, left := newRand(l.cluster.opts.Seed, "last look at the ledger"), 0
-	for _, keys := range [][]string{l.accounts, l.lists} {
-		left++
-		var read func()
-		read = func() {
-			l.read(rng, keys, katakv.Consistency{}, func(answered bool) {
-				if answered {
-					left--
-					return
-				}
-				l.cluster.after(readRetry, kindClient, firstBookkeeper, read)
-			})
-		}
-		read()
+	rng := newRand(l.cluster.opts.Seed, "last look at the ledger")
+	read := func(keys []string) finalRead {
+		return func(done func(bool)) { l.read(rng, keys, katakv.Consistency{}, done) }
 	}
-	if err := l.cluster.RunUntil(readTime, func() bool { return left == 0 }); err != nil {
+	if err := l.cluster.awaitReads("the ledger", firstBookkeeper, read(l.accounts), read(l.lists)); err != nil {
 		return err
-	}
-	if left > 0 {
-		return fmt.Errorf("the ledger could not be read within %v", readTime)
 	}
 	err := errors.Join(check.Bank(l.history, l.accounts, 0), check.StrictlySerializable(l.history))
 	if l.debts != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
@@ -165,7 +166,7 @@ func (w *streamClient) recordRead(step check.StreamStep, a *requestResult, wait 
 	}
 	h := w.record(step, a, entries...)
 	if w.streams.exact && len(entries) == 0 && wait > 0 {
-		h.Until = max(0, a.call+wait*9/10-waitTolerance)
+		h.Until = workload.EarliestTimeout(a.call, wait)
 	}
 	return h
 }

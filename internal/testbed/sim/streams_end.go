@@ -26,26 +26,15 @@ func (s *streams) check() error {
 			command.New("xpending", s.key, []byte(name), []byte{'-'}, []byte{'+'}, strconv.AppendInt(nil, 1<<30, 10)))
 	}
 	op, _ := t.Operation()
-	var end *requestResult
-	var refusal *katakv.Error
-	reader := s.client()
-	var read func()
-	read = func() {
+	end, reader := &requestResult{}, s.client()
+	err := s.cluster.awaitReads("the stream", reader.number, func(done func(bool)) {
 		reader.send(maxPatience, op, func(a requestResult) {
-			if a.outcome == katakv.OutcomeApplied {
-				end = &a
-				return
-			}
-			refusal = a.reply.Err
-			s.cluster.after(readRetry, kindClient, uint64(reader.number), read)
+			end = &a
+			done(a.outcome == katakv.OutcomeApplied)
 		})
-	}
-	read()
-	if err := s.cluster.RunUntil(readTime, func() bool { return end != nil }); err != nil {
-		return err
-	}
-	if end == nil {
-		return fmt.Errorf("the stream could not be read within %v: %w", readTime, refusal)
+	})
+	if err != nil {
+		return fmt.Errorf("%w; last reply: %+v", err, end.reply)
 	}
 	replies := end.reply.Array
 	if len(s.groups) == 0 && len(replies) == 3 && replies[2].Kind == command.ReplyError {

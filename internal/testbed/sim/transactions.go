@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -38,13 +39,13 @@ func (g *generator) transaction(op *check.Operation, keys []string) {
 		}
 	}
 	op.Kind, op.Multi, op.Values = check.Transaction, m, nil
-	for range 1 + g.rng.IntN(maxSteps) {
-		m.Steps = append(m.Steps, g.drawStep(keys[g.rng.IntN(len(keys))]))
+	for range 1 + g.Rand.IntN(maxSteps) {
+		m.Steps = append(m.Steps, g.Draw(stepMix, g.groupValue, keys[g.Rand.IntN(len(keys))]))
 	}
 	if !slices.ContainsFunc(m.Steps, func(step check.Operation) bool { return step.Kind.Writes() }) {
 		m.Steps = append(m.Steps, check.Operation{Kind: check.Set, Keys: keys[:1], Values: []string{g.groupValue()}})
 	}
-	if g.retries && g.rng.IntN(refuseOneIn) == 0 {
+	if g.retries && g.Rand.IntN(refuseOneIn) == 0 {
 		m.Steps = append(m.Steps, check.Operation{Kind: check.Refuse, Keys: keys[:1]})
 	}
 	op.Keys = nil
@@ -57,32 +58,22 @@ func (g *generator) transaction(op *check.Operation, keys []string) {
 	}
 }
 
-// drawStep returns a command of a transaction. Some increment a value that is no number: they fail, and the others are
+// stepMix has the commands of transactions. Some increment a value that is no number: they fail, and the others are
 // executed.
-func (g *generator) drawStep(key string) check.Operation {
-	op := check.Operation{Keys: []string{key}}
-	switch g.rng.IntN(10) {
-	case 0, 1, 2:
-		op.Kind, op.Values = check.Set, []string{g.groupValue()}
-	case 3:
-		op.Kind, op.Values = check.Set, []string{g.groupValue()}
-		op.Options = pick(g.rng, check.IfAbsent, check.IfPresent, check.WithGet)
-	case 4, 5, 6:
-		op.Kind, op.Delta = check.IncrBy, 1+g.rng.Int64N(largestDelta)
-	case 7:
-		op.Kind = check.Del
-	default:
-		op.Kind = check.Get
-	}
-	return op
+var stepMix = workload.Mix{
+	{Weight: 3, Kind: check.Set},
+	{Weight: 1, Kind: check.Set, Options: []check.SetOptions{check.IfAbsent, check.IfPresent, check.WithGet}},
+	{Weight: 3, Kind: check.IncrBy, Delta: 1, DeltaRange: largestDelta},
+	{Weight: 1, Kind: check.Del},
+	{Weight: 2, Kind: check.Get},
 }
 
 // groupValue returns a value for a key of a group: a word or a number.
 func (g *generator) groupValue() string {
-	if g.rng.IntN(2) == 0 {
-		return strconv.FormatInt(1+g.rng.Int64N(largestDelta), 10)
+	if g.Rand.IntN(2) == 0 {
+		return strconv.FormatInt(1+g.Rand.Int64N(largestDelta), 10)
 	}
-	return g.word()
+	return g.Word()
 }
 
 // transactionCommand returns the command of operations that are sent as transactions; false for other operations.

@@ -2,11 +2,12 @@ package sim
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 // Workload configures what the clients do.
@@ -59,12 +60,38 @@ const (
 // it. Nearly each of them doubles the checker's work.
 const mostUnknown = 6
 
+// The operations on each sort of keys.
+var (
+	registerMix = workload.Mix{
+		{Weight: 4, Kind: check.Get},
+		{Weight: 3, Kind: check.Set},
+		{Weight: 1, Kind: check.Set, Options: []check.SetOptions{
+			check.IfAbsent, check.IfPresent, check.WithGet, check.IfPresent | check.WithGet,
+		}},
+		{Weight: 1, Kind: check.SetNX},
+		{Weight: 1, Kind: check.Del},
+		{Weight: 1, Kind: check.Strlen},
+		{Weight: 1, Kind: check.Exists},
+		{Weight: 3, Kind: check.CompareAndSet},
+	}
+	counterMix = workload.Mix{{Weight: 1, Kind: check.Get}, {Weight: 2, Kind: check.IncrBy, Delta: 1}}
+	listMix    = workload.Mix{{Weight: 1, Kind: check.Get}, {Weight: 2, Kind: check.Append}}
+	groupMix   = workload.Mix{
+		{Weight: 2, Kind: check.MSet},
+		{Weight: 1, Kind: check.Del},
+		{Weight: 1, Kind: check.Exists},
+		{Weight: 2, Kind: check.MGet},
+	}
+	transactionMix = slices.Concat(groupMix, workload.Mix{
+		{Weight: 3, Kind: check.Transaction},
+		{Weight: 3, Kind: check.MGet, Delta: asRecords},
+	})
+)
+
 // generator generates the commands of a client.
 type generator struct {
+	workload.Generator
 	load    Workload
-	rng     *rand.Rand
-	values  int
-	prefix  string         // makes values unique among clients
 	unknown map[string]int // writes of unknown outcome of all clients, by key or tag
 	// readOnly restricts the generator to reads.
 	readOnly bool
@@ -84,14 +111,14 @@ func (g *generator) next(now time.Duration) check.Operation {
 		return op
 	}
 	generation := int(now / g.load.Generation)
-	if g.load.Sweeping && !g.readOnly && generation > 0 && g.rng.IntN(sweepOneIn) == 0 {
+	if g.load.Sweeping && !g.readOnly && generation > 0 && g.Rand.IntN(sweepOneIn) == 0 {
 		return check.Operation{
 			Kind: check.Del,
-			Keys: []string{g.name("register", generation-1, g.rng.IntN(g.load.Registers))},
+			Keys: []string{g.name("register", generation-1, g.Rand.IntN(g.load.Registers))},
 		}
 	}
 	sorts := [...]int{g.load.Registers, g.load.Counters, g.load.Lists, g.load.Groups * groupKeys}
-	at := g.rng.IntN(sorts[0] + sorts[1] + sorts[2] + sorts[3])
+	at := g.Rand.IntN(sorts[0] + sorts[1] + sorts[2] + sorts[3])
 	for sort, n := range sorts {
 		if at < n {
 			return g.onKey(sort, generation, at)
@@ -113,11 +140,15 @@ func (g *generator) onKey(sort, generation, at int) check.Operation {
 func (g *generator) draw(sort, generation, at int) check.Operation {
 	switch sort {
 	case 0:
-		return g.register(g.name("register", generation, at))
+		op := g.Draw(registerMix, g.value, g.name("register", generation, at))
+		if op.Kind == check.CompareAndSet {
+			g.compareAndSet(&op)
+		}
+		return op
 	case 1:
-		return g.counter(g.name("counter", generation, at))
+		return g.Draw(counterMix, nil, g.name("counter", generation, at))
 	case 2:
-		return g.list(g.name("list", generation, at))
+		return g.Draw(listMix, g.Word, g.name("list", generation, at))
 	default:
 		return g.group(g.name("group", generation, at/groupKeys))
 	}
@@ -158,60 +189,12 @@ func checkedExactlyOnce(key string) bool {
 
 // value returns a value that no other write uses, sometimes a large one.
 func (g *generator) value() string {
-	v := g.word()
-	if g.load.LargeBytes > 0 && g.rng.IntN(max(g.load.LargeOneIn, 1)) == 0 {
-		size := g.rng.IntN(g.load.LargeBytes)
+	v := g.Word()
+	if g.load.LargeBytes > 0 && g.Rand.IntN(max(g.load.LargeOneIn, 1)) == 0 {
+		size := g.Rand.IntN(g.load.LargeBytes)
 		v = fmt.Sprintf("%s%s%d%s%s", v, padMark, size, padMark, strings.Repeat("x", size))
 	}
 	return v
-}
-
-// word returns a short value that no other write uses.
-func (g *generator) word() string {
-	g.values++
-	return fmt.Sprintf("%s.%d", g.prefix, g.values)
-}
-
-// register returns a random operation on a register.
-func (g *generator) register(key string) check.Operation {
-	op := check.Operation{Keys: []string{key}}
-	switch g.rng.IntN(15) {
-	case 12, 13, 14:
-		g.compareAndSet(&op)
-	case 0, 1, 2, 3:
-		op.Kind = check.Get
-	case 4, 5, 6:
-		op.Kind, op.Values = check.Set, []string{g.value()}
-	case 7:
-		op.Kind, op.Values = check.Set, []string{g.value()}
-		op.Options = pick(g.rng, check.IfAbsent, check.IfPresent, check.WithGet, check.IfPresent|check.WithGet)
-	case 8:
-		op.Kind, op.Values = check.SetNX, []string{g.value()}
-	case 9:
-		op.Kind = check.Del
-	case 10:
-		op.Kind = check.Strlen
-	default:
-		op.Kind = check.Exists
-	}
-	return op
-}
-
-func (g *generator) counter(key string) check.Operation {
-	op := check.Operation{Keys: []string{key}, Kind: check.Get}
-	if g.rng.IntN(3) > 0 {
-		op.Kind, op.Delta = check.IncrBy, 1
-	}
-	return op
-}
-
-func (g *generator) list(key string) check.Operation {
-	op := check.Operation{Keys: []string{key}, Kind: check.Get}
-	if g.rng.IntN(3) > 0 {
-		op.Kind = check.Append
-		op.Values = []string{g.word() + ";"}
-	}
-	return op
 }
 
 // group returns a command on several keys of one hash tag.
@@ -221,29 +204,15 @@ func (g *generator) group(name string) check.Operation {
 	for i := range keys {
 		keys[i] = inDatabase(db, fmt.Sprintf("{%s}:%d", tag, i))
 	}
-	g.rng.Shuffle(groupKeys, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	keys = keys[:1+g.rng.IntN(groupKeys)]
-	op := check.Operation{Keys: keys}
-	kinds := 6
+	g.Rand.Shuffle(groupKeys, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	keys = keys[:1+g.Rand.IntN(groupKeys)]
+	mix := groupMix
 	if g.load.Transactions {
-		kinds = 12
+		mix = transactionMix
 	}
-	switch g.rng.IntN(kinds) {
-	case 0, 1:
-		op.Kind = check.MSet
-		for range keys {
-			op.Values = append(op.Values, g.word())
-		}
-	case 2:
-		op.Kind = check.Del
-	case 3:
-		op.Kind = check.Exists
-	case 6, 7, 8:
+	op := g.Draw(mix, g.Word, keys...)
+	if op.Kind == check.Transaction {
 		g.transaction(&op, keys)
-	case 9, 10, 11:
-		op.Kind, op.Delta = check.MGet, asRecords
-	default:
-		op.Kind = check.MGet
 	}
 	return op
 }
