@@ -1,11 +1,10 @@
 package archive
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
-	"strings"
 	"syscall"
 
 	"github.com/minio/minio-go/v7"
@@ -47,15 +46,16 @@ func (s *s3) explain(err error) error {
 	if request, ok := errors.AsType[*url.Error](err); ok { // it would name the object and the parameters
 		err = request.Err
 	}
-	switch text := err.Error(); {
+	var timed interface{ Timeout() bool }
+	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("no server listens at %s: %w", s.endpoint, err)
-	case errors.Is(err, context.DeadlineExceeded), strings.Contains(text, "timeout"):
+	case errors.Is(err, errStalled), errors.As(err, &timed) && timed.Timeout():
 		return fmt.Errorf("%s does not answer: %w", s.endpoint, err)
-	case strings.Contains(text, "HTTP response to HTTPS client"):
+	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("%s does not speak TLS: write endpoint=http://%[1]s if that is meant", s.endpoint)
-	case strings.Contains(text, "closed by foreign host"):
-		return fmt.Errorf("%s closes the connection without an answer", s.endpoint)
+	case errors.Is(err, errHungUp):
+		return fmt.Errorf("%s: %w", s.endpoint, err)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -109,6 +110,10 @@ func TestTransfersAreRetried(t *testing.T) {
 		"stalled response": {func(l *link, r *http.Request) (*http.Response, error) {
 			return l.breakOff(r, func() error { return stall(r) })
 		}, "does not answer"},
+		"closed": {func(*link, *http.Request) (*http.Response, error) { return nil, io.EOF }, "closed without a response"},
+		"dial timeout": {func(*link, *http.Request) (*http.Response, error) {
+			return nil, fmt.Errorf("dial: %w", os.ErrDeadlineExceeded)
+		}, "does not answer"},
 		"stalled request": {func(_ *link, r *http.Request) (*http.Response, error) { return nil, stall(r) }, "does not answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -130,6 +135,16 @@ func TestTransfersAreRetried(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestServerWithoutTLS(t *testing.T) {
+	store, l := openLink(t, "region=auto")
+	l.fault = func(int, *http.Request) (*http.Response, error) {
+		return nil, tls.RecordHeaderError{RecordHeader: [5]byte([]byte("HTTP/"))}
+	}
+	if _, err := store.Get(t.Context(), "a"); !strings.Contains(fmt.Sprint(err), "write endpoint=http://") {
+		t.Errorf("got %v, want the advice to use HTTP", err)
 	}
 }
 

@@ -21,11 +21,16 @@ type completeTransport struct {
 	stallTimeout time.Duration
 }
 
+var (
+	errStalled = errors.New("timeout: no byte was transferred")
+	errHungUp  = errors.New("the connection was closed without a response")
+)
+
 // RoundTrip implements [http.RoundTripper].
 func (t *completeTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(request.Context())
 	defer cancel(nil)
-	stalled := fmt.Errorf("timeout: no byte was transferred for %v", t.stallTimeout)
+	stalled := fmt.Errorf("%w for %v", errStalled, t.stallTimeout)
 	timer := clock.NewTimer(t.stallTimeout)
 	defer timer.Stop()
 	go func() {
@@ -51,6 +56,8 @@ func (t *completeTransport) RoundTrip(request *http.Request) (*http.Response, er
 		return response, nil
 	case errors.Is(context.Cause(ctx), stalled):
 		return nil, stalled
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return nil, errHungUp // the S3 client would replace an EOF with an error that has no type
 	}
 	return nil, err
 }

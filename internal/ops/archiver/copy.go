@@ -22,7 +22,7 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	a.mu.Unlock()
 	c, err := a.copyShard(ctx, s)
 	if errors.Is(err, errNoTimeline) {
-		_ = pause(ctx, lookInterval)
+		_ = clock.Sleep(ctx, lookInterval)
 		return
 	}
 	a.mu.Lock()
@@ -38,7 +38,7 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	if ctx.Err() == nil {
 		a.cfg.Logger.Warn("a shard was not copied to the archive: this is tried again",
 			"shard", uint64(s.id), "error", err)
-		_ = pause(ctx, maxPause)
+		_ = clock.Sleep(ctx, maxPause)
 	}
 }
 
@@ -120,7 +120,7 @@ func (v *pacedView) Scan(span engine.Span, visit func(key, value []byte) bool) e
 	read, stopped := 0, error(nil)
 	err := v.Snapshot.Scan(span, func(key, value []byte) bool {
 		if read += len(key) + len(value); read >= scanBytes {
-			stopped = pause(v.ctx, time.Duration(read)*time.Second/time.Duration(v.bytesPerSecond))
+			stopped = clock.Sleep(v.ctx, time.Duration(read)*time.Second/time.Duration(v.bytesPerSecond))
 			read = 0
 		}
 		return stopped == nil && visit(key, value)
@@ -129,16 +129,4 @@ func (v *pacedView) Scan(span engine.Span, visit func(key, value []byte) bool) e
 		return fmt.Errorf("read the shard: %w", stopped)
 	}
 	return err
-}
-
-// pause waits for d, or until the context ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/ops/archive"
 )
 
@@ -163,6 +164,6 @@ func (s *state) ended(next, now time.Duration, err error) {
 		s.failures, s.resume = 0, next
 		return
 	}
-	s.resume = now + min(lookInterval<<min(s.failures, 10), maxPause)
+	s.resume = now + backoff.Exponential{First: lookInterval, Max: maxPause}.Delay(s.failures)
 	s.failures++
 }

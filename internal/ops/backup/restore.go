@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -22,8 +23,6 @@ const (
 	// replay.
 	DefaultGiveUpAfter = time.Minute
 
-	firstBackoff = 50 * time.Millisecond
-	lastBackoff  = 2 * time.Second
 	// saveEvery is how often the progress is saved. What was written since then is written again after an interruption.
 	saveEvery = time.Second
 )
@@ -228,6 +227,8 @@ func checkCounts(ctx context.Context, target Target, written *Written, choice Ch
 	return nil
 }
 
+var sendBackoff = backoff.Exponential{First: 50 * time.Millisecond, Max: 2 * time.Second}
+
 // sender sends frames to one node at a time. After a failure it chooses the next node.
 type sender struct {
 	run     *restoreRun
@@ -237,9 +238,9 @@ type sender struct {
 // send writes one part. It retries at other nodes until one accepts the frame, the error is final, or GiveUpAfter has
 // passed.
 func (s *sender) send(ctx context.Context, p *part) error {
-	backoff, began := firstBackoff, clock.Monotonic()
+	began := clock.Monotonic()
 	addresses := s.run.cluster.Addresses
-	for {
+	for retry := 0; ; retry++ {
 		address := addresses[s.current%len(addresses)]
 		written, err := s.run.target.Write(ctx, address, p.frame, s.run.options.Choice)
 		var permanent *FinalError
@@ -256,11 +257,9 @@ func (s *sender) send(ctx context.Context, p *part) error {
 		}
 		s.run.reportRetry(fmt.Errorf("node at %s: %w", address, err))
 		s.current++
-		select {
-		case <-ctx.Done():
-		case <-clock.After(backoff):
+		if err := clock.Sleep(ctx, sendBackoff.Delay(retry)); err != nil {
+			return err
 		}
-		backoff = min(2*backoff, lastBackoff)
 	}
 }
 

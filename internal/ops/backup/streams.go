@@ -55,10 +55,8 @@ func retry(ctx context.Context, onRetry func(error), attempt func() error) error
 		if onRetry != nil {
 			onRetry(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.SleepUnless(ctx.Done(), time.Duration(n)*attemptPause) {
 			return ctx.Err()
-		case <-clock.After(time.Duration(n) * attemptPause):
 		}
 	}
 }
@@ -82,18 +80,6 @@ func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *streams) openViews(ctx context.Context, source Source, cluster *Cluster) error {
-	for address, shards := range cluster.Leaders {
-		s.all = append(s.all, &stream{address: address, shards: shards})
-	}
-	return s.each(func(one *stream) (err error) {
-		if one.in, err = source.Open(ctx, one.address, one.shards); err != nil {
-			return err
-		}
-		return one.readHeads()
-	})
 }
 
 func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error {

@@ -8,7 +8,6 @@ import (
 	"hash/fnv"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 )
@@ -187,14 +186,4 @@ func (f *distributor) flush(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

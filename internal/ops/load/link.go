@@ -7,18 +7,15 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
-const (
-	// After each failure in a row the pause doubles, from firstBackoff to lastBackoff.
-	firstBackoff = 20 * time.Millisecond
-	lastBackoff  = time.Second
+var retryBackoff = backoff.Exponential{First: 20 * time.Millisecond, Max: time.Second}
 
-	// maxRefusals is how often one record is sent if the server answers with an error that does not seem temporary.
-	maxRefusals = 3
-)
+// maxRefusals is how often one record is sent if the server answers with an error that does not seem temporary.
+const maxRefusals = 3
 
 // retryable are the prefixes of errors that are temporary, or that another node may not have. UNKNOWN is among them
 // because writing the same record twice is harmless.
@@ -68,17 +65,13 @@ func (l *link) failed(ctx context.Context, cause error) error {
 	}
 	l.close()
 	l.current = (l.current + 1) % len(l.addrs)
-	l.backoff = min(max(2*l.backoff, firstBackoff), lastBackoff)
-	pause(ctx, l.backoff)
-	return context.Cause(ctx)
+	l.backoff = retryBackoff.Next(l.backoff)
+	return clock.Sleep(ctx, l.backoff)
 }
 
 // isWrongAddress reports whether the address speaks another protocol, or refuses the user. Then retrying is useless.
 func isWrongAddress(err error) bool {
-	var foreign *resp.ForeignError
-	var reply *client.ReplyError
-	return errors.As(err, &foreign) || errors.As(err, &reply) &&
-		(reply.Prefix == "WRONGPASS" || reply.Prefix == "NOAUTH")
+	return errors.As(err, new(*resp.ForeignError)) || prefixOf(err) == "WRONGPASS" || prefixOf(err) == "NOAUTH"
 }
 
 // exchange sends one command for each record, and calls handle with each reply or error reply, in order. Once handle
@@ -131,8 +124,7 @@ func (l *link) exchange(
 
 // explain adds to an error reply what to do about it, if retrying does not help.
 func explain(addr string, err error) error {
-	var reply *client.ReplyError
-	if errors.As(err, &reply) && (reply.Prefix == "MOVED" || reply.Prefix == "ASK" || reply.Prefix == "CROSSSLOT") {
+	if prefix := prefixOf(err); prefix == "MOVED" || prefix == "ASK" || prefix == "CROSSSLOT" {
 		return fmt.Errorf("%s is a cluster port, which answers for its own slots only: name the plain port (%w)", addr,
 			err)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/store/command"
@@ -20,8 +21,8 @@ type Fence string
 
 const closedFence Fence = "closed"
 
-// maxFencePause bounds the time between two reads of a closed fence. Most cuts are applied within a few of them.
-const maxFencePause = 16 * time.Millisecond
+// fenceBackoff sets the time between two reads of a closed fence. Most cuts are applied within a few of them.
+var fenceBackoff = backoff.Exponential{First: time.Millisecond, Max: 16 * time.Millisecond}
 
 // ErrApplyingCut refuses a read that has found no time between two cuts.
 var ErrApplyingCut = katakv.Errorf(katakv.CodeTryAgain,
@@ -37,12 +38,12 @@ type FenceReader interface {
 
 // AwaitFence returns the fence once it is open.
 func AwaitFence(r FenceReader) (Fence, *katakv.Error) {
-	for pause := time.Millisecond; ; pause = min(2*pause, maxFencePause) {
+	for retry := 0; ; retry++ {
 		fence, err := r.Fence()
 		if err != nil || !fence.Closed() {
 			return fence, err
 		}
-		if !r.Pause(pause) {
+		if !r.Pause(fenceBackoff.Delay(retry)) {
 			return "", ErrApplyingCut
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -108,7 +109,7 @@ func (r *Replicator) awaitPatches(
 ) (origin standby.Origin, ready bool) {
 	p := newPrimary(ctx, followed, r.config.Access)
 	defer p.http.CloseIdleConnections()
-	for first := true; first || sleep(ctx, retryPause); first = false {
+	for first := true; first || clock.SleepUnless(ctx.Done(), retryPause); first = false {
 		status, err := r.ReadStatus(ctx, link)
 		if err != nil {
 			continue
@@ -116,7 +117,7 @@ func (r *Replicator) awaitPatches(
 		if status.Patches {
 			return origin, true
 		}
-		if status.Started && !sleep(ctx, r.config.KeyCopyPause) {
+		if status.Started && !clock.SleepUnless(ctx.Done(), r.config.KeyCopyPause) {
 			break
 		}
 		state, err := r.readKeyCopy(ctx, link)
@@ -158,12 +159,12 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 	importing, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for sleep(importing, keyCopyInterval) {
+		for clock.SleepUnless(importing.Done(), keyCopyInterval) {
 			r.storeKeyCopy(importing, new(update(func() {})))
 		}
 	})
 	running.Go(func() {
-		for sleep(importing, keyCopyInterval) {
+		for clock.SleepUnless(importing.Done(), keyCopyInterval) {
 			if supported, _ := r.supportPatches(p); supported && update(func() {}).Import.Stopped == "" {
 				stop()
 			}
@@ -187,7 +188,7 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 	case err != nil && importing.Err() == nil:
 		r.config.Logger.Warn("replication from the primary cluster is interrupted, and will be retried", "error", err)
 		update(func() { state.Problem = err.Error() })
-		sleep(importing, 5*keyCopyInterval)
+		clock.SleepUnless(importing.Done(), 5*keyCopyInterval)
 	}
 	stop()
 	running.Wait()

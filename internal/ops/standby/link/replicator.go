@@ -175,9 +175,9 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 			return // the operator's decision changes the link
 		case more:
 		case err != nil:
-			sleep(ctx, retryPause)
+			clock.SleepUnless(ctx.Done(), retryPause)
 		default:
-			sleep(ctx, began+CutInterval+cutSkew-clock.Monotonic())
+			clock.SleepUnless(ctx.Done(), began+CutInterval+cutSkew-clock.Monotonic())
 		}
 	}
 }
@@ -203,14 +203,4 @@ func (p progress) log(log *slog.Logger, s *standby.State, err error) progress {
 		log.Warn("not everything is replicated from the primary cluster", "missing", now.leftOut)
 	}
 	return now
-}
-
-// sleep waits, and reports whether the context has lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-clock.After(d):
-		return true
-	}
 }

@@ -185,7 +185,7 @@ func retry(ctx context.Context, step func() error) error {
 		if errors.Is(err, &katakv.Error{Code: katakv.CodeInvalid}) {
 			return err
 		}
-		if clock.Monotonic() > deadline || !sleep(ctx, roleRetryPause) {
+		if clock.Monotonic() > deadline || !clock.SleepUnless(ctx.Done(), roleRetryPause) {
 			return katakv.Errorf(katakv.CodeUnknown, "%v. Repeat the command to finish it", err)
 		}
 	}
