@@ -26,7 +26,7 @@ const (
 )
 
 // errScript ends an import that would miss changes.
-var errScript = lasting(
+var errScript = permanentf(
 	"this Redis replicates scripts by their text, which does not tell all keys that they change: import with --events")
 
 var errStream = errors.New("the source sends something else than commands")

@@ -1,6 +1,11 @@
 package importer
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
 
 // Config configures [Run].
 type Config struct {
@@ -32,6 +37,15 @@ type Config struct {
 
 	// Switch ends the import as soon as the cluster has everything; see [Run].
 	Switch *Switch
+}
+
+// Throttle waits until Rate allows the bytes that were read since began.
+func (c *Config) Throttle(ctx context.Context, began time.Time, bytes int64) error {
+	if c.Rate == 0 {
+		return nil
+	}
+	due := began.Add(time.Duration(float64(bytes) / float64(c.Rate) * float64(time.Second)))
+	return clock.Sleep(ctx, due.Sub(clock.Wall()))
 }
 
 // Method is how an import hears of changes.

@@ -3,15 +3,12 @@ package importer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
@@ -26,45 +23,37 @@ const (
 // events follows the keyspace events of a master. They are not sent again: after each broken connection all keys are
 // copied again. There is none for a database that is emptied or swapped, but the master counts these commands.
 type events struct {
-	run     *run
-	master  *master
-	begun   chan struct{} // closed once the first subscription holds
-	flushes int64         // how often databases were emptied or swapped; belongs to who holds run.settling
+	noChanges  // events have no positions
+	run        *run
+	master     *master
+	subscribed bool          // there was a subscription before; belongs to follow
+	moved      chan struct{} // wakes catchUp, which only the holder of run.settling calls
+	flushes    int64         // how often databases were emptied or swapped; belongs to who holds run.settling
 
 	mu struct {
 		sync.Mutex
 		conn   net.Conn // nil while there is none
 		asked  int64    // number of the latest PING
 		echoed int64    // number of the latest PING that was answered
-		moved  chan struct{}
 	}
 }
 
 func newEvents(r *run, m *master) *events {
-	return &events{run: r, master: m, begun: make(chan struct{}), flushes: -1}
+	return &events{run: r, master: m, moved: make(chan struct{}, 1), flushes: -1}
 }
-
-func (e *events) started() <-chan struct{} { return e.begun }
-func (e *events) position() Position       { return Position{} }
-func (e *events) finished(Position)        {}
-
-func (e *events) reach(context.Context, int64) (bool, error) { return false, nil }
 
 // follow implements [follower]: it subscribes to the source's keyspace events, again after each error, until the import
 // ends.
-func (e *events) follow(ctx context.Context) error {
+func (e *events) follow(ctx context.Context, started func()) error {
 	if err := e.run.insist(ctx, func() error { return e.checkSetting(ctx) }); err != nil {
 		return err
 	}
 	for {
-		err := e.subscribe(ctx)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err := e.run.failed(err); err != nil {
-			return err
-		}
-		if err := sleep(ctx, time.Second); err != nil {
+		err := e.master.listen(ctx, "PSUBSCRIBE", eventsPattern, func(conn net.Conn, reply resp.Value) error {
+			return e.receive(ctx, conn, reply, started)
+		})
+		e.use(nil)
+		if err := e.run.awaitRetry(ctx, err, time.Second); err != nil {
 			return err
 		}
 	}
@@ -78,8 +67,7 @@ func (e *events) checkSetting(ctx context.Context) error {
 	}
 	defer func() { _ = conn.Close() }()
 	reply, err := conn.Do(ctx, "CONFIG", "GET", "notify-keyspace-events")
-	var refused *client.ReplyError
-	if errors.As(err, &refused) || err == nil && len(reply.Elems) < 2 {
+	if isReply(err) || err == nil && len(reply.Elems) < 2 {
 		e.run.config.OnNote(
 			"whether the source sends keyspace events cannot be seen: notify-keyspace-events must have KA")
 		return nil
@@ -88,7 +76,7 @@ func (e *events) checkSetting(ctx context.Context) error {
 		return err
 	}
 	if now := reply.Elems[1].Text(); !sendsAll(now) {
-		return lasting("%s does not send the events by which changes are followed: set notify-keyspace-events to "+
+		return permanentf("%s does not send the events by which changes are followed: set notify-keyspace-events to "+
 			"KA%s, for example by CONFIG SET", e.master.Addr, strings.Trim(now, "KA"+eventClasses))
 	}
 	return nil
@@ -107,76 +95,25 @@ func sendsAll(setting string) bool {
 	return true
 }
 
-// subscribe receives events until the connection breaks.
-func (e *events) subscribe(ctx context.Context) error {
-	defer e.use(nil)
-	return e.master.listen(ctx, "PSUBSCRIBE", eventsPattern, func(conn net.Conn, reply resp.Value) error {
-		return e.receive(ctx, conn, reply)
-	})
-}
-
-// listen subscribes, and calls receive with each reply and message until that or the connection fails.
-func (s *Source) listen(ctx context.Context, command, channel string, receive func(net.Conn, resp.Value) error) error {
-	conn, err := s.dialPlain(ctx)
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	defer func() { _ = conn.Close() }()
-	var words []byte
-	if s.Password != "" {
-		words = resp.AppendCommandStrings(nil, s.signIn()...)
-	}
-	words = resp.AppendCommandStrings(words, command, channel)
-	if _, err := conn.Write(words); err != nil {
-		return err
-	}
-	parser := resp.NewReplyParser(resp.DefaultReplyLimits())
-	for {
-		reply, err := parser.Next()
-		if errors.Is(err, resp.ErrIncomplete) {
-			if err := conn.SetReadDeadline(clock.Wall().Add(silence)); err != nil {
-				return err
-			}
-			n, err := conn.Read(parser.Space(1 << 10))
-			parser.Commit(n)
-			if err != nil {
-				return fmt.Errorf("receive events of the source: %w", err)
-			}
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if reply.Kind == resp.KindError {
-			return replyError(string(reply.Bytes))
-		}
-		if err := receive(conn, reply); err != nil {
-			return err
-		}
-	}
-}
-
 // receive handles a message, or the reply to a command.
-func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value) error {
+func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value, started func()) error {
 	if len(reply.Elems) == 0 {
 		return nil
 	}
 	switch string(reply.Elems[0].Bytes) {
 	case "psubscribe":
 		e.use(conn)
-		select {
-		case <-e.begun:
+		if e.subscribed {
 			e.run.beginAnew("events of the source were missed")
-		default:
-			close(e.begun)
 		}
+		e.subscribed = true
+		started()
 	case "pong":
 		n, _ := strconv.ParseInt(string(reply.Elems[1].Bytes), 10, 64)
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.mu.echoed = n
-		e.wake()
+		signal(e.moved)
 	case "pmessage":
 		channel := strings.TrimPrefix(string(reply.Elems[2].Bytes), keyspacePrefix)
 		digits, key, _ := strings.Cut(channel, "__:")
@@ -194,15 +131,7 @@ func (e *events) use(conn net.Conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.conn = conn
-	e.wake()
-}
-
-// wake needs the lock. It wakes catchUp.
-func (e *events) wake() {
-	if e.mu.moved != nil {
-		close(e.mu.moved)
-		e.mu.moved = nil
-	}
+	signal(e.moved)
 }
 
 // catchUp implements [follower]. The answer to a PING comes behind all events that the source had sent before.
@@ -221,12 +150,17 @@ func (e *events) catchUp(ctx context.Context) error {
 		return err
 	}
 	for {
-		moved, err := e.waitFor(conn, asked)
-		if moved == nil {
-			return err
+		e.mu.Lock()
+		answered, broken := e.mu.echoed >= asked, e.mu.conn != conn
+		e.mu.Unlock()
+		switch {
+		case answered:
+			return nil
+		case broken:
+			return errUnsubscribed
 		}
 		select {
-		case <-moved:
+		case <-e.moved:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -234,23 +168,6 @@ func (e *events) catchUp(ctx context.Context) error {
 }
 
 var errUnsubscribed = errors.New("the subscription to the source's events is broken")
-
-// waitFor returns nil once the PING with a number was answered. Until then it returns a channel that closes when it is
-// to be called again.
-func (e *events) waitFor(conn net.Conn, asked int64) (<-chan struct{}, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	switch {
-	case e.mu.echoed >= asked:
-		return nil, nil
-	case e.mu.conn != conn:
-		return nil, errUnsubscribed
-	}
-	if e.mu.moved == nil {
-		e.mu.moved = make(chan struct{})
-	}
-	return e.mu.moved, nil
-}
 
 // look checks that the master is one still, and lets everything be copied again after a command that empties or swaps
 // databases.
@@ -264,19 +181,14 @@ func (e *events) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := parseInfo(reply.Text()).checkMaster(); err != nil {
+	if err := checkMaster(parseInfo(reply.Text())); err != nil {
 		return err
 	}
 	if reply, err = conn.Do(ctx, "INFO", "commandstats"); err != nil {
 		return err
 	}
-	calls := int64(0)
 	stats := parseInfo(reply.Text())
-	for _, name := range []string{"flushall", "flushdb", "swapdb"} {
-		count, _, _ := strings.Cut(strings.TrimPrefix(stats["cmdstat_"+name], "calls="), ",")
-		n, _ := strconv.ParseInt(count, 10, 64)
-		calls += n
-	}
+	calls := stats.calls("flushall") + stats.calls("flushdb") + stats.calls("swapdb")
 	if e.flushes >= 0 && calls != e.flushes {
 		if err := e.run.changedWhole(ctx, []int{AllDatabases}); err != nil {
 			return err

@@ -52,30 +52,6 @@ func (s *replicaSet) snapshot() (master serverInfo, remembered []string) {
 	return s.master, slices.Clone(s.remember)
 }
 
-// peer is another server of the source's replication group.
-type peer struct {
-	addr string
-	info serverInfo
-	err  error // why there is no info
-}
-
-// inspect reads the INFO of servers, all at once.
-func (s *Source) inspect(ctx context.Context, addrs []string) []peer {
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-	peers := make([]peer, len(addrs))
-	var group sync.WaitGroup
-	for i, addr := range addrs {
-		group.Go(func() {
-			server := &master{Source: s.at(addr)}
-			err := server.readInfo(ctx)
-			peers[i] = peer{addr, server.info, err}
-		})
-	}
-	group.Wait()
-	return peers
-}
-
 // locateMasters finds the masters of a source. An import that has begun follows failovers: it tries the hints and the
 // masters that it last used before the address that the user gave, and goes from a replica to its master.
 func locateMasters(ctx context.Context, source *Source, state *State, hints []string) (*masters, error) {
@@ -110,7 +86,7 @@ func (r *run) watchFailover(ctx context.Context, m *master) error {
 	healthy := now.err == nil && now.info["run_id"] == r.mu.processes[m.Addr]
 	r.mu.Unlock()
 	if healthy {
-		if err := now.info.checkMaster(); err != nil {
+		if err := checkMaster(now.info); err != nil {
 			return err
 		}
 		r.replicas.observe(now.info)
@@ -158,7 +134,7 @@ func (r *run) checkRoles(ctx context.Context) error {
 
 // checkRole is one attempt of checkRoles for a master that is not part of a cluster.
 func (r *run) checkRole(ctx context.Context, m *master) error {
-	info, err := m.currentInfo(ctx)
+	info, err := m.readInfo(ctx)
 	if err != nil {
 		return err
 	}
@@ -174,7 +150,7 @@ func (r *run) checkRole(ctx context.Context, m *master) error {
 		case monitored:
 			return fmt.Errorf("replica %s was promoted: waiting for the sentinels to complete the failover", p.addr)
 		case p.info.wroteSincePromotion():
-			return lasting("both %s and its former replica %s are masters, and the latter has taken writes: make one "+
+			return permanentf("both %s and its former replica %s are masters, and the latter has taken writes: make one "+
 				"a replica of the other, or name the right one and add --restart --overwrite", m.Addr, p.addr)
 		}
 	}

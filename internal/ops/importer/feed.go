@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 // feedPause is the time between two looks for new changes.
@@ -27,7 +27,6 @@ type feed struct {
 	run    *run
 	master *master
 	http   *http.Client
-	begun  chan struct{} // closed once there is a position
 	// reading has an element while somebody reads changes, and owns node: the HTTP port to ask; "" finds another one.
 	reading chan struct{}
 	node    string
@@ -40,7 +39,7 @@ type feed struct {
 
 func newFeed(r *run, m *master, from Position) *feed {
 	f := &feed{
-		run: r, master: m, begun: make(chan struct{}), reading: make(chan struct{}, 1),
+		run: r, master: m, reading: make(chan struct{}, 1),
 		http: &http.Client{Transport: &http.Transport{TLSClientConfig: m.TLS, DialContext: dialImpatiently}},
 	}
 	f.mu.position, m.Nodes.followed = from, true
@@ -52,11 +51,10 @@ func dialImpatiently(ctx context.Context, network, addr string) (net.Conn, error
 	if err != nil {
 		return nil, err
 	}
-	return &impatient{conn}, nil
+	return impatient{Conn: conn}, nil
 }
 
-func (f *feed) started() <-chan struct{} { return f.begun }
-func (f *feed) finished(Position)        {}
+func (f *feed) finished(Position) {}
 
 // reach implements [follower]. The offset is that of a value that was read before.
 func (f *feed) reach(ctx context.Context, _ int64) (bool, error) {
@@ -77,18 +75,14 @@ func (f *feed) move(to string) {
 }
 
 // follow implements [follower].
-func (f *feed) follow(ctx context.Context) error {
+func (f *feed) follow(ctx context.Context, started func()) error {
 	defer f.http.CloseIdleConnections()
 	for {
 		if err := f.run.insist(ctx, func() error { return f.catchUp(ctx) }); err != nil {
 			return err
 		}
-		select {
-		case <-f.begun:
-		default:
-			close(f.begun)
-		}
-		if err := sleep(ctx, feedPause); err != nil {
+		started()
+		if err := clock.Sleep(ctx, feedPause); err != nil {
 			return err
 		}
 	}
@@ -96,35 +90,32 @@ func (f *feed) follow(ctx context.Context) error {
 
 // catchUp implements [follower]: it reads all changes that there are.
 func (f *feed) catchUp(ctx context.Context) error {
-	if err := f.use(ctx); err != nil {
-		return err
-	}
-	defer f.release()
-	if err := f.findNode(ctx); err != nil {
-		return err
-	}
-	from := f.position().History
-	err := f.read(ctx, from)
-	if errors.Is(err, errGone) {
-		err = f.begin(ctx, from)
-	}
-	if err != nil {
-		f.node = ""
-	}
-	return err
+	return f.withNode(ctx, func() error {
+		from := f.position().History
+		if err := f.read(ctx, from); !errors.Is(err, errGone) {
+			return err
+		}
+		return f.begin(ctx, from)
+	})
 }
 
-// use waits until nobody else asks the cluster. Who calls it calls release afterwards.
-func (f *feed) use(ctx context.Context) error {
+// withNode calls use with exclusive access to f.node.
+func (f *feed) withNode(ctx context.Context, use func() error) error {
 	select {
 	case f.reading <- struct{}{}:
-		return nil
+		defer func() { <-f.reading }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	err := f.findNode(ctx)
+	if err == nil {
+		err = use()
+	}
+	if err != nil {
+		f.node = "" // the next call tries another node
+	}
+	return err
 }
-
-func (f *feed) release() { <-f.reading }
 
 // begin follows the cluster from now on. If there was a position before, changes were missed, and all keys are copied
 // again. It moves last: a state that is saved meanwhile must not have the new position without the new jobs.
@@ -135,7 +126,7 @@ func (f *feed) begin(ctx context.Context, before string) error {
 	}
 	if before != "" {
 		f.run.beginAnew("the cluster no longer has the changes that are missing here")
-		if err := f.run.changedFollowed(ctx, sourceDatabases(&f.run.config.Source)...); err != nil {
+		if err := f.run.changedFollowed(ctx, f.run.config.Source.databases()...); err != nil {
 			return err
 		}
 	}
@@ -278,7 +269,7 @@ func (p *feedProblem) asError(answer *http.Response) error {
 	case p.Code == "gone":
 		return goneError(p.Reason)
 	case p.Code == "no-feed", answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
-		return lasting("the cluster refuses %s: %s", answer.Request.URL.Path, p.Message)
+		return permanentf("the cluster refuses %s: %s", answer.Request.URL.Path, p.Message)
 	}
 	return fmt.Errorf("ask the cluster: %s: %s", answer.Status, p.Message)
 }
@@ -293,7 +284,7 @@ func (f *feed) findNode(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := readInfo(ctx, conn)
+	info, err := conn.readInfo(ctx)
 	if err != nil {
 		return err
 	}
@@ -302,12 +293,12 @@ func (f *feed) findNode(ctx context.Context) error {
 }
 
 // httpAddress returns the HTTP port of the node behind a connection.
-func httpAddress(conn *client.Conn, info serverInfo) (string, error) {
+func httpAddress(conn *sourceConn, info serverInfo) (string, error) {
 	if info["http_port"] == "" && info.isKataKV() && info["loading"] == "1" {
 		return "", fmt.Errorf("node %s is not part of a cluster yet", conn.Addr())
 	}
 	if info["http_port"] == "" {
-		return "", lasting("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
+		return "", permanentf("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
 	}
 	host, _, err := net.SplitHostPort(conn.Addr())
 	if err != nil {

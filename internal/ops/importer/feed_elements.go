@@ -15,7 +15,7 @@ import (
 const clusterHistory = "katakv"
 
 // followedAt returns the state of a key, from the answer to KATA TYPE.
-func followedAt(description client.Value, expires int64) followed {
+func followedAt(description client.Value) followed {
 	if len(description.Elems) < 2 {
 		return followed{} // there is no such key
 	}
@@ -23,7 +23,7 @@ func followedAt(description client.Value, expires int64) followed {
 	if err != nil {
 		return followed{}
 	}
-	return followed{history: clusterHistory, offset: int64(revision), expires: expires}
+	return followed{history: clusterHistory, offset: int64(revision)}
 }
 
 // feedElement is an element of a large collection that has changed.
@@ -71,10 +71,12 @@ func (l *feedLine) change(key string) *change {
 	if remove[0] = []byte(words.remove); len(remove) > 2 {
 		c.commands = append(c.commands, remove)
 	}
-	if l.Expires.IsZero() {
-		return c.with("PERSIST", key)
+	expiry := [][]byte{[]byte("PERSIST"), name}
+	if !l.Expires.IsZero() {
+		expiry = [][]byte{[]byte("PEXPIREAT"), name, strconv.AppendInt(nil, l.Expires.UnixMilli(), 10)}
 	}
-	return c.with("PEXPIREAT", key, strconv.FormatInt(l.Expires.UnixMilli(), 10))
+	c.commands = append(c.commands, expiry)
+	return c
 }
 
 // forRedis5 removes what servers before Redis 7.0 may lack: the count of entries that a group has read, and the
@@ -89,15 +91,6 @@ func (l *feedLine) forRedis5() {
 			l.Commands[i] = args[:5]
 		}
 	}
-}
-
-func (c *change) with(words ...string) *change {
-	var args [][]byte
-	for _, word := range words {
-		args = append(args, []byte(word))
-	}
-	c.commands = append(c.commands, args)
-	return c
 }
 
 // elementCommands are the commands that write and remove elements, by the name of the collection's type.

@@ -36,7 +36,7 @@ func (f *feed) presentPosition(ctx context.Context, node, before string) (now st
 	_, is, okNow := session.ParsePosition(now)
 	switch {
 	case !okBefore || !okNow:
-		return "", lasting("the cluster's positions have an unknown format: upgrade this katakv")
+		return "", permanentf("the cluster's positions have an unknown format: upgrade this katakv")
 	case was != is:
 		return "", errOtherCluster
 	}

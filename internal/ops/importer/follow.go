@@ -259,14 +259,14 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		return err
 	}
 	kind, err := conn.Do(ctx, "TYPE", e.key.Name)
-	if err != nil && redirected(err) != "ASK" {
+	if err != nil && !hasPrefix(err, "ASK") {
 		return err
 	}
 	length := lengthCommands[kind.Text()]
 	if length == "" { // it is gone, has migrated, or its type is unknown
 		return w.readFollowed(ctx, e.key, taskChanged)
 	}
-	commands := [][]any{{"TYPE", e.key.Name}, {length, e.key.Name}, {w.run.expiryCommand(), e.key.Name}}
+	commands := [][]any{{"TYPE", e.key.Name}, {length, e.key.Name}, {w.run.reader.expiryCommand(), e.key.Name}}
 	same := true
 	for i, here := range w.run.config.Target.run(ctx, w.run.databaseFor(e.key.Database), commands) {
 		if here.err != nil && !isRefusal(here.err) {
@@ -276,7 +276,7 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		if err != nil {
 			return err
 		}
-		if there.Text() != here.value.Text() && (i < 2 || w.run.exactExpiry) {
+		if there.Text() != here.value.Text() && (i < 2 || w.run.reader.Exact) {
 			same = false
 		}
 	}

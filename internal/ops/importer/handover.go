@@ -61,12 +61,12 @@ func Connect(ctx context.Context, to Destination, timeout time.Duration) (*Hando
 	h := &Handover{conn, timeout}
 	switch {
 	case to.User != "":
-		_, err = h.do(ctx, "AUTH", to.User, to.Password)
+		err = h.do(ctx, "AUTH", to.User, to.Password)
 	case to.Password != "":
-		_, err = h.do(ctx, "AUTH", to.Password)
+		err = h.do(ctx, "AUTH", to.Password)
 	}
 	if err == nil && to.Database != 0 {
-		_, err = h.do(ctx, "SELECT", to.Database)
+		err = h.do(ctx, "SELECT", to.Database)
 	}
 	if err != nil {
 		h.Close()
@@ -79,13 +79,8 @@ func Connect(ctx context.Context, to Destination, timeout time.Duration) (*Hando
 func (h *Handover) Close() { _ = h.conn.Close() }
 
 // do sends one command. A refusal is a [*client.ReplyError], any other error is [ErrSilent].
-func (h *Handover) do(ctx context.Context, args ...any) (client.Value, error) {
-	var last client.Value
-	err := h.exchange(ctx, 0, [][]any{args}, func(_ int, reply client.Value, refusal error) error {
-		last = reply
-		return refusal
-	})
-	return last, err
+func (h *Handover) do(ctx context.Context, args ...any) error {
+	return h.execute(ctx, [][]any{args}, false)
 }
 
 // exchange sends commands with so many bytes of values together, and passes each reply to take. It returns the first
@@ -160,11 +155,7 @@ func (h *Handover) writePieces(ctx context.Context, c *Copy, v *rdb.Value) error
 func (h *Handover) execute(ctx context.Context, commands [][]any, _ bool) error {
 	bytes := 0
 	for _, command := range commands {
-		for _, word := range command {
-			if text, ok := word.([]byte); ok {
-				bytes += len(text)
-			}
-		}
+		bytes += commandBytes(command)
 	}
 	return h.exchange(ctx, bytes, commands, func(i int, reply client.Value, refusal error) error {
 		if refusal == nil && commands[i][0] == "RENAMENX" && reply.Int == 0 {

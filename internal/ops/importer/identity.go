@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/katakv/katakv/client"
 )
 
 // ErrSourceChanged reports that the source is no longer the one that the target was copied from: it restarted without
@@ -21,7 +19,7 @@ func (e *changedError) Error() string { return ErrSourceChanged.Error() + ": " +
 func (e *changedError) Unwrap() error { return ErrSourceChanged }
 
 func sourceChanged(format string, args ...any) error {
-	return &lastingError{&changedError{fmt.Sprintf(format, args...)}}
+	return permanentf("%w", &changedError{fmt.Sprintf(format, args...)})
 }
 
 // identitySample is how many of the target's keys in each database are looked up in a Redis whose replication history
@@ -42,7 +40,7 @@ type gate struct {
 // guardConnections makes every connection to a master pass that master's gate.
 func (r *run) guardConnections() {
 	gates := map[string]*gate{}
-	admit := func(ctx context.Context, addr string, conn *client.Conn) error {
+	admit := func(ctx context.Context, addr string, conn *sourceConn) error {
 		if g := gates[addr]; g != nil {
 			return g.admit(ctx, conn)
 		}
@@ -56,8 +54,8 @@ func (r *run) guardConnections() {
 }
 
 // admit returns an error unless the server behind a new connection has the data that the target was copied from.
-func (g *gate) admit(ctx context.Context, conn *client.Conn) error {
-	info, err := readInfo(ctx, conn)
+func (g *gate) admit(ctx context.Context, conn *sourceConn) error {
+	info, err := conn.readInfo(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,7 +81,7 @@ func (g *gate) admit(ctx context.Context, conn *client.Conn) error {
 
 // checkCluster checks a node of a KataKV cluster. The feed's position names both the cluster and its timeline; without
 // a feed only the cluster id is compared.
-func (g *gate) checkCluster(ctx context.Context, conn *client.Conn, info serverInfo) error {
+func (g *gate) checkCluster(ctx context.Context, conn *sourceConn, info serverInfo) error {
 	f, follows := g.master.changes.(*feed)
 	if !follows {
 		switch was, now := g.master.info[ClusterIDField], info[ClusterIDField]; {
@@ -109,15 +107,15 @@ func (g *gate) checkCluster(ctx context.Context, conn *client.Conn, info serverI
 
 // checkRedis checks a Redis master. Redis has no lasting identity: a restart from an append-only file gives it a new
 // run_id and replication id, exactly like an empty start. So where the ids prove nothing, its keys decide.
-func (g *gate) checkRedis(ctx context.Context, conn *client.Conn, info serverInfo) error {
-	if err := info.checkMaster(); err != nil || g.admitted[info.incarnation()] {
+func (g *gate) checkRedis(ctx context.Context, conn *sourceConn, info serverInfo) error {
+	if err := checkMaster(info); err != nil || g.admitted[info.incarnation()] {
 		return err
 	}
 	if info["loading"] == "1" {
 		return fmt.Errorf("%s is loading its data", g.master.Addr)
 	}
 	if !g.knownByIDs(info) {
-		if err := g.checkKeys(ctx, &sourceConn{Conn: conn}, info); err != nil {
+		if err := g.checkKeys(ctx, conn, info); err != nil {
 			if errors.Is(err, ErrSourceChanged) { // a replica may have taken over while this server restarted
 				if next := g.run.successor(ctx, g.master); next != "" {
 					return movedTo(next)
@@ -135,7 +133,7 @@ func (g *gate) checkRedis(ctx context.Context, conn *client.Conn, info serverInf
 func (g *gate) knownByIDs(info serverInfo) bool {
 	state, at := &g.run.config.State, g.master.changes.position()
 	positions := append(slices.Collect(maps.Values(state.Positions)), at)
-	if slices.ContainsFunc(positions, info.continues) {
+	if slices.ContainsFunc(positions, func(p Position) bool { return info.continues(p.History, p.Offset) }) {
 		return true
 	}
 	followed := g.followedProcess()
@@ -158,7 +156,7 @@ func (g *gate) followedProcess() string {
 // it reports a restart without any data. The latter holds even if clients have written the same keys again since.
 func (g *gate) checkKeys(ctx context.Context, conn *sourceConn, info serverInfo) error {
 	r, sampled, missing := g.run, 0, 0
-	for _, n := range sourceDatabases(&r.config.Source) {
+	for _, n := range r.config.Source.databases() {
 		keys, err := g.sample(ctx, n)
 		if err != nil {
 			return err
@@ -208,20 +206,15 @@ func countAbsent(ctx context.Context, conn *sourceConn, database int, keys []str
 		return 0, err
 	}
 	for some := range slices.Chunk(keys, scanCount) {
-		for _, key := range some {
-			if err := conn.Send("EXISTS", key); err != nil {
-				return 0, err
-			}
-		}
-		if err := conn.Flush(ctx); err != nil {
+		results, err := conn.pipeline(ctx, false, forEach(some, "EXISTS")...)
+		if err != nil {
 			return 0, err
 		}
-		for range some {
-			reply, err := conn.Receive(ctx)
-			if err != nil && redirected(err) == "" {
-				return 0, fmt.Errorf("look up keys at the source: %w", err)
+		for _, exists := range results {
+			if exists.err != nil && !isRedirect(exists.err) {
+				return 0, fmt.Errorf("look up keys at the source: %w", exists.err)
 			}
-			if err == nil && reply.Int == 0 {
+			if exists.err == nil && exists.value.Int == 0 {
 				absent++
 			}
 		}

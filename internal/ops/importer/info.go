@@ -7,25 +7,54 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/katakv/katakv/client"
+	"sync"
 )
 
 // ClusterIDField is the field of INFO in which a KataKV node reports the id of its cluster.
 const ClusterIDField = "katakv_cluster_id"
 
-// serverInfo is what the source says about itself in INFO.
+// serverInfo is what a server says about itself in INFO.
 type serverInfo map[string]string
 
 // readInfo reads INFO, whose lines are "name:value".
-func readInfo(ctx context.Context, conn *client.Conn) (serverInfo, error) {
-	reply, err := conn.Do(ctx, "INFO")
+func (c *sourceConn) readInfo(ctx context.Context) (serverInfo, error) {
+	reply, err := c.Do(ctx, "INFO")
 	if err != nil {
-		return nil, fmt.Errorf("ask the source for INFO: %w", err)
+		return nil, fmt.Errorf("read INFO of %s: %w", c.Addr(), err)
 	}
 	return parseInfo(reply.Text()), nil
 }
 
+// readInfo reads INFO on a new connection.
+func (s *Source) readInfo(ctx context.Context) (serverInfo, error) {
+	reply, err := s.Do(ctx, "INFO")
+	return parseInfo(reply.Text()), err
+}
+
+// peer is another server of the source's replication group.
+type peer struct {
+	addr string
+	info serverInfo
+	err  error // why there is no info
+}
+
+// inspect reads the INFO of servers, all at once.
+func (s *Source) inspect(ctx context.Context, addrs []string) []peer {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	peers := make([]peer, len(addrs))
+	var group sync.WaitGroup
+	for i, addr := range addrs {
+		group.Go(func() {
+			info, err := new(s.at(addr)).readInfo(ctx)
+			peers[i] = peer{addr, info, err}
+		})
+	}
+	group.Wait()
+	return peers
+}
+
+// parseInfo parses a reply to INFO.
 func parseInfo(text string) serverInfo {
 	info := serverInfo{}
 	for line := range strings.Lines(text) {
@@ -45,14 +74,7 @@ func (i serverInfo) number(name string) int64 {
 	return n
 }
 
-// checkMaster returns errMoved if a server that was a master has become a replica, as after a failover.
-func (i serverInfo) checkMaster() error {
-	if i["role"] == "slave" {
-		return errMoved
-	}
-	return nil
-}
-
+// isKataKV reports whether the server is a KataKV node.
 func (i serverInfo) isKataKV() bool { return i["katakv_version"] != "" }
 
 // incarnation changes whenever a server may have got other data: by a restart, or by a time as a replica.
@@ -69,8 +91,8 @@ func (i serverInfo) previousHistory() string {
 }
 
 // continues reports whether a server that was promoted or restarted has all changes up to a position.
-func (i serverInfo) continues(p Position) bool {
-	return p.History != "" && p.History == i.previousHistory() && p.Offset < i.number("second_repl_offset")
+func (i serverInfo) continues(history string, offset int64) bool {
+	return history != "" && history == i.previousHistory() && offset < i.number("second_repl_offset")
 }
 
 // startedEmpty reports whether a master says that it has loaded no data. Redis reports that since version 7.0, and not
@@ -94,6 +116,7 @@ func (i serverInfo) promotedFrom(master serverInfo) bool {
 	return i["role"] == "master" && i["run_id"] != master["run_id"] && master.shares(i.previousHistory())
 }
 
+// wroteSincePromotion reports whether a former replica has accepted writes as a master.
 func (i serverInfo) wroteSincePromotion() bool {
 	return i.number("master_repl_offset") >= i.number("second_repl_offset")
 }
@@ -102,16 +125,26 @@ func (i serverInfo) wroteSincePromotion() bool {
 // Imports and other tools that report no port are left out.
 func (i serverInfo) replicas() (addrs []string) {
 	for n := range i.number("connected_slaves") {
-		fields := serverInfo{}
-		for field := range strings.SplitSeq(i[fmt.Sprint("slave", n)], ",") {
-			name, value, _ := strings.Cut(field, "=")
-			fields[name] = value
-		}
-		if fields.number("port") != 0 {
+		if fields := i.values(fmt.Sprint("slave", n)); fields.number("port") != 0 {
 			addrs = append(addrs, net.JoinHostPort(fields["ip"], fields["port"]))
 		}
 	}
 	return addrs
+}
+
+// calls returns how often a command was called, from a line such as cmdstat_config|get:calls=2,usec=40.
+func (i serverInfo) calls(command string) int64 {
+	return i.values("cmdstat_" + command).number("calls")
+}
+
+// values parses a field of the form a=1,b=2.
+func (i serverInfo) values(field string) serverInfo {
+	values := serverInfo{}
+	for pair := range strings.SplitSeq(i[field], ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		values[name] = value
+	}
+	return values
 }
 
 // name returns the kind of server and its version.
@@ -142,15 +175,10 @@ type Database struct {
 // databases returns the databases that have keys, from lines such as db0:keys=12,expires=3,avg_ttl=0.
 func (i serverInfo) databases() []Database {
 	var found []Database
-	for name, value := range i {
+	for name := range i {
 		digits, ok := strings.CutPrefix(name, "db")
 		number, err := strconv.Atoi(digits)
-		if !ok || err != nil {
-			continue
-		}
-		count, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
-		keys, err := strconv.ParseInt(count, 10, 64)
-		if err == nil && keys > 0 {
+		if keys := i.values(name).number("keys"); ok && err == nil && keys > 0 {
 			found = append(found, Database{Number: number, Keys: keys})
 		}
 	}

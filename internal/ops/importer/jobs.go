@@ -3,21 +3,12 @@ package importer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-)
-
-const (
-	// lastDatabase is the highest number of a cluster's databases.
-	lastDatabase = 15
-	// scanCount is the COUNT of SCAN: the source works on one for less than a millisecond.
-	scanCount = 1000
 )
 
 // Phase is what an import does at the moment.
@@ -45,18 +36,6 @@ type job struct {
 // copies reports whether the cluster lacks the source's state until the job is done.
 func (j job) copies() bool { return j.Task == taskCopy || j.Task == taskDelete }
 
-// sourceDatabases returns the databases that may have keys to import.
-func sourceDatabases(s *Source) []int {
-	if s.Database != AllDatabases {
-		return []int{s.Database}
-	}
-	var all []int
-	for n := range lastDatabase + 1 {
-		all = append(all, n)
-	}
-	return all
-}
-
 // wholeJobs returns the jobs that copy and compare everything, and compareJobs those that only compare.
 func (r *run) wholeJobs() []job {
 	if r.config.Method == MethodNone { // comparing copies as well, and is enough if it need not be quick
@@ -72,7 +51,7 @@ func (r *run) compareJobs() []job { return r.jobsOf(taskCheck, taskExtra) }
 func (r *run) jobsOf(tasks ...task) []job {
 	var jobs []job
 	for _, t := range tasks {
-		for _, n := range sourceDatabases(&r.config.Source) {
+		for _, n := range r.config.Source.databases() {
 			if t <= taskExtra {
 				jobs = append(jobs, job{Task: t, Database: n})
 				continue
@@ -105,7 +84,7 @@ func (r *run) beginAnew(why string) {
 // changedWhole adds jobs for databases that were emptied or swapped.
 func (r *run) changedWhole(ctx context.Context, databases []int) error {
 	if slices.Contains(databases, AllDatabases) {
-		databases = sourceDatabases(&r.config.Source)
+		databases = r.config.Source.databases()
 	}
 	var jobs []job
 	for _, n := range databases {
@@ -159,13 +138,7 @@ func (r *run) runJobs(ctx context.Context) error {
 			pass = r.passTarget
 		}
 		if err := pass(ctx, j); err != nil {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			if err := r.failed(err); err != nil {
-				return err
-			}
-			if err := sleep(ctx, time.Second); err != nil {
+			if err := r.awaitRetry(ctx, err, time.Second); err != nil {
 				return err
 			}
 		}
@@ -244,23 +217,26 @@ func (r *run) passSource(ctx context.Context, j job) error {
 	if m == nil {
 		return errMoved
 	}
-	conn, err := m.dialIn(ctx)
+	conn, err := m.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := readInfo(ctx, conn.Conn)
+	info, err := conn.readInfo(ctx)
 	if err != nil {
 		return err
 	}
 	if !r.sameProcess(m, info["run_id"]) {
 		return nil // the jobs' cursors were reset: begin with the first one
 	}
-	if err := conn.choose(ctx, j.Database); err != nil {
-		return r.withoutDatabase(j, err)
+	if err := conn.choose(ctx, j.Database); hasPrefix(err, "ERR") { // the source has fewer databases
+		r.advance(j, nil)
+		return nil
+	} else if err != nil {
+		return err
 	}
 	r.beginPass(info)
-	pace := r.newPace()
+	began, before := clock.Wall(), r.progress().Bytes
 	for {
 		page, err := parsePage(conn.Do(ctx, "SCAN", cmp.Or(j.Cursor, "0"), "COUNT", scanCount))
 		if err != nil {
@@ -282,40 +258,10 @@ func (r *run) passSource(ctx context.Context, j job) error {
 			return nil
 		}
 		j = next
-		if err := pace.wait(ctx); err != nil {
+		if err := r.config.Throttle(ctx, began, r.progress().Bytes-before); err != nil {
 			return err
 		}
 	}
-}
-
-// withoutDatabase ends a job if the source has fewer databases.
-func (r *run) withoutDatabase(j job, err error) error {
-	var refused *client.ReplyError
-	if !errors.As(err, &refused) || refused.Prefix != "ERR" {
-		return err
-	}
-	r.advance(j, nil)
-	return nil
-}
-
-// page is a reply to SCAN.
-type page struct {
-	cursor string
-	keys   []string
-}
-
-func parsePage(reply client.Value, err error) (page, error) {
-	if err == nil && len(reply.Elems) != 2 {
-		err = fmt.Errorf("SCAN answers %v", reply)
-	}
-	if err != nil {
-		return page{}, fmt.Errorf("list keys: %w", err)
-	}
-	p := page{cursor: reply.Elems[0].Text()}
-	for _, key := range reply.Elems[1].Elems {
-		p.keys = append(p.keys, string(key.Bytes))
-	}
-	return p, nil
 }
 
 // sameProcess reports whether a master runs since the jobs began. If not, their cursors are worthless, and reset.
@@ -354,23 +300,4 @@ func (r *run) passTarget(ctx context.Context, j job) error {
 	}
 	r.advance(j, nil)
 	return nil
-}
-
-// pace keeps passes below the rate.
-type pace struct {
-	run   *run
-	began time.Time
-	from  int64 // bytes copied before
-}
-
-func (r *run) newPace() *pace { return &pace{run: r, began: clock.Wall(), from: r.progress().Bytes} }
-
-// wait waits until no more bytes were read since the pass began than the rate allows.
-func (p *pace) wait(ctx context.Context) error {
-	if p.run.config.Rate == 0 {
-		return nil
-	}
-	bytes := p.run.progress().Bytes - p.from
-	due := p.began.Add(time.Duration(float64(bytes) / float64(p.run.config.Rate) * float64(time.Second)))
-	return sleep(ctx, due.Sub(clock.Wall()))
 }

@@ -24,7 +24,7 @@ const (
 // dialReader connects to the source for reading values from a database. The reads do not count as accesses for the
 // source's eviction policy, if it has CLIENT NO-TOUCH: Redis 7.2 and later, and Valkey.
 func dialReader(ctx context.Context, s *Source, database int) (*sourceConn, error) {
-	conn, err := s.dialIn(ctx)
+	conn, err := s.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -36,48 +36,6 @@ func dialReader(ctx context.Context, s *Source, database int) (*sourceConn, erro
 	return conn, nil
 }
 
-// pipeline sends commands together and returns a result for each. The error is that of the connection. With asking,
-// ASKING precedes each command, as a master requires for a slot that it is importing.
-func pipeline(ctx context.Context, conn *sourceConn, asking bool, commands ...[]any) ([]result, error) {
-	for _, args := range commands {
-		if asking {
-			if err := conn.Send("ASKING"); err != nil {
-				return nil, err
-			}
-		}
-		if err := conn.Send(args...); err != nil {
-			return nil, err
-		}
-	}
-	if err := conn.Flush(ctx); err != nil {
-		return nil, err
-	}
-	results := make([]result, len(commands))
-	for i := range results {
-		if asking {
-			_, _ = conn.Receive(ctx) // if ASKING failed, the command fails too
-		}
-		results[i].value, results[i].err = conn.Receive(ctx)
-	}
-	return results, conn.Err()
-}
-
-// firstError returns the first error among results, or nil.
-func firstError(results []result) error {
-	for _, r := range results {
-		if r.err != nil {
-			return r.err
-		}
-	}
-	return nil
-}
-
-// hasPrefix reports whether err is an error reply that begins with one of the prefixes.
-func hasPrefix(err error, prefixes ...string) bool {
-	reply, ok := errors.AsType[*client.ReplyError](err)
-	return ok && slices.Contains(prefixes, reply.Prefix)
-}
-
 // sizes estimates the bytes of keys, at a cost to the source that does not depend on their size.
 func (w *worker) sizes(ctx context.Context, conn *sourceConn, asking bool, keys ...string) ([]result, error) {
 	commands := make([][]any, len(keys))
@@ -85,22 +43,19 @@ func (w *worker) sizes(ctx context.Context, conn *sourceConn, asking bool, keys 
 		for i, key := range keys {
 			commands[i] = []any{"MEMORY", "USAGE", key, "SAMPLES", usageSamples}
 		}
-		sizes, err := pipeline(ctx, conn, asking, commands...)
+		sizes, err := conn.pipeline(ctx, asking, commands...)
 		if w.lacksMemoryUsage = hasPrefix(firstError(sizes), "ERR", "NOPERM"); !w.lacksMemoryUsage {
 			return sizes, err
 		}
 	}
-	for i, key := range keys {
-		commands[i] = []any{"TYPE", key}
-	}
-	kinds, err := pipeline(ctx, conn, asking, commands...)
+	kinds, err := conn.pipeline(ctx, asking, forEach(keys, "TYPE")...)
 	if err != nil {
 		return nil, err
 	}
 	for i, key := range keys {
 		commands[i] = []any{cmp.Or(lengthCommands[kinds[i].value.Text()], "EXISTS"), key}
 	}
-	sizes, err := pipeline(ctx, conn, asking, commands...)
+	sizes, err := conn.pipeline(ctx, asking, commands...)
 	for i := range sizes {
 		switch {
 		case hasPrefix(sizes[i].err, "WRONGTYPE"): // the key was replaced just now
@@ -175,13 +130,13 @@ type observation struct {
 // the commands themselves are in the results.
 func (c *keyConn) observe(ctx context.Context, commands ...[]any) (observation, error) {
 	n := len(commands)
-	commands = append(slices.Clip(commands), []any{"TYPE", c.key.Name}, []any{c.run.expiryCommand(), c.key.Name})
+	commands = append(slices.Clip(commands), []any{"TYPE", c.key.Name}, []any{c.run.reader.expiryCommand(), c.key.Name})
 	var results []result
 	var err error
 	if c.positioned {
 		results, err = c.atomically(ctx, commands)
 	} else {
-		results, err = pipeline(ctx, c.conn, c.asking, commands...)
+		results, err = c.conn.pipeline(ctx, c.asking, commands...)
 	}
 	if err == nil {
 		err = firstError(results[n:])
@@ -207,7 +162,7 @@ func (c *keyConn) positionCommand() []any {
 // position returns a position in the master's changes. Before Redis 4.0 the history has no name there.
 func (c *keyConn) position(reply client.Value) (history string, offset int64) {
 	if c.master.Nodes != nil {
-		at := followedAt(reply, 0)
+		at := followedAt(reply)
 		return at.history, at.offset
 	}
 	info := parseInfo(reply.Text())
@@ -217,7 +172,7 @@ func (c *keyConn) position(reply client.Value) (history string, offset int64) {
 // atomically executes commands, and positionCommand after them, without a write in between.
 func (c *keyConn) atomically(ctx context.Context, commands [][]any) ([]result, error) {
 	commands = append(commands, c.positionCommand())
-	results, err := pipeline(ctx, c.conn, false, slices.Concat([][]any{{"MULTI"}}, commands, [][]any{{"EXEC"}})...)
+	results, err := c.conn.pipeline(ctx, false, slices.Concat([][]any{{"MULTI"}}, commands, [][]any{{"EXEC"}})...)
 	if err = cmp.Or(err, firstError(results)); hasPrefix(err, "OOM") {
 		return c.bracketed(ctx, commands)
 	}
@@ -229,7 +184,7 @@ func (c *keyConn) atomically(ctx context.Context, commands [][]any) ([]result, e
 		return nil, fmt.Errorf("EXEC returned %d replies for %d commands", len(replies), len(commands))
 	}
 	for i, reply := range replies {
-		results[i] = result{reply, reply.Err()}
+		results[i] = result{value: reply, err: reply.Err()}
 	}
 	return results[:len(commands)], nil
 }
@@ -239,7 +194,7 @@ func (c *keyConn) atomically(ctx context.Context, commands [][]any) ([]result, e
 func (c *keyConn) bracketed(ctx context.Context, commands [][]any) ([]result, error) {
 	commands = slices.Concat([][]any{c.positionCommand()}, commands)
 	for range bracketAttempts {
-		results, err := pipeline(ctx, c.conn, false, commands...)
+		results, err := c.conn.pipeline(ctx, false, commands...)
 		if err != nil {
 			return nil, err
 		}
@@ -266,7 +221,7 @@ func (c *keyConn) dump(ctx context.Context) (value, followed, error) {
 
 // valueAt returns the key's value and state at an observation, given its payload at that time.
 func (c *keyConn) valueAt(o *observation, payload []byte) (value, followed) {
-	v := c.run.valueOf(client.Value{Bytes: payload}, o.expiry)
+	v := c.run.reader.valueOf(client.Value{Bytes: payload}, o.expiry)
 	return v, followed{history: o.history, offset: o.offset, expires: v.expires}
 }
 
@@ -274,7 +229,7 @@ func (c *keyConn) valueAt(o *observation, payload []byte) (value, followed) {
 // positioned, or leads to a KataKV cluster.
 func (c *keyConn) watch(ctx context.Context) (changed func() (bool, error), err error) {
 	last := func(asking bool, commands ...[]any) (client.Value, error) {
-		results, err := pipeline(ctx, c.conn, asking, commands...)
+		results, err := c.conn.pipeline(ctx, asking, commands...)
 		if err := cmp.Or(err, firstError(results)); err != nil {
 			return client.Value{}, err
 		}
@@ -284,7 +239,7 @@ func (c *keyConn) watch(ctx context.Context) (changed func() (bool, error), err 
 		before, err := last(false, c.positionCommand())
 		return func() (bool, error) {
 			after, err := last(false, c.positionCommand())
-			return followedAt(after, 0) != followedAt(before, 0), err
+			return followedAt(after) != followedAt(before), err
 		}, err
 	}
 	_, err = last(c.asking, []any{"UNWATCH"}, []any{"WATCH", c.key.Name})

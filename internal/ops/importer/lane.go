@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 )
@@ -139,15 +140,7 @@ func (l *lane) beginReading(key Key) {
 
 // find returns the index in mu.waiting of the entry with a number, by binary search: numbers grow along a lane.
 func (l *lane) find(number uint64) int {
-	from, to := 0, len(l.mu.waiting)
-	for from < to {
-		if middle := (from + to) / 2; l.mu.waiting[middle].number < number {
-			from = middle + 1
-		} else {
-			to = middle
-		}
-	}
-	return from
+	return sort.Search(len(l.mu.waiting), func(i int) bool { return l.mu.waiting[i].number >= number })
 }
 
 // take waits for entries of a lane and returns some, at most n. Either all are for taskWrite, or none is. Those of one

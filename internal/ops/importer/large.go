@@ -3,11 +3,9 @@ package importer
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -18,95 +16,47 @@ const (
 	pageBytes    = 1 << 20
 )
 
-// largeDifference is [difference] for a large collection. Reading all of it at once would hold up the target's other
-// commands, so it is read in pages; meanwhile nobody writes it.
-func (r *run) largeDifference(ctx context.Context, database int, key string, source value) (string, error) {
-	if len(source.payload) == 0 || source.payload[0] == rdb.StringForm { // there is nothing to divide
-		here, err := r.readTarget(ctx, database, key)
-		return difference(source, here, r.tolerance(), clock.Wall()), err
-	}
-	v, refused := parseValue(source.payload)
-	if refused != nil {
-		return "cannot be read at the source: " + refused.Error(), nil
-	}
-	answers := r.config.Target.run(ctx, database, [][]any{{"TYPE", key}, {r.expiryCommand(), key}})
-	if err := errors.Join(answers[0].err, answers[1].err); err != nil {
-		return "", err
-	}
-	// With the source's payload only existence and expiry are compared.
-	here := r.valueOf(client.Value{Bytes: source.payload}, answers[1].value)
-	if text := difference(source, here, r.tolerance(), clock.Wall()); text != "" || here.payload == nil {
-		return text, nil
-	}
-	text, err := r.differenceInPages(ctx, database, key, &v, answers[0].value.Text())
-	if isPast(here.expires, clock.Wall()) { // it may have been gone before all was read
-		return "", nil
-	}
-	return text, err
-}
-
 // differenceInPages compares a collection with the target's, for which TYPE has answered kind.
-func (r *run) differenceInPages(
-	ctx context.Context, database int, key string, v *rdb.Value, kind string,
-) (string, error) {
+func differenceInPages(ctx context.Context, ask Executor, key string, v *rdb.Value, kind string) (string, error) {
 	if kind != typeNames[v.Type] {
 		return "is a " + typeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
 	}
 	if v.Type == rdb.StreamType {
-		return (&streamPages{run: r, database: database, key: key}).difference(ctx, v.Stream)
+		return (&streamPages{do: ask, key: key}).difference(ctx, v.Stream)
 	}
-	elements, err := r.readElements(ctx, database, key, v)
+	elements, err := readElements(ctx, ask, key, v)
 	if err != nil {
 		return "", err
 	}
 	return differentElements(v.Type, elementsOf(v), elements, clock.Wall()), nil
 }
 
-// readTarget reads a whole value of the target.
-func (r *run) readTarget(ctx context.Context, database int, key string) (value, error) {
-	answers := r.config.Target.run(ctx, database, [][]any{{"DUMP", key}, {r.expiryCommand(), key}})
-	return r.valueOf(answers[0].value, answers[1].value), errors.Join(answers[0].err, answers[1].err)
-}
-
 // readElements reads a collection of the target that has the type of v.
-func (r *run) readElements(ctx context.Context, database int, key string, v *rdb.Value) ([]element, error) {
-	ask := func(args ...any) (result, error) {
-		answer := r.config.Target.run(ctx, database, [][]any{args})[0]
-		return answer, answer.err
-	}
+func readElements(ctx context.Context, ask Executor, key string, v *rdb.Value) ([]element, error) {
 	var elements []element
 	if v.Type == rdb.List {
 		for {
 			n := pageOfElements(v.Elements[min(len(elements), len(v.Elements)):], func(e []byte) int { return len(e) })
-			page, err := ask("LRANGE", key, len(elements), len(elements)+n-1)
-			if err != nil || len(page.value.Elems) == 0 {
+			page, err := ask(ctx, "LRANGE", key, len(elements), len(elements)+n-1)
+			if err != nil || len(page.Elems) == 0 {
 				return elements, err
 			}
-			for _, e := range page.value.Elems {
+			for _, e := range page.Elems {
 				elements = append(elements, element{name: e.Bytes})
 			}
 		}
 	}
 	scan := map[rdb.Type]string{rdb.Set: "SSCAN", rdb.Hash: "HSCAN", rdb.SortedSet: "ZSCAN"}[v.Type]
-	for cursor := "0"; ; {
-		answer, err := ask(scan, key, cursor, "COUNT", pageElements)
-		page, err := parsePage(answer.value, err)
-		if err != nil {
-			return nil, err
-		}
-		some := pageOf(v.Type, page.keys)
+	err := Scan(ctx, ask, []any{scan, key}, pageElements, func(words []string) (more bool, err error) {
+		some := pageOf(v.Type, words)
 		if v.Times != nil {
-			if some, err = r.withExpiries(ctx, database, key, some); err != nil {
-				return nil, err
-			}
+			some, err = withExpiries(ctx, ask, key, some)
 		}
 		elements = append(elements, some...)
-		if cursor = page.cursor; cursor == "0" {
-			break
-		}
-	}
+		return true, err
+	})
 	sortElements(elements)
-	return slices.CompactFunc(elements, func(a, b element) bool { return bytes.Equal(a.name, b.name) }), nil
+	return slices.CompactFunc(elements, func(a, b element) bool { return bytes.Equal(a.name, b.name) }), err
 }
 
 // pageOfElements returns how many elements to read at a time, if the next ones are as large as at the source.
@@ -139,7 +89,7 @@ func pageOf(t rdb.Type, words []string) []element {
 }
 
 // withExpiries reads when fields of a hash expire. It leaves out those that have expired since they were read.
-func (r *run) withExpiries(ctx context.Context, database int, key string, fields []element) ([]element, error) {
+func withExpiries(ctx context.Context, ask Executor, key string, fields []element) ([]element, error) {
 	if len(fields) == 0 {
 		return nil, nil
 	}
@@ -147,13 +97,13 @@ func (r *run) withExpiries(ctx context.Context, database int, key string, fields
 	for _, f := range fields {
 		args = append(args, f.name)
 	}
-	answer := r.config.Target.run(ctx, database, [][]any{args})[0]
+	answer, err := ask(ctx, args...)
 	var left []element
-	for i, at := range answer.value.Elems {
+	for i, at := range answer.Elems {
 		if at.Int != absent {
 			fields[i].expires = max(at.Int, 0)
 			left = append(left, fields[i])
 		}
 	}
-	return left, answer.err
+	return left, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -55,7 +56,7 @@ func (s *Survey) Keys() int64 {
 // Look reads what the source holds, at all masters if it is a Redis Cluster, and changes nothing. maxValueBytes is the
 // cluster's limit for a value.
 func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, error) {
-	servers, err := surveyed(ctx, &source)
+	servers, err := Masters(ctx, &source)
 	if err != nil {
 		return nil, err
 	}
@@ -66,52 +67,33 @@ func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, err
 		}
 	}
 	slices.SortFunc(s.Databases, func(a, b Database) int { return a.Number - b.Number })
-	for _, t := range types {
-		s.Types = append(s.Types, t)
-	}
-	slices.SortFunc(s.Types, func(a, b TypeShare) int {
+	s.Types = slices.SortedFunc(maps.Values(types), func(a, b TypeShare) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Type, b.Type))
 	})
 	return s, nil
 }
 
-// surveyed returns the servers to look at: the masters of the source, or the source itself if it is a replica outside a
-// cluster, which can be surveyed but not imported.
-func surveyed(ctx context.Context, source *Source) ([]*master, error) {
-	found, err := findMasters(ctx, source)
-	if err == nil {
-		return found.all, nil
-	}
-	if _, lasts := errors.AsType[*lastingError](err); lasts {
-		m := &master{Source: *source}
-		if m.readInfo(ctx) == nil && m.info["role"] == "slave" && m.info["cluster_enabled"] != "1" {
-			return []*master{m}, nil
-		}
-	}
-	return nil, err
-}
-
 // addServer adds what one server holds.
-func (s *Survey) addServer(ctx context.Context, m *master, types map[string]TypeShare, maxValueBytes int64) error {
-	conn, err := m.dialIn(ctx)
+func (s *Survey) addServer(ctx context.Context, m Source, types map[string]TypeShare, maxValueBytes int64) error {
+	conn, err := m.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	if err := s.addCommands(ctx, conn.Conn); err != nil {
-		return err
-	}
-	follows, err := knowsPSYNC(ctx, conn.Conn)
+	info, err := conn.readInfo(ctx)
 	if err != nil {
 		return err
 	}
-	s.Server, s.Follows = cmp.Or(s.Server, m.info.name()), s.Follows && follows
-	s.Bytes += cmp.Or(m.info.number("used_memory_dataset"), m.info.number("used_memory"))
-	if m.info["role"] == "slave" {
-		s.Obstacles = append(s.Obstacles, fmt.Sprintf("this is a replica: import from its master, %s:%s",
-			m.info["master_host"], m.info["master_port"]))
+	if err := s.addCommands(ctx, conn); err != nil {
+		return err
 	}
-	for _, d := range m.info.databases() {
+	follows, err := knowsPSYNC(ctx, conn)
+	if err != nil {
+		return err
+	}
+	s.Server, s.Follows = cmp.Or(s.Server, info.name()), s.Follows && follows
+	s.Bytes += cmp.Or(info.number("used_memory_dataset"), info.number("used_memory"))
+	for _, d := range info.databases() {
 		if !m.takes(d.Number) {
 			continue
 		}
@@ -119,7 +101,7 @@ func (s *Survey) addServer(ctx context.Context, m *master, types map[string]Type
 		if err := conn.choose(ctx, d.Number); err != nil {
 			return err
 		}
-		sampled, err := sampleDatabase(ctx, conn.Conn)
+		sampled, err := sampleDatabase(ctx, conn)
 		if err != nil {
 			return err
 		}
@@ -143,13 +125,12 @@ func (s *Survey) addDatabase(d Database) {
 }
 
 // knowsPSYNC reports whether the source has PSYNC, which clouds often leave out. Without arguments it does nothing.
-func knowsPSYNC(ctx context.Context, conn *client.Conn) (bool, error) {
+func knowsPSYNC(ctx context.Context, conn *sourceConn) (bool, error) {
 	_, err := conn.Do(ctx, "PSYNC")
-	var refused *client.ReplyError
-	if err != nil && !errors.As(err, &refused) {
-		return false, err
+	if refused, ok := errors.AsType[*client.ReplyError](err); ok {
+		return strings.Contains(refused.Text, "wrong number of arguments"), nil // Redis has no code for this
 	}
-	return refused != nil && strings.Contains(refused.Text, "wrong number of arguments"), nil
+	return false, err
 }
 
 // sample is a key that was looked at.
@@ -160,57 +141,26 @@ type sample struct {
 
 // sampleDatabase looks at keys of the selected database. SCAN returns keys in the order of their hashes, so the first
 // ones are a fair sample.
-func sampleDatabase(ctx context.Context, conn *client.Conn) ([]sample, error) {
-	var samples []sample
-	for cursor := "0"; ; {
-		page, err := conn.Do(ctx, "SCAN", cursor, "COUNT", scanCount)
+func sampleDatabase(ctx context.Context, conn *sourceConn) (samples []sample, err error) {
+	err = Scan(ctx, conn.Do, []any{"SCAN"}, scanCount, func(keys []string) (bool, error) {
+		commands := append(forEach(keys, "TYPE"), forEach(keys, "MEMORY", "USAGE")...)
+		results, err := conn.pipeline(ctx, false, commands...)
 		if err != nil {
-			return nil, fmt.Errorf("list keys of the source: %w", err)
+			return false, err
 		}
-		if len(page.Elems) != 2 {
-			return nil, fmt.Errorf("SCAN of the source answers %v", page)
-		}
-		keys := page.Elems[1].Elems
-		for _, key := range keys {
-			err := errors.Join(conn.Send("TYPE", key.Bytes), conn.Send("MEMORY", "USAGE", key.Bytes))
-			if err != nil {
-				return nil, err
+		for i, key := range keys {
+			switch kind, size := results[i], results[len(keys)+i]; { // the size is refused before Redis 4.0
+			case isRedirect(kind.err): // it has migrated to another master
+			case kind.err != nil:
+				return false, fmt.Errorf("sample the keys of the source: %w", kind.err)
+			case kind.value.Text() == "none", size.err == nil && size.value.IsNull(): // it is gone
+			default:
+				samples = append(samples, sample{key: key, kind: kind.value.Text(), bytes: size.value.Int})
 			}
 		}
-		if err := conn.Flush(ctx); err != nil {
-			return nil, err
-		}
-		for _, key := range keys {
-			kind, err := conn.Receive(ctx)
-			size, sizeErr := conn.Receive(ctx) // refused before Redis 4.0
-			if redirected(err) != "" {
-				continue // it has migrated to another master
-			}
-			if err == nil {
-				err = conn.Err()
-			}
-			if err != nil {
-				return nil, fmt.Errorf("look at a key of the source: %w", err)
-			}
-			if kind.Text() == "none" || sizeErr == nil && size.IsNull() {
-				continue // it is gone
-			}
-			samples = append(samples, sample{key: string(key.Bytes), kind: kind.Text(), bytes: size.Int})
-		}
-		if cursor = page.Elems[0].Text(); cursor == "0" || len(samples) >= sampledKeys {
-			return samples, nil
-		}
-	}
-}
-
-// hasType reports whether clusters have a type, by the name that TYPE answers.
-func hasType(name string) bool {
-	for _, known := range typeNames {
-		if known == name {
-			return true
-		}
-	}
-	return false
+		return len(samples) < sampledKeys, nil
+	})
+	return samples, err
 }
 
 // add estimates from samples what a database holds.
@@ -219,6 +169,7 @@ func (s *Survey) add(types map[string]TypeShare, d Database, samples []sample, m
 		return
 	}
 	each := float64(d.Keys) / float64(len(samples))
+	supported := slices.Collect(maps.Values(typeNames))
 	counted := map[string]TypeShare{}
 	for _, key := range samples {
 		t := counted[key.kind]
@@ -227,7 +178,7 @@ func (s *Survey) add(types map[string]TypeShare, d Database, samples []sample, m
 		counted[key.kind] = t
 		switch {
 		case len(s.Obstacles) >= namedKeys:
-		case !hasType(key.kind):
+		case !slices.Contains(supported, key.kind):
 			s.Obstacles = append(s.Obstacles, fmt.Sprintf("%.60q in database %d is of type %s, "+
 				"which clusters do not have", key.key, d.Number, key.kind))
 		case key.kind == "string" && key.bytes > maxValueBytes:

@@ -2,12 +2,9 @@ package importer
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -22,18 +19,17 @@ type MissingCommand struct {
 // replicationCommands are sent by replicas and by imports, not by applications.
 var replicationCommands = []string{"psync", "replconf", "sync"}
 
-// addCommands adds the missing commands from one server's INFO commandstats, whose lines are like
-// cmdstat_config|get:calls=2,usec=40.
-func (s *Survey) addCommands(ctx context.Context, conn *client.Conn) error {
+// addCommands adds the missing commands from one server's INFO commandstats.
+func (s *Survey) addCommands(ctx context.Context, conn *sourceConn) error {
 	reply, err := conn.Do(ctx, "INFO", "commandstats")
-	if _, refused := errors.AsType[*client.ReplyError](err); err != nil && !refused {
+	if err != nil && !isReply(err) {
 		return err
 	}
 	s.CommandsUnknown = s.CommandsUnknown || err != nil || !strings.Contains(reply.Text(), "cmdstat_")
-	for field, value := range parseInfo(reply.Text()) {
+	stats := parseInfo(reply.Text())
+	for field := range stats {
 		name, ok := strings.CutPrefix(field, "cmdstat_")
-		count, _, _ := strings.Cut(strings.TrimPrefix(value, "calls="), ",")
-		calls, _ := strconv.ParseInt(count, 10, 64)
+		calls := stats.calls(name)
 		reason, lacks := command.Lacks(name)
 		if !ok || !lacks || calls == 0 || slices.Contains(replicationCommands, name) {
 			continue

@@ -29,12 +29,24 @@ type masters struct {
 }
 
 // errMoved says that other servers than before are masters of the source.
-var errMoved = lasting("the masters of the source have changed")
+var errMoved = permanentf("the masters of the source have changed")
 
 // replicaError says that a server that was named as a master is a replica.
 type replicaError struct{ addr, master string }
 
 func (e *replicaError) Error() string { return e.addr + " is a replica: name its master, " + e.master }
+
+// Masters returns the masters of a source.
+func Masters(ctx context.Context, source *Source) (servers []Source, err error) {
+	found, err := findMasters(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range found.all {
+		servers = append(servers, m.Source)
+	}
+	return servers, nil
+}
 
 // findMasters connects to a source and, if it is a cluster, to all of its masters.
 func findMasters(ctx context.Context, source *Source) (*masters, error) {
@@ -47,7 +59,7 @@ func findMasters(ctx context.Context, source *Source) (*masters, error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := readInfo(ctx, conn)
+	info, err := conn.readInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -68,30 +80,16 @@ func findMasters(ctx context.Context, source *Source) (*masters, error) {
 		}
 		m := &master{Source: s}
 		m.Addr = r.Leader
-		if err := m.readInfo(ctx); err != nil {
+		if m.info, err = m.readInfo(ctx); err != nil {
 			return nil, err
 		}
 		found.all = append(found.all, m)
 	}
 	if len(found.all) == 0 {
-		return nil, lasting("%s is a node of a Redis Cluster without slots", s.Addr)
+		return nil, permanentf("%s is a node of a Redis Cluster without slots", s.Addr)
 	}
 	slices.SortFunc(found.all, func(a, b *master) int { return strings.Compare(a.Addr, b.Addr) })
 	return found, found.assign(ranges)
-}
-
-func (m *master) readInfo(ctx context.Context) (err error) {
-	m.info, err = m.currentInfo(ctx)
-	return err
-}
-
-func (m *master) currentInfo(ctx context.Context) (serverInfo, error) {
-	conn, err := m.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = conn.Close() }()
-	return readInfo(ctx, conn)
 }
 
 // standalone reports whether the source is a single Redis master.
@@ -188,6 +186,14 @@ func (m *masters) refreshFrom(ctx context.Context, one *master) error {
 	}
 	if err := m.assign(ranges); err != nil {
 		return &movedError{seenBy: one.Addr}
+	}
+	return nil
+}
+
+// checkMaster returns errMoved if a server that was a master has become a replica, as after a failover.
+func checkMaster(i serverInfo) error {
+	if i["role"] == "slave" {
+		return errMoved
 	}
 	return nil
 }

@@ -36,7 +36,10 @@ func (s *Source) ClusterIDs(ctx context.Context) (ids []string) {
 func (n *Nodes) dial(ctx context.Context, options client.Options) (conn *client.Conn, err error) {
 	for range n.addrs {
 		addr := n.addrs[n.next.Add(1)%uint64(len(n.addrs))]
-		if conn, err = dialWithin(ctx, addr, options); err != nil {
+		limited, cancel := context.WithTimeout(ctx, nodeTimeout)
+		conn, err = client.Dial(limited, addr, options)
+		cancel()
+		if err != nil {
 			continue
 		}
 		if !n.followed {
@@ -48,10 +51,4 @@ func (n *Nodes) dial(ctx context.Context, options client.Options) (conn *client.
 		_ = conn.Close()
 	}
 	return nil, err
-}
-
-func dialWithin(ctx context.Context, addr string, options client.Options) (*client.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-	return client.Dial(ctx, addr, options)
 }

@@ -2,11 +2,9 @@ package importer
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -28,41 +26,6 @@ func (r *run) problems() []KeyProblem {
 		return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Key, b.Key))
 	})
 	return append(refused[:min(len(refused), maxDescribed)], r.mu.differed...)
-}
-
-// succeeded notes that both sides work.
-func (r *run) succeeded() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.lastSuccess = clock.Wall()
-	r.mu.progress.Trouble = ""
-}
-
-// lastingError is one that no repetition mends.
-type lastingError struct{ error }
-
-func (e *lastingError) Unwrap() error { return e.error }
-
-func lasting(format string, args ...any) error { return &lastingError{fmt.Errorf(format, args...)} }
-
-// hopeless are prefixes of such replies. NOREPLICAS comes from a Redis that a switch has closed.
-var hopeless = map[string]bool{"NOPERM": true, "NOAUTH": true, "WRONGPASS": true, "NOREPLICAS": true}
-
-// failed notes why something did not succeed. It returns an error if repeating is useless.
-func (r *run) failed(err error) error {
-	if _, lasts := errors.AsType[*lastingError](err); lasts {
-		return err
-	}
-	if reply, ok := errors.AsType[*client.ReplyError](err); ok && hopeless[reply.Prefix] {
-		return err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.progress.Trouble = err.Error()
-	if clock.Wall().Sub(r.mu.lastSuccess) > r.config.GiveUpAfter {
-		return fmt.Errorf("nothing has succeeded for %v: %w", r.config.GiveUpAfter, err)
-	}
-	return nil
 }
 
 // refused counts a key that the cluster does not take. It returns the error if the cluster may take it later.

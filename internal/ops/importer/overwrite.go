@@ -21,7 +21,7 @@ func (r *run) confirmOverwrite(ctx context.Context) error {
 	var o Overwriting
 	w := &worker{run: r, sources: map[*master]*sourceConn{}}
 	defer w.disconnect()
-	for _, n := range sourceDatabases(&r.config.Source) {
+	for _, n := range r.config.Source.databases() {
 		if err := o.addDatabase(ctx, w, n); err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func checkUnused(ctx context.Context, target Target, database int) error {
 	case err != nil:
 		return fmt.Errorf("count the keys of %s: %w", target.name(), err)
 	case keys > 0:
-		return lasting("%w: %s has %d keys in database %d", ErrInUse, target.name(), keys, database)
+		return permanentf("%w: %s has %d keys in database %d", ErrInUse, target.name(), keys, database)
 	}
 	return nil
 }

@@ -10,15 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/store/rdb"
 )
-
-// DUMP blocks a Redis for the whole size of a key, so large collections are read in pages. Clients may change the
-// collection meanwhile. Each page is therefore read together with its position in the source's changes, and the changes
-// up to that position are applied to the pages before it. The result is the exact value at the last page's position.
-//
-// Without a stream of changes, as with keyspace events, a hash, set or sorted set has each element as it was at some
-// time during the read, and the change causes another read. A list is accepted only if it has not changed.
 
 const (
 	// pagedBytes is the size from which a collection is read in pages. Its DUMP would take some tens of milliseconds.
@@ -27,29 +19,9 @@ const (
 	// changes. A larger one would block the source for seconds, and its reply could exceed the client's limit.
 	maxDumpBytes   = 256 << 20
 	pagingAttempts = 3
-	// firstPageElements is the size of the first page, as elements may be huge. Later pages adapt to pageBytes.
-	firstPageElements = 4
-	// maxFinishingSteps bounds the reads after the last page that catch up with a collection that keeps changing.
-	maxFinishingSteps = 64
 	// changesTimeout is how long a paged read waits for the changes up to a page.
 	changesTimeout = 10 * time.Second
 )
-
-// errChanged says that a paged read was spoiled by a change that cannot be applied to a partly read collection.
-var errChanged = errors.New("it keeps changing in ways that a read in pages cannot follow")
-
-// collector assembles one type of collection from pages and changes.
-type collector interface {
-	// next returns the commands for the next page of about n elements.
-	next(n int) [][]any
-	// apply applies a replicated command, whose name is in lower case. It returns false if it cannot.
-	apply(name string, args [][]byte) bool
-	// take takes the replies to next, after all changes before them were applied. It reports whether the collection is
-	// complete, or returns errChanged.
-	take(replies []client.Value) (complete bool, err error)
-	// value returns the complete collection.
-	value() *rdb.Value
-}
 
 // readExactly reads a key, and the position in the master's changes at which it had that value. If replaces is set, the
 // caller will write the value, so queued changes that it includes may be dropped.
@@ -118,16 +90,13 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (valu
 	p := &pagedRead{keyConn: c, kind: first.kind}
 	// A stream can be read without its changes, which the feed of an older KataKV cluster lacks.
 	tracked := c.positioned && (c.master.Nodes == nil || p.kind != "stream")
-	switch p.kind {
-	case "list":
-		p.collector = &listCollector{key: c.key.Name}
-	case "set", "hash":
-		p.collector, err = newMapCollector(ctx, c, p.kind)
-	case "zset":
-		p.collector = newSortedCollector(c.key.Name, tracked)
-	case "stream":
-		p.collector = &streamCollector{key: c.key.Name}
-	default:
+	options := Options{Tracked: tracked}
+	if p.kind == "hash" {
+		var probe []result
+		probe, err = c.conn.pipeline(ctx, c.asking, []any{"HPEXPIRETIME", c.key.Name, "FIELDS", 1, ""})
+		options.FieldExpiry = !hasPrefix(firstError(probe), "ERR") // otherwise the command is unknown
+	}
+	if p.collector = New(p.kind, c.key.Name, options); p.collector == nil {
 		return c.readUndivided(ctx, p.kind)
 	}
 	changed := func() (bool, error) { return false, nil }
@@ -147,7 +116,7 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (valu
 		return value{}, followed{}, err
 	}
 	v, at, err := p.collect(ctx, changed)
-	if s, ok := p.collector.(*streamCollector); ok && err == nil && s.needsDump {
+	if err == nil && NeedsDump(p.collector) {
 		return w.withIdempotencyIDs(ctx, c, v, at)
 	}
 	return v, at, err

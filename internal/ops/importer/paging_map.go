@@ -2,7 +2,6 @@ package importer
 
 import (
 	"bytes"
-	"context"
 	"strconv"
 
 	"github.com/katakv/katakv/client"
@@ -28,16 +27,6 @@ type mapCollector struct {
 type mapElement struct {
 	value   []byte
 	expires int64
-}
-
-func newMapCollector(ctx context.Context, c *keyConn, kind string) (*mapCollector, error) {
-	m := &mapCollector{key: c.key.Name, isSet: kind == "set", elements: map[string]mapElement{}, cursor: "0"}
-	if m.isSet {
-		return m, nil
-	}
-	results, err := pipeline(ctx, c.conn, c.asking, []any{"HPEXPIRETIME", m.key, "FIELDS", 1, ""})
-	m.expiring = !hasPrefix(firstError(results), "ERR") // the command is unknown
-	return m, err
 }
 
 func (m *mapCollector) next(n int) (commands [][]any) {

@@ -36,12 +36,6 @@ type sortedCollector struct {
 	finishing int // steps since the scan
 }
 
-func newSortedCollector(key string, tracked bool) *sortedCollector {
-	return &sortedCollector{
-		key: key, tracked: tracked, scores: map[string]float64{}, uncertain: map[string]bool{}, cursor: "0",
-	}
-}
-
 func (s *sortedCollector) next(n int) [][]any {
 	commands := [][]any{{"ZCARD", s.key}}
 	s.asked = s.asked[:0]

@@ -60,7 +60,7 @@ func startTestServer(t *testing.T, program string, args ...string) *testServer {
 	})
 	s := &testServer{t: t, addr: "127.0.0.1:" + port}
 	require.Eventually(t, time.Minute, func() (err error) {
-		s.conn, err = (&Source{Addr: s.addr}).dialIn(t.Context())
+		s.conn, err = (&Source{Addr: s.addr}).dial(t.Context())
 		return err
 	})
 	t.Cleanup(func() { _ = s.conn.Close() })
@@ -87,7 +87,7 @@ func (s *testServer) fill(n int, template string) {
 	for i := 1; i <= n; i++ {
 		commands = append(commands, wordsOf(strings.ReplaceAll(template, "#", strconv.Itoa(i))))
 	}
-	results, err := pipeline(s.t.Context(), s.conn, false, commands...)
+	results, err := s.conn.pipeline(s.t.Context(), false, commands...)
 	if err := errors.Join(err, firstError(results)); err != nil {
 		s.t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func (s *testServer) info(section string) serverInfo {
 }
 
 func (s *testServer) value(key string) value {
-	return (&run{exactExpiry: true}).valueOf(s.do("DUMP %s", key), s.do("PEXPIRETIME %s", key))
+	return (Reader{Exact: true}).valueOf(s.do("DUMP %s", key), s.do("PEXPIRETIME %s", key))
 }
 
 // draw picks a command, and replaces each # in it by a random number from 1 to n.
@@ -114,11 +114,11 @@ func draw(random *rand.Rand, n int, templates []string) string {
 // give up, but what it returns must be the value at its last page.
 func TestCollectorsApplyChanges(t *testing.T) {
 	const size, rounds = 40, 24
-	sorted := func() collector { return newSortedCollector("k", true) }
-	list := func() collector { return &listCollector{key: "k"} }
+	sorted := func() collector { return New("zset", "k", Options{Tracked: true}) }
+	list := func() collector { return New("list", "k", Options{}) }
 	fields := func(expiring bool) func() collector {
 		return func() collector {
-			return &mapCollector{key: "k", elements: map[string]mapElement{}, cursor: "0", expiring: expiring}
+			return New("hash", "k", Options{FieldExpiry: expiring})
 		}
 	}
 	for _, test := range []struct {
@@ -135,7 +135,7 @@ func TestCollectorsApplyChanges(t *testing.T) {
 			"RPUSH k #", "LPUSH k #", "LPOP k", "LPOP k", "RPOP k", "LREM k 1 2", "LREM k -1 #", "LINSERT k AFTER 3 #",
 		}, true},
 		{"set", "system", "SADD k m#", func() collector {
-			return &mapCollector{key: "k", isSet: true, elements: map[string]mapElement{}, cursor: "0"}
+			return New("set", "k", Options{})
 		}, []string{"SADD k m# n#", "SREM k m# n#"}, false},
 		{"hash", "system", "HSET k f# #", fields(false), []string{
 			"HSET k f# # g# #", "HDEL k f# g#", "HINCRBY k f# #", "HINCRBY k g# -#", "HSETNX k f# 7",
@@ -153,7 +153,7 @@ func TestCollectorsApplyChanges(t *testing.T) {
 			"ZADD k # n# # o#", "ZADD k NX # m#", "ZPOPMIN k", "ZPOPMAX k", "ZREMRANGEBYRANK k 0 0", "ZINCRBY k # m#",
 			"ZREMRANGEBYSCORE k -inf 2",
 		}, true},
-		{"stream", "system", "XADD k # f #", func() collector { return &streamCollector{key: "k"} }, []string{
+		{"stream", "system", "XADD k # f #", func() collector { return New("stream", "k", Options{}) }, []string{
 			"XADD k * f #", "XADD k MAXLEN 35 * g #", "XDEL k #", "XGROUP CREATE k g 0", "XACK k g #",
 			"XREADGROUP GROUP g c# COUNT 3 STREAMS k >",
 		}, false},
@@ -170,7 +170,7 @@ func TestCollectorsApplyChanges(t *testing.T) {
 					continue
 				}
 				completed++
-				if text := differentValues(s.value("k").payload, payloadOf(c.value()), time.Time{}); text != "" {
+				if text := (Reader{}).Difference(s.value("k"), value{payload: payloadOf(c.value())}); text != "" {
 					t.Fatalf("the key %s", text)
 				}
 			}
@@ -184,7 +184,7 @@ func TestCollectorsApplyChanges(t *testing.T) {
 // collectWhileChanging reads the key k, and executes two commands after each page. It reports whether it got to the end.
 func (s *testServer) collectWhileChanging(c collector, change func() string) bool {
 	for s.do("EXISTS k").Int == 1 {
-		results, err := pipeline(s.t.Context(), s.conn, false, c.next(6)...)
+		results, err := s.conn.pipeline(s.t.Context(), false, c.next(6)...)
 		if err := errors.Join(err, firstError(results)); err != nil {
 			s.t.Fatal(err)
 		}
@@ -259,7 +259,7 @@ func wantSame(t *testing.T, from, to *testServer, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
 		require.Eventually(t, 30*time.Second, func() error {
-			if text := difference(from.value(key), to.value(key), 0, clock.Wall()); text != "" {
+			if text := (Reader{Exact: true}).Difference(from.value(key), to.value(key)); text != "" {
 				return errors.New(key + " " + text)
 			}
 			return nil
@@ -323,7 +323,7 @@ func TestLargeKeysAreReadInPages(t *testing.T) {
 			defer stop()
 			random := rand.New(rand.NewPCG(require.Seed(t), 0))
 			writer.Go(func() {
-				for sleep(writing, time.Millisecond/4) == nil {
+				for clock.Sleep(writing, time.Millisecond/4) == nil {
 					if _, err := from.conn.Do(t.Context(), wordsOf(draw(random, elements, changes))...); err != nil {
 						t.Error(err)
 					}
@@ -383,7 +383,7 @@ func TestListThatChangesUnseen(t *testing.T) {
 	if err := errors.Join(err, from.do(t.Context(), 0, wordsOf("RPOPLPUSH k k"))); err != nil {
 		t.Fatal(err)
 	}
-	p := &pagedRead{keyConn: c, kind: "list", collector: &listCollector{key: "k"}}
+	p := &pagedRead{keyConn: c, kind: "list", collector: New("list", "k", Options{})}
 	if _, _, err := p.collect(t.Context(), changed); !errors.Is(err, errChanged) {
 		t.Errorf("got %v, want %v", err, errChanged)
 	}
@@ -462,7 +462,7 @@ func TestMigratingSlot(t *testing.T) {
 	if small, other := to.do("GET {b}small").Text(), to.do("GET {a}other").Text(); small != "1" || other != "2" {
 		t.Errorf("got %q and %q, want 1 and 2", small, other)
 	}
-	if text := difference(large, to.value("{b}large"), 0, clock.Wall()); text != "" {
+	if text := (Reader{Exact: true}).Difference(large, to.value("{b}large")); text != "" {
 		t.Errorf("the large key %s", text)
 	}
 }

@@ -1,93 +1,17 @@
 package importer
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"iter"
 	"strconv"
 
-	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 const (
-	// maxPayloadBytes is the size up to which a value is written by one RESTORE. Larger collections are written in
-	// pieces: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
-	maxPayloadBytes = 64 << 10
 	// maxPieceBytes and maxPieceWords bound a piece, so that a shard takes it within milliseconds.
 	maxPieceBytes = 128 << 10
 	maxPieceWords = 4000
-	// piecesAtOnce is how many pieces of a value are written at a time, if their order does not matter.
-	piecesAtOnce = 8
 )
-
-// writePieces replaces a key by a large value, atomically: a string by SET, a collection by a [replacement].
-func (r *run) writePieces(ctx context.Context, database int, v read) error {
-	parsed, refused := parseValue(v.value.payload)
-	if refused != nil {
-		return refused
-	}
-	if parsed.Type == rdb.String {
-		set := []any{"SET", v.entry.key.Name, parsed.Text}
-		if v.value.expires != 0 {
-			set = append(set, "PXAT", v.value.expires)
-		}
-		return r.config.Target.do(ctx, database, set)
-	}
-	if parsed.Lost != "" {
-		r.loses(v.entry.key, parsed.Lost)
-	}
-	write := func() error {
-		return (&replacement{
-			key: v.entry.key.Name, value: &parsed, expires: v.value.expires, parallel: piecesAtOnce,
-			execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
-				return r.writePiece(ctx, database, commands, repeatable)
-			},
-		}).write(ctx)
-	}
-	err := write()
-	if parsed.Type != rdb.StreamType || !isRefusal(err) {
-		return err
-	}
-	// An older target may not take the first piece.
-	idempotent := parsed.Stream.Idempotency != nil
-	parsed.Stream = parsed.Stream.Older()
-	if err = write(); isRefusal(err) {
-		v.value.payload = payloadOf(&parsed)
-		err = r.config.Target.do(ctx, database, v.restore())
-	}
-	if err == nil && idempotent {
-		r.loses(v.entry.key, "idempotency ids")
-	}
-	return err
-}
-
-// writePiece writes a piece as a transaction. A repeatable piece is retried until its outcome is known: after an error
-// all pieces are written again, and a busy cluster would never get to the end of a large value. Retries end before the
-// staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
-func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
-	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
-		return r.config.Target.do(ctx, database, commands[0])
-	}
-	if !repeatable {
-		return r.config.Target.transact(ctx, database, commands)
-	}
-	var final error
-	began := clock.Wall()
-	err := r.insist(ctx, func() error {
-		if clock.Wall().Sub(began) > stagingLife/2 {
-			return nil
-		}
-		final = r.config.Target.transact(ctx, database, commands)
-		if errors.Is(final, client.ErrUnknown) && !errors.Is(final, errPartly) {
-			return final
-		}
-		return nil
-	})
-	return cmp.Or(err, final)
-}
 
 // writers are the commands that add elements to a collection, by the order in which they take a name and its value.
 var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
@@ -124,6 +48,7 @@ func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	}
 }
 
+// appendWords appends arguments to a command.
 func appendWords(command []any, words [][]byte) []any {
 	for _, word := range words {
 		command = append(command, word)
@@ -203,4 +128,14 @@ func expiringPayload(v *rdb.Value) []byte {
 		e.Text(v.Elements[2*i+1])
 	}
 	return e.Payload()
+}
+
+// commandBytes returns the size of the data in a command.
+func commandBytes(command []any) (bytes int) {
+	for _, word := range command {
+		if text, ok := word.([]byte); ok {
+			bytes += len(text)
+		}
+	}
+	return bytes
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -50,13 +49,17 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 	r := &run{config: Config{Target: target, Database: AllDatabases}}
 	source := value{payload: rdb.NewStream(largeStream()).Payload()}
 	commands := 0
-	for piece := range streamPieces("k", largeStream()) {
-		if commands++; len(piece) > maxPieceWords {
-			t.Errorf("a piece has %d commands", len(piece))
-		}
+	counted := replacement{
+		key: "k", value: &rdb.Value{Type: rdb.StreamType, Stream: largeStream()}, parallel: 1,
+		execute: func(_ context.Context, piece [][]any, _ bool) error {
+			if commands++; len(piece) > maxPieceWords {
+				t.Errorf("a piece has %d commands", len(piece))
+			}
+			return nil
+		},
 	}
-	if commands < 10 {
-		t.Errorf("the stream is written by %d pieces", commands)
+	if err := counted.write(t.Context()); err != nil || commands-1 < 10 { // the last call publishes the key
+		t.Errorf("the stream is written by %d pieces (%v)", commands-1, err)
 	}
 	for range 2 { // the second time it replaces the first one
 		if err := r.writePieces(t.Context(), 0, read{entry: entry{key: Key{0, "k"}}, value: source}); err != nil {
@@ -67,10 +70,10 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := differentValues(source.payload, here.payload, time.Time{}); text != "" {
+	if text := r.reader.Difference(source, here); text != "" {
 		t.Error(text)
 	}
-	copied, _ := rdb.Parse(here.payload, maxParsedBytes)
+	copied, _ := parseValue(here.payload)
 	if want := largeStream(); copied.Stream.Added != want.Added || copied.Stream.MaxDeletedID != want.MaxDeletedID {
 		t.Errorf("got %d entries ever added and %v deleted, want %d and %v", copied.Stream.Added,
 			copied.Stream.MaxDeletedID, want.Added, want.MaxDeletedID)

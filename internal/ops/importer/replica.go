@@ -3,15 +3,12 @@ package importer
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
@@ -20,8 +17,6 @@ import (
 const (
 	// ackInterval is that of Redis's replicas. A master drops a replica from which it hears nothing for a minute.
 	ackInterval = time.Second
-	// silence is longer than a master is silent: it sends a PING every ten seconds.
-	silence = time.Minute
 	// maxResets is how often in a row a source may have forgotten what it sent a moment ago.
 	maxResets = 10
 )
@@ -41,9 +36,8 @@ type Position struct {
 type replica struct {
 	run     *run
 	master  *master
-	begun   chan struct{} // closed by the first successful connection
 	resets  int
-	lookups *client.Conn // asks for the keys of unknown commands
+	lookups *sourceConn // asks for the keys of unknown commands
 
 	abortFailed sync.Once
 
@@ -57,13 +51,11 @@ type replica struct {
 }
 
 func newReplica(r *run, m *master, from Position) *replica {
-	f := &replica{run: r, master: m, begun: make(chan struct{})}
+	f := &replica{run: r, master: m}
 	f.mu.position = from
 	f.mu.acked = from.Offset
 	return f
 }
-
-func (f *replica) started() <-chan struct{} { return f.begun }
 
 func (f *replica) position() Position {
 	f.mu.Lock()
@@ -84,41 +76,33 @@ func (f *replica) move(to Position) {
 
 // follow implements [follower]: it receives the source's changes as a replica would, and connects again after each
 // error, until the import ends.
-func (f *replica) follow(ctx context.Context) error {
+func (f *replica) follow(ctx context.Context, started func()) error {
 	defer func() {
 		if f.lookups != nil {
 			_ = f.lookups.Close()
 		}
 	}()
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, lastPause) {
+	for pause := reconnectBackoff.First; ; pause = reconnectBackoff.Next(pause) {
 		before := f.position()
-		err := f.connect(ctx)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err != nil {
-			if err := f.run.failed(err); err != nil {
-				return err
-			}
-		}
+		err := f.connect(ctx, started)
 		if f.position() != before {
-			pause = 10 * time.Millisecond
+			pause = reconnectBackoff.First
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := f.run.awaitRetry(ctx, err, pause); err != nil {
 			return err
 		}
 	}
 }
 
 // connect follows the source over one connection. It returns nil if it must be called again at once.
-func (f *replica) connect(ctx context.Context) error {
+func (f *replica) connect(ctx context.Context, started func()) error {
 	conn, err := f.master.dialPlain(ctx)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	defer func() { _ = conn.Close() }()
-	in := bufio.NewReaderSize(&impatient{conn}, 64<<10)
+	in := bufio.NewReaderSize(conn, 64<<10)
 	from := f.position()
 	reply, err := f.greet(conn, in, from)
 	if err != nil {
@@ -136,16 +120,12 @@ func (f *replica) connect(ctx context.Context) error {
 	case words[0] == "-LOADING", words[0] == "-BUSY", words[0] == "-NOMASTERLINK":
 		return fmt.Errorf("follow the source: %s", reply)
 	default:
-		return lasting("the source refuses to be followed by PSYNC, as by a replica (%w): import with --events",
+		return permanentf("the source refuses to be followed by PSYNC, as by a replica (%w): import with --events",
 			replyError(reply))
 	}
 	f.resets = 0
 	f.run.succeeded()
-	select {
-	case <-f.begun:
-	default:
-		close(f.begun)
-	}
+	started()
 	ackCtx, stop := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -159,7 +139,7 @@ func (f *replica) connect(ctx context.Context) error {
 // new position without the new jobs.
 func (f *replica) reset(ctx context.Context, history, offset string, from Position) error {
 	if f.resets++; f.resets > maxResets {
-		return lasting("the source forgets what it has sent before it can be followed: give it a larger " +
+		return permanentf("the source forgets what it has sent before it can be followed: give it a larger " +
 			"repl-backlog-size")
 	}
 	var at int64
@@ -168,23 +148,13 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 	}
 	if from.History != "" {
 		f.run.beginAnew("the source no longer has the changes that are missing here")
-		if err := f.run.changedFollowed(ctx, sourceDatabases(&f.run.config.Source)...); err != nil {
+		if err := f.run.changedFollowed(ctx, f.run.config.Source.databases()...); err != nil {
 			return err
 		}
 	}
 	f.move(Position{History: history, Offset: at})
 	f.finished(from)
 	return nil
-}
-
-// impatient is a connection that fails when nothing comes for too long.
-type impatient struct{ net.Conn }
-
-func (c *impatient) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(clock.Wall().Add(silence)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(p)
 }
 
 // greet signs in and asks for the changes from a position on. It returns the source's answer.
@@ -223,13 +193,6 @@ func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string
 	return ask("PSYNC", history, offset)
 }
 
-// replyError returns the error in a line that begins with -.
-func replyError(line string) error {
-	text := strings.TrimPrefix(line, "-")
-	prefix, _, _ := strings.Cut(text, " ")
-	return &client.ReplyError{Prefix: prefix, Text: text}
-}
-
 // acknowledge tells the source regularly how far the cluster is. So WAIT of the source's clients, which counts
 // replicas, counts the cluster only for what it has.
 //
@@ -247,7 +210,7 @@ func (f *replica) acknowledge(ctx context.Context, conn io.Writer) {
 		if _, err := conn.Write(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", fmt.Sprint(acked))); err != nil {
 			return // the reader fails as well
 		}
-		if sleep(ctx, ackInterval) != nil {
+		if clock.Sleep(ctx, ackInterval) != nil {
 			return
 		}
 	}
@@ -305,13 +268,8 @@ func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Ke
 		}
 		f.lookups = conn
 	}
-	words := []any{"COMMAND", "GETKEYS"}
-	for _, arg := range args {
-		words = append(words, arg)
-	}
-	reply, err := f.lookups.Do(ctx, words...)
-	var refused *client.ReplyError
-	if errors.As(err, &refused) { // most likely it has none
+	reply, err := f.lookups.Do(ctx, appendWords([]any{"COMMAND", "GETKEYS"}, args)...)
+	if isReply(err) { // most likely it has none
 		return nil, nil
 	}
 	var keys []Key
@@ -329,11 +287,11 @@ func (f *replica) catchUp(ctx context.Context) error {
 	}
 	defer func() { _ = conn.Close() }()
 	for {
-		info, err := readInfo(ctx, conn)
+		info, err := conn.readInfo(ctx)
 		if err != nil {
 			return err
 		}
-		if err := info.checkMaster(); err != nil {
+		if err := checkMaster(info); err != nil {
 			return err
 		}
 		f.release(ctx, conn, info)
@@ -345,7 +303,7 @@ func (f *replica) catchUp(ctx context.Context) error {
 }
 
 // release keeps the master from waiting for this replica while it pauses its writers.
-func (f *replica) release(ctx context.Context, conn *client.Conn, info serverInfo) {
+func (f *replica) release(ctx context.Context, conn *sourceConn, info serverInfo) {
 	f.mu.Lock()
 	f.mu.stopping = info["shutdown_in_milliseconds"] != ""
 	f.mu.Unlock()

@@ -26,18 +26,18 @@ const (
 
 // run is an import under way.
 type run struct {
-	config      Config
-	queue       *queue
-	masters     *masters
-	replicas    replicaSet
-	discovered  *Sentinels  // those of a master that was named by its address; belongs to switchOver
-	exactExpiry bool        // both sides have PEXPIRETIME
-	closed      atomic.Bool // nobody writes to the source any more
-	huge        hugePlaces
-	moreJobs    chan struct{}     // has an element when a job may have come
-	settling    sync.Mutex        // is held by settle, and taken before mu
-	savedAt     time.Time         // when the state was last saved; belongs to who holds settling
-	targets     map[string]string // see State.Targets; belongs to who holds settling
+	config     Config
+	queue      *queue
+	masters    *masters
+	replicas   replicaSet
+	discovered *Sentinels // those of a master that was named by its address; belongs to switchOver
+	reader     Reader
+	closed     atomic.Bool // nobody writes to the source any more
+	huge       hugePlaces
+	moreJobs   chan struct{}     // has an element when a job may have come
+	settling   sync.Mutex        // is held by settle, and taken before mu
+	savedAt    time.Time         // when the state was last saved; belongs to who holds settling
+	targets    map[string]string // see State.Targets; belongs to who holds settling
 
 	mu struct {
 		sync.Mutex
@@ -55,10 +55,9 @@ type run struct {
 
 // follower adds the source's changes to the queue.
 type follower interface {
-	// follow runs until ctx ends, or until the import cannot go on.
-	follow(ctx context.Context) error
-	// started is closed once changes are followed.
-	started() <-chan struct{}
+	// follow runs until ctx ends, or until the run cannot continue. It calls started once changes are followed, and
+	// may call it again.
+	follow(ctx context.Context, started func()) error
 	// catchUp returns once all changes that the source had made before the call are in the queue.
 	catchUp(ctx context.Context) error
 	// reach waits until the changes up to an offset are in the queue. It returns false if they will not come.
@@ -140,8 +139,10 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 			}
 		})
 	}
+	following := make(chan struct{}, len(r.masters.all))
 	for _, m := range r.masters.all {
-		start(m.changes.follow)
+		started := sync.OnceFunc(func() { following <- struct{}{} })
+		start(func(ctx context.Context) error { return m.changes.follow(ctx, started) })
 	}
 	for _, l := range r.queue.lanes {
 		start((&worker{run: r, lane: l}).work)
@@ -149,9 +150,9 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 	start(r.reportProgress)
 	start(r.watchMasters)
 	start(func(ctx context.Context) error {
-		for _, m := range r.masters.all {
+		for range r.masters.all {
 			select {
-			case <-m.changes.started(): // changes from now on are followed, so a pass misses none
+			case <-following: // changes from now on are followed, so a pass misses none
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
@@ -199,7 +200,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 		return nil, err
 	}
 	r := &run{
-		config: config, queue: newQueue(workers), masters: found, exactExpiry: config.Target.exactExpiry(),
+		config: config, queue: newQueue(workers), masters: found, reader: Reader{Exact: config.Target.exactExpiry()},
 		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
 	}
 	r.queue.together = config.Method == MethodFeed
@@ -212,7 +213,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 	r.mu.processes = map[string]string{}
 	same := config.State.begun()
 	for _, m := range found.all {
-		r.exactExpiry = r.exactExpiry && m.info.atLeast(7, 0)
+		r.reader.Exact = r.reader.Exact && m.info.atLeast(7, 0)
 		r.mu.processes[m.Addr] = m.info["run_id"]
 		from := config.State.Positions[m.Addr]
 		same = same && config.State.Processes[m.Addr] == m.info["run_id"] &&
@@ -255,7 +256,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 // watchMasters ends the run when the source has other masters than before, or when another import has switched.
 func (r *run) watchMasters(ctx context.Context) error {
 	for {
-		if err := sleep(ctx, mastersInterval); err != nil {
+		if err := clock.Sleep(ctx, mastersInterval); err != nil {
 			return err
 		}
 		if r.masters.standalone() {
@@ -278,10 +279,11 @@ func (r *run) watchMasters(ctx context.Context) error {
 // noChanges is a [follower] that hears of none.
 type noChanges struct{}
 
-var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
+func (noChanges) follow(_ context.Context, started func()) error {
+	started()
+	return nil
+}
 
-func (noChanges) follow(context.Context) error  { return nil }
-func (noChanges) started() <-chan struct{}      { return closed }
 func (noChanges) catchUp(context.Context) error { return nil }
 func (noChanges) position() Position            { return Position{} }
 func (noChanges) finished(Position)             {}
@@ -294,7 +296,7 @@ func (r *run) checkDatabases(ctx context.Context) (empty bool, err error) {
 	for _, m := range r.masters.all {
 		for _, d := range m.info.databases() {
 			if r.config.Database == AllDatabases && r.config.Source.takes(d.Number) && d.Number > lastDatabase {
-				return false, lasting("database %d of the source has keys, and a cluster has only 0 to %d: "+
+				return false, permanentf("database %d of the source has keys, and a cluster has only 0 to %d: "+
 					"import one at a time, as redis://HOST:PORT/%d with --database", d.Number, lastDatabase, d.Number)
 			}
 		}
@@ -302,7 +304,7 @@ func (r *run) checkDatabases(ctx context.Context) (empty bool, err error) {
 	if r.config.State.begun() {
 		return false, nil
 	}
-	for _, n := range sourceDatabases(&r.config.Source) {
+	for _, n := range r.config.Source.databases() {
 		switch err := checkUnused(ctx, r.config.Target, r.databaseFor(n)); {
 		case errors.Is(err, ErrInUse) && r.config.Overwrite:
 			return false, r.confirmOverwrite(ctx)
@@ -322,12 +324,4 @@ func (r *run) databaseFor(source int) int {
 		return r.config.Database
 	}
 	return source
-}
-
-// tolerance is how far expiries may be apart.
-func (r *run) tolerance() time.Duration {
-	if r.exactExpiry {
-		return 0
-	}
-	return expiryTolerance
 }

@@ -6,108 +6,117 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"sync"
+	"time"
 
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
+const (
+	// progressInterval is how often an RDB export reports its progress.
+	progressInterval = 200 * time.Millisecond
+	// pipelineKeys and pipelineBytes bound the replies that a node may have to hold for one pipeline.
+	pipelineKeys, pipelineBytes = 64, 1 << 20
+)
+
+// throttled returns a function that calls report at most once in progressInterval.
+func throttled(report func(Progress)) func(Progress) {
+	var last time.Time
+	return func(p Progress) {
+		if now := clock.Wall(); now.Sub(last) >= progressInterval {
+			last = now
+			report(p)
+		}
+	}
+}
+
+// scanner writes keys to an RDB file as SCAN returns them.
+type scanner struct {
+	config Config
+	conn   *sourceConn
+	reader Reader
+	file   *rdb.Writer
+
+	began    time.Time
+	largest  int // approximate size of the largest recent value
+	progress Progress
+}
+
 // SaveFile writes all keys and functions of a cluster to out, as an RDB file. It is for clusters that cannot send a
 // consistent snapshot: each key is as it was when it was read. It uses Source, Rate, OnProgress and OnNote of config.
-// The source must return no key twice, as clusters do.
+// The source must return no key twice, which holds for a KataKV cluster.
 func SaveFile(ctx context.Context, out io.Writer, config Config) (Progress, error) {
-	r := &run{config: config}
-	r.mu.jobs = []job{{Task: taskCopy}}
-	ctx, cancel := context.WithCancel(ctx)
-	var reporter sync.WaitGroup
-	reporter.Go(func() { _ = r.reportProgress(ctx) })
-	err := r.saveFile(ctx, out)
-	cancel()
-	reporter.Wait()
-	return r.progress(), err
+	config.OnProgress = throttled(config.OnProgress)
+	s := &scanner{config: config, began: clock.Wall(), progress: Progress{Phase: PhaseCopying}}
+	err := s.write(ctx, bufio.NewWriterSize(out, pipelineBytes))
+	return s.progress, err
 }
 
-func (r *run) saveFile(ctx context.Context, out io.Writer) error {
-	conn, err := r.config.Source.dialIn(ctx)
+func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
+	if s.conn, err = s.config.Source.dial(ctx); err != nil {
+		return err
+	}
+	defer func() { _ = s.conn.Close() }()
+	info, err := s.conn.readInfo(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }()
-	info, err := readInfo(ctx, conn.Conn)
-	if err != nil {
+	s.reader.Exact = info.atLeast(7, 0)
+	for _, d := range info.databases() {
+		s.progress.Total += d.Keys
+	}
+	if s.file, err = rdb.NewWriter(out); err != nil {
 		return err
 	}
-	r.exactExpiry = info.atLeast(7, 0)
-	r.beginPass(info)
-	buffer := bufio.NewWriterSize(out, batchBytes)
-	file, err := rdb.NewWriter(buffer)
-	if err != nil {
-		return err
-	}
-	functions, err := dumpFunctions(ctx, conn.Conn, r.config.OnNote)
-	if err == nil && functions != nil {
-		err = file.AddFunctions(functions)
+	functions, err := s.conn.dumpFunctions(ctx, s.config.OnNote)
+	if functions != nil {
+		err = s.file.AddFunctions(functions)
 	}
 	if err != nil {
 		return err
 	}
-	for _, n := range sourceDatabases(&r.config.Source) { // what INFO says may be some seconds old
-		if err := r.saveDatabase(ctx, conn, n, file); err != nil {
+	for _, database := range s.config.Source.databases() { // the list in INFO may be some seconds old
+		if err := s.conn.choose(ctx, database); err != nil {
+			return err
+		}
+		add := func(keys []string) (bool, error) { return true, s.add(ctx, database, keys) }
+		if err := Scan(ctx, s.conn.Do, []any{"SCAN"}, scanCount, add); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(file.Close(), buffer.Flush())
+	return cmp.Or(s.file.Close(), out.Flush())
 }
 
-func (r *run) saveDatabase(ctx context.Context, conn *sourceConn, database int, file *rdb.Writer) error {
-	if err := conn.choose(ctx, database); err != nil {
-		return err
-	}
-	w, pace := &worker{run: r}, r.newPace()
-	for cursor := "0"; ; {
-		page, err := parsePage(conn.Do(ctx, "SCAN", cursor, "COUNT", scanCount))
-		if err != nil {
+// add writes one page of keys, in pipelines that shrink while values are large.
+func (s *scanner) add(ctx context.Context, database int, keys []string) (err error) {
+	for len(keys) > 0 && err == nil {
+		n := max(1, min(len(keys), pipelineKeys, pipelineBytes/max(s.largest, 1)))
+		for _, key := range keys[:n] {
+			err = cmp.Or(err, s.reader.Send(s.conn, key))
+		}
+		if err := cmp.Or(err, s.conn.Flush(ctx)); err != nil {
 			return err
 		}
-		for keys := page.keys; len(keys) > 0; {
-			asked := keys[:min(len(keys), w.fitting(askedKeys))]
-			keys = keys[len(asked):]
-			if err := w.save(ctx, conn, database, asked, file); err != nil {
+		s.largest /= 2
+		for _, key := range keys[:n] {
+			v, err := s.reader.Receive(ctx, s.conn, key)
+			if err != nil {
 				return err
 			}
-			if err := pace.wait(ctx); err != nil {
-				return err
+			if v.payload == nil {
+				continue // it is gone
+			}
+			s.largest = max(s.largest, len(v.payload))
+			s.progress.Keys++
+			s.progress.Bytes += int64(len(v.payload))
+			if err := s.file.Add(database, []byte(key), v.payload, v.expires); err != nil {
+				return fmt.Errorf("write key %.60q: %w", key, err)
 			}
 		}
-		r.scanned(len(page.keys))
-		if cursor = page.cursor; cursor == "0" {
-			return nil
-		}
+		keys = keys[n:]
+		s.progress.Done += int64(n)
+		s.config.OnProgress(s.progress)
+		err = s.config.Throttle(ctx, s.began, s.progress.Bytes)
 	}
-}
-
-// save writes some keys to a file.
-func (w *worker) save(ctx context.Context, conn *sourceConn, database int, keys []string, file *rdb.Writer) error {
-	var entries []entry
-	for _, key := range keys {
-		entries = append(entries, entry{key: Key{database, key}})
-	}
-	if err := w.ask(ctx, conn, entries); err != nil {
-		return err
-	}
-	w.largest /= 2
-	for _, e := range entries {
-		v, err := w.receive(ctx, conn, e.key.Name)
-		if err != nil {
-			return fmt.Errorf("read key %.60q: %w", e.key.Name, err)
-		}
-		if v.payload == nil {
-			continue // it is gone
-		}
-		w.largest = max(w.largest, len(v.payload))
-		w.run.count([]read{{value: v}})
-		if err := file.Add(database, []byte(e.key.Name), v.payload, v.expires); err != nil {
-			return fmt.Errorf("write key %.60q: %w", e.key.Name, err)
-		}
-	}
-	return nil
+	return err
 }

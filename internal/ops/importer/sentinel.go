@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"slices"
@@ -121,7 +122,7 @@ func (s *Source) askSentinels(ctx context.Context, sentinels *Sentinels) (view s
 	switch {
 	case !refused:
 		return view, fmt.Errorf("ask the sentinels for master %q: %w", sentinels.Name, err)
-	case hopeless[reply.Prefix]: // not wrapped: it would be taken for a refusal by the master
+	case isDenied(reply): // not wrapped: it would be taken for a refusal by the master
 		return view, fmt.Errorf("%w: %s", ErrSentinelAccess, reply.Text)
 	}
 	return view, fmt.Errorf("ask the sentinels for master %q: %s", sentinels.Name, reply.Text)
@@ -169,8 +170,8 @@ func fieldsOf(reply client.Value) serverInfo {
 
 // discoverSentinels listens to the announcements on a master that was named by its address. It returns the sentinels
 // and what they have announced, or nil if there are none or the master does not allow listening.
-func (m *master) discoverSentinels(ctx context.Context) (found *Sentinels, view sentinelView, err error) {
-	conn, err := m.dial(ctx)
+func (s *Source) discoverSentinels(ctx context.Context) (found *Sentinels, view sentinelView, err error) {
+	conn, err := s.dial(ctx)
 	if err != nil {
 		return nil, view, err
 	}
@@ -182,21 +183,21 @@ func (m *master) discoverSentinels(ctx context.Context) (found *Sentinels, view 
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	found = &Sentinels{}
-	err = m.listen(ctx, "SUBSCRIBE", helloChannel, func(_ net.Conn, message resp.Value) error {
+	err = s.listen(ctx, "SUBSCRIBE", helloChannel, func(_ net.Conn, message resp.Value) error {
 		if addr, name, one, ok := parseHello(message); ok && !slices.Contains(found.Addrs, addr) {
 			found.Addrs, found.Name = append(found.Addrs, addr), name
 			view.merge(one)
 		}
 		if int64(len(found.Addrs)) == count.Elems[1].Int {
-			return errDone
+			return io.EOF // all have announced themselves
 		}
 		return nil
 	})
-	if _, refused := errors.AsType[*client.ReplyError](err); refused {
+	if isReply(err) {
 		return nil, view, nil
 	}
 	if len(found.Addrs) == 0 {
-		return nil, view, fmt.Errorf("the sentinels of %s are silent, and may have promoted a replica", m.Addr)
+		return nil, view, fmt.Errorf("the sentinels of %s are silent, and may have promoted a replica", s.Addr)
 	}
 	return found, view, nil
 }

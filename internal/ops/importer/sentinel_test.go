@@ -31,3 +31,31 @@ func TestParseSentinelURL(t *testing.T) {
 		}
 	}
 }
+
+func TestParseSource(t *testing.T) {
+	tests := []struct{ url, want string }{
+		{"redis://old", "old:6379 - - -1 false"},
+		{"redis://ann:se%40cret@old:7000/3", "old:7000 ann se@cret 3 false"},
+		{"rediss://[::1]:7000", "[::1]:7000 - - -1 true"},
+		{"unix:///run/redis.sock", "/run/redis.sock - - -1 false"},
+		{"old:6379", "error"},
+		{"http://old", "error"},
+		{"redis://", "error"},
+		{"redis://old/three", "error"},
+		{"unix://run/redis.sock", "error"},
+	}
+	for _, test := range tests {
+		s, err := ParseSource(test.url)
+		or := func(text string) string { return strings.Join(strings.Fields(text + " -")[:1], "") }
+		got := fmt.Sprintf("%s %s %s %d %v", s.Addr, or(s.User), or(s.Password), s.Database, s.TLS != nil)
+		if err != nil {
+			got = "error"
+		}
+		if got != test.want {
+			t.Errorf("%s: got %s, want %s", test.url, got, test.want)
+		}
+	}
+	if _, err := ParseSource("http://ann:secret@old"); err == nil || strings.Contains(err.Error(), "secret") {
+		t.Errorf("the error tells the password: %v", err)
+	}
+}

@@ -116,7 +116,7 @@ func (r *run) trySettle(ctx context.Context) error {
 // finishQueued waits until all that is in the queue now is done.
 func (r *run) finishQueued(ctx context.Context) error {
 	for last := r.queue.last(); r.queue.finished() < last; {
-		if err := sleep(ctx, settlePause); err != nil {
+		if err := clock.Sleep(ctx, settlePause); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (r *run) reportLag(ctx context.Context) error {
 		if err := r.settle(ctx); err != nil {
 			return err
 		}
-		if err := sleep(ctx, lagInterval); err != nil {
+		if err := clock.Sleep(ctx, lagInterval); err != nil {
 			return err
 		}
 	}
@@ -165,7 +165,7 @@ func (r *run) reportProgress(ctx context.Context) error {
 		if p := r.progress(); r.config.Method != MethodNone || p.Phase != PhaseFollowing {
 			r.config.OnProgress(p)
 		}
-		if err := sleep(ctx, lagInterval); err != nil {
+		if err := clock.Sleep(ctx, lagInterval); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,16 +13,22 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/resp"
 )
 
 const (
+	// lastDatabase is the highest number of a cluster's databases.
+	lastDatabase = 15
+	// silence is longer than a master is silent: it sends a PING every ten seconds.
+	silence = time.Minute
 	// defaultRedisPort is used where a URL names none.
 	defaultRedisPort = "6379"
 	// sourceTimeout ends waits for the source. A DUMP of the largest values takes seconds.
 	sourceTimeout = time.Minute
 )
 
-// Source is the Redis server that is imported from, or with Nodes a KataKV cluster.
+// Source is how to reach a Redis or Valkey server, or with Nodes a KataKV cluster.
 type Source struct {
 	// Addr is "host:port", or the path of a Unix socket.
 	Addr string
@@ -31,11 +38,11 @@ type Source struct {
 	Sentinels      *Sentinels
 	User, Password string
 	TLS            *tls.Config // nil without TLS
-	// Database is the only database to import; [AllDatabases] takes all.
+	// Database is the only database to copy; [AllDatabases] takes all.
 	Database int
 
 	// admit, if set, checks each new connection before it is used.
-	admit func(ctx context.Context, addr string, conn *client.Conn) error
+	admit func(ctx context.Context, addr string, conn *sourceConn) error
 }
 
 // AllDatabases stands for every database of the source.
@@ -65,11 +72,7 @@ func ParseSource(text string) (Source, error) {
 		if u.Hostname() == "" {
 			return s, fmt.Errorf("%s names no host: write %s://HOST:PORT", u.Redacted(), u.Scheme)
 		}
-		port := u.Port()
-		if port == "" {
-			port = defaultRedisPort
-		}
-		s.Addr = net.JoinHostPort(u.Hostname(), port)
+		s.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultRedisPort))
 		if u.Scheme == "rediss" {
 			s.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 		}
@@ -95,25 +98,35 @@ func (s *Source) at(addr string) Source {
 	return Source{Addr: addr, User: s.User, Password: s.Password, TLS: s.TLS, Database: s.Database}
 }
 
-// dial connects to the source. During a run it fails unless the server's identity is confirmed; see [gate].
-func (s *Source) dial(ctx context.Context) (*client.Conn, error) {
-	conn, err := s.open(ctx)
-	if err != nil || s.admit == nil {
-		return conn, err
+// dial connects to the server, with database 0 selected.
+func (s *Source) dial(ctx context.Context) (conn *sourceConn, err error) {
+	conn = &sourceConn{}
+	options := client.Options{Timeout: sourceTimeout, TLS: s.TLS, User: s.User, Password: s.Password}
+	if s.Nodes != nil {
+		conn.Conn, err = s.Nodes.dial(ctx, options)
+	} else {
+		conn.Conn, err = client.Dial(ctx, s.Addr, options)
 	}
-	if err := s.admit(ctx, s.Addr, conn); err != nil {
-		_ = conn.Close()
+	if err != nil {
 		return nil, err
+	}
+	if s.admit != nil {
+		if err := s.admit(ctx, s.Addr, conn); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
 	}
 	return conn, nil
 }
 
-func (s *Source) open(ctx context.Context) (*client.Conn, error) {
-	options := client.Options{Timeout: sourceTimeout, TLS: s.TLS, User: s.User, Password: s.Password}
-	if s.Nodes != nil {
-		return s.Nodes.dial(ctx, options)
+// Do executes one command on a new connection.
+func (s *Source) Do(ctx context.Context, args ...any) (client.Value, error) {
+	conn, err := s.dial(ctx)
+	if err != nil {
+		return client.Value{}, err
 	}
-	return client.Dial(ctx, s.Addr, options)
+	defer func() { _ = conn.Close() }()
+	return conn.Do(ctx, args...)
 }
 
 // signIn returns the command that signs in.
@@ -124,39 +137,12 @@ func (s *Source) signIn() []string {
 	return []string{"AUTH", s.User, s.Password}
 }
 
-// takes reports whether a database of the source is imported.
+// takes reports whether a database is copied.
 func (s *Source) takes(database int) bool {
 	return s.Database == AllDatabases || s.Database == database
 }
 
-// sourceConn is a connection to the source, which knows its selected database.
-type sourceConn struct {
-	*client.Conn
-	database int
-}
-
-// dialIn connects to the source, with database 0 selected.
-func (s *Source) dialIn(ctx context.Context) (*sourceConn, error) {
-	conn, err := s.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &sourceConn{Conn: conn}, nil
-}
-
-// choose selects a database.
-func (c *sourceConn) choose(ctx context.Context, database int) error {
-	if c.database == database {
-		return nil
-	}
-	if _, err := c.Do(ctx, "SELECT", database); err != nil {
-		return fmt.Errorf("choose database %d of the source: %w", database, err)
-	}
-	c.database = database
-	return nil
-}
-
-// dialPlain connects to the source for another protocol than that of commands and replies.
+// dialPlain connects for a stream of changes or messages, without authenticating.
 func (s *Source) dialPlain(ctx context.Context) (net.Conn, error) {
 	conn, err := s.openPlain(ctx)
 	if err != nil {
@@ -168,7 +154,7 @@ func (s *Source) dialPlain(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	_ = checked.Close()
-	return conn, nil
+	return impatient{Conn: conn}, nil
 }
 
 func (s *Source) openPlain(ctx context.Context) (net.Conn, error) {
@@ -181,4 +167,66 @@ func (s *Source) openPlain(ctx context.Context) (net.Conn, error) {
 		return dialer.DialContext(ctx, network, s.Addr)
 	}
 	return (&tls.Dialer{NetDialer: dialer, Config: s.TLS}).DialContext(ctx, network, s.Addr)
+}
+
+// databases returns the databases that may have keys to copy.
+func (s *Source) databases() []int {
+	if s.Database != AllDatabases {
+		return []int{s.Database}
+	}
+	var all []int
+	for n := range lastDatabase + 1 {
+		all = append(all, n)
+	}
+	return all
+}
+
+// impatient is a connection that fails when nothing comes for too long.
+type impatient struct{ net.Conn }
+
+// Read implements [net.Conn].
+func (c impatient) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(clock.Wall().Add(silence)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+// listen subscribes, and calls receive with each reply and message until that or the connection fails.
+func (s *Source) listen(ctx context.Context, command, channel string, receive func(net.Conn, resp.Value) error) error {
+	conn, err := s.dialPlain(ctx)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	defer func() { _ = conn.Close() }()
+	var words []byte
+	if s.Password != "" {
+		words = resp.AppendCommandStrings(nil, s.signIn()...)
+	}
+	words = resp.AppendCommandStrings(words, command, channel)
+	if _, err := conn.Write(words); err != nil {
+		return err
+	}
+	parser := resp.NewReplyParser(resp.DefaultReplyLimits())
+	for {
+		reply, err := parser.Next()
+		if errors.Is(err, resp.ErrIncomplete) {
+			n, err := conn.Read(parser.Space(1 << 10))
+			parser.Commit(n)
+			if err != nil {
+				return fmt.Errorf("receive events of the source: %w", err)
+			}
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if reply.Kind == resp.KindError {
+			return replyError(string(reply.Bytes))
+		}
+		if err := receive(conn, reply); err != nil {
+			return err
+		}
+	}
 }

@@ -31,9 +31,6 @@ var errStagingLost = errors.New("the staging key of a large value disappeared be
 // replacement replaces a key atomically by a collection that is too large for one command. It assembles the collection
 // under a staging key in the same slot and then renames that, which copies nothing in KataKV or Redis. Readers, and
 // whoever takes over after a crash, find the old value or the new one.
-//
-// Every piece after the first begins by renaming the staging key to itself. This fails if the key has disappeared, so a
-// collection that lacks its earlier pieces is never published.
 type replacement struct {
 	key     string
 	value   *rdb.Value
@@ -87,36 +84,32 @@ func (p *replacement) attempt(ctx context.Context) error {
 // stage writes all pieces to the staging key. No piece is in flight when it returns.
 func (p *replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
-	var mu sync.Mutex
-	var failure error
-	fail := func(err error) (failed bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		if failure == nil {
-			failure = err
-		}
-		return failure != nil
-	}
+	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
+	defer fail(nil)
 	room := make(chan struct{}, p.parallel)
 	var guard [][]any
 	for piece := range pieces(name, p.value) {
 		repeatable := unordered[piece[0][0]]
 		commands := append(append(guard, piece...), []any{"PEXPIRE", name, stagingLife.Milliseconds()})
 		room <- struct{}{}
-		if fail(nil) {
+		if failure.Err() != nil {
 			break
 		}
 		group.Go(func() {
-			fail(p.execute(ctx, commands, repeatable))
+			if err := p.execute(ctx, commands, repeatable); err != nil {
+				fail(err)
+			}
 			<-room
 		})
 		if !repeatable || guard == nil {
 			group.Wait()
 		}
+		// Renaming the staging key to itself fails if it has disappeared, so a collection that lacks its earlier
+		// pieces is never published.
 		guard = [][]any{{"RENAME", name, name}}
 	}
 	group.Wait()
-	return failure
+	return context.Cause(failure)
 }
 
 // unordered are the commands that may add elements to a collection in any order, and more than once.

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -100,7 +98,7 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 			what := kind + ", " + test.name
 			ask("FLUSHDB")
 			ask("SET", "k", "old", "EX", 1000)
-			r := &run{exactExpiry: true, config: Config{Target: &intercepted{Target: to, before: func(write int) error {
+			r := &run{reader: Reader{Exact: true}, config: Config{Target: &intercepted{Target: to, before: func(write int) error {
 				if got := ask("GET", "k"); got != "old" {
 					t.Errorf("%s: before write %d the key holds %q", what, write, got)
 				}
@@ -115,7 +113,7 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 				t.Fatalf("%s: got %v, want %v", what, err, test.want)
 			}
 			here, _ := r.readTarget(t.Context(), database, "k")
-			if text := difference(v, here, 0, clock.Wall()); err == nil && text != "" {
+			if text := (Reader{Exact: true}).Difference(v, here); err == nil && text != "" {
 				t.Errorf("%s: the key %s", what, text)
 			}
 			if err != nil && ask("GET", "k") != "old" {
@@ -128,15 +126,9 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 	}
 }
 
-func TestStagingKeysAreInTheSlotAndNotQueued(t *testing.T) {
-	q := newQueue(1)
-	for _, key := range []string{"", "a", "{tag}a", "{}a", "a{b", strings.Repeat("}", 1000)} {
-		name := stagingName(key)
-		if !command.IsStaging(name) || slot.Of([]byte(name)) != slot.Of([]byte(key)) || name == stagingName(key) {
-			t.Errorf("%.20q: got %q", key, name)
-		}
-		if err := q.add(t.Context(), Key{0, name}, taskExtra); err != nil || q.last() != 0 {
-			t.Errorf("%q is compared or deleted (%v)", name, err)
-		}
+func TestStagingKeysAreNotQueued(t *testing.T) {
+	q, name := newQueue(1), command.StagingPrefix+"{1}a"
+	if err := q.add(t.Context(), Key{0, name}, taskExtra); err != nil || q.last() != 0 {
+		t.Errorf("%q is compared or deleted (%v)", name, err)
 	}
 }

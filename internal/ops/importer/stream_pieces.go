@@ -46,11 +46,7 @@ func inPieces(commands iter.Seq[[]any]) iter.Seq[[][]any] {
 		for command := range commands {
 			piece = append(piece, command)
 			words += len(command)
-			for _, word := range command {
-				if text, ok := word.([]byte); ok {
-					bytes += len(text)
-				}
-			}
+			bytes += commandBytes(command)
 			if words >= maxPieceWords || bytes >= maxPieceBytes {
 				if !yield(piece) {
 					return
@@ -64,6 +60,7 @@ func inPieces(commands iter.Seq[[]any]) iter.Seq[[][]any] {
 	}
 }
 
+// idText formats the id of a stream entry.
 func idText(id rdb.ID) string {
 	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
 }
@@ -163,20 +160,4 @@ func idempotencyRecords(key string, s *rdb.Stream) (rest *rdb.Idempotency, comma
 	}
 	rest.Added -= min(rest.Added, uint64(len(commands))) // XIDMPRECORD counts them
 	return rest, commands
-}
-
-// forOlderStreams translates a command of the change feed or of streamPieces for a server without XNACK and
-// XIDMPRECORD. The result matches [rdb.Stream.Older].
-func forOlderStreams(args []any) []any {
-	name, _ := args[0].(string)
-	if word, ok := args[0].([]byte); ok {
-		name = string(word)
-	}
-	switch {
-	case name == "XIDMPRECORD", name == "XCFGSET":
-		return []any{"XLEN", args[1]} // callers expect one reply for each command
-	case name == "XNACK" && len(args) == 10: // XNACK key group FAIL IDS 1 id RETRYCOUNT count FORCE
-		return []any{"XCLAIM", args[1], args[2], "", 0, args[6], "TIME", 0, "RETRYCOUNT", args[8], "FORCE", "JUSTID"}
-	}
-	return args
 }

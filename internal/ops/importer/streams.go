@@ -40,14 +40,13 @@ func essence(s *rdb.Stream) *rdb.Stream {
 
 // streamPages compares a large stream of the target, a page at a time.
 type streamPages struct {
-	run      *run
-	database int
-	key      string
+	do  Executor
+	key string
 }
 
 func (p *streamPages) ask(ctx context.Context, args ...any) ([]client.Value, error) {
-	answer := p.run.config.Target.run(ctx, p.database, [][]any{args})[0]
-	return answer.value.Elems, answer.err
+	reply, err := p.do(ctx, args...)
+	return reply.Elems, err
 }
 
 // difference compares what [essence] has, but for the times at which pending entries were delivered.
@@ -81,16 +80,6 @@ func (p *streamPages) difference(ctx context.Context, s *rdb.Stream) (string, er
 		}
 	}
 	return "", nil
-}
-
-// field returns a field of a reply such as that of XINFO.
-func field(reply client.Value, name string) client.Value {
-	for i := 0; i+1 < len(reply.Elems); i += 2 {
-		if reply.Elems[i].Text() == name {
-			return reply.Elems[i+1]
-		}
-	}
-	return client.Value{}
 }
 
 // entriesDifference describes the first entry that differs, or returns "".
@@ -129,6 +118,7 @@ func following(id rdb.ID) rdb.ID {
 	return id
 }
 
+// sameEntry compares an entry with one in a reply to XRANGE.
 func sameEntry(e *rdb.Entry, here client.Value) bool {
 	return len(here.Elems) == 2 && here.Elems[0].Text() == idText(e.ID) &&
 		slices.EqualFunc(e.Fields, here.Elems[1].Elems,

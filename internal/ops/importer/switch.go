@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -174,7 +173,7 @@ func (r *run) waitForJobs(ctx context.Context) error {
 				}
 			}
 		}
-		if err := sleep(ctx, settlePause); err != nil {
+		if err := clock.Sleep(ctx, settlePause); err != nil {
 			return err
 		}
 	}
@@ -219,7 +218,7 @@ func (r *run) checkOpen(ctx context.Context) error {
 	}
 	for _, m := range r.masters.all {
 		if closed, err := m.isClosed(ctx); err == nil && closed { // some masters do not tell
-			return lasting("%s was closed for writes by a switch, so clients may use the cluster now, and this "+
+			return permanentf("%s was closed for writes by a switch, so clients may use the cluster now, and this "+
 				"import would bring old values back. If clients still use the source, let it take writes again by "+
 				"CONFIG SET min-slaves-to-write 0, also on its replicas, and start the import again", m.Addr)
 		}
@@ -229,12 +228,7 @@ func (r *run) checkOpen(ctx context.Context) error {
 
 // isClosed reports whether a switch has closed a master.
 func (m *master) isClosed(ctx context.Context) (bool, error) {
-	conn, err := m.dial(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = conn.Close() }()
-	reply, err := conn.Do(ctx, "CONFIG", "GET", "min-slaves-to-write")
+	reply, err := m.Do(ctx, "CONFIG", "GET", "min-slaves-to-write")
 	return len(reply.Elems) == 2 && reply.Elems[1].Text() == strconv.Itoa(absentReplicas), err
 }
 
@@ -259,7 +253,7 @@ func (r *run) closeSource(ctx context.Context) error {
 		return nil
 	}
 	if f, ok := r.masters.all[0].changes.(*feed); ok {
-		return r.insist(ctx, func() error { return f.closeCluster(ctx, r.config.Switch) })
+		return r.insist(ctx, func() error { return f.setReadOnly(ctx, true) })
 	}
 	for _, m := range r.masters.all {
 		if err := r.insist(ctx, func() error { return r.closeServer(ctx, m.Source) }); err != nil {
@@ -288,7 +282,7 @@ func (r *run) closeServer(ctx context.Context, m Source) error {
 	for _, w := range wanted { // the old names work in all versions
 		reply, err := conn.Do(ctx, "CONFIG", "GET", w.setting)
 		if err != nil || len(reply.Elems) < 2 {
-			return r.cannotClose(err)
+			return cannotClose(err)
 		}
 		now := reply.Elems[1].Text()
 		if now == strconv.Itoa(absentReplicas) { // an earlier switch was killed
@@ -306,10 +300,10 @@ func (r *run) closeServer(ctx context.Context, m Source) error {
 			})
 		}
 		if _, err := conn.Do(ctx, "CONFIG", "SET", w.setting, w.value); err != nil {
-			if _, refused := errors.AsType[*client.ReplyError](err); refused {
+			if isReply(err) {
 				s.Reopen = before
 			}
-			return r.cannotClose(err)
+			return cannotClose(err)
 		}
 	}
 	return nil
@@ -317,16 +311,15 @@ func (r *run) closeServer(ctx context.Context, m Source) error {
 
 // cannotClose returns the error for a master that does not let itself be closed for writes, unless only the connection
 // has failed.
-func (r *run) cannotClose(err error) error {
-	var refused *client.ReplyError
-	if err != nil && !errors.As(err, &refused) {
+func cannotClose(err error) error {
+	if err != nil && !isReply(err) {
 		return err
 	}
 	why := "CONFIG GET does not know min-slaves-to-write"
 	if err != nil {
 		why = err.Error()
 	}
-	return lasting("the source does not let itself be closed for writes (%s): stop all clients that write to it, "+
+	return permanentf("the source does not let itself be closed for writes (%s): stop all clients that write to it, "+
 		"then switch with --writers-stopped", why)
 }
 
@@ -356,13 +349,9 @@ func (r *run) reopen(ctx context.Context, command Reopening) error {
 	server := r.config.Source.at(command.Addr)
 	open := func() error {
 		if f, ok := r.masters.all[0].changes.(*feed); ok {
-			return f.openCluster(ctx)
+			return f.setReadOnly(ctx, false)
 		}
-		conn, err := server.dial(ctx)
-		if err == nil {
-			_, err = conn.Do(ctx, "CONFIG", "SET", command.Words[2], command.Words[3])
-			_ = conn.Close()
-		}
+		_, err := server.Do(ctx, "CONFIG", "SET", command.Words[2], command.Words[3])
 		return err
 	}
 	for {
@@ -370,7 +359,7 @@ func (r *run) reopen(ctx context.Context, command Reopening) error {
 		if err == nil {
 			return nil
 		}
-		if sleep(ctx, reopenPause) != nil {
+		if clock.Sleep(ctx, reopenPause) != nil {
 			return fmt.Errorf("%s may still refuse writes: let it take them again by %s: %w", command.Addr,
 				strings.Join(command.Words, " "), err)
 		}

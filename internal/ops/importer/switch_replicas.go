@@ -15,7 +15,7 @@ func (r *run) closeReplicas(ctx context.Context) error {
 	}
 	for _, m := range r.masters.all {
 		var info serverInfo
-		if err := r.insist(ctx, func() (err error) { info, err = m.currentInfo(ctx); return err }); err != nil {
+		if err := r.insist(ctx, func() (err error) { info, err = m.readInfo(ctx); return err }); err != nil {
 			return err
 		}
 		_, remembered := r.replicas.snapshot()

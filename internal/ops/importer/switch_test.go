@@ -87,8 +87,13 @@ func TestCloseWithoutAnswer(t *testing.T) {
 	}
 }
 
+// named is a target that only has a name.
+type named struct{ Target }
+
+func (named) name() string { return "the target" }
+
 func TestNoSwitchWithoutRefusedKeys(t *testing.T) {
-	r := &run{config: Config{Switch: &Switch{}, Target: &server{}}}
+	r := &run{config: Config{Switch: &Switch{}, Target: named{}}}
 	if err := r.checkRefused(); err != nil {
 		t.Error(err)
 	}
@@ -174,7 +179,7 @@ func TestWaitsOfTheSwitchSurviveBrokenConnections(t *testing.T) {
 type restarting struct {
 	noChanges
 	once   sync.Once
-	source *client.Conn
+	source *sourceConn
 }
 
 func (f *restarting) catchUp(ctx context.Context) (err error) {

@@ -199,11 +199,7 @@ func (r *run) writeTransactions(ctx context.Context, database int, transactions 
 	commands := make([][][]any, len(transactions))
 	for i, values := range transactions {
 		for _, v := range values {
-			if v.value.payload == nil {
-				commands[i] = append(commands[i], []any{"DEL", v.entry.key.Name})
-			} else {
-				commands[i] = append(commands[i], v.restore())
-			}
+			commands[i] = append(commands[i], v.restore())
 		}
 	}
 	for i, err := range r.config.Target.transactAll(ctx, r.databaseFor(database), commands) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -85,7 +87,7 @@ func TestDifferences(t *testing.T) {
 func TestKeyExpiresWhileItIsRead(t *testing.T) {
 	dumped := client.Value{Bytes: list("a")}
 	for _, left := range []int64{0, -2} {
-		if v := (&run{}).valueOf(dumped, client.Value{Int: left}); v.payload != nil && v.expires == 0 {
+		if v := (Reader{}).valueOf(dumped, client.Value{Int: left}); v.payload != nil && v.expires == 0 {
 			t.Errorf("PTTL answers %d, and the key would be copied to live for ever", left)
 		}
 	}
@@ -97,7 +99,7 @@ func TestCollectionWithoutElementsIsNoKey(t *testing.T) {
 		payload []byte
 		exists  bool
 	}{{hash(), false}, {list(), false}, {list(""), true}, {rdb.NewString(nil).Payload(), true}, {damaged, true}} {
-		v := (&run{}).valueOf(client.Value{Bytes: test.payload}, client.Value{Int: -1})
+		v := (Reader{}).valueOf(client.Value{Bytes: test.payload}, client.Value{Int: -1})
 		if exists := v.payload != nil; exists != test.exists {
 			t.Errorf("%q: exists is %v, want %v", test.payload, exists, test.exists)
 		}
@@ -149,30 +151,11 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 	}
 }
 
-func TestParseSource(t *testing.T) {
-	tests := []struct{ url, want string }{
-		{"redis://old", "old:6379 - - -1 false"},
-		{"redis://ann:se%40cret@old:7000/3", "old:7000 ann se@cret 3 false"},
-		{"rediss://[::1]:7000", "[::1]:7000 - - -1 true"},
-		{"unix:///run/redis.sock", "/run/redis.sock - - -1 false"},
-		{"old:6379", "error"},
-		{"http://old", "error"},
-		{"redis://", "error"},
-		{"redis://old/three", "error"},
-		{"unix://run/redis.sock", "error"},
-	}
-	for _, test := range tests {
-		s, err := ParseSource(test.url)
-		or := func(text string) string { return strings.Join(strings.Fields(text + " -")[:1], "") }
-		got := fmt.Sprintf("%s %s %s %d %v", s.Addr, or(s.User), or(s.Password), s.Database, s.TLS != nil)
-		if err != nil {
-			got = "error"
+func TestStagingKeysAreInTheSlot(t *testing.T) {
+	for _, key := range []string{"", "a", "{tag}a", "{}a", "a{b", strings.Repeat("}", 1000)} {
+		name := stagingName(key)
+		if !command.IsStaging(name) || slot.Of([]byte(name)) != slot.Of([]byte(key)) || name == stagingName(key) {
+			t.Errorf("%.20q: got %q", key, name)
 		}
-		if got != test.want {
-			t.Errorf("%s: got %s, want %s", test.url, got, test.want)
-		}
-	}
-	if _, err := ParseSource("http://ann:secret@old"); err == nil || strings.Contains(err.Error(), "secret") {
-		t.Errorf("the error tells the password: %v", err)
 	}
 }

@@ -5,13 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
-
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 const (
@@ -23,12 +16,6 @@ const (
 	askedKeys = 64
 	// batchBytes is about how many bytes of values a batch may have.
 	batchBytes = 1 << 20
-
-	// lateWrite is how long a write of unknown outcome may still take effect. A node that has not noticed the end of
-	// the connection, as behind a proxy, may propose it until shortly before the request timeout.
-	lateWrite = katakv.DefaultRequestTimeout + time.Second
-	// lastPause is the longest pause before something is tried again.
-	lastPause = 2 * time.Second
 )
 
 // worker copies the keys of a lane.
@@ -67,40 +54,6 @@ func (w *worker) disconnect() {
 	}
 }
 
-// insist does something until it succeeds, or until nothing has succeeded for too long.
-func (r *run) insist(ctx context.Context, do func() error) error {
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, lastPause) {
-		err := do()
-		if err == nil {
-			r.succeeded()
-			return nil
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if errors.Is(err, client.ErrUnknown) {
-			pause = max(pause, lateWrite)
-		}
-		if err := r.failed(err); err != nil {
-			return err
-		}
-		if err := sleep(ctx, pause); err != nil {
-			return err
-		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // process copies or compares the keys of a batch: those of each master and database together. After an error the next
 // attempt connects to the source again, since this connection may be broken, or have replies that nobody took.
 func (w *worker) process(ctx context.Context, batch []entry) (err error) {
@@ -130,7 +83,7 @@ func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 		if err == nil {
 			err = w.processPlace(ctx, conn, at.database, entries)
 		}
-		if redirected(err) == "MOVED" {
+		if hasPrefix(err, "MOVED") {
 			err = errors.Join(err, w.run.masters.refresh(ctx)) // the batch is tried again
 		}
 		if err != nil {
@@ -196,15 +149,6 @@ func (w *worker) connect(ctx context.Context, m *master, database int) (*sourceC
 	return conn, conn.choose(ctx, database)
 }
 
-// redirected returns the prefix of an error that says that another master has the key, or "".
-func redirected(err error) string {
-	var reply *client.ReplyError
-	if errors.As(err, &reply) && (reply.Prefix == "MOVED" || reply.Prefix == "ASK") {
-		return reply.Prefix
-	}
-	return ""
-}
-
 // processPlace copies or compares keys that are in one database of one master. It follows large ones that have changed,
 // or may change before they are written, instead of reading them again after each change; see readFollowed.
 func (w *worker) processPlace(ctx context.Context, conn *sourceConn, database int, entries []entry) error {
@@ -250,14 +194,17 @@ func (w *worker) read(
 	for len(entries) > 0 {
 		asked := entries[:min(len(entries), w.fitting(askedKeys))]
 		entries = entries[len(asked):]
-		if err := w.ask(ctx, conn, asked); err != nil {
+		for _, e := range asked {
+			err = cmp.Or(err, w.run.reader.Send(conn, e.key.Name))
+		}
+		if err := cmp.Or(err, conn.Flush(ctx)); err != nil {
 			return nil, err
 		}
 		for _, e := range asked {
-			v, err := w.receive(ctx, conn, e.key.Name)
+			v, err := w.run.reader.Receive(ctx, conn, e.key.Name)
 			w.largest = max(w.largest, len(v.payload))
 			switch {
-			case redirected(err) == "ASK":
+			case hasPrefix(err, "ASK"):
 				apart, err = append(apart, sized{e, 0}), nil
 			case isRefusal(err) && w.run.config.Source.Nodes != nil: // too large for DUMP
 				apart, err = append(apart, sized{e, hugeBytes}), nil
@@ -308,7 +255,7 @@ func (w *worker) withoutLarge(
 	}
 	for i, size := range sizes {
 		switch {
-		case size.value.Int >= pagedBytes, redirected(size.err) == "ASK":
+		case size.value.Int >= pagedBytes, hasPrefix(size.err, "ASK"):
 			apart = append(apart, sized{entries[i], int(size.value.Int)})
 		case size.err != nil:
 			return nil, nil, fmt.Errorf("read the size of key %.60q of the source: %w", keys[i], size.err)
@@ -346,81 +293,32 @@ func (w *worker) readLarge(ctx context.Context, keys []Key) error {
 // fitting returns how many keys to work on at a time, at most n: fewer while values are large.
 func (w *worker) fitting(n int) int { return max(1, min(n, batchBytes/max(w.largest, 1))) }
 
-// ask asks the source for values.
-func (w *worker) ask(ctx context.Context, conn *sourceConn, entries []entry) error {
-	expiry := w.run.expiryCommand()
+// withoutPresent leaves out the entries of keys that only had to exist at the source, and do.
+func (w *worker) withoutPresent(ctx context.Context, conn *sourceConn, entries []entry) (left []entry, err error) {
+	var keys []string
 	for _, e := range entries {
-		if err := errors.Join(conn.Send("DUMP", e.key.Name), conn.Send(expiry, e.key.Name)); err != nil {
-			return err
+		if e.task <= taskExtra {
+			keys = append(keys, e.key.Name)
 		}
 	}
-	return conn.Flush(ctx)
-}
-
-// withoutPresent leaves out the entries of keys that only had to exist at the source, and do.
-func (w *worker) withoutPresent(ctx context.Context, conn *sourceConn, entries []entry) ([]entry, error) {
-	only := func(e entry) bool { return e.task <= taskExtra }
-	if !slices.ContainsFunc(entries, only) {
+	if len(keys) == 0 {
 		return entries, nil
 	}
-	for _, e := range entries {
-		if only(e) {
-			if err := conn.Send("EXISTS", e.key.Name); err != nil {
-				return nil, err
-			}
-		}
-	}
-	if err := conn.Flush(ctx); err != nil {
+	results, err := conn.pipeline(ctx, false, forEach(keys, "EXISTS")...)
+	if err != nil {
 		return nil, err
 	}
-	var left []entry
 	for _, e := range entries {
-		if only(e) {
-			reply, err := conn.Receive(ctx)
-			if err != nil && redirected(err) != "ASK" {
-				return nil, err
-			}
-			if err == nil && reply.Int > 0 {
-				continue
-			}
+		var exists result
+		if e.task <= taskExtra {
+			exists, results = results[0], results[1:]
 		}
-		left = append(left, e)
+		if exists.err != nil && !hasPrefix(exists.err, "ASK") { // a key that has migrated is read at its new master
+			return nil, exists.err
+		}
+		if exists.value.Int == 0 {
+			left = append(left, e)
+		}
 	}
 	return left, nil
-}
-
-// receive returns the value of the next key.
-func (w *worker) receive(ctx context.Context, conn *sourceConn, key string) (value, error) {
-	dumped, err := conn.Receive(ctx)
-	expires, expiryErr := conn.Receive(ctx)
-	if err := cmp.Or(err, expiryErr); err != nil {
-		return value{}, fmt.Errorf("read key %.60q of the source: %w", key, err)
-	}
-	return w.run.valueOf(dumped, expires), nil
-}
-
-// expiryCommand returns the command that tells when a key expires. Both sides are asked in the same way.
-func (r *run) expiryCommand() string {
-	if r.exactExpiry {
-		return "PEXPIRETIME"
-	}
-	return "PTTL"
-}
-
-// absent is what the commands that tell an expiry answer for a key or field that does not exist.
-const absent = -2
-
-// valueOf makes a value of the replies to DUMP and expiryCommand. The key may have expired between the two.
-func (r *run) valueOf(dumped, expires client.Value) value {
-	if expires.Int == absent || rdb.HoldsNothing(dumped.Bytes) {
-		return value{}
-	}
-	v := value{payload: dumped.Bytes}
-	if expires.Int >= 0 {
-		v.expires = expires.Int
-		if !r.exactExpiry {
-			v.expires += clock.Wall().UnixMilli()
-		}
-	}
-	return v
 }

@@ -1,14 +1,22 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+const (
+	// maxPayloadBytes is the size up to which a value is written by one RESTORE. Larger collections are written in
+	// pieces: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
+	maxPayloadBytes = 64 << 10
+	// piecesAtOnce is how many pieces of a value are written at a time, if their order does not matter.
+	piecesAtOnce = 8
 )
 
 // read is a key with its value at the source.
@@ -20,8 +28,11 @@ type read struct {
 // isCompared reports whether the value is written only if the target has another one.
 func (v *read) isCompared() bool { return v.entry.task.compares() && v.value.refusal == nil }
 
-// restore returns the command that writes the whole value.
+// restore returns the command that writes the whole value, or deletes the key if there is none.
 func (v *read) restore() []any {
+	if v.value.payload == nil {
+		return []any{"DEL", v.entry.key.Name}
+	}
 	return []any{
 		"RESTORE", v.entry.key.Name, strconv.FormatInt(v.value.expires, 10), v.value.payload, "REPLACE", "ABSTTL",
 	}
@@ -44,15 +55,9 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	var commands [][]any
 	var places []int // of the values that commands write
 	for i, v := range values {
-		switch {
-		case v.value.payload == nil:
-			commands = append(commands, []any{"DEL", v.entry.key.Name})
-		case len(v.value.payload) <= maxPayloadBytes:
-			commands = append(commands, v.restore())
-		default:
-			continue
+		if len(v.value.payload) <= maxPayloadBytes {
+			commands, places = append(commands, v.restore()), append(places, i)
 		}
-		places = append(places, i)
 	}
 	failures := make([]error, len(values))
 	written := make([]bool, len(values))
@@ -78,7 +83,10 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 		}
 		left = append(left, []any{"DEL", v.entry.key.Name})
 	}
-	return r.remove(ctx, into, left)
+	if len(left) == 0 {
+		return nil
+	}
+	return firstError(r.config.Target.run(ctx, into, left)) // rejected keys must not keep their earlier values
 }
 
 // changesSilently reports whether a value may change without an event: consumers take entries of a stream so.
@@ -96,36 +104,16 @@ func (r *run) mayBeReconfigured(v value) bool {
 	return err == nil && parsed.Stream.Idempotency.Configured()
 }
 
-// remove deletes the earlier values of refused keys.
-func (r *run) remove(ctx context.Context, database int, commands [][]any) error {
-	if len(commands) == 0 {
-		return nil
-	}
-	for _, result := range r.config.Target.run(ctx, database, commands) {
-		if result.err != nil {
-			return result.err
-		}
-	}
-	return nil
-}
-
 // awaitsChange reports whether a key that differs is left as it is for now. If its change is on its way together with
 // others, it must not come before them; if there is none, the key is copied once that is known, see [run.settled].
 func (r *run) awaitsChange() bool { return r.queue.together && !r.closed.Load() }
-
-// isRefusal reports whether the target will never take a value, or could not read it.
-func isRefusal(err error) bool {
-	var reply *client.ReplyError
-	var unreadable *katakv.Error
-	return errors.As(err, &reply) && reply.Prefix == "ERR" || errors.As(err, &unreadable)
-}
 
 // withoutEqual compares the values that are to be compared, and leaves out those that are equal at both sides.
 func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]read, error) {
 	var commands [][]any
 	for _, v := range values {
 		if v.isCompared() && len(v.value.payload) <= maxPayloadBytes {
-			commands = append(commands, []any{"DUMP", v.entry.key.Name}, []any{r.expiryCommand(), v.entry.key.Name})
+			commands = append(commands, []any{"DUMP", v.entry.key.Name}, []any{r.reader.expiryCommand(), v.entry.key.Name})
 		}
 	}
 	var here []result
@@ -144,7 +132,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 			text, err = r.largeDifference(ctx, database, v.entry.key.Name, v.value)
 		default:
 			err = errors.Join(here[0].err, here[1].err)
-			text = difference(v.value, r.valueOf(here[0].value, here[1].value), r.tolerance(), clock.Wall())
+			text = r.reader.Difference(v.value, r.reader.valueOf(here[0].value, here[1].value))
 			here = here[2:]
 		}
 		if isRefusal(err) {
@@ -162,4 +150,107 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		r.compared(v.entry, text)
 	}
 	return left, nil
+}
+
+// largeDifference compares a large collection. Reading all of it at once would hold up the target's other
+// commands, so it is read in pages; meanwhile nobody writes it.
+func (r *run) largeDifference(ctx context.Context, database int, key string, source value) (string, error) {
+	if len(source.payload) == 0 || source.payload[0] == rdb.StringForm { // there is nothing to divide
+		here, err := r.readTarget(ctx, database, key)
+		return r.reader.Difference(source, here), err
+	}
+	v, refused := parseValue(source.payload)
+	if refused != nil {
+		return "cannot be read at the source: " + refused.Error(), nil
+	}
+	answers := r.config.Target.run(ctx, database, [][]any{{"TYPE", key}, {r.reader.expiryCommand(), key}})
+	if err := errors.Join(answers[0].err, answers[1].err); err != nil {
+		return "", err
+	}
+	// With the source's payload only existence and expiry are compared.
+	here := r.reader.valueOf(client.Value{Bytes: source.payload}, answers[1].value)
+	if text := r.reader.Difference(source, here); text != "" || here.payload == nil {
+		return text, nil
+	}
+	ask := func(ctx context.Context, args ...any) (client.Value, error) {
+		answer := r.config.Target.run(ctx, database, [][]any{args})[0]
+		return answer.value, answer.err
+	}
+	text, err := differenceInPages(ctx, ask, key, &v, answers[0].value.Text())
+	if isPast(here.expires, clock.Wall()) { // it may have been gone before all was read
+		return "", nil
+	}
+	return text, err
+}
+
+// readTarget reads a whole value of the target.
+func (r *run) readTarget(ctx context.Context, database int, key string) (value, error) {
+	answers := r.config.Target.run(ctx, database, [][]any{{"DUMP", key}, {r.reader.expiryCommand(), key}})
+	return r.reader.valueOf(answers[0].value, answers[1].value), errors.Join(answers[0].err, answers[1].err)
+}
+
+// writePieces replaces a key by a large value, atomically: a string by SET, a collection by a [replacement].
+func (r *run) writePieces(ctx context.Context, database int, v read) error {
+	parsed, refused := parseValue(v.value.payload)
+	if refused != nil {
+		return refused
+	}
+	if parsed.Type == rdb.String {
+		set := []any{"SET", v.entry.key.Name, parsed.Text}
+		if v.value.expires != 0 {
+			set = append(set, "PXAT", v.value.expires)
+		}
+		return r.config.Target.do(ctx, database, set)
+	}
+	if parsed.Lost != "" {
+		r.loses(v.entry.key, parsed.Lost)
+	}
+	write := func() error {
+		return (&replacement{
+			key: v.entry.key.Name, value: &parsed, expires: v.value.expires, parallel: piecesAtOnce,
+			execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
+				return r.writePiece(ctx, database, commands, repeatable)
+			},
+		}).write(ctx)
+	}
+	err := write()
+	if parsed.Type != rdb.StreamType || !isRefusal(err) {
+		return err
+	}
+	// An older target may not take the first piece.
+	idempotent := parsed.Stream.Idempotency != nil
+	parsed.Stream = parsed.Stream.Older()
+	if err = write(); isRefusal(err) {
+		v.value.payload = payloadOf(&parsed)
+		err = r.config.Target.do(ctx, database, v.restore())
+	}
+	if err == nil && idempotent {
+		r.loses(v.entry.key, "idempotency ids")
+	}
+	return err
+}
+
+// writePiece writes a piece as a transaction. A repeatable piece is retried until its outcome is known: after an error
+// all pieces are written again, and a busy cluster would never get to the end of a large value. Retries end before the
+// staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
+func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
+	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
+		return r.config.Target.do(ctx, database, commands[0])
+	}
+	if !repeatable {
+		return r.config.Target.transact(ctx, database, commands)
+	}
+	var final error
+	began := clock.Wall()
+	err := r.insist(ctx, func() error {
+		if clock.Wall().Sub(began) > stagingLife/2 {
+			return nil
+		}
+		final = r.config.Target.transact(ctx, database, commands)
+		if errors.Is(final, client.ErrUnknown) && !errors.Is(final, errPartly) {
+			return final
+		}
+		return nil
+	})
+	return cmp.Or(err, final)
 }

@@ -1,0 +1,62 @@
+package importer
+
+import (
+	"errors"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+const (
+	// firstPageElements is the size of the first page, as elements may be huge. Later pages adapt to their size.
+	firstPageElements = 4
+	// maxFinishingSteps bounds the reads after the last page that catch up with a collection that keeps changing.
+	maxFinishingSteps = 64
+)
+
+// errChanged says that a paged read was spoiled by a change that cannot be applied to a partly read collection.
+var errChanged = errors.New("it keeps changing in ways that a read in pages cannot follow")
+
+// collector assembles one type of collection from pages and changes.
+type collector interface {
+	// next returns the commands for the next page of about n elements.
+	next(n int) [][]any
+	// apply applies a replicated command, whose name is in lower case. It returns false if it cannot.
+	apply(name string, args [][]byte) bool
+	// take takes the replies to next, after all changes before them were applied. It reports whether the collection is
+	// complete, or returns errChanged.
+	take(replies []client.Value) (complete bool, err error)
+	// value returns the complete collection.
+	value() *rdb.Value
+}
+
+// Options describe the source of a collection.
+type Options struct {
+	Tracked     bool // every change between two pages is passed to Apply
+	FieldExpiry bool // the server has HPEXPIRETIME
+}
+
+// New returns a collector for a key whose TYPE is kind, or nil if that type has no pages.
+func New(kind, key string, o Options) collector {
+	switch kind {
+	case "list":
+		return &listCollector{key: key}
+	case "set", "hash":
+		return &mapCollector{
+			key: key, isSet: kind == "set", elements: map[string]mapElement{}, cursor: "0", expiring: o.FieldExpiry,
+		}
+	case "zset":
+		return &sortedCollector{
+			key: key, tracked: o.Tracked, scores: map[string]float64{}, uncertain: map[string]bool{}, cursor: "0",
+		}
+	case "stream":
+		return &streamCollector{key: key}
+	}
+	return nil
+}
+
+// NeedsDump reports whether a complete collector lacks idempotency ids of a stream, which only DUMP returns.
+func NeedsDump(c collector) bool {
+	s, ok := c.(*streamCollector)
+	return ok && s.needsDump
+}

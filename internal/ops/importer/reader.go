@@ -1,0 +1,67 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Reader reads values with their expiries. Both sides of a copy must be read in the same way.
+type Reader struct {
+	// Exact is set if the servers have PEXPIRETIME. Otherwise expiries are computed from PTTL.
+	Exact bool
+}
+
+// expiryCommand returns the command that reads a key's expiry.
+func (r Reader) expiryCommand() string {
+	if r.Exact {
+		return "PEXPIRETIME"
+	}
+	return "PTTL"
+}
+
+// Send buffers the commands that read a key. The caller flushes them, and then calls Receive for each key.
+func (r Reader) Send(conn *sourceConn, key string) error {
+	return errors.Join(conn.Send("DUMP", key), conn.Send(r.expiryCommand(), key))
+}
+
+// Receive returns the value of the next key.
+func (r Reader) Receive(ctx context.Context, conn *sourceConn, key string) (value, error) {
+	dumped, err := conn.Receive(ctx)
+	expires, expiryErr := conn.Receive(ctx)
+	if err := cmp.Or(err, expiryErr); err != nil {
+		return value{}, fmt.Errorf("read key %.60q of the source: %w", key, err)
+	}
+	return r.valueOf(dumped, expires), nil
+}
+
+// absent is what the commands that tell an expiry answer for a key or field that does not exist.
+const absent = -2
+
+// valueOf makes a value of the replies to DUMP and expiryCommand. The key may have expired between the two.
+func (r Reader) valueOf(dumped, expires client.Value) value {
+	if expires.Int == absent || rdb.HoldsNothing(dumped.Bytes) {
+		return value{}
+	}
+	v := value{payload: dumped.Bytes}
+	if expires.Int >= 0 {
+		v.expires = expires.Int
+		if !r.Exact {
+			v.expires += clock.Wall().UnixMilli()
+		}
+	}
+	return v
+}
+
+// Difference describes how the target's value differs from the source's, or returns "".
+func (r Reader) Difference(source, target value) string {
+	if r.Exact {
+		return difference(source, target, 0, clock.Wall())
+	}
+	return difference(source, target, expiryTolerance, clock.Wall())
+}
