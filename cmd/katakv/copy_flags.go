@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy"
 )
 
 // copyFlags are the flags that imports and exports have in common. Each command registers those whose help differs.
@@ -32,7 +32,7 @@ func (f *copyFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: delete keys without a confirmation prompt")
 	f.redis.register(cmd)
-	flags.DurationVar(&f.giveUpAfter, "give-up-after", importer.DefaultGiveUpAfter,
+	flags.DurationVar(&f.giveUpAfter, "give-up-after", keycopy.DefaultGiveUpAfter,
 		"fail after this long without progress")
 	positive(flags, "give-up-after")
 	addJSONFlag(cmd, &f.asJSON)
@@ -40,9 +40,9 @@ func (f *copyFlags) register(cmd *cobra.Command) {
 }
 
 // ending returns how a copy with --switch ends; nil: it has no such end.
-func (f *copyFlags) ending() *importer.Switch {
+func (f *copyFlags) ending() *keycopy.Switch {
 	if !f.switchOver {
 		return nil
 	}
-	return &importer.Switch{WritersStopped: f.writersStopped, WithoutRefused: f.withoutRefused}
+	return &keycopy.Switch{WritersStopped: f.writersStopped, WithoutRefused: f.withoutRefused}
 }

@@ -15,7 +15,9 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/exporter"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
 type exportFlags struct {
@@ -81,12 +83,12 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 	}
 	access := accessOf(ctx)
 	display := newImportDisplay(stderr)
-	source := importer.FromCluster(f.addrs)
+	source := remote.FromCluster(f.addrs)
 	source.TLS, source.User, source.Password = access.tls, access.user, access.password
-	c := importer.Config{
-		Source: source, Database: importer.AllDatabases, Method: importer.MethodNone, Rate: rate,
+	c := keycopy.Config{
+		Source: source, Database: remote.AllDatabases, Method: keycopy.MethodNone, Rate: rate,
 		Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter, OnProgress: display.show, OnNote: display.note,
-		Save: func(importer.State) error { return nil },
+		Save: func(keycopy.State) error { return nil },
 	}
 	if !strings.Contains(url, "://") {
 		if f.follow || f.switchOver {
@@ -116,10 +118,10 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 	} else if f.writersStopped || f.withoutRefused || f.restart || f.statePath != "" {
 		return usagef("--writers-stopped, --without-refused, --state and --restart go with --follow or --switch")
 	}
-	if c.Target, err = importer.ToRedis(ctx, redis); err != nil {
+	if c.Target, err = exporter.ToRedis(ctx, redis); err != nil {
 		return fmt.Errorf("export: %w", explainRedis(err, redis, exportRules))
 	}
-	progress, err := importer.Run(ctx, c)
+	progress, err := keycopy.Run(ctx, c)
 	display.end()
 	if reply, ok := errors.AsType[*client.ReplyError](err); ok && reply.Prefix == "NOREPLICAS" {
 		err = explainRedis(err, redis, exportRules)
@@ -135,7 +137,7 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 
 // followChanges lets an export follow the changes of the cluster, from where an earlier one has ended. end releases the
 // file that says where.
-func (f *exportFlags) followChanges(c *importer.Config, redis importer.Source) (end func(), err error) {
+func (f *exportFlags) followChanges(c *keycopy.Config, redis remote.Server) (end func(), err error) {
 	c.Switch = f.ending()
 	if f.statePath == "" {
 		f.statePath = statePath("export", redis)
@@ -144,7 +146,7 @@ func (f *exportFlags) followChanges(c *importer.Config, redis importer.Source) (
 	if end, err = state.lock(); err != nil {
 		return nil, err
 	}
-	c.Method, c.Save = importer.MethodFeed, state.save
+	c.Method, c.Save = keycopy.MethodFeed, state.save
 	if c.State, err = state.load(f.restart); err != nil {
 		end()
 	}
@@ -152,7 +154,7 @@ func (f *exportFlags) followChanges(c *importer.Config, redis importer.Source) (
 }
 
 // save writes an RDB file, which has its name only once it is complete.
-func (f *exportFlags) save(ctx context.Context, name string, c importer.Config) (exportedFile, error) {
+func (f *exportFlags) save(ctx context.Context, name string, c keycopy.Config) (exportedFile, error) {
 	if _, err := os.Stat(name); !f.overwrite && !errors.Is(err, fs.ErrNotExist) {
 		return exportedFile{}, fmt.Errorf("%s exists: --overwrite replaces it", name)
 	}

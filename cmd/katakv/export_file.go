@@ -13,7 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/exporter"
+	"github.com/katakv/katakv/internal/ops/keycopy"
 )
 
 const (
@@ -31,7 +32,7 @@ func (e *noSnapshotError) Error() string { return e.reason }
 
 // exportedFile is the result of an RDB export.
 type exportedFile struct {
-	importer.Progress
+	keycopy.Progress
 	File      string `json:"file"`
 	FileBytes int64  `json:"fileBytes"`
 	// SnapshotTime is zero if the file is not a consistent snapshot.
@@ -52,7 +53,7 @@ func (e *exportedFile) report(stdout io.Writer, asJSON bool) error {
 
 // writeRDB writes a consistent snapshot of the cluster to file. If the cluster is too old for that, or only its plain
 // ports can be reached, it warns and reads the keys one by one.
-func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importer.Config) (exportedFile, error) {
+func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c keycopy.Config) (exportedFile, error) {
 	result, err := writeSnapshotRDB(ctx, file, plainAddrs, &c)
 	unavailable, ok := errors.AsType[*noSnapshotError](err)
 	if !ok {
@@ -64,7 +65,7 @@ func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importe
 	if err := file.Truncate(0); err != nil {
 		return result, err
 	}
-	progress, err := importer.SaveFile(ctx, file, c)
+	progress, err := exporter.ScanToRDB(ctx, file, c)
 	if err == nil {
 		c.OnNote(inconsistentWarning("file", unavailable.reason))
 	}
@@ -72,7 +73,7 @@ func writeRDB(ctx context.Context, file *os.File, plainAddrs []string, c importe
 }
 
 func writeSnapshotRDB(
-	ctx context.Context, file *os.File, plainAddrs []string, c *importer.Config,
+	ctx context.Context, file *os.File, plainAddrs []string, c *keycopy.Config,
 ) (exportedFile, error) {
 	cluster, err := findSnapshotSource(ctx, plainAddrs)
 	if err != nil {
@@ -125,6 +126,6 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 	return adminapi.BackupClient{}, failure
 }
 
-func exportProgress(e backup.Exported) importer.Progress {
-	return importer.Progress{Phase: importer.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
+func exportProgress(e backup.Exported) keycopy.Progress {
+	return keycopy.Progress{Phase: keycopy.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -77,7 +79,7 @@ writable again.`,
 		"with --switch: cut over even if the cluster rejects some keys")
 	flags.BoolVar(&f.events, "events", false,
 		"replicate by keyspace notifications, for sources without PSYNC")
-	flags.IntVar(&f.database, "database", importer.AllDatabases,
+	flags.IntVar(&f.database, "database", remote.AllDatabases,
 		"target for the database in the URL (default: the same number)")
 	flags.BoolVar(&f.overwrite, "overwrite", false,
 		"allow non-empty target databases and delete their extra keys")
@@ -97,7 +99,7 @@ func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Wr
 		return usagef("--rate: %w", err)
 	}
 	display := newImportDisplay(stderr)
-	c := importer.Config{
+	c := keycopy.Config{
 		Database: f.database, Rate: rate, Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter,
 		OnProgress: display.show, OnNote: display.note,
 	}
@@ -127,10 +129,10 @@ func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Wr
 		return err
 	}
 	if f.events {
-		c.Method = importer.MethodEvents
+		c.Method = keycopy.MethodEvents
 	}
 	c.Switch = f.ending()
-	progress, err := importer.Run(ctx, c)
+	progress, err := keycopy.Run(ctx, c)
 	display.end()
 	if interrupted(ctx) {
 		err = fmt.Errorf("interrupted; start it again to go on (%s)", f.statePath)
@@ -156,7 +158,7 @@ func targetConfig(ctx context.Context, addrs []string) *client.Config {
 }
 
 // source reads the URL, and checks the flags that go with one.
-func (f *importFlags) source(url string) (importer.Source, error) {
+func (f *importFlags) source(url string) (remote.Server, error) {
 	source, err := f.redis.source(url)
 	if err != nil {
 		return source, err
@@ -168,8 +170,8 @@ func (f *importFlags) source(url string) (importer.Source, error) {
 		return source, usagef("--without-refused goes with --switch")
 	case f.aofBase:
 		return source, usagef("--aof-base goes with a file, not with the URL of a server")
-	case f.database == importer.AllDatabases:
-	case source.Database == importer.AllDatabases:
+	case f.database == remote.AllDatabases:
+	case source.Database == remote.AllDatabases:
 		return source, usagef("--database: name the source's database in the URL, as redis://HOST:PORT/0")
 	case f.database < 0 || f.database > 15:
 		return source, usagef("--database: a cluster has 0 to 15")
@@ -180,7 +182,7 @@ func (f *importFlags) source(url string) (importer.Source, error) {
 	return source, nil
 }
 
-func (f *importFlags) runLook(ctx context.Context, source importer.Source, rate int64, stdout io.Writer) error {
+func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate int64, stdout io.Writer) error {
 	source, err := source.Resolve(ctx)
 	if err != nil {
 		return fmt.Errorf("import: %w", explainRedis(err, source, importRules))
@@ -220,9 +222,9 @@ const completeRDBAdvice = "Get a complete RDB file from the running server with 
 
 // runFile imports an RDB file.
 func (f *importFlags) runFile(
-	ctx context.Context, name string, c importer.Config, display *importDisplay, stdout io.Writer,
+	ctx context.Context, name string, c keycopy.Config, display *importDisplay, stdout io.Writer,
 ) error {
-	if f.look || f.switchOver || f.events || f.database != importer.AllDatabases {
+	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
 		return usagef("--look, --switch, --events and --database go with the URL of a server, not with a file")
 	}
 	info, err := os.Stat(name)
@@ -237,7 +239,7 @@ func (f *importFlags) runFile(
 		return err
 	}
 	defer target.Close()
-	c.Target, c.Source.Database = importer.ToCluster(target), importer.AllDatabases
+	c.Target, c.Source.Database = importer.ToCluster(target), remote.AllDatabases
 	file := importer.File{
 		Size: info.Size(), AllowAOFBase: f.aofBase, Open: func() (io.ReadCloser, error) { return os.Open(name) },
 	}
@@ -256,26 +258,26 @@ func (f *importFlags) runFile(
 
 // importAnswer is the output of `katakv import --json` and `katakv export --json`.
 type importAnswer struct {
-	importer.Progress
-	ClosedSeconds float64              `json:"closedSeconds,omitempty"`
-	Reopen        []importer.Reopening `json:"reopen,omitempty"`
-	Error         string               `json:"error,omitempty"`
+	keycopy.Progress
+	ClosedSeconds float64             `json:"closedSeconds,omitempty"`
+	Reopen        []keycopy.Reopening `json:"reopen,omitempty"`
+	Error         string              `json:"error,omitempty"`
 }
 
 // reportImport prints how an import or export has ended, and returns its error.
 func reportImport(
-	command string, s *importer.Switch, p importer.Progress, err error, asJSON bool, stdout io.Writer,
+	command string, s *keycopy.Switch, p keycopy.Progress, err error, asJSON bool, stdout io.Writer,
 ) error {
 	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {
 		err = fmt.Errorf("%d keys are not taken", p.Refused)
 	}
-	if errors.Is(err, importer.ErrInUse) {
+	if errors.Is(err, keycopy.ErrInUse) {
 		err = fmt.Errorf("%w; --overwrite allows that", err)
 		if command == "import" {
 			err = fmt.Errorf("%w, and --database names another one, for a URL with a database", err)
 		}
 	}
-	if errors.Is(err, importer.ErrSourceChanged) {
+	if errors.Is(err, keycopy.ErrSourceChanged) {
 		err = fmt.Errorf("%w. The %s has stopped, and the %s keeps its data. Use that data, or replace it with what "+
 			"the source has now by adding --restart --overwrite", err, command, targetNames[command])
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy"
 )
 
 // importDisplay shows the progress of an import: a line that is redrawn on a terminal, lines elsewhere.
@@ -18,7 +19,7 @@ type importDisplay struct {
 	lines *copyDisplay
 	began time.Time
 	last  time.Time
-	phase importer.Phase
+	phase keycopy.Phase
 	since time.Time // when the phase began
 }
 
@@ -38,7 +39,7 @@ func (d *importDisplay) end() {
 	d.lines.end()
 }
 
-func (d *importDisplay) show(p importer.Progress) {
+func (d *importDisplay) show(p keycopy.Progress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	every := plainProgressInterval
@@ -53,7 +54,7 @@ func (d *importDisplay) show(p importer.Progress) {
 	}
 	d.phase, d.last = p.Phase, time.Now()
 	text := string(p.Phase)
-	if p.Phase != importer.PhaseFollowing && p.Total > 0 {
+	if p.Phase != keycopy.PhaseFollowing && p.Total > 0 {
 		done := min(float64(p.Done)/float64(p.Total), 1)
 		text += fmt.Sprintf(" %3.0f %%", 100*done)
 		if done > 0 && done < 1 {
@@ -62,7 +63,7 @@ func (d *importDisplay) show(p importer.Progress) {
 	}
 	text += fmt.Sprintf("  %d keys read, %s, %.0f/s", p.Keys, sizeText(p.Bytes),
 		float64(p.Keys)/max(time.Since(d.began).Seconds(), 1e-9))
-	if p.Phase == importer.PhaseFollowing {
+	if p.Phase == keycopy.PhaseFollowing {
 		text += fmt.Sprintf(", %.1f s behind", p.Lag.Seconds())
 	}
 	if p.Refused+p.Differed > 0 {
@@ -117,7 +118,7 @@ func surveyText(s *importer.Survey, rate int64) string {
 var targetNames = map[string]string{"import": "cluster", "export": "Redis"}
 
 // importText says how an import or export has ended.
-func importText(command string, s *importer.Switch, p importer.Progress) string {
+func importText(command string, s *keycopy.Switch, p keycopy.Progress) string {
 	var b strings.Builder
 	for _, problem := range p.Problems {
 		_, _ = fmt.Fprintf(&b, "%q in database %d: %s\n", problem.Key, problem.Database, problem.Problem)

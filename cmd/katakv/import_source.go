@@ -19,7 +19,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/secure"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -43,8 +44,8 @@ func (f *redisFlags) register(cmd *cobra.Command) {
 }
 
 // source parses a URL, and adds what it should not or cannot hold: password and authority.
-func (f *redisFlags) source(url string) (importer.Source, error) {
-	source, err := importer.ParseSource(url)
+func (f *redisFlags) source(url string) (remote.Server, error) {
+	source, err := remote.ParseURL(url)
 	if err != nil {
 		return source, usagef("%w", err)
 	}
@@ -85,15 +86,15 @@ const (
 
 // closedWithoutCertificate reports whether the Redis has closed a connection by TLS on which this program has shown no
 // certificate. If it wants one, its alert may be lost.
-func closedWithoutCertificate(err error, source importer.Source) bool {
+func closedWithoutCertificate(err error, source remote.Server) bool {
 	closed := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
 	return closed && source.TLS != nil && len(source.TLS.Certificates) == 0
 }
 
 // explainRedis adds to a refusal of a Redis what to do. The result is no [client.ReplyError], for which the program
 // would explain how to sign in to the cluster.
-func explainRedis(err error, source importer.Source, rules string) error {
-	if errors.Is(err, importer.ErrSentinelAccess) {
+func explainRedis(err error, source remote.Server, rules string) error {
+	if errors.Is(err, remote.ErrSentinelAccess) {
 		return fmt.Errorf("%w: put their password into $%s; a user goes into the URL, as ?sentinel_username=NAME", err,
 			config.EnvName(sentinelPasswordVariable))
 	}
@@ -123,7 +124,7 @@ func explainRedis(err error, source importer.Source, rules string) error {
 }
 
 // statePath returns the default name of the file that keeps the progress of an import or export.
-func statePath(command string, redis importer.Source) string {
+func statePath(command string, redis remote.Server) string {
 	return "katakv-" + command + "-" + strings.NewReplacer(":", "-", "/", "-").Replace(redis.Addr) + ".state"
 }
 
@@ -132,7 +133,7 @@ const importStateVersion = 1
 // importState keeps the progress of an import in a file.
 type importState struct {
 	path     string
-	source   importer.Source
+	source   remote.Server
 	database int
 	cluster  katakv.ClusterID
 }
@@ -144,10 +145,10 @@ type importStateFile struct {
 	SourceDatabase int    `json:"sourceDatabase"`
 	Database       int    `json:"database"`
 	Cluster        string `json:"cluster"`
-	importer.State
+	keycopy.State
 }
 
-func (s *importState) file(state importer.State) importStateFile {
+func (s *importState) file(state keycopy.State) importStateFile {
 	return importStateFile{
 		Version: importStateVersion, Source: s.source.Addr, SourceDatabase: s.source.Database, Database: s.database,
 		Cluster: s.cluster.String(), State: state,
@@ -189,22 +190,22 @@ func unlinked(file *os.File) bool {
 }
 
 // load returns where an earlier import of the same source into the same cluster has ended.
-func (s *importState) load(restart bool) (importer.State, error) {
+func (s *importState) load(restart bool) (keycopy.State, error) {
 	data, err := os.ReadFile(s.path)
 	if errors.Is(err, fs.ErrNotExist) || restart {
-		return importer.State{}, nil
+		return keycopy.State{}, nil
 	}
 	if err != nil {
-		return importer.State{}, fmt.Errorf("import: read its progress: %w", err)
+		return keycopy.State{}, fmt.Errorf("import: read its progress: %w", err)
 	}
 	var file importStateFile
 	if err := json.Unmarshal(data, &file); err != nil || file.Version != importStateVersion {
-		return importer.State{}, fmt.Errorf("import: %s does not hold the progress of an import: remove it, "+
+		return keycopy.State{}, fmt.Errorf("import: %s does not hold the progress of an import: remove it, "+
 			"or begin anew with --restart", s.path)
 	}
 	if own := s.file(file.State); own.Source != file.Source || own.SourceDatabase != file.SourceDatabase ||
 		own.Database != file.Database || own.Cluster != file.Cluster {
-		return importer.State{}, fmt.Errorf("import: %s belongs to another source, database or cluster: "+
+		return keycopy.State{}, fmt.Errorf("import: %s belongs to another source, database or cluster: "+
 			"name another file with --state, or begin anew with --restart", s.path)
 	}
 	return file.State, nil
@@ -219,7 +220,7 @@ func (s *importState) remove() error {
 }
 
 // save replaces the file atomically.
-func (s *importState) save(state importer.State) error {
+func (s *importState) save(state keycopy.State) error {
 	data, err := json.Marshal(s.file(state))
 	if err != nil {
 		return err

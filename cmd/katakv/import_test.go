@@ -16,7 +16,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/authority"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
 func TestImportSaysHowToSignInToTheRedis(t *testing.T) {
@@ -101,11 +101,11 @@ func TestImportsOfTheSameProgressExcludeEachOther(t *testing.T) {
 // A Redis that asks for a certificate may close the connection before its alert arrives.
 func TestLostAlertOfARedis(t *testing.T) {
 	closed := fmt.Errorf("ask the source for INFO: %w", &net.OpError{Op: "write", Net: "tcp", Err: syscall.ECONNRESET})
-	without := importer.Source{TLS: &tls.Config{}}
+	without := remote.Server{TLS: &tls.Config{}}
 	if err := explainRedis(closed, without, importRules); !strings.Contains(err.Error(), "--redis-cert and --redis-key") {
 		t.Errorf("got %v", err)
 	}
-	if err := explainRedis(closed, importer.Source{}, importRules); strings.Contains(err.Error(), "--redis-cert") {
+	if err := explainRedis(closed, remote.Server{}, importRules); strings.Contains(err.Error(), "--redis-cert") {
 		t.Errorf("without TLS: got %v", err)
 	}
 }

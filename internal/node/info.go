@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -136,7 +136,7 @@ func (n *Node) Info() []Section {
 	hz := strconv.Itoa(max(int(time.Second/n.cfg.TickInterval), 1))
 	server := Section{Name: "Server", Fields: []Field{{"hz", hz}, {"configured_hz", hz}}}
 	if t.Map != nil {
-		server.Fields = append(server.Fields, Field{importer.ClusterIDField, t.Map.Cluster.String()})
+		server.Fields = append(server.Fields, Field{remote.ClusterIDField, t.Map.Cluster.String()})
 		if self := t.Map.Node(t.Self); self != nil {
 			if _, port, err := net.SplitHostPort(self.Addresses.HTTP); err == nil {
 				server.Fields = append(server.Fields, Field{"http_port", port})

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/ops/importer"
+	"github.com/katakv/katakv/internal/ops/migrate"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -29,14 +29,14 @@ type migration struct {
 	*request
 	keyspace.Migration
 	// other is the other server; nil: no key for it was found yet.
-	other *importer.Handover
+	other *migrate.Conn
 	// refusal is what the other server answered first instead of taking a key.
 	refusal *client.ReplyError
 }
 
 // leaving is a key that leaves, as it was read here.
 type leaving struct {
-	importer.Copy
+	migrate.Copy
 	revision katakv.Revision
 }
 
@@ -174,7 +174,7 @@ func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, er
 	if refusal != nil {
 		return key, false, refusal
 	}
-	key.Copy = importer.Copy{Key: name, Payload: record.Value, Expires: record.ExpireAt}
+	key.Copy = migrate.Copy{Key: name, Payload: record.Value, Expires: record.ExpireAt}
 	key.revision = record.Revision
 	return key, exists, nil
 }
@@ -191,7 +191,7 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 			return nil, m.note(err)
 		}
 	}
-	copies := make([]importer.Copy, len(keys))
+	copies := make([]migrate.Copy, len(keys))
 	for i := range keys {
 		copies[i] = keys[i].Copy
 		copies[i].Replace = copies[i].Replace || m.Replace
@@ -211,12 +211,12 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 }
 
 // connect connects to the other server, signs in, and selects the database.
-func (m *migration) connect() (*importer.Handover, error) {
+func (m *migration) connect() (*migrate.Conn, error) {
 	var config *tls.Config
 	if m.server.config.TLS != nil {
 		config = m.server.config.TLS()
 	}
-	return importer.Connect(m.server.ctx, importer.Destination{
+	return migrate.Connect(m.server.ctx, migrate.Destination{
 		Host: m.Host, Port: m.Port, TLS: config, User: m.User, Password: m.Password, Database: m.Database,
 	}, m.Timeout)
 }

@@ -1,58 +1,7 @@
-// Package importer moves the keys of a running Redis into a cluster: it copies them, compares them, and follows what
-// changes meanwhile. It implements `katakv import`, and `katakv export` for the way back.
-//
-//	source, err := importer.ParseSource("redis://old:6379")
-//	survey, err := importer.Look(ctx, source, maxValueBytes) // changes nothing
-//	progress, err := importer.Run(ctx, importer.Config{Source: source, Target: importer.ToCluster(client), ...})
-//
-// # How it works
-//
-// One step does all the work: read a key's whole value at the source, and write it to the cluster. The step may be
-// repeated at any time, and brings the key to its latest state. A key is read when
-//
-//   - a pass over all keys comes to it. Passes copy, compare, and look for keys that only the cluster has;
-//   - the source replicates a command on it, or sends a keyspace event. The command itself is not executed, so it does
-//     not matter whether the cluster could: RENAME, MSET, transactions and scripts only name keys. Changes of a key
-//     that still waits are one.
-//
-// A large collection would be read too often. So it is read together with the offset of the source's changes, and from
-// there on the commands on it are executed, in their order and once. After any doubt it is read again.
-//
-// A collection whose DUMP would block the source is read in pages, to which the changes in the meantime are applied.
-// One that is too large for one command is written under a staging key, which is then renamed.
-//
-// A KataKV cluster sends small values with its changes, and says which changes took effect together. These values are
-// written in the order of the changes, and together where they share a slot or a database.
-//
-// So an interrupted import loses nothing if it follows the source from a position before the interruption on. If the
-// source no longer has what came after that position, all passes begin again. A Redis Cluster is followed at each of
-// its masters, and a KataKV cluster, on the way back, by its feed of changes at any node. [LoadFile] takes the values
-// from an RDB file instead.
-//
-// # What it promises
-//
-//   - Once [Progress].Phase is PhaseFollowing, the cluster has the state that the source had Lag ago.
-//   - The target has a key's old value or its new one, never a part of it, also after a crash.
-//   - Transactions are not atomic at the target: until the switch, its clients may see a part of one.
-//   - Nothing is read from a server, and so nothing is deleted for it, before it is known to have the data that the
-//     target was copied from. Otherwise the run ends with [ErrSourceChanged]. A failover is followed.
-//   - A switch succeeds only if the servers that it closed were still the masters afterwards.
-//   - A difference is counted only if no change on its way explains it.
-//   - Memory is bounded by the batches of the workers, the largest value, and the keys that wait or are noted.
+// Package importer has what only `katakv import` needs: the survey of a Redis ([Look]), RDB files as a source
+// ([LoadFile]), and a KataKV cluster as the target of [keycopy.Run].
 //
 // # Concurrency
 //
-// [Look] and [Run] block until their goroutines have ended, and may be called from any goroutine.
-//
-//	goroutine       receives                              ends
-//	follow          the changes of a master               with the run
-//	acknowledge     ticks                                 with the connection that follow has
-//	watchMasters    ticks                                 with the run
-//	work            the keys of its lane                  with the run
-//	runJobs         the keys of both sides                with the run
-//	reportLag       ticks                                 with the run
-//	reportProgress  ticks                                 with the run
-//	switchOver      nothing                               when it has ended the run
-//
-// Locks: run.settling is taken before run.mu, and both run.mu and a lane's before the queue's.
+// Any goroutine may call the functions. A target serves one run at a time.
 package importer

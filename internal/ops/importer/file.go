@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -25,8 +26,8 @@ var ErrAOFBase = errors.New("this is only the base of an append-only file (AOF):
 	"it lacks all writes since the last rewrite")
 
 // LoadFile copies the keys of an RDB file to the target, and verifies them; see [keycopy.Load].
-func LoadFile(ctx context.Context, file File, config Config) (Progress, error) {
-	return Load(ctx, config, file.Size, file.records)
+func LoadFile(ctx context.Context, file File, config keycopy.Config) (keycopy.Progress, error) {
+	return keycopy.Load(ctx, config, file.Size, file.records)
 }
 
 func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) error {

@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -22,9 +25,9 @@ const (
 
 // Survey is what a source holds. Sizes are those in the source's memory.
 type Survey struct {
-	Server    string     `json:"server"` // such as "Redis 7.0.15"
-	Databases []Database `json:"databases"`
-	Bytes     int64      `json:"bytes"`
+	Server    string            `json:"server"` // such as "Redis 7.0.15"
+	Databases []remote.Database `json:"databases"`
+	Bytes     int64             `json:"bytes"`
 	// Types are estimates from Sampled keys, the largest first.
 	Types   []TypeShare `json:"types"`
 	Sampled int64       `json:"sampled"`
@@ -55,8 +58,8 @@ func (s *Survey) Keys() int64 {
 
 // Look reads what the source holds, at all masters if it is a Redis Cluster, and changes nothing. maxValueBytes is the
 // cluster's limit for a value.
-func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, error) {
-	servers, err := Masters(ctx, &source)
+func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Survey, error) {
+	servers, err := keycopy.Masters(ctx, &source)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +69,7 @@ func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, err
 			return nil, err
 		}
 	}
-	slices.SortFunc(s.Databases, func(a, b Database) int { return a.Number - b.Number })
+	slices.SortFunc(s.Databases, func(a, b remote.Database) int { return a.Number - b.Number })
 	s.Types = slices.SortedFunc(maps.Values(types), func(a, b TypeShare) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Type, b.Type))
 	})
@@ -74,13 +77,13 @@ func Look(ctx context.Context, source Source, maxValueBytes int64) (*Survey, err
 }
 
 // addServer adds what one server holds.
-func (s *Survey) addServer(ctx context.Context, m Source, types map[string]TypeShare, maxValueBytes int64) error {
-	conn, err := m.dial(ctx)
+func (s *Survey) addServer(ctx context.Context, m remote.Server, types map[string]TypeShare, maxValueBytes int64) error {
+	conn, err := m.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.readInfo(ctx)
+	info, err := conn.ReadInfo(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,14 +94,14 @@ func (s *Survey) addServer(ctx context.Context, m Source, types map[string]TypeS
 	if err != nil {
 		return err
 	}
-	s.Server, s.Follows = cmp.Or(s.Server, info.name()), s.Follows && follows
-	s.Bytes += cmp.Or(info.number("used_memory_dataset"), info.number("used_memory"))
-	for _, d := range info.databases() {
-		if !m.takes(d.Number) {
+	s.Server, s.Follows = cmp.Or(s.Server, info.Name()), s.Follows && follows
+	s.Bytes += cmp.Or(info.Number("used_memory_dataset"), info.Number("used_memory"))
+	for _, d := range info.Databases() {
+		if !m.Includes(d.Number) {
 			continue
 		}
 		s.addDatabase(d)
-		if err := conn.choose(ctx, d.Number); err != nil {
+		if err := conn.Select(ctx, d.Number); err != nil {
 			return err
 		}
 		sampled, err := sampleDatabase(ctx, conn)
@@ -112,20 +115,20 @@ func (s *Survey) addServer(ctx context.Context, m Source, types map[string]TypeS
 }
 
 // addDatabase counts the keys that one server has in a database.
-func (s *Survey) addDatabase(d Database) {
-	if i := slices.IndexFunc(s.Databases, func(known Database) bool { return known.Number == d.Number }); i >= 0 {
+func (s *Survey) addDatabase(d remote.Database) {
+	if i := slices.IndexFunc(s.Databases, func(known remote.Database) bool { return known.Number == d.Number }); i >= 0 {
 		s.Databases[i].Keys += d.Keys
 		return
 	}
 	s.Databases = append(s.Databases, d)
-	if d.Number > lastDatabase {
+	if d.Number > remote.LastDatabase {
 		s.Obstacles = append(s.Obstacles, fmt.Sprintf("database %d: a cluster has 0 to %d; import it by itself, "+
-			"as redis://HOST:PORT/%d with --database", d.Number, lastDatabase, d.Number))
+			"as redis://HOST:PORT/%d with --database", d.Number, remote.LastDatabase, d.Number))
 	}
 }
 
 // knowsPSYNC reports whether the source has PSYNC, which clouds often leave out. Without arguments it does nothing.
-func knowsPSYNC(ctx context.Context, conn *sourceConn) (bool, error) {
+func knowsPSYNC(ctx context.Context, conn *remote.Conn) (bool, error) {
 	_, err := conn.Do(ctx, "PSYNC")
 	if refused, ok := errors.AsType[*client.ReplyError](err); ok {
 		return strings.Contains(refused.Text, "wrong number of arguments"), nil // Redis has no code for this
@@ -141,21 +144,21 @@ type sample struct {
 
 // sampleDatabase looks at keys of the selected database. SCAN returns keys in the order of their hashes, so the first
 // ones are a fair sample.
-func sampleDatabase(ctx context.Context, conn *sourceConn) (samples []sample, err error) {
-	err = Scan(ctx, conn.Do, []any{"SCAN"}, scanCount, func(keys []string) (bool, error) {
-		commands := append(forEach(keys, "TYPE"), forEach(keys, "MEMORY", "USAGE")...)
-		results, err := conn.pipeline(ctx, false, commands...)
+func sampleDatabase(ctx context.Context, conn *remote.Conn) (samples []sample, err error) {
+	err = remote.Scan(ctx, conn.Do, []any{"SCAN"}, remote.ScanCount, func(keys []string) (bool, error) {
+		commands := append(remote.ForEach(keys, "TYPE"), remote.ForEach(keys, "MEMORY", "USAGE")...)
+		results, err := conn.Pipeline(ctx, false, commands...)
 		if err != nil {
 			return false, err
 		}
 		for i, key := range keys {
 			switch kind, size := results[i], results[len(keys)+i]; { // the size is refused before Redis 4.0
-			case isRedirect(kind.err): // it has migrated to another master
-			case kind.err != nil:
-				return false, fmt.Errorf("sample the keys of the source: %w", kind.err)
-			case kind.value.Text() == "none", size.err == nil && size.value.IsNull(): // it is gone
+			case remote.IsRedirect(kind.Err): // it has migrated to another master
+			case kind.Err != nil:
+				return false, fmt.Errorf("sample the keys of the source: %w", kind.Err)
+			case kind.Value.Text() == "none", size.Err == nil && size.Value.IsNull(): // it is gone
 			default:
-				samples = append(samples, sample{key: key, kind: kind.value.Text(), bytes: size.value.Int})
+				samples = append(samples, sample{key: key, kind: kind.Value.Text(), bytes: size.Value.Int})
 			}
 		}
 		return len(samples) < sampledKeys, nil
@@ -164,12 +167,12 @@ func sampleDatabase(ctx context.Context, conn *sourceConn) (samples []sample, er
 }
 
 // add estimates from samples what a database holds.
-func (s *Survey) add(types map[string]TypeShare, d Database, samples []sample, maxValueBytes int64) {
+func (s *Survey) add(types map[string]TypeShare, d remote.Database, samples []sample, maxValueBytes int64) {
 	if len(samples) == 0 {
 		return
 	}
 	each := float64(d.Keys) / float64(len(samples))
-	supported := slices.Collect(maps.Values(typeNames))
+	supported := slices.Collect(maps.Values(dump.TypeNames))
 	counted := map[string]TypeShare{}
 	for _, key := range samples {
 		t := counted[key.kind]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -20,16 +21,16 @@ type MissingCommand struct {
 var replicationCommands = []string{"psync", "replconf", "sync"}
 
 // addCommands adds the missing commands from one server's INFO commandstats.
-func (s *Survey) addCommands(ctx context.Context, conn *sourceConn) error {
+func (s *Survey) addCommands(ctx context.Context, conn *remote.Conn) error {
 	reply, err := conn.Do(ctx, "INFO", "commandstats")
-	if err != nil && !isReply(err) {
+	if err != nil && !remote.IsReply(err) {
 		return err
 	}
 	s.CommandsUnknown = s.CommandsUnknown || err != nil || !strings.Contains(reply.Text(), "cmdstat_")
-	stats := parseInfo(reply.Text())
+	stats := remote.ParseInfo(reply.Text())
 	for field := range stats {
 		name, ok := strings.CutPrefix(field, "cmdstat_")
-		calls := stats.calls(name)
+		calls := stats.Calls(name)
 		reason, lacks := command.Lacks(name)
 		if !ok || !lacks || calls == 0 || slices.Contains(replicationCommands, name) {
 			continue

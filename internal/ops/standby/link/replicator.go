@@ -56,9 +56,9 @@ type Config struct {
 	Node   Node
 	Access Access
 	Logger *slog.Logger
-	// KeyCopyRate bounds the importer's first copy, in bytes per second.
+	// KeyCopyRate bounds the key copy's first copy, in bytes per second.
 	KeyCopyRate int64
-	// KeyCopyPause is how long the importer of another node may still write after this node has taken over.
+	// KeyCopyPause is how long the key copy of another node may still write after this node has taken over.
 	KeyCopyPause time.Duration
 }
 

@@ -48,7 +48,7 @@ func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.
 	case link.Since == 0:
 		return role, invalid("this cluster is not a standby: send the command to a node of the standby")
 	}
-	if !p.Force { // otherwise the change of the setting does it, after any late writes of the importer
+	if !p.Force { // otherwise the change of the setting does it, after any late writes of the key copy
 		if err := retry(ctx, func() error { return r.promoteAtCut(ctx, link, p.From) }); err != nil {
 			return role, err
 		}

@@ -17,7 +17,7 @@ type Status struct {
 	standby.Link
 	// Point is zero during a base copy. Its Instant is also zero unless Patches is set.
 	standby.Point
-	// Patches is set once the standby applies key patches, and no longer copies keys with the importer.
+	// Patches is set once the standby applies key patches, and no longer copies keys with package keycopy.
 	Patches bool
 	// Started is set if the standby's keys are copies from the primary.
 	Started bool

@@ -1,0 +1,131 @@
+package exporter
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// redisTarget is a [keycopy.Target]: a Redis that is no cluster.
+type redisTarget struct {
+	pool  *remote.Pool
+	exact bool
+	// lacksNack is set for Valkey and Redis before 8.8: see forOlderStreams.
+	lacksNack bool
+}
+
+// ToRedis writes to a Redis or Valkey server of version 5.0 or later.
+func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
+	info, err := s.ReadInfo(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case info["cluster_enabled"] == "1":
+		return nil, errors.New("this is a node of a Redis Cluster: only single servers can be written to")
+	case info["role"] == "slave":
+		return nil, errors.New("this is a replica: name its master")
+	case !info.AtLeast(5, 0):
+		return nil, errors.New(info.Name() + " is too old: 5.0 is the first version that takes expiries as they are")
+	}
+	pool := remote.NewPool(s, keycopy.Workers)
+	return &redisTarget{pool: pool, exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8)}, nil
+}
+
+func (s *redisTarget) Name() string      { return "the Redis" }
+func (s *redisTarget) ExactExpiry() bool { return s.exact }
+func (s *redisTarget) Durable() bool     { return false }
+
+func (s *redisTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
+	if s.lacksNack {
+		commands = slices.Clone(commands)
+		for i, args := range commands {
+			commands[i] = forOlderStreams(args)
+		}
+	}
+	return s.pool.Run(ctx, database, commands...)
+}
+
+func (s *redisTarget) Do(ctx context.Context, database int, args []any) error {
+	return s.Run(ctx, database, [][]any{args})[0].Err
+}
+
+func (s *redisTarget) Transact(ctx context.Context, database int, commands [][]any) error {
+	return s.TransactAll(ctx, database, [][][]any{commands})[0]
+}
+
+func (s *redisTarget) TransactAll(ctx context.Context, database int, transactions [][][]any) []error {
+	var all [][]any
+	for _, commands := range transactions {
+		all = append(append(append(all, []any{"MULTI"}), commands...), []any{"EXEC"})
+	}
+	replies, results := s.Run(ctx, database, all), make([]error, len(transactions))
+	for i, commands := range transactions {
+		results[i] = outcome(replies[:len(commands)+2])
+		replies = replies[len(commands)+2:]
+	}
+	return results
+}
+
+// outcome returns the error of a transaction from the replies to MULTI, the commands and EXEC.
+func outcome(replies []remote.Result) error {
+	if err := remote.FirstError(replies); err != nil {
+		return err
+	}
+	for _, reply := range replies[len(replies)-1].Value.Elems {
+		if err := reply.Err(); err != nil {
+			return errors.Join(remote.ErrPartial, err)
+		}
+	}
+	return nil
+}
+
+// Keys lists the keys of a database by SCAN. A key may come twice.
+func (s *redisTarget) Keys(ctx context.Context, database int) iter.Seq2[string, error] {
+	do := func(ctx context.Context, args ...any) (client.Value, error) {
+		reply := s.pool.Run(ctx, database, args)[0]
+		return reply.Value, reply.Err
+	}
+	return func(yield func(string, error) bool) {
+		err := remote.Scan(ctx, do, []any{"SCAN"}, remote.ScanCount, func(keys []string) (bool, error) {
+			return !slices.ContainsFunc(keys, func(key string) bool { return !yield(key, nil) }), nil
+		})
+		if err != nil {
+			yield("", err)
+		}
+	}
+}
+
+func (s *redisTarget) Count(ctx context.Context, database int) (int64, error) {
+	reply := s.Run(ctx, database, [][]any{{"DBSIZE"}})[0]
+	return reply.Value.Int, reply.Err
+}
+func (s *redisTarget) Processes(ctx context.Context, known map[string]string) (map[string]string, bool, error) {
+	info, err := s.pool.Section(ctx, "server")
+	if err != nil {
+		return nil, false, err
+	}
+	now := map[string]string{s.pool.Addr: info["run_id"]}
+	return now, len(known) > 0 && !maps.Equal(now, known), nil
+}
+
+// forOlderStreams translates a command of the change feed or of a large stream for a server without XNACK and
+// XIDMPRECORD. The result matches [rdb.Stream.Older].
+func forOlderStreams(args []any) []any {
+	name, _ := args[0].(string)
+	if word, ok := args[0].([]byte); ok {
+		name = string(word)
+	}
+	switch {
+	case name == "XIDMPRECORD", name == "XCFGSET":
+		return []any{"XLEN", args[1]} // callers expect one reply for each command
+	case name == "XNACK" && len(args) == 10: // XNACK key group FAIL IDS 1 id RETRYCOUNT count FORCE
+		return []any{"XCLAIM", args[1], args[2], "", 0, args[6], "TIME", 0, "RETRYCOUNT", args[8], "FORCE", "JUSTID"}
+	}
+	return args
+}

@@ -1,0 +1,125 @@
+package exporter
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+const (
+	// progressInterval is how often an RDB export reports its progress.
+	progressInterval = 200 * time.Millisecond
+	// pipelineKeys and pipelineBytes bound the replies that a node may have to hold for one pipeline.
+	pipelineKeys, pipelineBytes = 64, 1 << 20
+)
+
+// throttled returns a function that calls report at most once in progressInterval.
+func throttled(report func(keycopy.Progress)) func(keycopy.Progress) {
+	var last time.Time
+	return func(p keycopy.Progress) {
+		if now := clock.Wall(); now.Sub(last) >= progressInterval {
+			last = now
+			report(p)
+		}
+	}
+}
+
+// scanner writes keys to an RDB file as SCAN returns them.
+type scanner struct {
+	config keycopy.Config
+	conn   *remote.Conn
+	reader dump.Reader
+	file   *rdb.Writer
+
+	began    time.Time
+	largest  int // approximate size of the largest recent value
+	progress keycopy.Progress
+}
+
+// ScanToRDB writes all keys and functions of a cluster to out, as an RDB file. It is for clusters that cannot send a
+// consistent snapshot: each key is as it was when it was read. It uses Source, Rate, OnProgress and OnNote of config.
+// The source must return no key twice, which holds for a KataKV cluster.
+func ScanToRDB(ctx context.Context, out io.Writer, config keycopy.Config) (keycopy.Progress, error) {
+	config.OnProgress = throttled(config.OnProgress)
+	s := &scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
+	err := s.write(ctx, bufio.NewWriterSize(out, pipelineBytes))
+	return s.progress, err
+}
+
+func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
+	if s.conn, err = s.config.Source.Dial(ctx); err != nil {
+		return err
+	}
+	defer func() { _ = s.conn.Close() }()
+	info, err := s.conn.ReadInfo(ctx)
+	if err != nil {
+		return err
+	}
+	s.reader.Exact = info.AtLeast(7, 0)
+	for _, d := range info.Databases() {
+		s.progress.Total += d.Keys
+	}
+	if s.file, err = rdb.NewWriter(out); err != nil {
+		return err
+	}
+	functions, err := s.conn.DumpFunctions(ctx, s.config.OnNote)
+	if functions != nil {
+		err = s.file.AddFunctions(functions)
+	}
+	if err != nil {
+		return err
+	}
+	for _, database := range s.config.Source.Databases() { // the list in INFO may be some seconds old
+		if err := s.conn.Select(ctx, database); err != nil {
+			return err
+		}
+		add := func(keys []string) (bool, error) { return true, s.add(ctx, database, keys) }
+		if err := remote.Scan(ctx, s.conn.Do, []any{"SCAN"}, remote.ScanCount, add); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.file.Close(), out.Flush())
+}
+
+// add writes one page of keys, in pipelines that shrink while values are large.
+func (s *scanner) add(ctx context.Context, database int, keys []string) (err error) {
+	for len(keys) > 0 && err == nil {
+		n := max(1, min(len(keys), pipelineKeys, pipelineBytes/max(s.largest, 1)))
+		for _, key := range keys[:n] {
+			err = cmp.Or(err, s.reader.Send(s.conn, key))
+		}
+		if err := cmp.Or(err, s.conn.Flush(ctx)); err != nil {
+			return err
+		}
+		s.largest /= 2
+		for _, key := range keys[:n] {
+			v, err := s.reader.Receive(ctx, s.conn, key)
+			if err != nil {
+				return err
+			}
+			if v.Payload == nil {
+				continue // it is gone
+			}
+			s.largest = max(s.largest, len(v.Payload))
+			s.progress.Keys++
+			s.progress.Bytes += int64(len(v.Payload))
+			if err := s.file.Add(database, []byte(key), v.Payload, v.Expires); err != nil {
+				return fmt.Errorf("write key %.60q: %w", key, err)
+			}
+		}
+		keys = keys[n:]
+		s.progress.Done += int64(n)
+		s.config.OnProgress(s.progress)
+		err = s.config.Throttle(ctx, s.began, s.progress.Bytes)
+	}
+	return err
+}

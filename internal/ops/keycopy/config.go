@@ -1,0 +1,95 @@
+package keycopy
+
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// Config configures [Run].
+type Config struct {
+	Source remote.Server
+	Target Target
+	// Database is the target's database for the source's only one; [AllDatabases] keeps the numbers.
+	Database int
+	// Method says how to follow changes.
+	Method Method
+	// Rate bounds the bytes of values that the source sends in a second for the first copy and for comparisons; 0: no
+	// bound. Changes are followed without a bound.
+	Rate int64
+	// Overwrite allows a first import into databases that have keys. Keys that the source lacks are deleted.
+	Overwrite bool
+	// ConfirmOverwrite, if set, is called before such an import changes anything. Its error ends the import.
+	ConfirmOverwrite func(Overwriting) error
+	// GiveUpAfter ends the import after that time without any success.
+	GiveUpAfter time.Duration
+
+	// State is where an earlier import ended; the zero value begins a new one. Save keeps the present one: after a
+	// crash the import may continue from any state that was saved.
+	State State
+	Save  func(State) error
+
+	// OnProgress is called several times a second by one goroutine. OnNote is called for what a user should know at
+	// once, from any goroutine.
+	OnProgress func(Progress)
+	OnNote     func(string)
+
+	// Switch ends the import as soon as the cluster has everything; see [Run].
+	Switch *Switch
+}
+
+// Throttle waits until Rate allows the bytes that were read since began.
+func (c *Config) Throttle(ctx context.Context, began time.Time, bytes int64) error {
+	if c.Rate == 0 {
+		return nil
+	}
+	due := began.Add(time.Duration(float64(bytes) / float64(c.Rate) * float64(time.Second)))
+	return clock.Sleep(ctx, due.Sub(clock.Wall()))
+}
+
+// Method is how an import hears of changes.
+type Method string
+
+// The methods.
+const (
+	// MethodReplica follows the source as its replicas do.
+	MethodReplica Method = "replica"
+	// MethodEvents subscribes to the source's keyspace events, which it must send.
+	MethodEvents Method = "events"
+	// MethodFeed reads the feed of changes of a KataKV cluster.
+	MethodFeed Method = "feed"
+	// MethodNone does not follow changes: the run ends once all keys are copied and compared.
+	MethodNone Method = "none"
+)
+
+// KeyProblem names a key and what is wrong with it.
+type KeyProblem struct {
+	Database int    `json:"database"`
+	Key      string `json:"key"`
+	Problem  string `json:"problem"`
+}
+
+// Progress says how far an import is.
+type Progress struct {
+	// Phase is "copying", "comparing" or "following".
+	Phase Phase `json:"phase"`
+	// Total estimates the keys of the current phase, and Done counts those that are finished.
+	Total int64 `json:"total"`
+	Done  int64 `json:"done"`
+	// Keys and Bytes were read from the source by this run, changed keys included.
+	Keys  int64 `json:"keys"`
+	Bytes int64 `json:"bytes"`
+	// Compared counts the keys that were compared.
+	Compared int64 `json:"compared"`
+	// Refused counts the keys whose latest values the cluster does not take, and Differed how often a key differed
+	// though nothing had changed it, and was copied again. Problems names the first of both.
+	Refused  int64        `json:"refused"`
+	Differed int64        `json:"differed"`
+	Problems []KeyProblem `json:"problems,omitempty"`
+	// Lag is how old the latest state of the source is that the cluster is known to have.
+	Lag time.Duration `json:"lagNanoseconds"`
+	// Trouble is why nothing succeeds at the moment, or "".
+	Trouble string `json:"trouble,omitempty"`
+}

@@ -1,0 +1,110 @@
+package dump
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// PageElements and PageBytes are how much of a large collection is read from the target at a time.
+const (
+	PageElements = 2000
+	PageBytes    = 1 << 20
+)
+
+// DifferenceInPages compares a collection with the target's, for which TYPE has answered kind.
+func DifferenceInPages(ctx context.Context, ask remote.Executor, key string, v *rdb.Value, kind string) (string, error) {
+	if kind != TypeNames[v.Type] {
+		return "is a " + TypeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
+	}
+	if v.Type == rdb.StreamType {
+		return (&streamPages{do: ask, key: key}).difference(ctx, v.Stream)
+	}
+	elements, err := readElements(ctx, ask, key, v)
+	if err != nil {
+		return "", err
+	}
+	return differentElements(v.Type, elementsOf(v), elements, clock.Wall()), nil
+}
+
+// readElements reads a collection of the target that has the type of v.
+func readElements(ctx context.Context, ask remote.Executor, key string, v *rdb.Value) ([]element, error) {
+	var elements []element
+	if v.Type == rdb.List {
+		for {
+			n := pageOfElements(v.Elements[min(len(elements), len(v.Elements)):], func(e []byte) int { return len(e) })
+			page, err := ask(ctx, "LRANGE", key, len(elements), len(elements)+n-1)
+			if err != nil || len(page.Elems) == 0 {
+				return elements, err
+			}
+			for _, e := range page.Elems {
+				elements = append(elements, element{name: e.Bytes})
+			}
+		}
+	}
+	scan := map[rdb.Type]string{rdb.Set: "SSCAN", rdb.Hash: "HSCAN", rdb.SortedSet: "ZSCAN"}[v.Type]
+	err := remote.Scan(ctx, ask, []any{scan, key}, PageElements, func(words []string) (more bool, err error) {
+		some := pageOf(v.Type, words)
+		if v.Times != nil {
+			some, err = withExpiries(ctx, ask, key, some)
+		}
+		elements = append(elements, some...)
+		return true, err
+	})
+	sortElements(elements)
+	return slices.CompactFunc(elements, func(a, b element) bool { return bytes.Equal(a.name, b.name) }), err
+}
+
+// pageOfElements returns how many elements to read at a time, if the next ones are as large as at the source.
+func pageOfElements[E any](next []E, size func(E) int) (n int) {
+	for bytes := 0; n < min(len(next), PageElements) && bytes < PageBytes; n++ {
+		bytes += size(next[n])
+	}
+	return max(n, 1)
+}
+
+// pageOf returns the elements in a page of a set, hash or sorted set.
+func pageOf(t rdb.Type, words []string) []element {
+	var elements []element
+	if t == rdb.Set {
+		for _, name := range words {
+			elements = append(elements, element{name: []byte(name)})
+		}
+		return elements
+	}
+	for i := 0; i+1 < len(words); i += 2 {
+		e := element{name: []byte(words[i])}
+		if t == rdb.SortedSet {
+			e.score, _ = strconv.ParseFloat(words[i+1], 64)
+		} else {
+			e.value = []byte(words[i+1])
+		}
+		elements = append(elements, e)
+	}
+	return elements
+}
+
+// withExpiries reads when fields of a hash expire. It leaves out those that have expired since they were read.
+func withExpiries(ctx context.Context, ask remote.Executor, key string, fields []element) ([]element, error) {
+	if len(fields) == 0 {
+		return nil, nil
+	}
+	args := []any{"HPEXPIRETIME", key, "FIELDS", len(fields)}
+	for _, f := range fields {
+		args = append(args, f.name)
+	}
+	answer, err := ask(ctx, args...)
+	var left []element
+	for i, at := range answer.Elems {
+		if at.Int != Absent {
+			fields[i].expires = max(at.Int, 0)
+			left = append(left, fields[i])
+		}
+	}
+	return left, err
+}

@@ -1,0 +1,141 @@
+package dump
+
+import (
+	"iter"
+	"strconv"
+
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+const (
+	// maxPieceBytes and MaxPieceWords bound a piece, so that a shard takes it within milliseconds.
+	maxPieceBytes = 128 << 10
+	MaxPieceWords = 4000
+)
+
+// writers are the commands that add elements to a collection, by the order in which they take a name and its value.
+var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
+
+// pieces yields the commands that build a collection under a key that does not exist yet. Those of a piece are to be
+// executed together, and the pieces in their order.
+func pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+	if v.Type == rdb.StreamType {
+		return streamPieces(key, v.Stream)
+	}
+	return collectionPieces(key, v)
+}
+
+// collectionPieces is [pieces] for a hash, list, set or sorted set.
+func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+	together := 2
+	if v.Type == rdb.List || v.Type == rdb.Set {
+		together = 1
+	}
+	return func(yield func([][]any) bool) {
+		for from, to, more := 0, 0, true; more && from < len(v.Elements); from = to {
+			command, bytes := []any{writers[v.Type], key}, 0
+			for ; to < len(v.Elements) && bytes < maxPieceBytes && len(command) < MaxPieceWords; to += together {
+				words := v.Elements[to : to+together]
+				if v.Type == rdb.SortedSet { // ZADD takes the score first
+					command = append(command, words[1], words[0])
+				} else {
+					command = AppendWords(command, words)
+				}
+				bytes += size(words)
+			}
+			more = yield(append([][]any{command}, fieldExpiries(key, v, from/2, to/2)...))
+		}
+	}
+}
+
+// AppendWords appends arguments to a command.
+func AppendWords(command []any, words [][]byte) []any {
+	for _, word := range words {
+		command = append(command, word)
+	}
+	return command
+}
+
+func size(words [][]byte) (bytes int) {
+	for _, word := range words {
+		bytes += len(word)
+	}
+	return bytes
+}
+
+// fieldExpiries returns the commands that let fields of a hash expire. Neighbours with the same expiry share one.
+func fieldExpiries(key string, v *rdb.Value, from, to int) (commands [][]any) {
+	if v.Times == nil {
+		return nil
+	}
+	for next := from; from < to; from = next {
+		at, fields := v.Times[from], []any(nil)
+		for ; next < to && v.Times[next] == at; next++ {
+			fields = append(fields, v.Elements[2*next])
+		}
+		if at != 0 {
+			command := []any{"HPEXPIREAT", key, strconv.FormatInt(at, 10), "FIELDS", len(fields)}
+			commands = append(commands, append(command, fields...))
+		}
+	}
+	return commands
+}
+
+// Encode returns a value in the form of DUMP.
+func Encode(v *rdb.Value) []byte {
+	var e *rdb.Encoder
+	switch v.Type {
+	case rdb.String:
+		return rdb.NewString(v.Text).Payload()
+	case rdb.StreamType:
+		return rdb.NewStream(v.Stream).Payload()
+	case rdb.List:
+		e = rdb.NewList(len(v.Elements))
+	case rdb.Set:
+		e = rdb.NewSet(len(v.Elements))
+	case rdb.SortedSet:
+		e = rdb.NewSortedSet(len(v.Elements) / 2)
+		for i := 0; i < len(v.Elements); i += 2 {
+			score, _ := strconv.ParseFloat(string(v.Elements[i+1]), 64)
+			e.Text(v.Elements[i])
+			e.Score(score)
+		}
+		return e.Payload()
+	case rdb.Hash:
+		if v.Times != nil {
+			return expiringPayload(v)
+		}
+		e = rdb.NewHash(len(v.Elements) / 2)
+	}
+	for _, text := range v.Elements {
+		e.Text(text)
+	}
+	return e.Payload()
+}
+
+// expiringPayload is payloadOf for a hash with fields that expire.
+func expiringPayload(v *rdb.Value) []byte {
+	first := int64(0)
+	for _, at := range v.Times {
+		if at != 0 && (first == 0 || at < first) {
+			first = at
+		}
+	}
+	e := rdb.NewExpiringHash(len(v.Times), first)
+	for i, at := range v.Times {
+		e.Expiry(at)
+		e.Text(v.Elements[2*i])
+		e.Text(v.Elements[2*i+1])
+	}
+	return e.Payload()
+}
+
+// CommandBytes returns the size of the data in a command.
+func CommandBytes(command []any) (bytes int) {
+	for _, word := range command {
+		if text, ok := word.([]byte); ok {
+			bytes += len(text)
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,163 @@
+package dump
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// streamPieces is [pieces] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
+// pending, if they are many. Pending ones that the stream has no longer are left to RESTORE: XCLAIM would drop them.
+func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
+	begin := *s
+	begin.Entries, begin.LastID = nil, rdb.ID{}
+	begin.Added -= min(begin.Added, uint64(len(s.Entries))) // XADD counts them
+	var later [][]any                                       // commands that need the entries
+	if countPending(s) > MaxPieceWords {
+		begin.Groups, later = withoutPending(s), slices.AppendSeq(releasesOf(key, s), claimsOf(key, s))
+	}
+	if rest, records := idempotencyRecords(key, s); len(records) > MaxPieceWords {
+		begin.Idempotency, later = rest, append(later, records...)
+	}
+	return func(yield func([][]any) bool) {
+		if !yield([][]any{{"RESTORE", key, "0", rdb.NewStream(&begin).Payload(), "REPLACE"}}) {
+			return
+		}
+		inPieces(func(yield func([]any) bool) {
+			for _, e := range s.Entries {
+				if !yield(AppendWords([]any{"XADD", key, FormatID(e.ID)}, e.Fields)) {
+					return
+				}
+			}
+			if yield([]any{"XSETID", key, FormatID(s.LastID)}) { // the last entries may have been deleted
+				slices.Values(later)(yield)
+			}
+		})(yield)
+	}
+}
+
+// inPieces divides commands into pieces.
+func inPieces(commands iter.Seq[[]any]) iter.Seq[[][]any] {
+	return func(yield func([][]any) bool) {
+		var piece [][]any
+		words, bytes := 0, 0
+		for command := range commands {
+			piece = append(piece, command)
+			words += len(command)
+			bytes += CommandBytes(command)
+			if words >= MaxPieceWords || bytes >= maxPieceBytes {
+				if !yield(piece) {
+					return
+				}
+				piece, words, bytes = nil, 0, 0
+			}
+		}
+		if len(piece) > 0 {
+			yield(piece)
+		}
+	}
+}
+
+// FormatID formats the id of a stream entry.
+func FormatID(id rdb.ID) string {
+	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
+}
+
+func countPending(s *rdb.Stream) (n int) {
+	for _, g := range s.Groups {
+		n += len(g.Released)
+		for _, c := range g.Consumers {
+			n += len(c.Pending)
+		}
+	}
+	return n
+}
+
+// has reports whether a stream has an entry.
+func has(s *rdb.Stream, id rdb.ID) bool {
+	_, found := slices.BinarySearchFunc(s.Entries, id, func(e rdb.Entry, id rdb.ID) int { return e.ID.Compare(id) })
+	return found
+}
+
+// withoutPending returns the groups of a stream, without the pending entries that the stream has.
+func withoutPending(s *rdb.Stream) []rdb.Group {
+	groups := slices.Clone(s.Groups)
+	for i := range groups {
+		consumers := slices.Clone(groups[i].Consumers)
+		for j := range consumers {
+			consumers[j].Pending = slices.DeleteFunc(slices.Clone(consumers[j].Pending),
+				func(p rdb.Pending) bool { return has(s, p.ID) })
+		}
+		groups[i].Consumers = consumers
+		groups[i].Released = slices.DeleteFunc(slices.Clone(groups[i].Released),
+			func(p rdb.Pending) bool { return has(s, p.ID) })
+	}
+	return groups
+}
+
+// claimsOf yields the commands that make the pending entries that the stream has. Neighbours that were delivered
+// together share a command.
+func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
+	return func(yield func([]any) bool) {
+		for _, g := range s.Groups {
+			for _, c := range g.Consumers {
+				pending := slices.DeleteFunc(slices.Clone(c.Pending), func(p rdb.Pending) bool { return !has(s, p.ID) })
+				for len(pending) > 0 {
+					first, n := pending[0], 0
+					command := []any{"XCLAIM", key, g.Name, c.Name, "0"}
+					for ; n < min(len(pending), MaxPieceWords/2) && pending[n].DeliveredAt == first.DeliveredAt &&
+						pending[n].Deliveries == first.Deliveries; n++ {
+						command = append(command, FormatID(pending[n].ID))
+					}
+					pending = pending[n:]
+					if !yield(append(command, "TIME", strconv.FormatInt(first.DeliveredAt, 10),
+						"RETRYCOUNT", strconv.FormatUint(first.Deliveries, 10), "FORCE", "JUSTID")) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// releasesOf returns the commands that make the released entries that the stream has, in their order.
+func releasesOf(key string, s *rdb.Stream) (commands [][]any) {
+	for _, g := range s.Groups {
+		for _, p := range g.Released {
+			if has(s, p.ID) {
+				commands = append(commands, []any{
+					"XNACK", key, g.Name, "FAIL", "IDS", "1", FormatID(p.ID),
+					"RETRYCOUNT", strconv.FormatUint(p.Deliveries, 10), "FORCE",
+				})
+			}
+		}
+	}
+	return commands
+}
+
+// idempotencyRecords returns the commands that record the idempotency ids of the entries that the stream has, and the
+// rest, which only RESTORE can write.
+func idempotencyRecords(key string, s *rdb.Stream) (rest *rdb.Idempotency, commands [][]any) {
+	if s.Idempotency == nil {
+		return nil, nil
+	}
+	rest = new(*s.Idempotency)
+	rest.Producers = nil
+	for _, p := range s.Idempotency.Producers {
+		deleted := rdb.Producer{Name: p.Name}
+		for _, m := range p.Messages {
+			if has(s, m.Entry) {
+				commands = append(commands, []any{"XIDMPRECORD", key, p.Name, m.IID, FormatID(m.Entry)})
+			} else {
+				deleted.Messages = append(deleted.Messages, m)
+			}
+		}
+		if len(deleted.Messages) > 0 {
+			rest.Producers = append(rest.Producers, deleted)
+		}
+	}
+	rest.Added -= min(rest.Added, uint64(len(commands))) // XIDMPRECORD counts them
+	return rest, commands
+}

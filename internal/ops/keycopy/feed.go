@@ -1,0 +1,309 @@
+package keycopy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// feedPause is the time between two looks for new changes.
+const feedPause = 100 * time.Millisecond
+
+// feed follows the changes of a KataKV cluster, at any of its nodes. It asks for all that there are, again and again:
+// unlike an answer that never ends, this also says when there are no more.
+type feed struct {
+	run    *run
+	master *master
+	http   *http.Client
+	// reading has an element while somebody reads changes, and owns node: the HTTP port to ask; "" finds another one.
+	reading chan struct{}
+	node    string
+
+	mu struct {
+		sync.Mutex
+		position Position // its History is the cluster's name for the position
+	}
+}
+
+func newFeed(r *run, m *master, from Position) *feed {
+	f := &feed{
+		run: r, master: m, reading: make(chan struct{}, 1),
+		http: &http.Client{Transport: &http.Transport{TLSClientConfig: m.TLS, DialContext: dialImpatiently}},
+	}
+	f.mu.position, m.Nodes.Strong = from, true
+	return f
+}
+
+func dialImpatiently(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: remote.NodeTimeout}).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return remote.IdleTimeoutConn{Conn: conn}, nil
+}
+
+func (f *feed) finished(Position) {}
+
+// reach implements [follower]. The offset is that of a value that was read before.
+func (f *feed) reach(ctx context.Context, _ int64) (bool, error) {
+	err := f.catchUp(ctx)
+	return err == nil, err
+}
+
+func (f *feed) position() Position {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.position
+}
+
+func (f *feed) move(to string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.position = Position{History: to}
+}
+
+// follow implements [follower].
+func (f *feed) follow(ctx context.Context, started func()) error {
+	defer f.http.CloseIdleConnections()
+	for {
+		if err := f.run.insist(ctx, func() error { return f.catchUp(ctx) }); err != nil {
+			return err
+		}
+		started()
+		if err := clock.Sleep(ctx, feedPause); err != nil {
+			return err
+		}
+	}
+}
+
+// catchUp implements [follower]: it reads all changes that there are.
+func (f *feed) catchUp(ctx context.Context) error {
+	return f.withNode(ctx, func() error {
+		from := f.position().History
+		if err := f.read(ctx, from); !errors.Is(err, errGone) {
+			return err
+		}
+		return f.begin(ctx, from)
+	})
+}
+
+// withNode calls use with exclusive access to f.node.
+func (f *feed) withNode(ctx context.Context, use func() error) error {
+	select {
+	case f.reading <- struct{}{}:
+		defer func() { <-f.reading }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	err := f.findNode(ctx)
+	if err == nil {
+		err = use()
+	}
+	if err != nil {
+		f.node = "" // the next call tries another node
+	}
+	return err
+}
+
+// begin follows the cluster from now on. If there was a position before, changes were missed, and all keys are copied
+// again. It moves last: a state that is saved meanwhile must not have the new position without the new jobs.
+func (f *feed) begin(ctx context.Context, before string) error {
+	now, err := f.presentPosition(ctx, f.node, before)
+	if err != nil {
+		return err
+	}
+	if before != "" {
+		f.run.beginAnew("the cluster no longer has the changes that are missing here")
+		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
+			return err
+		}
+	}
+	f.move(now)
+	return nil
+}
+
+// feedLine is a line of the feed: a position, a change or an error.
+type feedLine struct {
+	Position  string
+	Event     string
+	Database  int
+	Key       string
+	KeyBase64 []byte
+	Revision  string
+	Type      string
+	Expires   time.Time
+	Changed   []feedElement // nil: the whole value may have changed
+	Commands  [][][]byte    // instead of Changed, for a list or stream
+	Dump      []byte        // the new value, if the feed has it
+	// Transaction is the same for changes that took effect together. They follow each other.
+	Transaction string
+	Error       *feedProblem
+}
+
+type feedProblem struct{ Code, Reason, Message string }
+
+// errGone says that the cluster cannot continue from a position.
+var errGone = errors.New("the changes behind the position are gone")
+
+// read adds the keys that have changed behind a position to the queue, and moves on.
+func (f *feed) read(ctx context.Context, from string) error {
+	if from == "" {
+		return errGone
+	}
+	var flushed []int
+	var together transaction
+	return f.ask(ctx, f.node, from, func(l *feedLine) error {
+		if l.Position != "" || l.Transaction != together.name {
+			if err := together.queue(ctx, f.run.queue); err != nil {
+				return err
+			}
+			together.name = l.Transaction
+		}
+		switch {
+		case l.Position != "":
+			if len(flushed) > 0 {
+				// Values from before must not be written after the pass that deletes what the source lacks.
+				if err := f.run.finishQueued(ctx); err != nil {
+					return err
+				}
+				if err := f.run.changedWhole(ctx, flushed); err != nil {
+					return err
+				}
+				flushed = nil
+			}
+			f.move(l.Position)
+		case !f.run.config.Source.Includes(l.Database):
+		case l.Event == "flushed": // each shard says so
+			if !slices.Contains(flushed, l.Database) {
+				flushed = append(flushed, l.Database)
+			}
+		default:
+			key := Key{l.Database, l.Key + string(l.KeyBase64)}
+			if !f.run.config.Target.ExactExpiry() {
+				l.forRedis5()
+			}
+			if c := l.change(key.Name); c != nil && f.run.queue.lane(key).follows(key) {
+				return f.run.queue.addChange(ctx, key, c)
+			}
+			together.add(l.Database, l.written(key.Name))
+		}
+		return nil
+	})
+}
+
+// ask calls take for each line that there is behind a position; "": only for the present position.
+func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) error) error {
+	query := url.Values{"follow": {"false"}, "elements": {"true"}, "dumps": {"true"}}
+	if from != "" {
+		query.Set("after", from)
+	}
+	if d := f.master.Database; d != remote.AllDatabases {
+		query.Set("database", fmt.Sprint(d))
+	}
+	answer, err := f.send(ctx, node, http.MethodGet, "/v1/changes", query, http.NoBody)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	lines, ended := json.NewDecoder(answer.Body), false
+	for {
+		var l feedLine
+		switch err := lines.Decode(&l); {
+		case errors.Is(err, io.EOF) && ended:
+			return nil
+		case err != nil:
+			return fmt.Errorf("follow the cluster: %w", cutOff(err))
+		case l.Error != nil:
+			return l.Error.asError(answer)
+		}
+		if err := take(&l); err != nil {
+			return err
+		}
+		ended = l.Position != ""
+	}
+}
+
+// send sends a request to a node, and returns its answer, unless that is an error.
+func (f *feed) send(
+	ctx context.Context, node, method, path string, query url.Values, body io.Reader,
+) (*http.Response, error) {
+	where := url.URL{Scheme: "http", Host: node, Path: path, RawQuery: query.Encode()}
+	if f.master.TLS != nil {
+		where.Scheme = "https"
+	}
+	request, err := http.NewRequestWithContext(ctx, method, where.String(), body)
+	if err != nil {
+		return nil, err
+	}
+	if f.master.Password != "" {
+		request.SetBasicAuth(cmp.Or(f.master.User, katakv.DefaultUser), f.master.Password)
+	}
+	answer, err := f.http.Do(request)
+	if err != nil {
+		return nil, fmt.Errorf("ask the cluster: %w", err)
+	}
+	if answer.StatusCode == http.StatusOK {
+		return answer, nil
+	}
+	defer func() { _ = answer.Body.Close() }()
+	var problem feedProblem
+	_ = json.NewDecoder(answer.Body).Decode(&problem)
+	return nil, problem.asError(answer)
+}
+
+// asError returns the error for what a node has answered.
+func (p *feedProblem) asError(answer *http.Response) error {
+	switch {
+	case p.Code == "gone":
+		return goneError(p.Reason)
+	case p.Code == "no-feed", answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
+		return remote.Permanentf("the cluster refuses %s: %s", answer.Request.URL.Path, p.Message)
+	}
+	return fmt.Errorf("ask the cluster: %s: %s", answer.Status, p.Message)
+}
+
+// findNode finds the HTTP port of a node: that beside a plain port that answers. It keeps the one in use.
+func (f *feed) findNode(ctx context.Context) error {
+	if f.node != "" {
+		return nil
+	}
+	conn, err := f.master.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		return err
+	}
+	f.node, err = httpAddress(conn, info)
+	return err
+}
+
+// httpAddress returns the HTTP port of the node behind a connection.
+func httpAddress(conn *remote.Conn, info remote.Info) (string, error) {
+	if info["http_port"] == "" && info.IsKataKV() && info["loading"] == "1" {
+		return "", fmt.Errorf("node %s is not part of a cluster yet", conn.Addr())
+	}
+	if info["http_port"] == "" {
+		return "", remote.Permanentf("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
+	}
+	host, _, err := net.SplitHostPort(conn.Addr())
+	if err != nil {
+		return "", err
+	}
+	return net.JoinHostPort(host, info["http_port"]), nil
+}

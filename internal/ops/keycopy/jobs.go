@@ -1,0 +1,304 @@
+package keycopy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// Phase is what an import does at the moment.
+type Phase string
+
+// The phases. Changes are followed in all of them.
+const (
+	PhaseCopying   Phase = "copying"
+	PhaseComparing Phase = "comparing"
+	PhaseFollowing Phase = "following"
+)
+
+// job is a pass over all keys of a database.
+type job struct {
+	// Task is done with each key. The keys are those of the cluster for taskDelete and taskExtra, else of the source.
+	Task task `json:"task"`
+	// Database is that of the source, in both cases.
+	Database int `json:"database"`
+	// Master is the address of the one whose keys the pass is about; "" for a pass over the target's keys.
+	Master string `json:"master,omitempty"`
+	// Cursor is where SCAN of the source continues; "" begins.
+	Cursor string `json:"cursor,omitempty"`
+}
+
+// copies reports whether the cluster lacks the source's state until the job is done.
+func (j job) copies() bool { return j.Task == taskCopy || j.Task == taskDelete }
+
+// wholeJobs returns the jobs that copy and compare everything, and compareJobs those that only compare.
+func (r *run) wholeJobs() []job {
+	if r.config.Method == MethodNone { // comparing copies as well, and is enough if it need not be quick
+		return r.compareJobs()
+	}
+	return append(r.jobsOf(taskCopy, taskDelete), r.compareJobs()...)
+}
+
+func (r *run) compareJobs() []job { return r.jobsOf(taskCheck, taskExtra) }
+
+// jobsOf returns the passes for some tasks: one for each database, and for those over the source's keys one for each
+// master as well.
+func (r *run) jobsOf(tasks ...task) []job {
+	var jobs []job
+	for _, t := range tasks {
+		for _, n := range r.config.Source.Databases() {
+			if t <= taskExtra {
+				jobs = append(jobs, job{Task: t, Database: n})
+				continue
+			}
+			for _, m := range r.masters.all {
+				jobs = append(jobs, job{Task: t, Database: n, Master: m.Addr})
+			}
+		}
+	}
+	return jobs
+}
+
+// addJobs adds jobs behind the others.
+func (r *run) addJobs(jobs []job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.jobs = append(slices.Clone(r.mu.jobs), jobs...)
+	signal(r.moreJobs)
+}
+
+// beginAnew lets everything be copied and compared again, since changes may have been missed.
+func (r *run) beginAnew(why string) {
+	r.config.OnNote(why + ": every key is copied and compared again")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.jobs = r.wholeJobs()
+	signal(r.moreJobs)
+}
+
+// changedWhole adds jobs for databases that were emptied or swapped.
+func (r *run) changedWhole(ctx context.Context, databases []int) error {
+	if slices.Contains(databases, remote.AllDatabases) {
+		databases = r.config.Source.Databases()
+	}
+	var jobs []job
+	for _, n := range databases {
+		if r.config.Source.Includes(n) {
+			if err := r.changedFollowed(ctx, n); err != nil {
+				return err
+			}
+			r.queue.noteWhole(n)
+			jobs = append(jobs, job{Task: taskDelete, Database: n})
+			for _, m := range r.masters.all {
+				jobs = append(jobs, job{Task: taskCopy, Database: n, Master: m.Addr})
+			}
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.jobs = withFirst(jobs, r.mu.jobs)
+	signal(r.moreJobs)
+	return nil
+}
+
+// withFirst puts new jobs before the old ones, and drops old ones that they repeat, so that frequent flushes do not
+// pile up passes. One equal job stays: it may be running, and its end removes the first equal job from the list.
+func withFirst(first, old []job) []job {
+	jobs := slices.Clone(first)
+	for _, j := range old {
+		whole := j
+		whole.Cursor = ""
+		if !slices.Contains(first, whole) || j == whole && !slices.Contains(jobs[len(first):], j) {
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs
+}
+
+// runJobs does one job after the other, each a pass over the keys of the source or the target. A job that fails goes on
+// from where it was.
+func (r *run) runJobs(ctx context.Context) error {
+	for {
+		j, ok := r.nextJob()
+		if !ok {
+			select {
+			case <-r.moreJobs:
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+			continue
+		}
+		pass := r.passSource
+		if j.Task <= taskExtra {
+			pass = r.passTarget
+		}
+		if err := pass(ctx, j); err != nil {
+			if err := r.awaitRetry(ctx, err, time.Second); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// phaseOf returns the phase that a list of jobs is in.
+func phaseOf(jobs []job) Phase {
+	switch {
+	case len(jobs) == 0:
+		return PhaseFollowing
+	case jobs[0].copies():
+		return PhaseCopying
+	}
+	return PhaseComparing
+}
+
+// beginPass estimates the keys of the present phase.
+func (r *run) beginPass(info remote.Info) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.progress.Total = 0
+	for _, d := range info.Databases() {
+		if r.config.Source.Includes(d.Number) {
+			r.mu.progress.Total += d.Keys
+		}
+	}
+	phase := phaseOf(r.mu.jobs)
+	if slices.ContainsFunc(r.mu.jobs, func(j job) bool { return j.Task <= taskExtra && phaseOf([]job{j}) == phase }) {
+		r.mu.progress.Total *= 2 // the target's keys are listed as well
+	}
+	if phase != r.mu.progress.Phase {
+		r.mu.progress.Phase, r.mu.progress.Done = phase, 0
+	}
+}
+
+// scanned counts keys of a pass.
+func (r *run) scanned(keys int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.progress.Done += int64(keys)
+}
+
+func (r *run) nextJob() (job, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.jobs) == 0 {
+		return job{}, false
+	}
+	return r.mu.jobs[0], true
+}
+
+// advance replaces a job by what is left of it; nil: nothing. It returns false if the job was given up meanwhile.
+func (r *run) advance(from job, left *job) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := slices.Index(r.mu.jobs, from)
+	if at < 0 {
+		return false
+	}
+	r.mu.jobs = slices.Clone(r.mu.jobs)
+	if left != nil {
+		r.mu.jobs[at] = *left
+		return at == 0 // another job may have come first
+	}
+	r.mu.jobs = slices.Delete(r.mu.jobs, at, at+1)
+	if from.copies() {
+		r.queue.noteWhole(from.Database)
+	}
+	return true
+}
+
+// passSource adds the keys of a master to the queue.
+func (r *run) passSource(ctx context.Context, j job) error {
+	m := r.masters.at(j.Master)
+	if m == nil {
+		return errMoved
+	}
+	conn, err := m.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		return err
+	}
+	if !r.sameProcess(m, info["run_id"]) {
+		return nil // the jobs' cursors were reset: begin with the first one
+	}
+	if err := conn.Select(ctx, j.Database); remote.HasPrefix(err, "ERR") { // the source has fewer databases
+		r.advance(j, nil)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	r.beginPass(info)
+	began, before := clock.Wall(), r.progress().Bytes
+	for {
+		page, err := remote.ParsePage(conn.Do(ctx, "SCAN", cmp.Or(j.Cursor, "0"), "COUNT", remote.ScanCount))
+		if err != nil {
+			return err
+		}
+		for _, key := range page.Keys {
+			if err := r.queue.add(ctx, Key{j.Database, key}, j.Task); err != nil {
+				return err
+			}
+		}
+		r.scanned(len(page.Keys))
+		if page.Cursor == "0" {
+			r.advance(j, nil)
+			return nil
+		}
+		next := j
+		next.Cursor = page.Cursor
+		if !r.advance(j, &next) {
+			return nil
+		}
+		j = next
+		if err := r.config.Throttle(ctx, began, r.progress().Bytes-before); err != nil {
+			return err
+		}
+	}
+}
+
+// sameProcess reports whether a master runs since the jobs began. If not, their cursors are worthless, and reset.
+func (r *run) sameProcess(m *master, runID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if runID == r.mu.processes[m.Addr] {
+		return true
+	}
+	r.mu.processes = maps.Clone(r.mu.processes)
+	r.mu.processes[m.Addr] = runID
+	r.mu.jobs = slices.Clone(r.mu.jobs)
+	for i := range r.mu.jobs {
+		if r.mu.jobs[i].Master == m.Addr {
+			r.mu.jobs[i].Cursor = ""
+		}
+	}
+	return false
+}
+
+// passTarget adds the target's keys to the queue, to find those that the source lacks.
+func (r *run) passTarget(ctx context.Context, j job) error {
+	if j.Task == taskDelete { // what was read before the database was emptied may not be written yet
+		if err := r.finishQueued(ctx); err != nil {
+			return err
+		}
+	}
+	for key, err := range r.config.Target.Keys(ctx, r.databaseFor(j.Database)) {
+		if err != nil {
+			return fmt.Errorf("list the keys of %s: %w", r.config.Target.Name(), err)
+		}
+		if err := r.queue.add(ctx, Key{j.Database, key}, j.Task); err != nil {
+			return err
+		}
+		r.scanned(1)
+	}
+	r.advance(j, nil)
+	return nil
+}

@@ -1,0 +1,102 @@
+package keycopy
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// loadWriters write the records of a file in parallel.
+const loadWriters = 8
+
+// Records reads a file from its beginning. It calls add for each record, and advance with the bytes that it has read.
+type Records func(add func(*rdb.Record) error, advance func(bytes int)) error
+
+// Load copies the records of a file with size bytes to the target, and then reads them again to verify them. Other keys
+// of the target stay. It ignores Source, Method, State, Save and Switch of config.
+func Load(ctx context.Context, config Config, size int64, records Records) (p Progress, err error) {
+	config.GiveUpAfter = cmp.Or(config.GiveUpAfter, DefaultGiveUpAfter)
+	r := &run{config: config, queue: newQueue(1), reader: dump.Reader{Exact: config.Target.ExactExpiry()}}
+	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}
+	r.mu.lastSuccess = clock.Wall()
+	for _, t := range []task{taskCopy, taskCheck} {
+		r.mu.jobs = []job{{Task: t}} // no other goroutine runs between the passes
+		r.mu.progress.Total, r.mu.progress.Done = size, 0
+		if err = r.loadPass(ctx, records, t); err != nil {
+			break
+		}
+	}
+	r.settled(clock.Wall(), r.mu.suspects)
+	p = r.progress()
+	p.Problems, p.Lag = r.problems(), 0
+	return p, err
+}
+
+// loadPass does a task with each record, in batches of one database.
+func (r *run) loadPass(ctx context.Context, records Records, t task) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var writers, reporter sync.WaitGroup
+	defer reporter.Wait()
+	defer cancel(nil)
+	report := sync.OnceFunc(func() { reporter.Go(func() { _ = r.reportProgress(ctx) }) })
+	var batch []read
+	bytes, room := 0, make(chan struct{}, loadWriters)
+	flush := func() {
+		values := batch
+		batch, bytes = nil, 0
+		room <- struct{}{}
+		writers.Go(func() {
+			defer func() { <-room }()
+			database := values[0].entry.key.Database
+			if err := r.insist(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	err := records(func(record *rdb.Record) error {
+		report() // not before the file has proved readable
+		key := Key{record.Database, string(record.Key)}
+		if record.Skipped != "" {
+			r.skipped(ctx, key, record, t)
+		} else if !command.IsStaging(key.Name) {
+			v := dump.Value{Payload: dump.Encode(&record.Value), Expires: record.ExpireAt}
+			if len(batch) > 0 && (batch[0].entry.key.Database != key.Database || len(batch) >= batchKeys ||
+				bytes+len(v.Payload) > batchBytes) {
+				flush()
+			}
+			batch, bytes = append(batch, read{entry: entry{key: key, task: t}, value: v}), bytes+len(v.Payload)
+		}
+		return context.Cause(ctx)
+	}, r.scanned)
+	if len(batch) > 0 && ctx.Err() == nil { // also the keys before a damaged record
+		flush()
+	}
+	writers.Wait()
+	return cmp.Or(err, context.Cause(ctx))
+}
+
+// skipped handles a record without a value. It loads a function library, and lists a key that cannot be imported for
+// the report at the end.
+func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) {
+	if t != taskCopy { // the first pass has noted it
+		return
+	}
+	if record.Library != "" {
+		r.restoreFunctions(ctx, rdb.SealFunctions([]string{record.Library}))
+		return
+	}
+	if record.Key == nil {
+		r.config.OnNote(record.Skipped)
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.refused) < maxRefused {
+		r.mu.refused[key] = record.Skipped
+	}
+}

@@ -1,0 +1,182 @@
+package paging
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// maxListMargin bounds how many elements are read on both sides of a page of a list whose indexes shift quickly.
+const maxListMargin = 16 * dump.PageElements
+
+// listCollector is the [Collector] of a list. It has a cell for each element, which is nil until the element is known.
+// Pushes and pops shift the cells as they shift the indexes at the source, and each page fills in more cells.
+type listCollector struct {
+	key    string
+	buffer [][]byte // buffer[head:] are the cells; nil before the first page
+	head   int
+	known  int // the cells before this index are known
+	// from is the index of the page that is being read. The page overlaps the known cells by a margin, so that pops in
+	// the meantime leave no gap.
+	from, margin int
+}
+
+func (l *listCollector) cells() [][]byte { return l.buffer[l.head:] }
+
+func (l *listCollector) Next(n int) [][]any {
+	margin := n/8 + l.margin
+	l.from = max(l.known-margin, 0)
+	return [][]any{{"LLEN", l.key}, {"LRANGE", l.key, l.from, l.known + n + l.margin - 1}}
+}
+
+func (l *listCollector) Take(replies []client.Value) (complete bool, err error) {
+	if l.buffer == nil {
+		l.buffer = make([][]byte, replies[0].Int)
+	}
+	cells, page := l.cells(), replies[1].Elems
+	if int64(len(cells)) != replies[0].Int || len(page) > max(len(cells)-l.from, 0) {
+		return false, ErrChanged
+	}
+	for i := range page {
+		cells[l.from+i] = knownCell(page[i].Bytes)
+	}
+	before := l.known
+	for l.known < len(cells) && cells[l.known] != nil {
+		l.known++
+	}
+	if l.known == len(cells) {
+		return true, nil
+	}
+	if l.known > before {
+		l.margin -= l.margin / 8
+	} else if l.margin = 2*l.margin + 1; l.margin > maxListMargin {
+		return false, ErrChanged
+	}
+	return false, nil
+}
+
+// knownCell returns the cell for an element, which is not nil even if the element is empty.
+func knownCell(element []byte) []byte {
+	if element == nil {
+		return []byte{}
+	}
+	return element
+}
+
+func (l *listCollector) Value() *rdb.Value { return &rdb.Value{Type: rdb.List, Elements: l.cells()} }
+
+func (l *listCollector) Apply(name string, args [][]byte) bool {
+	length := len(l.cells())
+	switch name {
+	case "rpush", "rpushx":
+		l.buffer = append(l.buffer, args...)
+	case "lpush", "lpushx":
+		l.pushLeft(args)
+	case "lpop":
+		l.keep(intArg(args, 0, 1), length)
+	case "rpop":
+		l.keep(0, length-intArg(args, 0, 1))
+	case "ltrim":
+		l.keep(listIndex(intArg(args, 0, 0), length), min(listIndex(intArg(args, 1, 0), length), length)+1)
+	case "lset":
+		at := listIndex(intArg(args, 0, 0), length)
+		if at < 0 || at >= length {
+			return false
+		}
+		l.cells()[at] = args[1]
+	case "lrem":
+		return l.remove(intArg(args, 0, 0), args[1])
+	case "linsert":
+		at := l.find(args[1], false)
+		if at < 0 {
+			return false
+		}
+		if bytes.EqualFold(args[0], []byte("after")) {
+			at++
+		}
+		l.buffer = slices.Insert(l.buffer, l.head+at, args[2])
+	default:
+		return false
+	}
+	return true
+}
+
+// intArg returns an argument that the source has accepted as an integer, or a default if it is missing.
+func intArg(args [][]byte, i, missing int) int {
+	if i >= len(args) {
+		return missing
+	}
+	n, _ := syntax.ParseInt(args[i])
+	return int(n)
+}
+
+// listIndex resolves an index that counts from the end if it is negative.
+func listIndex(index, length int) int {
+	if index < 0 {
+		return index + length
+	}
+	return index
+}
+
+func (l *listCollector) pushLeft(elements [][]byte) {
+	if l.head < len(elements) {
+		room := len(elements) + len(l.cells())/4
+		l.buffer, l.head = append(make([][]byte, room, room+len(l.cells())), l.cells()...), room
+	}
+	for _, element := range elements {
+		l.head--
+		l.buffer[l.head] = element
+	}
+	l.known += len(elements)
+}
+
+// keep keeps the cells from one index up to another, which is excluded.
+func (l *listCollector) keep(from, to int) {
+	length := len(l.cells())
+	from = min(max(from, 0), length)
+	to = min(max(to, from), length)
+	clear(l.cells()[:from])
+	l.buffer, l.head = l.buffer[:l.head+to], l.head+from
+	l.known = max(min(l.known, to)-from, 0)
+}
+
+// remove applies LREM, if all elements that it removes lie among the known cells at the end where it begins.
+func (l *listCollector) remove(count int, element []byte) bool {
+	for range max(count, -count) {
+		at := l.find(element, count < 0)
+		if at < 0 {
+			return false
+		}
+		if at < l.known {
+			l.known--
+		}
+		if cells := l.cells(); at < len(cells)/2 {
+			copy(cells[1:], cells[:at])
+			l.head++
+		} else {
+			l.buffer = slices.Delete(l.buffer, l.head+at, l.head+at+1)
+		}
+	}
+	return count != 0
+}
+
+// find returns the index of the first or last cell with an element, or -1 if an unknown cell comes before it.
+func (l *listCollector) find(element []byte, last bool) int {
+	order := slices.All(l.cells())
+	if last {
+		order = slices.Backward(l.cells())
+	}
+	for i, cell := range order {
+		if cell == nil {
+			break
+		}
+		if bytes.Equal(cell, element) {
+			return i
+		}
+	}
+	return -1
+}

@@ -1,0 +1,243 @@
+package keycopy
+
+import (
+	"context"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+const (
+	// maxWaitingScanned bounds the keys of a pass that wait in each lane: enough to keep a worker busy.
+	maxWaitingScanned = 2048
+	// maxWaitingChanged bounds the changed keys that wait in each lane, some 100 bytes each. Beyond it the stream of
+	// changes is not read, and the source buffers it.
+	maxWaitingChanged = 1 << 18
+	// maxChangeBytes bounds the commands that wait in each lane.
+	maxChangeBytes = 8 << 20
+	// maxNoted bounds the changed keys that are noted for a later comparison, of all lanes together.
+	maxNoted = 1 << 20
+)
+
+// task says what to do with a key. The higher ones include the lower ones.
+type task uint8
+
+const (
+	taskDelete  task = iota // delete it from the cluster if the source lacks it
+	taskExtra               // the same, which is a difference
+	taskCheck               // compare it, and copy it if it differs
+	taskRecheck             // the same, after it has changed
+	taskCopy                // copy it
+	taskChanged             // copy it, as it has changed
+	taskExecute             // execute the command that has changed it
+	taskWrite               // write what a transaction has written
+)
+
+// entry is a key that waits in a lane.
+type entry struct {
+	key    Key
+	task   task
+	number uint64  // entries are numbered in the order in which they came
+	latest uint64  // the number of the last one for which this entry serves, too
+	change *change // for taskExecute
+	// written is for taskWrite. The keys have one home, and key is the first of them.
+	written []written
+}
+
+// queue holds the keys to copy or to compare. It divides them into lanes, one for each worker, so that each key is
+// worked on by one worker at a time. A key that waits already is not added again.
+//
+// Numbers say how far the work is: once finished() >= n, all that was added up to the n-th entry is done.
+type queue struct {
+	seed  maphash.Seed
+	lanes []*lane
+	// together is set if all keys that a transaction may change belong to one lane.
+	together bool
+	// recordings counts the keys that are being read in pages.
+	recordings atomic.Int32
+
+	mu struct {
+		sync.Mutex
+		last uint64 // the number of the latest entry, also of keys that waited already
+		// noted are the keys that changed since startNoting, with the number of the latest change; nil: none are noted.
+		noted    map[Key]uint64
+		overflow bool // some changed keys were not noted
+		// before are those noted before that, since differences that were found then may not be judged yet.
+		before map[Key]uint64
+		// whole has the number of the latest entry when a database was last emptied or swapped, or copied after that.
+		whole map[int]uint64
+	}
+}
+
+func newQueue(lanes int) *queue {
+	q := &queue{seed: maphash.MakeSeed()}
+	q.mu.whole = map[int]uint64{}
+	for range lanes {
+		l := &lane{added: make(chan struct{}, 1), taken: make(chan struct{}, 1), widened: make(chan struct{}, 1)}
+		l.mu.places, l.mu.followed = map[Key]uint64{}, map[Key]*followed{}
+		q.lanes = append(q.lanes, l)
+	}
+	return q
+}
+
+// signal makes a later receive from a channel with room for one element return.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// lane returns the lane of a key.
+func (q *queue) lane(key Key) *lane {
+	if q.together {
+		return q.lanes[maphash.Comparable(q.seed, homeOf(key))%uint64(len(q.lanes))]
+	}
+	return q.lanes[maphash.Comparable(q.seed, key)%uint64(len(q.lanes))]
+}
+
+// add adds a key, and waits while too many wait before it.
+func (q *queue) add(ctx context.Context, key Key, t task) error {
+	return q.addEntry(ctx, entry{key: key, task: t})
+}
+
+// addChange adds a key that a command has changed. nil is one that cannot be executed.
+func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
+	if c = c.of(key); c != nil {
+		return q.addEntry(ctx, entry{key: key, task: taskExecute, change: c})
+	}
+	return q.add(ctx, key, taskChanged)
+}
+
+// addEntry adds an entry to the lane of its key, and waits while that is full. It ignores staging keys, at either
+// side: they are neither copied nor compared, and a pass must not delete one that a worker is filling.
+func (q *queue) addEntry(ctx context.Context, e entry) error {
+	if e.task != taskWrite && command.IsStaging(e.key.Name) {
+		return nil
+	}
+	l := q.lane(e.key)
+	if r := l.recording.Load(); r != nil {
+		r.add(&e)
+	}
+	var widened chan struct{}
+	if e.task >= taskChanged {
+		widened = l.widened
+	}
+	waited := false
+	for ; !l.add(q, e); waited = true {
+		select {
+		case <-l.taken:
+		case <-widened:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if waited { // the follower of another master may wait as well
+		signal(widened)
+	}
+	signal(l.added)
+	return nil
+}
+
+// compares reports whether a difference between the two sides counts.
+func (t task) compares() bool { return t == taskExtra || t == taskCheck || t == taskRecheck }
+
+// number returns the number of a new entry. If the key has changed, it also adds the key to those that startNoting
+// returns next.
+func (q *queue) number(key Key, t task) uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.mu.last++
+	if t >= taskChanged && q.mu.noted != nil {
+		if _, noted := q.mu.noted[key]; noted || len(q.mu.noted) < maxNoted {
+			q.mu.noted[key] = q.mu.last
+		} else {
+			q.mu.overflow = true
+		}
+	}
+	return q.mu.last
+}
+
+// last returns the number of the latest entry.
+func (q *queue) last() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.mu.last
+}
+
+// finished returns the number up to which all entries are done.
+func (q *queue) finished() uint64 {
+	finished := q.last()
+	for _, l := range q.lanes {
+		l.mu.Lock()
+		switch {
+		case l.mu.working > 0:
+			finished = min(finished, l.mu.working-1)
+		case len(l.mu.waiting) > 0:
+			finished = min(finished, l.mu.waiting[0].number-1)
+		}
+		l.mu.Unlock()
+	}
+	return finished
+}
+
+// startNoting notes from now on which keys change. It returns those noted before, and whether these are all.
+func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	changed, complete = q.mu.noted, !q.mu.overflow
+	q.mu.before, q.mu.noted, q.mu.overflow = q.mu.noted, map[Key]uint64{}, false
+	return changed, complete
+}
+
+// noteAgain notes a key whose comparison was put off.
+func (q *queue) noteAgain(key Key) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch _, noted := q.mu.noted[key]; {
+	case noted, q.mu.noted == nil:
+	case len(q.mu.noted) >= maxNoted:
+		q.mu.overflow = true
+	default:
+		q.mu.noted[key] = 0 // it has not changed since
+	}
+}
+
+// notesHalfFull reports whether it is time to compare the noted keys, before there are too many.
+func (q *queue) notesHalfFull() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.mu.noted) >= maxNoted/2
+}
+
+// changedSince reports whether a key has changed, or may have, behind the entry with a number.
+func (q *queue) changedSince(key Key, number uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return max(q.mu.noted[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
+}
+
+// followed returns the keys of a database whose changes are executed.
+func (q *queue) followed(database int) []Key {
+	var keys []Key
+	for _, l := range q.lanes {
+		l.mu.Lock()
+		for key := range l.mu.followed {
+			if key.Database == database {
+				keys = append(keys, key)
+			}
+		}
+		l.mu.Unlock()
+	}
+	return keys
+}
+
+// noteWhole notes that any key of a database may have changed until now.
+func (q *queue) noteWhole(database int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.mu.last++
+	q.mu.whole[database] = q.mu.last
+}

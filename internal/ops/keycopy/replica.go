@@ -1,0 +1,357 @@
+package keycopy
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+)
+
+const (
+	// ackInterval is that of Redis's replicas. A master drops a replica from which it hears nothing for a minute.
+	ackInterval = time.Second
+	// maxResets is how often in a row a source may have forgotten what it sent a moment ago.
+	maxResets = 10
+)
+
+// Position is a place in the changes of a source.
+type Position struct {
+	// History names the source's changes, and Offset counts their bytes. History is "" at the beginning.
+	History string `json:"history,omitempty"`
+	Offset  int64  `json:"offset,omitempty"`
+	// Database is the one that is selected there.
+	Database int `json:"database,omitempty"`
+}
+
+// replica follows the source as a replica of Redis does. It lets the source send no copy of the data: as soon as the
+// source has told the position of a new replica, it connects again and asks for what follows. The first such exchange
+// costs the source a fork, as a new replica does.
+type replica struct {
+	run     *run
+	master  *master
+	resets  int
+	lookups *remote.Conn // asks for the keys of unknown commands
+
+	abortFailed sync.Once
+
+	mu struct {
+		sync.Mutex
+		position Position
+		acked    int64
+		stopping bool          // the master is shutting down
+		moved    chan struct{} // closed when the position changes; nil if nobody waits for that
+	}
+}
+
+func newReplica(r *run, m *master, from Position) *replica {
+	f := &replica{run: r, master: m}
+	f.mu.position = from
+	f.mu.acked = from.Offset
+	return f
+}
+
+func (f *replica) position() Position {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.position
+}
+
+// move sets the position, and wakes who waits for it.
+func (f *replica) move(to Position) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.position = to
+	if f.mu.moved != nil {
+		close(f.mu.moved)
+		f.mu.moved = nil
+	}
+}
+
+// follow implements [follower]: it receives the source's changes as a replica would, and connects again after each
+// error, until the import ends.
+func (f *replica) follow(ctx context.Context, started func()) error {
+	defer func() {
+		if f.lookups != nil {
+			_ = f.lookups.Close()
+		}
+	}()
+	for pause := reconnectBackoff.First; ; pause = reconnectBackoff.Next(pause) {
+		before := f.position()
+		err := f.connect(ctx, started)
+		if f.position() != before {
+			pause = reconnectBackoff.First
+		}
+		if err := f.run.awaitRetry(ctx, err, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// connect follows the source over one connection. It returns nil if it must be called again at once.
+func (f *replica) connect(ctx context.Context, started func()) error {
+	conn, err := f.master.DialStream(ctx)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	defer func() { _ = conn.Close() }()
+	in := bufio.NewReaderSize(conn, 64<<10)
+	from := f.position()
+	reply, err := f.greet(conn, in, from)
+	if err != nil {
+		return err
+	}
+	words := strings.Fields(reply)
+	switch {
+	case words[0] == "+CONTINUE" && from.History != "":
+		if len(words) > 1 { // the source has become a master meanwhile, and goes on under another name
+			from.History = words[1]
+			f.move(from)
+		}
+	case words[0] == "+FULLRESYNC" && len(words) == 3:
+		return f.reset(ctx, words[1], words[2], from)
+	case words[0] == "-LOADING", words[0] == "-BUSY", words[0] == "-NOMASTERLINK":
+		return fmt.Errorf("follow the source: %s", reply)
+	default:
+		return remote.Permanentf("the source refuses to be followed by PSYNC, as by a replica (%w): import with --events",
+			remote.ParseError(reply))
+	}
+	f.resets = 0
+	f.run.succeeded()
+	started()
+	ackCtx, stop := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer stop()
+	group.Go(func() { f.acknowledge(ackCtx, conn) })
+	return f.read(ctx, &commandReader{in: in, offset: from.Offset})
+}
+
+// reset is called when the source cannot continue from where this replica was: it follows from the position that the
+// source gives, and all keys are copied again. It moves there last: a state that is saved meanwhile must not have the
+// new position without the new jobs.
+func (f *replica) reset(ctx context.Context, history, offset string, from Position) error {
+	if f.resets++; f.resets > maxResets {
+		return remote.Permanentf("the source forgets what it has sent before it can be followed: give it a larger " +
+			"repl-backlog-size")
+	}
+	var at int64
+	if _, err := fmt.Sscan(offset, &at); err != nil {
+		return fmt.Errorf("the source tells no position: %q", offset)
+	}
+	if from.History != "" {
+		f.run.beginAnew("the source no longer has the changes that are missing here")
+		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
+			return err
+		}
+	}
+	f.move(Position{History: history, Offset: at})
+	f.finished(from)
+	return nil
+}
+
+// greet signs in and asks for the changes from a position on. It returns the source's answer.
+func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string, error) {
+	ask := func(words ...string) (string, error) {
+		if _, err := conn.Write(resp.AppendCommandStrings(nil, words...)); err != nil {
+			return "", err
+		}
+		for { // empty lines keep the connection alive
+			line, err := in.ReadString('\n')
+			if line = strings.TrimSpace(line); err != nil || line != "" {
+				return line, err
+			}
+		}
+	}
+	source := &f.master.Server
+	if source.Password != "" {
+		reply, err := ask(source.AuthCommand()...)
+		if err == nil && !strings.HasPrefix(reply, "+") {
+			err = remote.ParseError(reply)
+		}
+		if err != nil {
+			return "", fmt.Errorf("sign in to follow the source: %w", err)
+		}
+	}
+	// What these two are answered does not matter: old versions do not know them.
+	for _, words := range [][]string{{"listening-port", "0"}, {"capa", "eof", "capa", "psync2"}} {
+		if _, err := ask(append([]string{"REPLCONF"}, words...)...); err != nil {
+			return "", err
+		}
+	}
+	history, offset := "?", "-1"
+	if from.History != "" {
+		history, offset = from.History, fmt.Sprint(from.Offset+1)
+	}
+	return ask("PSYNC", history, offset)
+}
+
+// acknowledge tells the source regularly how far the cluster is. So WAIT of the source's clients, which counts
+// replicas, counts the cluster only for what it has.
+//
+// It reports one byte less, because FAILOVER elects any replica whose offset equals the master's. WAIT still succeeds:
+// its request for acknowledgements advances the offset. Only a master that is shutting down, and waits for equal
+// offsets, is told the exact one.
+func (f *replica) acknowledge(ctx context.Context, conn io.Writer) {
+	for {
+		f.mu.Lock()
+		acked := f.mu.acked
+		if !f.mu.stopping {
+			acked = max(acked-1, 0)
+		}
+		f.mu.Unlock()
+		if _, err := conn.Write(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", fmt.Sprint(acked))); err != nil {
+			return // the reader fails as well
+		}
+		if clock.Sleep(ctx, ackInterval) != nil {
+			return
+		}
+	}
+}
+
+// read adds the keys that each command of the source changes to the queue. It moves the position only after that, so
+// that a restart misses none.
+func (f *replica) read(ctx context.Context, commands *commandReader) error {
+	at := f.position()
+	for {
+		args, err := commands.next()
+		if err != nil {
+			return fmt.Errorf("follow the source: %w", err)
+		}
+		if len(args) > 0 {
+			e := effectOf(at.Database, args)
+			if e.script {
+				return errScript
+			}
+			if e.unknown {
+				if e.keys, err = f.lookUp(ctx, at.Database, args); err != nil {
+					return err // what the source sent is asked for again
+				}
+			}
+			var kept *change
+			if e.executable {
+				kept = &change{commands: stream.Replayed(args), history: at.History, offset: commands.offset}
+			}
+			for _, key := range e.keys {
+				if !f.run.config.Source.Includes(key.Database) {
+					continue
+				}
+				if err := f.run.queue.addChange(ctx, key, kept); err != nil {
+					return err
+				}
+			}
+			if len(e.databases) > 0 {
+				if err := f.run.changedWhole(ctx, e.databases); err != nil {
+					return err
+				}
+			}
+			at.Database = e.selected
+		}
+		at.Offset = commands.offset
+		f.move(at)
+	}
+}
+
+// lookUp asks the source for the keys of a command that this program does not know.
+func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Key, error) {
+	if f.lookups == nil || f.lookups.Err() != nil {
+		conn, err := f.master.Dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		f.lookups = conn
+	}
+	reply, err := f.lookups.Do(ctx, dump.AppendWords([]any{"COMMAND", "GETKEYS"}, args)...)
+	if remote.IsReply(err) { // most likely it has none
+		return nil, nil
+	}
+	var keys []Key
+	for _, key := range reply.Elems {
+		keys = append(keys, Key{database, string(key.Bytes)})
+	}
+	return keys, err
+}
+
+// catchUp implements [follower]: it waits until all changes that the source has made by now are in the queue.
+func (f *replica) catchUp(ctx context.Context) error {
+	conn, err := f.master.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	for {
+		info, err := conn.ReadInfo(ctx)
+		if err != nil {
+			return err
+		}
+		if err := checkMaster(info); err != nil {
+			return err
+		}
+		f.release(ctx, conn, info)
+		reached, err := f.reach(ctx, info.Number("master_repl_offset"))
+		if reached || err != nil {
+			return err
+		}
+	}
+}
+
+// release keeps the master from waiting for this replica while it pauses its writers.
+func (f *replica) release(ctx context.Context, conn *remote.Conn, info remote.Info) {
+	f.mu.Lock()
+	f.mu.stopping = info["shutdown_in_milliseconds"] != ""
+	f.mu.Unlock()
+	if info["master_repl_offset"] == "0" { // no smaller offset can be acknowledged, so let WAIT advance it
+		_, _ = conn.Do(ctx, "WAIT", absentReplicas, 1)
+	}
+	if info["master_failover_state"] != "waiting-for-sync" || len(info.Replicas()) > 0 {
+		return
+	}
+	// Without the import, Redis would have rejected this FAILOVER. Now it would wait for ever.
+	if _, err := conn.Do(ctx, "FAILOVER", "ABORT"); err != nil {
+		f.abortFailed.Do(func() {
+			f.run.config.OnNote("the source pauses writes for a FAILOVER, and has no replica: send it FAILOVER ABORT")
+		})
+		return
+	}
+	f.run.config.OnNote("a FAILOVER of the source was aborted, since it has no replica besides this import")
+}
+
+// reach waits until the position has an offset. It returns false if the history has changed, which has other offsets.
+func (f *replica) reach(ctx context.Context, offset int64) (bool, error) {
+	history := f.position().History
+	for {
+		f.mu.Lock()
+		if f.mu.moved == nil {
+			f.mu.moved = make(chan struct{})
+		}
+		at, moved := f.mu.position, f.mu.moved
+		f.mu.Unlock()
+		if at.History != history || at.Offset >= offset {
+			return at.History == history, nil
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return false, context.Cause(ctx)
+		}
+	}
+}
+
+// finished implements [follower].
+func (f *replica) finished(at Position) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.acked = at.Offset
+	if at.History != f.mu.position.History { // its offsets mean nothing in the present one
+		f.mu.acked = 0
+	}
+}

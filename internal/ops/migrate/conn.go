@@ -1,0 +1,168 @@
+package migrate
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Conn writes values to another server over one connection, as MIGRATE does. One goroutine may use it.
+type Conn struct {
+	conn    *client.Conn
+	timeout time.Duration // how long the other server may take for little data
+}
+
+// Destination is a database of a Redis, Valkey or KataKV.
+type Destination struct {
+	Host, Port     string
+	TLS            *tls.Config // nil without TLS
+	User, Password string      // without a user, the password is that of the default one
+	Database       int64
+}
+
+// Copy is a key for another server.
+type Copy struct {
+	Key, Payload []byte // Payload is what DUMP returned.
+	Expires      int64  // In milliseconds since 1970; 0: never.
+	// Replace says that the key may exist there. Without it an existing key is refused with BUSYKEY.
+	Replace bool
+}
+
+// slowestBytes is how many bytes a second must arrive at least. Less counts as no progress.
+const slowestBytes = 1 << 20
+
+// Errors of a connection. They hide the reason: whoever may send MIGRATE would learn from it what is in this network.
+var (
+	ErrConnecting = errors.New("error or timeout connecting to target instance")
+	// ErrSilent leaves open whether the command took effect.
+	ErrSilent = errors.New("error or timeout reading from target instance")
+)
+
+// Connect connects to another server. A refusal is a [*client.ReplyError]. timeout is the longest time without
+// progress.
+func Connect(ctx context.Context, to Destination, timeout time.Duration) (*Conn, error) {
+	// Neither the path of a socket nor the name of a service is meant.
+	if port, err := strconv.ParseUint(to.Port, 10, 16); err != nil || port == 0 || strings.HasPrefix(to.Host, "/") {
+		return nil, ErrConnecting
+	}
+	dialing, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	conn, err := client.Dial(dialing, net.JoinHostPort(to.Host, to.Port), client.Options{Timeout: -1, TLS: to.TLS})
+	if err != nil {
+		return nil, ErrConnecting
+	}
+	c := &Conn{conn, timeout}
+	switch {
+	case to.User != "":
+		err = c.do(ctx, "AUTH", to.User, to.Password)
+	case to.Password != "":
+		err = c.do(ctx, "AUTH", to.Password)
+	}
+	if err == nil && to.Database != 0 {
+		err = c.do(ctx, "SELECT", to.Database)
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close closes the connection.
+func (c *Conn) Close() { _ = c.conn.Close() }
+
+// do sends one command. A refusal is a [*client.ReplyError], any other error is [ErrSilent].
+func (c *Conn) do(ctx context.Context, args ...any) error {
+	return c.execute(ctx, [][]any{args}, false)
+}
+
+// exchange sends commands with so many bytes of values together, and passes each reply to take. It returns the first
+// error of take, after all replies have arrived, or [ErrSilent].
+func (c *Conn) exchange(
+	ctx context.Context, bytes int, commands [][]any, take func(i int, reply client.Value, refusal error) error,
+) error {
+	patience := c.timeout + time.Duration(bytes/slowestBytes)*time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, args := range commands {
+		if c.conn.Send(args...) != nil {
+			return ErrSilent
+		}
+	}
+	if c.conn.Flush(ctx) != nil {
+		return ErrSilent
+	}
+	var first error
+	for i := range commands {
+		reply, err := c.conn.Receive(ctx)
+		if c.conn.Err() != nil {
+			return ErrSilent
+		}
+		if err := take(i, reply, err); first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+// Write writes keys, and returns for each whether the other server has acknowledged it.
+func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
+	commands, results, size := make([][]any, len(copies)), make([]error, len(copies)), 0
+	for i, key := range copies {
+		commands[i] = []any{"RESTORE", key.Key, strconv.FormatInt(key.Expires, 10), key.Payload, "ABSTTL"}
+		if key.Replace {
+			commands[i] = append(commands[i], "REPLACE")
+		}
+		results[i] = ErrSilent
+		size += len(key.Payload)
+	}
+	_ = c.exchange(ctx, size, commands, func(i int, _ client.Value, refusal error) error {
+		results[i] = refusal
+		return nil
+	})
+	for i := range copies {
+		if !remote.IsRefusal(results[i]) {
+			continue
+		}
+		// A KataKV takes large collections in pieces only, and old versions of Redis not every form of a payload.
+		v, unreadable := dump.Parse(copies[i].Payload)
+		if unreadable == nil && v.Type != rdb.String && v.Lost == "" {
+			results[i] = c.writePieces(ctx, &copies[i], &v)
+		}
+	}
+	return results
+}
+
+// writePieces writes a collection by a [dump.Replacement].
+func (c *Conn) writePieces(ctx context.Context, key *Copy, v *rdb.Value) error {
+	err := (&dump.Replacement{
+		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace, Execute: c.execute, Parallel: 1,
+	}).Write(ctx)
+	if errors.Is(err, dump.ErrStagingLost) {
+		return &client.ReplyError{Prefix: "ERR", Text: "ERR " + err.Error()}
+	}
+	return err
+}
+
+// execute sends the commands of a [dump.Replacement] as one pipeline.
+func (c *Conn) execute(ctx context.Context, commands [][]any, _ bool) error {
+	bytes := 0
+	for _, command := range commands {
+		bytes += dump.CommandBytes(command)
+	}
+	return c.exchange(ctx, bytes, commands, func(i int, reply client.Value, refusal error) error {
+		if refusal == nil && commands[i][0] == "RENAMENX" && reply.Int == 0 {
+			return &client.ReplyError{Prefix: "BUSYKEY", Text: "BUSYKEY Target key name already exists."}
+		}
+		return refusal
+	})
+}
