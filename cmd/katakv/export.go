@@ -1,19 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/exporter"
 	"github.com/katakv/katakv/internal/ops/keycopy"
@@ -51,10 +44,7 @@ Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
   katakv export redis://old:6379 --overwrite --follow --addr 127.0.0.1:7301,127.0.0.1:7302
   katakv export dump.rdb --addr 127.0.0.1:7301`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f.stdin = cmd.InOrStdin()
-			return f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
-		},
+		RunE: f.runE(f.run),
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
@@ -76,30 +66,12 @@ Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
 	return cmd
 }
 
-func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Writer) error {
-	rate, err := config.ParseBytes(f.rate)
-	if err != nil {
-		return usagef("--rate: %w", err)
-	}
+func (f *exportFlags) run(ctx context.Context, url string, c keycopy.Config) error {
 	access := accessOf(ctx)
-	display := newImportDisplay(stderr)
-	source := remote.FromCluster(f.addrs)
-	source.TLS, source.User, source.Password = access.tls, access.user, access.password
-	c := keycopy.Config{
-		Source: source, Database: remote.AllDatabases, Method: keycopy.MethodNone, Rate: rate,
-		Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter, OnProgress: display.show, OnNote: display.note,
-		Save: func(keycopy.State) error { return nil },
-	}
+	c.Source, c.Database, c.Method = remote.FromCluster(f.addrs), remote.AllDatabases, keycopy.MethodNone
+	c.Source.TLS, c.Source.User, c.Source.Password = access.tls, access.user, access.password
 	if !strings.Contains(url, "://") {
-		if f.follow || f.switchOver {
-			return usagef("--follow and --switch go with the URL of a server, not with a file")
-		}
-		saved, err := f.save(ctx, url, c)
-		display.end()
-		if err != nil || saved.Refused > 0 {
-			return reportImport("export", nil, saved.Progress, err, f.asJSON, stdout)
-		}
-		return saved.report(stdout, f.asJSON)
+		return f.runFile(ctx, url, c)
 	}
 	redis, err := f.redis.source(url)
 	if err != nil {
@@ -108,73 +80,24 @@ func (f *exportFlags) run(ctx context.Context, url string, stdout, stderr io.Wri
 	if redis, err = redis.Resolve(ctx); err != nil {
 		return fmt.Errorf("export: %w", explainRedis(err, redis, exportRules))
 	}
-	c.Source.Database, c.ConfirmOverwrite = redis.Database, f.confirmation(ctx, stderr, "The Redis at "+redis.Addr)
+	c.Source.Database, c.ConfirmOverwrite = redis.Database, f.confirmation(ctx, "The Redis at "+redis.Addr)
 	if f.follow || f.switchOver {
-		end, err := f.followChanges(&c, redis)
+		c.Method = keycopy.MethodFeed
+		release, err := f.lockState(&importState{source: redis, database: redis.Database})
 		if err != nil {
 			return err
 		}
-		defer end()
+		defer release()
 	} else if f.writersStopped || f.withoutRefused || f.restart || f.statePath != "" {
 		return usagef("--writers-stopped, --without-refused, --state and --restart go with --follow or --switch")
 	}
 	if c.Target, err = exporter.ToRedis(ctx, redis); err != nil {
 		return fmt.Errorf("export: %w", explainRedis(err, redis, exportRules))
 	}
-	progress, err := keycopy.Run(ctx, c)
-	display.end()
-	if reply, ok := errors.AsType[*client.ReplyError](err); ok && reply.Prefix == "NOREPLICAS" {
-		err = explainRedis(err, redis, exportRules)
-	}
-	if interrupted(ctx) {
-		err = errors.New("interrupted; start it again to go on")
-	}
-	if err == nil && f.statePath != "" {
-		err = (&importState{path: f.statePath}).remove()
-	}
-	return reportImport("export", c.Switch, progress, err, f.asJSON, stdout)
-}
-
-// followChanges lets an export follow the changes of the cluster, from where an earlier one has ended. end releases the
-// file that says where.
-func (f *exportFlags) followChanges(c *keycopy.Config, redis remote.Server) (end func(), err error) {
-	c.Switch = f.ending()
-	if f.statePath == "" {
-		f.statePath = statePath("export", redis)
-	}
-	state := importState{path: f.statePath, source: redis, database: redis.Database}
-	if end, err = state.lock(); err != nil {
-		return nil, err
-	}
-	c.Method, c.Save = keycopy.MethodFeed, state.save
-	if c.State, err = state.load(f.restart); err != nil {
-		end()
-	}
-	return end, err
-}
-
-// save writes an RDB file, which has its name only once it is complete.
-func (f *exportFlags) save(ctx context.Context, name string, c keycopy.Config) (exportedFile, error) {
-	if _, err := os.Stat(name); !f.overwrite && !errors.Is(err, fs.ErrNotExist) {
-		return exportedFile{}, fmt.Errorf("%s exists: --overwrite replaces it", name)
-	}
-	part := name + ".part"
-	file, err := os.OpenFile(part, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return exportedFile{}, err
-	}
-	saved, err := writeRDB(ctx, file, f.addrs, c)
-	if err == nil {
-		saved.File = name
-		saved.FileBytes, err = file.Seek(0, io.SeekEnd)
-	}
-	err = cmp.Or(err, file.Sync(), file.Close())
-	if err == nil {
-		err = os.Rename(part, name)
-	}
-	if err != nil {
-		_ = file.Close()
-		_ = os.Remove(part)
-	}
-	return saved, err
+	return f.copy(ctx, c, func(err error) error {
+		if remote.HasPrefix(err, "NOREPLICAS") { // other refusals may come from the cluster
+			return explainRedis(err, redis, exportRules)
+		}
+		return err
+	})
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/ops/keycopy"
@@ -62,10 +61,7 @@ writable again.`,
   katakv import rediss://old:6380/3 --database 0 --addr 127.0.0.1:7201
   katakv import dump.rdb --addr 127.0.0.1:7201`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f.stdin = cmd.InOrStdin()
-			return f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
-		},
+		RunE: f.runE(f.run),
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
@@ -93,27 +89,18 @@ writable again.`,
 	return cmd
 }
 
-func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Writer) error {
-	rate, err := config.ParseBytes(f.rate)
-	if err != nil {
-		return usagef("--rate: %w", err)
-	}
-	display := newImportDisplay(stderr)
-	c := keycopy.Config{
-		Database: f.database, Rate: rate, Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter,
-		OnProgress: display.show, OnNote: display.note,
-	}
+func (f *importFlags) run(ctx context.Context, from string, c keycopy.Config) (err error) {
+	c.Database = f.database
 	if !strings.Contains(from, "://") {
-		return f.runFile(ctx, from, c, display, stdout)
+		return f.runFile(ctx, from, c)
 	}
 	if c.Source, err = f.source(from); err != nil {
 		return err
 	}
 	if f.look {
-		return f.runLook(ctx, c.Source, rate, stdout)
+		return f.runLook(ctx, c.Source, c.Rate)
 	}
-	state := importState{path: f.statePath, source: c.Source, database: f.database}
-	release, err := state.lock()
+	release, err := f.lockState(&importState{source: c.Source, database: f.database})
 	if err != nil {
 		return err
 	}
@@ -123,24 +110,13 @@ func (f *importFlags) run(ctx context.Context, from string, stdout, stderr io.Wr
 		return err
 	}
 	defer target.Close()
-	c.Target, state.cluster = importer.ToWatchedCluster(target, targetConfig(ctx, f.addrs)), target.Cluster()
-	c.Save, c.ConfirmOverwrite = state.save, f.confirmation(ctx, stderr, "The cluster")
-	if c.State, err = state.load(f.restart); err != nil {
-		return err
-	}
+	f.state.cluster = target.Cluster()
+	c.Target = importer.ToWatchedCluster(target, targetConfig(ctx, f.addrs))
+	c.ConfirmOverwrite = f.confirmation(ctx, "The cluster")
 	if f.events {
 		c.Method = keycopy.MethodEvents
 	}
-	c.Switch = f.ending()
-	progress, err := keycopy.Run(ctx, c)
-	display.end()
-	if interrupted(ctx) {
-		err = fmt.Errorf("interrupted; start it again to go on (%s)", f.statePath)
-	}
-	if err == nil {
-		err = state.remove()
-	}
-	return reportImport("import", c.Switch, progress, explainRedis(err, c.Source, importRules), f.asJSON, stdout)
+	return f.copy(ctx, c, func(err error) error { return explainRedis(err, c.Source, importRules) })
 }
 
 // openTarget connects to the cluster.
@@ -176,25 +152,18 @@ func (f *importFlags) source(url string) (remote.Server, error) {
 	case f.database < 0 || f.database > 15:
 		return source, usagef("--database: a cluster has 0 to 15")
 	}
-	if f.statePath == "" {
-		f.statePath = statePath("import", source)
-	}
 	return source, nil
 }
 
-func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate int64, stdout io.Writer) error {
-	source, err := source.Resolve(ctx)
-	if err != nil {
-		return fmt.Errorf("import: %w", explainRedis(err, source, importRules))
-	}
+func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate int64) error {
 	survey, err := importer.Look(ctx, source, f.maxValueBytes(ctx))
 	if err != nil {
 		return fmt.Errorf("import: %w", explainRedis(err, source, importRules))
 	}
 	if f.asJSON {
-		return writeJSON(stdout, survey)
+		return writeJSON(f.stdout, survey)
 	}
-	_, err = io.WriteString(stdout, surveyText(survey, rate))
+	_, err = io.WriteString(f.stdout, surveyText(survey, rate))
 	return err
 }
 
@@ -221,9 +190,7 @@ const completeRDBAdvice = "Get a complete RDB file from the running server with 
 	"or import from its redis:// URL"
 
 // runFile imports an RDB file.
-func (f *importFlags) runFile(
-	ctx context.Context, name string, c keycopy.Config, display *importDisplay, stdout io.Writer,
-) error {
+func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
 		return usagef("--look, --switch, --events and --database go with the URL of a server, not with a file")
 	}
@@ -239,12 +206,11 @@ func (f *importFlags) runFile(
 		return err
 	}
 	defer target.Close()
-	c.Target, c.Source.Database = importer.ToCluster(target), remote.AllDatabases
+	c.Target = importer.ToCluster(target)
 	file := importer.File{
 		Size: info.Size(), AllowAOFBase: f.aofBase, Open: func() (io.ReadCloser, error) { return os.Open(name) },
 	}
 	progress, err := importer.LoadFile(ctx, file, c)
-	display.end()
 	switch {
 	case interrupted(ctx):
 		err = errors.New("interrupted; it begins anew when it is started again")
@@ -253,50 +219,5 @@ func (f *importFlags) runFile(
 	case errors.Is(err, rdb.ErrAOF):
 		err = fmt.Errorf("%w. %s", err, completeRDBAdvice)
 	}
-	return reportImport("import", nil, progress, err, f.asJSON, stdout)
-}
-
-// importAnswer is the output of `katakv import --json` and `katakv export --json`.
-type importAnswer struct {
-	keycopy.Progress
-	ClosedSeconds float64             `json:"closedSeconds,omitempty"`
-	Reopen        []keycopy.Reopening `json:"reopen,omitempty"`
-	Error         string              `json:"error,omitempty"`
-}
-
-// reportImport prints how an import or export has ended, and returns its error.
-func reportImport(
-	command string, s *keycopy.Switch, p keycopy.Progress, err error, asJSON bool, stdout io.Writer,
-) error {
-	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {
-		err = fmt.Errorf("%d keys are not taken", p.Refused)
-	}
-	if errors.Is(err, keycopy.ErrInUse) {
-		err = fmt.Errorf("%w; --overwrite allows that", err)
-		if command == "import" {
-			err = fmt.Errorf("%w, and --database names another one, for a URL with a database", err)
-		}
-	}
-	if errors.Is(err, keycopy.ErrSourceChanged) {
-		err = fmt.Errorf("%w. The %s has stopped, and the %s keeps its data. Use that data, or replace it with what "+
-			"the source has now by adding --restart --overwrite", err, command, targetNames[command])
-	}
-	if asJSON {
-		answer := importAnswer{Progress: p}
-		if s != nil {
-			answer.ClosedSeconds, answer.Reopen = s.Closed.Seconds(), s.Reopen
-		}
-		if err != nil {
-			answer.Error = err.Error()
-		}
-		if err := writeJSON(stdout, answer); err != nil {
-			return err
-		}
-	} else if _, err := io.WriteString(stdout, importText(command, s, p)); err != nil {
-		return err
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", command, err)
-	}
-	return nil
+	return f.report(nil, progress, err)
 }

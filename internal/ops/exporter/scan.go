@@ -5,35 +5,19 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-const (
-	// progressInterval is how often an RDB export reports its progress.
-	progressInterval = 200 * time.Millisecond
-	// pipelineKeys and pipelineBytes bound the replies that a node may have to hold for one pipeline.
-	pipelineKeys, pipelineBytes = 64, 1 << 20
-)
+// pipelineKeys and pipelineBytes bound the replies that a node may have to hold for one pipeline.
+const pipelineKeys, pipelineBytes = 64, 1 << 20
 
-// throttled returns a function that calls report at most once in progressInterval.
-func throttled(report func(keycopy.Progress)) func(keycopy.Progress) {
-	var last time.Time
-	return func(p keycopy.Progress) {
-		if now := clock.Wall(); now.Sub(last) >= progressInterval {
-			last = now
-			report(p)
-		}
-	}
-}
-
-// scanner writes keys to an RDB file as SCAN returns them.
+// scanner writes an RDB file without a snapshot: each key is as it was when it was read. SCAN must return no key
+// twice, which holds for a KataKV cluster.
 type scanner struct {
 	config keycopy.Config
 	conn   *remote.Conn
@@ -43,16 +27,6 @@ type scanner struct {
 	began    time.Time
 	largest  int // approximate size of the largest recent value
 	progress keycopy.Progress
-}
-
-// ScanToRDB writes all keys and functions of a cluster to out, as an RDB file. It is for clusters that cannot send a
-// consistent snapshot: each key is as it was when it was read. It uses Source, Rate, OnProgress and OnNote of config.
-// The source must return no key twice, which holds for a KataKV cluster.
-func ScanToRDB(ctx context.Context, out io.Writer, config keycopy.Config) (keycopy.Progress, error) {
-	config.OnProgress = throttled(config.OnProgress)
-	s := &scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
-	err := s.write(ctx, bufio.NewWriterSize(out, pipelineBytes))
-	return s.progress, err
 }
 
 func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -123,11 +122,6 @@ func explainRedis(err error, source remote.Server, rules string) error {
 	return err
 }
 
-// statePath returns the default name of the file that keeps the progress of an import or export.
-func statePath(command string, redis remote.Server) string {
-	return "katakv-" + command + "-" + strings.NewReplacer(":", "-", "/", "-").Replace(redis.Addr) + ".state"
-}
-
 const importStateVersion = 1
 
 // importState keeps the progress of an import in a file.
@@ -162,12 +156,12 @@ func (s *importState) lock() (release func(), err error) {
 	for {
 		file, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("import: open its lock: %w", err)
+			return nil, fmt.Errorf("open its lock: %w", err)
 		}
 		// Other errors are ignored, since network file systems may not support locks.
 		if err := filelock.Try(file); errors.Is(err, filelock.ErrHeld) {
 			_ = file.Close()
-			return nil, fmt.Errorf("import: another import runs, which has locked %s: end it with Ctrl-C first", name)
+			return nil, fmt.Errorf("another import runs, which has locked %s: end it with Ctrl-C first", name)
 		}
 		if !unlinked(file) {
 			return func() {
@@ -196,16 +190,16 @@ func (s *importState) load(restart bool) (keycopy.State, error) {
 		return keycopy.State{}, nil
 	}
 	if err != nil {
-		return keycopy.State{}, fmt.Errorf("import: read its progress: %w", err)
+		return keycopy.State{}, fmt.Errorf("read its progress: %w", err)
 	}
 	var file importStateFile
 	if err := json.Unmarshal(data, &file); err != nil || file.Version != importStateVersion {
-		return keycopy.State{}, fmt.Errorf("import: %s does not hold the progress of an import: remove it, "+
+		return keycopy.State{}, fmt.Errorf("%s does not hold the progress of an import: remove it, "+
 			"or begin anew with --restart", s.path)
 	}
 	if own := s.file(file.State); own.Source != file.Source || own.SourceDatabase != file.SourceDatabase ||
 		own.Database != file.Database || own.Cluster != file.Cluster {
-		return keycopy.State{}, fmt.Errorf("import: %s belongs to another source, database or cluster: "+
+		return keycopy.State{}, fmt.Errorf("%s belongs to another source, database or cluster: "+
 			"name another file with --state, or begin anew with --restart", s.path)
 	}
 	return file.State, nil

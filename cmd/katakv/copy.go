@@ -1,0 +1,166 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+)
+
+// copyFlags are the flags that imports and exports have in common. Each command registers those whose help differs.
+type copyFlags struct {
+	addrs          []string
+	switchOver     bool
+	writersStopped bool
+	withoutRefused bool
+	overwrite      bool
+	yes            bool
+	rate           string
+	statePath      string
+	restart        bool
+	redis          redisFlags
+	giveUpAfter    time.Duration
+	asJSON         bool
+
+	command        string // "import" or "export"
+	display        *importDisplay
+	state          *importState // nil if no progress is saved
+	stdout, stderr io.Writer
+	stdin          io.Reader // answers the question of --overwrite
+}
+
+// register adds the flags whose help is the same.
+func (f *copyFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: delete keys without a confirmation prompt")
+	f.redis.register(cmd)
+	flags.DurationVar(&f.giveUpAfter, "give-up-after", keycopy.DefaultGiveUpAfter,
+		"fail after this long without progress")
+	positive(flags, "give-up-after")
+	addJSONFlag(cmd, &f.asJSON)
+	addAccess(cmd)
+}
+
+// runE calls run with the command's argument, and with the configuration that the common flags describe.
+func (f *copyFlags) runE(run func(context.Context, string, keycopy.Config) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		rate, err := config.ParseBytes(f.rate)
+		if err != nil {
+			return usagef("--rate: %w", err)
+		}
+		f.stdin, f.stdout, f.stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+		f.command, f.display = cmd.Name(), newImportDisplay(f.stderr)
+		c := keycopy.Config{
+			Rate: rate, Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter,
+			OnProgress: f.display.show, OnNote: f.display.note, Save: func(keycopy.State) error { return nil },
+		}
+		if f.switchOver {
+			c.Switch = &keycopy.Switch{WritersStopped: f.writersStopped, WithoutRefused: f.withoutRefused}
+		}
+		return run(cmd.Context(), args[0], c)
+	}
+}
+
+// lockState chooses the state file, and locks it.
+func (f *copyFlags) lockState(state *importState) (release func(), err error) {
+	server := strings.NewReplacer(":", "-", "/", "-").Replace(state.source.Addr)
+	state.path = cmp.Or(f.statePath, "katakv-"+f.command+"-"+server+".state")
+	if release, err = state.lock(); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.command, err)
+	}
+	f.state = state
+	return release, nil
+}
+
+// copy runs the import or export from its saved state, and reports the result. explain adds advice to its error.
+func (f *copyFlags) copy(ctx context.Context, c keycopy.Config, explain func(error) error) (err error) {
+	if f.state != nil {
+		if c.State, err = f.state.load(f.restart); err != nil {
+			return fmt.Errorf("%s: %w", f.command, err)
+		}
+		c.Save = f.state.save
+	}
+	progress, err := keycopy.Run(ctx, c)
+	switch {
+	case interrupted(ctx):
+		err = errors.New("interrupted; start it again to go on")
+		if f.state != nil {
+			err = fmt.Errorf("%w (%s)", err, f.state.path)
+		}
+	case err == nil && f.state != nil:
+		err = f.state.remove()
+	}
+	return f.report(c.Switch, progress, explain(err))
+}
+
+// confirmation returns the question that --overwrite asks on a terminal, or nil if nobody is to be asked. target names
+// what is overwritten.
+func (f *copyFlags) confirmation(ctx context.Context, target string) func(keycopy.Overwriting) error {
+	if f.yes || !isTerminal(f.stdin) || !isTerminal(f.stderr) {
+		return nil
+	}
+	return func(o keycopy.Overwriting) error {
+		question := fmt.Sprintf("%s has %d keys. --overwrite will DELETE %d of them, which the source lacks, "+
+			"and replace the other %d. Continue?", target, o.Keys, o.Deleted, o.Keys-o.Deleted)
+		answered := make(chan error, 1)
+		go func() { answered <- askYes(f.stdin, f.stderr, question) }() // Ctrl-C does not end a read
+		select {
+		case err := <-answered:
+			return err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// importAnswer is the output of `katakv import --json` and `katakv export --json`.
+type importAnswer struct {
+	keycopy.Progress
+	ClosedSeconds float64             `json:"closedSeconds,omitempty"`
+	Reopen        []keycopy.Reopening `json:"reopen,omitempty"`
+	Error         string              `json:"error,omitempty"`
+}
+
+// report prints how an import or export has ended, and returns its error.
+func (f *copyFlags) report(s *keycopy.Switch, p keycopy.Progress, err error) error {
+	f.display.end()
+	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {
+		err = fmt.Errorf("%d keys are not taken", p.Refused)
+	}
+	if errors.Is(err, keycopy.ErrInUse) {
+		err = fmt.Errorf("%w; --overwrite allows that", err)
+		if f.command == "import" {
+			err = fmt.Errorf("%w, and --database names another one, for a URL with a database", err)
+		}
+	}
+	if errors.Is(err, keycopy.ErrSourceChanged) {
+		err = fmt.Errorf("%w. The %s has stopped, and the %s keeps its data. Use that data, or replace it with what "+
+			"the source has now by adding --restart --overwrite", err, f.command, targetNames[f.command])
+	}
+	if f.asJSON {
+		answer := importAnswer{Progress: p}
+		if s != nil {
+			answer.ClosedSeconds, answer.Reopen = s.Closed.Seconds(), s.Reopen
+		}
+		if err != nil {
+			answer.Error = err.Error()
+		}
+		if err := writeJSON(f.stdout, answer); err != nil {
+			return err
+		}
+	} else if _, err := io.WriteString(f.stdout, importText(f.command, s, p)); err != nil {
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.command, err)
+	}
+	return nil
+}

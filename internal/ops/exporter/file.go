@@ -1,0 +1,104 @@
+package exporter
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/keycopy"
+)
+
+// File is the result of an RDB export.
+type File struct {
+	keycopy.Progress
+	Name string `json:"file"`
+	Size int64  `json:"fileBytes"`
+	// SnapshotTime is zero if the file is not a consistent snapshot. Then NoSnapshot says why.
+	SnapshotTime time.Time       `json:"snapshotTime,omitzero"`
+	NoSnapshot   NoSnapshotError `json:"-"`
+}
+
+// NoSnapshotError says why a cluster cannot send a consistent snapshot to this machine.
+type NoSnapshotError string
+
+func (e NoSnapshotError) Error() string { return string(e) }
+
+// UnreachableAdvice ends a [NoSnapshotError] about the HTTP ports of nodes.
+const UnreachableAdvice = "Run the export where it can reach them, or stop the writers first"
+
+// Snapshots finds the source of a consistent snapshot, or returns a [NoSnapshotError].
+type Snapshots func() (backup.SnapshotSource, error)
+
+// WriteFile writes a consistent snapshot of a cluster to an RDB file, which gets its name only once it is complete. If
+// no snapshot is available, it reads the keys one by one. It uses Source, Rate, OnProgress and OnNote of config.
+func WriteFile(ctx context.Context, name string, snapshots Snapshots, config keycopy.Config) (File, error) {
+	out, err := os.OpenFile(name+".part", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return File{}, err
+	}
+	config.OnProgress = throttled(config.OnProgress)
+	f, err := writeSnapshot(ctx, out, snapshots, &config)
+	if errors.As(err, &f.NoSnapshot) {
+		_, err = out.Seek(0, io.SeekStart)
+		if err = cmp.Or(err, out.Truncate(0)); err == nil {
+			s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
+			err = s.write(ctx, bufio.NewWriterSize(out, pipelineBytes))
+			f.Progress = s.progress
+		}
+	}
+	if err == nil {
+		f.Name = name
+		f.Size, err = out.Seek(0, io.SeekEnd)
+	}
+	if err = cmp.Or(err, out.Sync(), out.Close()); err == nil {
+		err = os.Rename(out.Name(), name)
+	}
+	if err != nil {
+		_ = os.Remove(out.Name())
+	}
+	return f, err
+}
+
+func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, config *keycopy.Config) (File, error) {
+	source, err := snapshots()
+	if err != nil {
+		return File{}, err
+	}
+	progress := func(e backup.Exported) keycopy.Progress {
+		return keycopy.Progress{Phase: keycopy.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
+	}
+	exported, err := backup.ExportRDB(ctx, out, source, backup.ExportOptions{
+		OnRetry:    func(err error) { config.OnNote(fmt.Sprintf("The export restarts: %v", err)) },
+		OnProgress: func(e backup.Exported) { config.OnProgress(progress(e)) },
+	})
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && ctx.Err() == nil {
+		return File{}, NoSnapshotError(
+			fmt.Sprintf("a snapshot needs the HTTP ports of all nodes (%v). %s", failed, UnreachableAdvice))
+	}
+	for _, sentence := range exported.LeftOut {
+		config.OnNote("LEFT OUT: " + sentence)
+	}
+	return File{Progress: progress(exported), SnapshotTime: exported.Time.UTC()}, err
+}
+
+// progressInterval is how often an RDB export reports its progress.
+const progressInterval = 200 * time.Millisecond
+
+// throttled returns a function that calls report at most once in progressInterval.
+func throttled(report func(keycopy.Progress)) func(keycopy.Progress) {
+	var last time.Time
+	return func(p keycopy.Progress) {
+		if now := clock.Wall(); now.Sub(last) >= progressInterval {
+			last = now
+			report(p)
+		}
+	}
+}
