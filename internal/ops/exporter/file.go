@@ -29,6 +29,7 @@ type File struct {
 // NoSnapshotError says why a cluster cannot send a consistent snapshot to this machine.
 type NoSnapshotError string
 
+// Error returns the reason.
 func (e NoSnapshotError) Error() string { return string(e) }
 
 // UnreachableAdvice ends a [NoSnapshotError] about the HTTP ports of nodes.

@@ -105,6 +105,7 @@ func (s *redisTarget) Count(ctx context.Context, database int) (int64, error) {
 	reply := s.Run(ctx, database, [][]any{{"DBSIZE"}})[0]
 	return reply.Value.Int, reply.Err
 }
+
 func (s *redisTarget) Processes(ctx context.Context, known map[string]string) (map[string]string, bool, error) {
 	info, err := s.pool.Section(ctx, "server")
 	if err != nil {

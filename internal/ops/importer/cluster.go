@@ -41,8 +41,6 @@ func (c clusterTarget) Do(ctx context.Context, database int, args []any) error {
 	return err
 }
 
-// Transact executes commands as one transaction. After [remote.ErrPartial] the transaction took effect, but a command in it has
-// failed.
 func (c clusterTarget) Transact(ctx context.Context, database int, commands [][]any) error {
 	var batch client.Batch
 	for _, args := range commands {

@@ -77,7 +77,9 @@ func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Surv
 }
 
 // addServer adds what one server holds.
-func (s *Survey) addServer(ctx context.Context, m remote.Server, types map[string]TypeShare, maxValueBytes int64) error {
+func (s *Survey) addServer(
+	ctx context.Context, m remote.Server, types map[string]TypeShare, maxValueBytes int64,
+) error {
 	conn, err := m.Dial(ctx)
 	if err != nil {
 		return err
@@ -116,7 +118,7 @@ func (s *Survey) addServer(ctx context.Context, m remote.Server, types map[strin
 
 // addDatabase counts the keys that one server has in a database.
 func (s *Survey) addDatabase(d remote.Database) {
-	if i := slices.IndexFunc(s.Databases, func(known remote.Database) bool { return known.Number == d.Number }); i >= 0 {
+	if i := slices.IndexFunc(s.Databases, func(e remote.Database) bool { return e.Number == d.Number }); i >= 0 {
 		s.Databases[i].Keys += d.Keys
 		return
 	}

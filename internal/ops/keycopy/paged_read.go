@@ -159,8 +159,8 @@ func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, f
 func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (dump.Value, followed, error) {
 	for n, complete := paging.FirstPageElements, false; !complete; {
 		o, err := p.observe(ctx, p.collector.Next(n)...)
-		if remote.IsRefusal(cmp.Or(err, remote.FirstError(o.results))) && n > 1 { // the elements are larger than those before
-			n = 1
+		if remote.IsRefusal(cmp.Or(err, remote.FirstError(o.results))) && n > 1 {
+			n = 1 // the elements are larger than those before
 			continue
 		}
 		if err != nil {

@@ -202,7 +202,8 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 		return nil, err
 	}
 	r := &run{
-		config: config, queue: newQueue(Workers), masters: found, reader: dump.Reader{Exact: config.Target.ExactExpiry()},
+		config: config, queue: newQueue(Workers), masters: found,
+		reader:   dump.Reader{Exact: config.Target.ExactExpiry()},
 		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
 	}
 	r.queue.together = config.Method == MethodFeed
@@ -266,7 +267,7 @@ func (r *run) watchMasters(ctx context.Context) error {
 				return err
 			}
 		}
-		limited, cancel := context.WithTimeout(ctx, remote.NodeTimeout) // a master that hangs must not hide its failover
+		limited, cancel := context.WithTimeout(ctx, remote.NodeTimeout) // a hung master must not hide its failover
 		err := r.checkOpen(limited)
 		cancel()
 		if err != nil {
@@ -297,9 +298,11 @@ func (noChanges) reach(context.Context, int64) (bool, error) { return false, nil
 func (r *run) checkDatabases(ctx context.Context) (empty bool, err error) {
 	for _, m := range r.masters.all {
 		for _, d := range m.info.Databases() {
-			if r.config.Database == remote.AllDatabases && r.config.Source.Includes(d.Number) && d.Number > remote.LastDatabase {
+			if r.config.Database == remote.AllDatabases && r.config.Source.Includes(d.Number) &&
+				d.Number > remote.LastDatabase {
 				return false, remote.Permanentf("database %d of the source has keys, and a cluster has only 0 to %d: "+
-					"import one at a time, as redis://HOST:PORT/%d with --database", d.Number, remote.LastDatabase, d.Number)
+					"import one at a time, as redis://HOST:PORT/%d with --database",
+					d.Number, remote.LastDatabase, d.Number)
 			}
 		}
 	}

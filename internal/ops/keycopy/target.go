@@ -15,8 +15,8 @@ type Target interface {
 	Run(ctx context.Context, database int, commands [][]any) []remote.Result
 	// Do executes one command exactly once, unless it returns an error.
 	Do(ctx context.Context, database int, args []any) error
-	// Transact executes commands on keys of one slot together, once and in their order. The error is [remote.ErrPartial] if some
-	// have taken effect and others cannot.
+	// Transact executes commands on keys of one slot together, once and in their order. The error is
+	// [remote.ErrPartial] if some have taken effect and others cannot.
 	Transact(ctx context.Context, database int, commands [][]any) error
 	// TransactAll does the same for several transactions, in any order, and returns an error or nil for each.
 	TransactAll(ctx context.Context, database int, transactions [][][]any) []error

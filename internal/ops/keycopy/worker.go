@@ -315,7 +315,7 @@ func (w *worker) withoutPresent(ctx context.Context, conn *remote.Conn, entries 
 		if e.task <= taskExtra {
 			exists, results = results[0], results[1:]
 		}
-		if exists.Err != nil && !remote.HasPrefix(exists.Err, "ASK") { // a key that has migrated is read at its new master
+		if exists.Err != nil && !remote.HasPrefix(exists.Err, "ASK") { // a migrated key is read at its new master
 			return nil, exists.Err
 		}
 		if exists.Value.Int == 0 {

@@ -115,7 +115,8 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 	var commands [][]any
 	for _, v := range values {
 		if v.isCompared() && len(v.value.Payload) <= maxPayloadBytes {
-			commands = append(commands, []any{"DUMP", v.entry.key.Name}, []any{r.reader.ExpiryCommand(), v.entry.key.Name})
+			key := v.entry.key.Name
+			commands = append(commands, []any{"DUMP", key}, []any{r.reader.ExpiryCommand(), key})
 		}
 	}
 	var here []remote.Result

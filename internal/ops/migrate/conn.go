@@ -145,7 +145,8 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 // writePieces writes a collection by a [dump.Replacement].
 func (c *Conn) writePieces(ctx context.Context, key *Copy, v *rdb.Value) error {
 	err := (&dump.Replacement{
-		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace, Execute: c.execute, Parallel: 1,
+		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace,
+		Execute: c.execute, Parallel: 1,
 	}).Write(ctx)
 	if errors.Is(err, dump.ErrStagingLost) {
 		return &client.ReplyError{Prefix: "ERR", Text: "ERR " + err.Error()}

@@ -136,7 +136,7 @@ var Packages = map[string]Rule{
 	"internal/ops/controller": {Pure: true},
 	"internal/ops/cuts":       {Pure: true},
 	"internal/ops/feed":       {Pure: true},
-	"internal/ops/importer":   {Goroutines: true},
+	"internal/ops/keycopy":    {Goroutines: true},
 	"internal/ops/load":       {Goroutines: true},
 	"internal/ops/recovery":   {Pure: true},
 	"internal/ops/slowness":   {Pure: true},
@@ -145,6 +145,8 @@ var Packages = map[string]Rule{
 	"internal/ops/usage":      {Pure: true},
 
 	"internal/ops/archive/archivetest": {TestHelp: true},
+	"internal/ops/keycopy/dump":        {Goroutines: true},
+	"internal/ops/keycopy/remote":      {Goroutines: true},
 	"internal/ops/standby/link":        {Goroutines: true},
 
 	"internal/node":             {Goroutines: true},
@@ -220,7 +222,7 @@ var osOwners = []string{
 	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
-	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load",
+	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
 }
 
@@ -271,17 +273,18 @@ var Owners = []Owner{
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
-	// on. importer follows a Redis as its replicas do.
+	// on. keycopy follows a Redis as its replicas do.
 	{"net", []string{
 		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
-		"internal/ops/importer", "internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
+		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
+		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon",
 	}},
 	{"net/http", []string{
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
-		"internal/ops/archive",  // watches the requests of the S3 client
-		"internal/ops/importer", // reads a cluster's feed of changes
+		"internal/ops/archive", // watches the requests of the S3 client
+		"internal/ops/keycopy", // reads a cluster's feed of changes
 		"internal/lab/localcluster", "internal/ops/standby/link",
 	}},
 	// disk uses a file to wait for the kernel's writes in Go's poller.

@@ -18,14 +18,14 @@ const (
 )
 
 // DifferenceInPages compares a collection with the target's, for which TYPE has answered kind.
-func DifferenceInPages(ctx context.Context, ask remote.Executor, key string, v *rdb.Value, kind string) (string, error) {
+func DifferenceInPages(ctx context.Context, do remote.Executor, key string, v *rdb.Value, kind string) (string, error) {
 	if kind != TypeNames[v.Type] {
 		return "is a " + TypeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
 	}
 	if v.Type == rdb.StreamType {
-		return (&streamPages{do: ask, key: key}).difference(ctx, v.Stream)
+		return (&streamPages{do: do, key: key}).difference(ctx, v.Stream)
 	}
-	elements, err := readElements(ctx, ask, key, v)
+	elements, err := readElements(ctx, do, key, v)
 	if err != nil {
 		return "", err
 	}
@@ -33,12 +33,12 @@ func DifferenceInPages(ctx context.Context, ask remote.Executor, key string, v *
 }
 
 // readElements reads a collection of the target that has the type of v.
-func readElements(ctx context.Context, ask remote.Executor, key string, v *rdb.Value) ([]element, error) {
+func readElements(ctx context.Context, do remote.Executor, key string, v *rdb.Value) ([]element, error) {
 	var elements []element
 	if v.Type == rdb.List {
 		for {
 			n := pageOfElements(v.Elements[min(len(elements), len(v.Elements)):], func(e []byte) int { return len(e) })
-			page, err := ask(ctx, "LRANGE", key, len(elements), len(elements)+n-1)
+			page, err := do(ctx, "LRANGE", key, len(elements), len(elements)+n-1)
 			if err != nil || len(page.Elems) == 0 {
 				return elements, err
 			}
@@ -48,10 +48,10 @@ func readElements(ctx context.Context, ask remote.Executor, key string, v *rdb.V
 		}
 	}
 	scan := map[rdb.Type]string{rdb.Set: "SSCAN", rdb.Hash: "HSCAN", rdb.SortedSet: "ZSCAN"}[v.Type]
-	err := remote.Scan(ctx, ask, []any{scan, key}, PageElements, func(words []string) (more bool, err error) {
+	err := remote.Scan(ctx, do, []any{scan, key}, PageElements, func(words []string) (more bool, err error) {
 		some := pageOf(v.Type, words)
 		if v.Times != nil {
-			some, err = withExpiries(ctx, ask, key, some)
+			some, err = withExpiries(ctx, do, key, some)
 		}
 		elements = append(elements, some...)
 		return true, err
@@ -90,7 +90,7 @@ func pageOf(t rdb.Type, words []string) []element {
 }
 
 // withExpiries reads when fields of a hash expire. It leaves out those that have expired since they were read.
-func withExpiries(ctx context.Context, ask remote.Executor, key string, fields []element) ([]element, error) {
+func withExpiries(ctx context.Context, do remote.Executor, key string, fields []element) ([]element, error) {
 	if len(fields) == 0 {
 		return nil, nil
 	}
@@ -98,7 +98,7 @@ func withExpiries(ctx context.Context, ask remote.Executor, key string, fields [
 	for _, f := range fields {
 		args = append(args, f.name)
 	}
-	answer, err := ask(ctx, args...)
+	answer, err := do(ctx, args...)
 	var left []element
 	for i, at := range answer.Elems {
 		if at.Int != Absent {

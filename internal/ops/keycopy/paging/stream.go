@@ -90,7 +90,7 @@ func (s *streamCollector) takeGroups(groups []client.Value) (most int) {
 			Read: intField(group, "entries-read", rdb.UnknownRead),
 		}
 		for _, consumer := range remote.Field(group, "consumers").Elems {
-			c := rdb.Consumer{Name: remote.Field(consumer, "name").Bytes, SeenAt: remote.Field(consumer, "seen-time").Int}
+			c := rdb.Consumer{Name: remote.Field(consumer, "name").Bytes, SeenAt: intField(consumer, "seen-time", 0)}
 			c.ActiveAt = intField(consumer, "active-time", c.SeenAt)
 			for _, p := range remote.Field(consumer, "pending").Elems {
 				if len(p.Elems) >= 3 {

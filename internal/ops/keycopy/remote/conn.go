@@ -92,21 +92,21 @@ func Field(reply client.Value, name string) client.Value {
 	return client.Value{}
 }
 
-// page is a reply to SCAN.
-type page struct {
+// Page is a reply to SCAN.
+type Page struct {
 	Cursor string
 	Keys   []string
 }
 
 // ParsePage parses the reply to SCAN or one of its variants.
-func ParsePage(reply client.Value, err error) (page, error) {
+func ParsePage(reply client.Value, err error) (Page, error) {
 	if err == nil && len(reply.Elems) != 2 {
 		err = fmt.Errorf("SCAN answers %v", reply)
 	}
 	if err != nil {
-		return page{}, fmt.Errorf("list keys: %w", err)
+		return Page{}, fmt.Errorf("list keys: %w", err)
 	}
-	p := page{Cursor: reply.Elems[0].Text()}
+	p := Page{Cursor: reply.Elems[0].Text()}
 	for _, key := range reply.Elems[1].Elems {
 		p.Keys = append(p.Keys, string(key.Bytes))
 	}
