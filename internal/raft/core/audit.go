@@ -10,7 +10,7 @@ import (
 // Audited reports the checksum that Effects.Audits of an earlier pass asked for.
 func (c *Core) Audited(shard katakv.ShardID, id katakv.ReplicaID, index katakv.Index, sum uint64) {
 	if m := c.members[shard]; m != nil && m.ID() == id { // else it was destroyed meanwhile
-		m.Audited(index, sum)
+		m.Audit.SetChecksum(index, sum)
 		c.markDirty(m)
 	}
 }

@@ -37,7 +37,7 @@ func (c *Core) SetTime(now replica.Time) {
 func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
 	c.walls.judged, c.walls.ahead = judged, ahead
 	for _, m := range c.ordered {
-		m.RenewTicket()
+		m.Lease.RenewTicket()
 		c.markDirty(m)
 	}
 }

@@ -53,7 +53,7 @@ type Config struct {
 	MaxSnapshots int
 	// Boot counts the node's starts.
 	Boot katakv.BootID
-	// Seed is drawn at random at each start of the node: see [replica.Replica.SeedTimelines].
+	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
 	// QuietUntil is the monotonic time until which promises from earlier runs of the node may last. Before it, the
 	// node's replicas neither vote nor campaign.
@@ -246,6 +246,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		WindowBytes:    c.windowBytes(),
 		MaySnapshot:    c.maySnapshot,
 		Boot:           c.cfg.Boot,
+		Seed:           c.cfg.Seed,
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
 		Now:            &c.now,
@@ -258,7 +259,6 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	if err != nil {
 		return err
 	}
-	r.SeedTimelines(c.cfg.Seed)
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})
@@ -275,7 +275,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 func (c *Core) maySnapshot() bool {
 	n := c.streams + len(c.out.Sends)
 	for _, m := range c.ordered {
-		if m.HoldsSnapshot() {
+		if m.Snapshots.HoldsView() {
 			n++
 		}
 	}
@@ -320,12 +320,12 @@ func (c *Core) Submit(req *replica.Request) {
 // ResumeWrites ends the time for which the leader of a shard holds back writes.
 func (c *Core) ResumeWrites(shard katakv.ShardID) {
 	if m := c.members[shard]; m != nil {
-		m.ResumeWrites()
+		m.Pause.ResumeWrites()
 		c.markDirty(m)
 	}
 }
 
-// ReportWritten sets whether passes report the keys that leaders here write, in [Effects.Written].
+// ReportWritten sets whether passes report the keys that leaders here write, in Effects.Written.
 func (c *Core) ReportWritten(wanted bool) {
 	c.reportsWritten = wanted
 	for _, m := range c.ordered {
@@ -344,7 +344,7 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 			continue
 		}
 		// The message may say that its sender leads no more. If the shard is vacant then, it gets a new leader.
-		if revokes, vacant := m.Revokes(item.Message); revokes {
+		if revokes, vacant := m.Election.Revokes(item.Message); revokes {
 			if vacant {
 				c.campaignAtOnce(m, katakv.ReplicaID(item.Message.GetFrom()))
 			}
@@ -405,7 +405,7 @@ func (c *Core) SnapshotReceived(
 		staged.Abort()
 		return
 	}
-	m.SnapshotReceived(message, staged)
+	m.Snapshots.Received(message, staged)
 	c.markDirty(m)
 }
 
@@ -428,7 +428,7 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 func (c *Core) SnapshotSent(shard katakv.ShardID, to katakv.ReplicaID, ok bool) {
 	c.streams--
 	if m := c.members[shard]; m != nil { // else it was destroyed meanwhile
-		m.SnapshotSent(to, ok)
+		m.Snapshots.Sent(to, ok)
 		c.markDirty(m)
 	}
 }
@@ -462,7 +462,7 @@ func (c *Core) round() error {
 		if err := m.Collect(c.writer, &c.out); err != nil {
 			return err
 		}
-		m.DropUnaccepted()
+		m.Snapshots.DropUnaccepted()
 	}
 	if err := c.writer.Commit(); err != nil {
 		return fmt.Errorf("commit to the state engine: %w", err)

@@ -15,11 +15,7 @@ func (c *Core) DiskNearlyFull(node katakv.NodeID, full bool) {
 		return
 	}
 	c.fullChanged = true
-	if full {
-		c.full[node] = true
-	} else {
-		delete(c.full, node)
-	}
+	c.full[node] = full
 	if c.clusterMap != nil {
 		c.locate() // with other limits on the histories
 	}

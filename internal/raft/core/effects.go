@@ -4,51 +4,24 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
 // Effects is what the caller must do after a pass. It belongs to the caller. It is passed by value, since one write
 // takes several passes on each node, and allocating it for each would be a quarter of the bytes that a write allocates.
 type Effects struct {
+	// Where these ask for a call of a replica, call the core: Measured, ResumeWrites, SnapshotInstalled or Audited.
+	replica.Effects
 	// Log must be made durable, and then reported with LogDurable(LogSeq); nil: there is nothing to write.
 	Log    *raftlog.Batch
 	LogSeq uint64
 	// Frames are messages to peers; they may be lost.
 	Frames []Frame
-	// Completions answer requests.
-	Completions []replica.Completion
-	// Events are keyspace events for subscribed clients. Send them before the completions. They may be lost.
-	Events []keyevent.Event
-	// Expired is how many expired keys leaders have deleted or replaced.
-	Expired int
-	// Written are the keys that leaders have written, for nodes whose clients keep values in caches; see ReportWritten.
-	// Send them before the completions, in order. They may be lost.
-	Written []wire.Written
-	// Counts are requests to be answered outside the core, since they may take long.
-	Counts []*replica.Count
-	// Measures are counts of what databases with a limit hold, to be made outside the core; report each with Measured.
-	Measures []*kv.Measure
-	// Sizes are the sizes of databases with a limit, in shards that this core leads.
-	Sizes []replica.DatabaseSizes
-	// Held are the shards whose leaders hold back writes. Call ResumeWrites for each, replica.MaxHold later.
-	Held []katakv.ShardID
-	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
-	Pins []replica.Pin
-	// Unfinished are transactions over several slots that the node has to finish.
-	Unfinished []replica.Unfinished
 	// Sends are snapshots to stream; report each with SnapshotSent.
 	Sends []SnapshotSend
-	// Installs are received snapshots to be committed to the engine; report each with SnapshotInstalled.
-	Installs []replica.SnapshotInstall
-	// Leaderships are the shards whose known leader has changed.
-	Leaderships []replica.Leadership
-	// Reconfigured are the shards whose members have changed.
-	Reconfigured []replica.Reconfigured
 	// Destroyed are the replicas whose state was deleted. Make the engine durable, then report them with Forget.
 	Destroyed []raftlog.ReplicaKey
 	// Divided are the shards of which a split has made a replica here. Make the engine durable, then report them to all
@@ -59,11 +32,7 @@ type Effects struct {
 	Freed bool
 	// Map is the new encoded cluster map, if this core applied a change to it.
 	Map []byte
-	// Audits are states whose checksums are to be computed outside the core, at low priority; report each with Audited.
-	Audits []replica.Audit
-	// Verdicts are results of audits of shards that this core leads, and Findings the map changes that follow from
-	// them. Findings are repeated until the map has them.
-	Verdicts []replica.Verdict
+	// Findings are the map changes that follow from Verdicts. They are repeated until the map has them.
 	Findings []placement.Change
 	// Troubles are those of the shards led here for which they have changed.
 	Troubles []Trouble
@@ -87,28 +56,14 @@ type SnapshotSend struct {
 func (c *Core) effects() Effects {
 	findings := c.takeFindings()
 	fx := Effects{
-		Completions:  c.out.Completions,
-		Events:       c.out.Events,
-		Expired:      c.out.Expired,
-		Written:      c.out.Written,
-		Counts:       c.out.Counts,
-		Measures:     c.out.Measures,
-		Sizes:        c.out.Sizes,
-		Held:         c.out.Held,
-		Pins:         c.out.Pins,
-		Unfinished:   c.out.Unfinished,
-		Installs:     c.out.Installs,
-		Leaderships:  c.out.Leaderships,
-		Reconfigured: c.out.Reconfigured,
-		Destroyed:    c.destroyed,
-		Divided:      c.divided,
-		Freed:        c.freed,
-		Map:          c.writer.MapChanged(),
-		Audits:       c.out.Audits,
-		Verdicts:     c.out.Verdicts,
-		Findings:     findings,
-		Troubles:     c.troubles,
-		More:         len(c.dirty) > 0,
+		Effects:   c.out.Effects,
+		Destroyed: c.destroyed,
+		Divided:   c.divided,
+		Freed:     c.freed,
+		Map:       c.writer.MapChanged(),
+		Findings:  findings,
+		Troubles:  c.troubles,
+		More:      len(c.dirty) > 0,
 	}
 	if len(c.out.Updates) > 0 {
 		c.seq++

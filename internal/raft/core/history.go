@@ -9,7 +9,7 @@ func (c *Core) HistoryRead(shard katakv.ShardID, next katakv.Index) {
 	if m == nil {
 		return
 	}
-	if err := m.HistoryRead(next); err != nil && c.failed == nil {
+	if err := m.History.MarkRead(next); err != nil && c.failed == nil {
 		c.failed = err
 	}
 	c.markDirty(m)

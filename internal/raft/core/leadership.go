@@ -69,7 +69,7 @@ func (c *Core) adjustLeadership(m *member) {
 	known := m.Leadership()
 	// While this replica withholds its vote, the leader may be idle and send nothing. It does not count as silent,
 	// since the probes between nodes show that its node is alive.
-	if known.Leads || m.WithholdsVote() {
+	if known.Leads || m.Election.WithholdsVote() {
 		m.silent, m.campaignDelay = 0, 0
 	}
 	if known.Leader != 0 {
@@ -77,14 +77,14 @@ func (c *Core) adjustLeadership(m *member) {
 	}
 	switch {
 	case known.Leads && (c.mustHandOver(m) || c.shouldLeaveFullDisk(m)) && !c.evacuating && !c.stalled:
-		if c.ticks >= m.retireAt && m.TransferAway(c.successors(m, m.ID())) {
+		if c.ticks >= m.retireAt && m.Handover.TransferAway(c.successors(m, m.ID())) {
 			m.retireAt = c.ticks + retireTicks
 		}
 	case c.evacuating, c.stalled:
-		m.TransferAway(c.successors(m, m.ID()))
-	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasRoom(m.ID()) && !m.IsCandidate() &&
+		m.Handover.TransferAway(c.successors(m, m.ID()))
+	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasRoom(m.ID()) && !m.Election.IsCandidate() &&
 		c.mayCampaignEarly(m):
-		m.Campaign()
+		m.Election.Campaign()
 	case m.silent >= c.cfg.ElectionTicks+m.campaignDelay:
 		c.campaignIfNext(m)
 	case known.Leads && c.ticks%balanceTicks == 0 && c.slow[c.cfg.Self] && c.hasFastQuorum(m):
@@ -99,7 +99,7 @@ func (c *Core) adjustLeadership(m *member) {
 // that stalls again and again, the next attempt waits longer each time, since every transfer interrupts writes to the
 // shard.
 func (c *Core) returnLeadership(m *member) {
-	if c.ticks < m.returnLeadershipAt || !m.TransferTo(c.replicaAt(m.preferred, m.Shard())) {
+	if c.ticks < m.returnLeadershipAt || !m.Handover.TransferTo(c.replicaAt(m.preferred, m.Shard())) {
 		return
 	}
 	if c.ticks > m.returnLeadershipAt+calmTicks {
@@ -139,12 +139,12 @@ func (m *member) heard(t raftpb.MessageType) {
 // one: it is the first of [Core.successors].
 func (c *Core) campaignIfNext(m *member) {
 	next := c.successors(m, m.lastLeader)
-	if len(next) == 0 || next[0] != m.ID() || m.IsCandidate() && c.ticks < m.campaigned+succeedTicks {
+	if len(next) == 0 || next[0] != m.ID() || m.Election.IsCandidate() && c.ticks < m.campaigned+succeedTicks {
 		return
 	}
 	m.campaignDelay = 2*m.campaignDelay + c.firstCampaignDelay(m)
 	m.campaigned = c.ticks
-	m.Campaign()
+	m.Election.Campaign()
 }
 
 // firstCampaignDelay returns how many ticks the first campaign gets until this replica campaigns again.
@@ -171,10 +171,10 @@ func (c *Core) Suspect(node katakv.NodeID) {
 			m.CheckMajority()
 			c.markDirty(m)
 		}
-		if known.Leads || m.lastLeader != p.Replica || m.WithholdsVote() {
+		if known.Leads || m.lastLeader != p.Replica || m.Election.WithholdsVote() {
 			continue
 		}
-		m.ForgetLeader()
+		m.Election.ForgetLeader()
 		c.campaignAtOnce(m, p.Replica)
 		c.markDirty(m)
 	}
@@ -219,11 +219,7 @@ func (c *Core) Evacuate() {
 // SetStopping sets whether a node is about to stop; false also after it has started again. Such a node gets no
 // leaderships: a transfer to it would block writes until it times out.
 func (c *Core) SetStopping(node katakv.NodeID, stopping bool) {
-	if stopping {
-		c.stopping[node] = true
-	} else {
-		delete(c.stopping, node)
-	}
+	c.stopping[node] = stopping
 }
 
 // ineligible reports whether a node should not become leader of any shard now.
@@ -284,7 +280,7 @@ func (c *Core) Status() []Status {
 		l := m.Leadership()
 		rows = append(rows, Status{
 			Shard: l.Shard, Replica: m.ID(), Term: l.Term, Leader: l.Leader, Leads: l.Leads, Applied: m.Applied(),
-			Lease: m.LeaseUntil(), Behind: m.Behind(), Status: m.Status(),
+			Lease: m.Lease.Until(), Behind: m.Behind(), Status: m.Status(),
 		})
 	}
 	return rows

@@ -35,7 +35,7 @@ func (c *Core) follow() error {
 		if !c.superseded(m.Shard(), m.ID()) {
 			continue
 		}
-		if m.Installing() { // the engine would keep the data of the snapshot that is being installed
+		if m.Snapshots.Installing() { // the engine would keep the data of the snapshot that is being installed
 			continue
 		}
 		if err := c.destroy(m); err != nil {
@@ -143,7 +143,7 @@ func (c *Core) locate() {
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
 	limits := c.clusterMap.DatabaseLimits()
 	for _, m := range c.ordered {
-		m.RenewTicket()
+		m.Lease.RenewTicket()
 		c.markDirty(m)
 		m.named = false
 		s := c.clusterMap.Shard(m.Shard())

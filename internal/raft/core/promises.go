@@ -62,9 +62,9 @@ func (c *Core) EndPromise(node katakv.NodeID, suspect bool) {
 	delete(c.promises.given, node)
 	for _, p := range c.replicasOn[node] {
 		m := c.members[p.Shard]
-		followed := m.Release(p.Replica) || m.Leadership().Leader == p.Replica
+		followed := m.Election.Release(p.Replica) || m.Leadership().Leader == p.Replica
 		if followed && suspect {
-			m.ForgetLeader()
+			m.Election.ForgetLeader()
 			c.campaignAtOnce(m, p.Replica)
 		}
 		c.markDirty(m)

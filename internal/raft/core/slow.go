@@ -19,11 +19,7 @@ type slowTransfers struct {
 // SetSlow sets whether the disk or network of a node, perhaps this one, is much slower than those of its peers. Such a
 // node keeps replicating and voting, but gives up each shard that has a quorum without it.
 func (c *Core) SetSlow(node katakv.NodeID, slow bool) {
-	if slow {
-		c.slow[node] = true
-	} else {
-		delete(c.slow, node)
-	}
+	c.slow[node] = slow
 }
 
 func (c *Core) isFast(id katakv.ReplicaID) bool { return !c.slow[c.nodeOf[id]] }
@@ -53,8 +49,8 @@ func (c *Core) leaveSlowNode(m *member) {
 		m.slowTransfers = slowTransfers{term: term}
 	}
 	if m.slowTransfers.count >= maxSlowTransfers {
-		m.StepDown()
-	} else if m.TransferAway(targets) {
+		m.Handover.StepDown()
+	} else if m.Handover.TransferAway(targets) {
 		m.slowTransfers.count++
 	}
 }

@@ -46,7 +46,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	}
 	for _, shard := range shards {
 		if m := c.members[shard]; m != nil && m.preferred == c.cfg.Self {
-			m.Campaign()
+			m.Election.Campaign()
 		}
 	}
 	return nil

@@ -3,9 +3,7 @@ package replica
 import (
 	"fmt"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -38,7 +36,7 @@ func (c *committed) add(m *raftpb.Message) bool {
 	c.entries += len(m.GetEntries())
 	for _, e := range m.GetEntries() {
 		c.bytes += len(e.GetData())
-		urgent = urgent || e.GetType() != raftpb.EntryNormal || layout.IsSplit(e.GetData()) // the new shard waits for it
+		urgent = urgent || e.GetType() != raftpb.EntryNormal || layout.IsSplit(e.GetData()) // the new shard needs it
 	}
 	return urgent || c.bytes >= lazyApplyBytes || c.entries >= lazyApplyEntries
 }
@@ -53,7 +51,8 @@ func (c *committed) take() []*raftpb.Message {
 // handleApply takes committed entries from Raft. It applies them to w, or lets them wait if this replica follows and
 // nobody needs them.
 func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
-	if r.committed.add(m) || r.leads || len(r.proposals.numbered) > 0 || r.reads.waiting(r.state.Meta().Applied) {
+	if r.committed.add(m) || r.raft.leads || len(r.writes.proposals.numbered) > 0 ||
+		r.reads.pending.waiting(r.raft.applied()) {
 		return r.applyWaiting(w)
 	}
 	return nil
@@ -63,13 +62,13 @@ func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
-		r.withdraw()
-		w.ExpectReads(r.leads)
+		r.Lease.withdrawTicket()
+		w.ExpectReads(r.raft.leads)
 	}
 	for _, m := range messages {
 		for _, e := range m.GetEntries() {
 			if err := r.applyEntry(e, w); err != nil {
-				return fmt.Errorf("%v: apply entry %d of term %d: %w", r.shard, e.GetIndex(), e.GetTerm(), err)
+				return fmt.Errorf("%v: apply entry %d of term %d: %w", r.raft.shard, e.GetIndex(), e.GetTerm(), err)
 			}
 		}
 		r.committed.responses = append(r.committed.responses, m.GetResponses()...)
@@ -81,31 +80,31 @@ func (r *Replica) applyWaiting(w *kv.Writer) error {
 func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	index, term := katakv.Index(e.GetIndex()), katakv.Term(e.GetTerm())
 	if e.GetType() != raftpb.EntryNormal {
-		return r.applyConf(e, w)
+		return r.members.applyConf(e, w)
 	}
 	var mine *proposal
-	for p, ok := r.proposals.take(index, term); ok; p, ok = r.proposals.take(index, term) {
+	for p, ok := r.writes.proposals.take(index, term); ok; p, ok = r.writes.proposals.take(index, term) {
 		if p.index == index && p.term == term {
 			mine = &p
 			continue
 		}
 		// Another leader's entry has replaced this proposal in the log, so it never takes effect.
-		r.answered = p.refuse(r.notLeader(), r.answered)
+		r.writes.answered = p.refuse(r.raft.notLeader(), r.writes.answered)
 	}
 	r.noteSize(e)
-	slots := r.state.Meta().Slots
-	effective, err := w.Apply(r.state, index, term, e.GetData())
+	slots := r.raft.slots()
+	effective, err := w.Apply(r.raft.state, index, term, e.GetData())
 	if err != nil {
 		return err
 	}
-	if r.state.Meta().Slots != slots {
-		r.RenewTicket() // the old ticket would allow reads of slots that another shard has now
-		r.answered = r.refuseWaits(
-			katakv.Errorf(katakv.CodeTryAgain, "%v has other slots now: wait again", r.shard), r.answered)
-		r.endEvaluating()
+	if r.raft.slots() != slots {
+		r.Lease.RenewTicket() // the old ticket would allow reads of slots that another shard has now
+		r.writes.answered = r.writes.refuseWaits(
+			katakv.Errorf(katakv.CodeTryAgain, "%v has other slots now: wait again", r.raft.shard), r.writes.answered)
+		r.writes.endEvaluating()
 	}
-	if r.state.Audited() == index {
-		if err := r.beginAudit(index, w); err != nil {
+	if r.raft.state.Audited() == index {
+		if err := r.Audit.begin(index, w); err != nil {
 			return err
 		}
 	}
@@ -116,11 +115,11 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	switch {
 	case mine == nil:
 	case !effective:
-		r.answered = mine.refuse(katakv.Errorf(katakv.CodeTryAgain,
-			"%v has other slots now; nothing was changed: send it again", r.shard), r.answered)
+		r.writes.answered = mine.refuse(katakv.Errorf(katakv.CodeTryAgain,
+			"%v has other slots now; nothing was changed: send it again", r.raft.shard), r.writes.answered)
 	default:
-		r.traceApplied(mine)
-		r.answered = mine.complete(r.answered)
+		r.trace.applied(mine)
+		r.writes.answered = mine.complete(r.writes.answered)
 		r.events = append(r.events, mine.events...)
 	}
 	return nil
@@ -129,58 +128,47 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 // Finish ends a pass; the core calls it after it has committed the writer. It answers callers, runs reads, tells Raft
 // what was applied and drops old log entries from memory.
 func (r *Replica) Finish(out *Output) {
-	out.Completions = append(out.Completions, r.answered...)
-	clear(r.answered)
-	r.answered = r.answered[:0]
-	out.Events = append(out.Events, r.events...)
-	r.events = nil
-	if r.evaluator != nil {
-		out.Expired += r.evaluator.TakeExpired()
+	out.Completions = append(out.Completions, r.writes.answered...)
+	clear(r.writes.answered)
+	r.writes.answered = r.writes.answered[:0]
+	out.Events = append(out.Events, takeAll(&r.events)...)
+	if r.writes.evaluator != nil {
+		out.Expired += r.writes.evaluator.TakeExpired()
 	}
 	r.reportWritten(out)
 	for _, m := range r.committed.responses {
-		r.step(m)
+		r.raft.step(m)
 	}
 	r.committed.responses = r.committed.responses[:0]
-	r.beginEvaluating()
-	r.followLimits(out)
-	r.runReads(out)
-	for _, m := range r.replies {
-		out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
+	r.writes.beginEvaluating()
+	r.writes.followLimits(out)
+	// During an installation nobody can say what the engine holds, so reads wait.
+	if !r.Snapshots.installing {
+		r.reads.run(out)
 	}
-	r.replies = nil
-	out.Reconfigured = append(out.Reconfigured, r.members.reconfigured...)
-	r.members.reconfigured = nil
-	r.finishAudit(out)
+	for _, m := range takeAll(&r.raft.outbox) {
+		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
+	}
+	out.Reconfigured = append(out.Reconfigured, takeAll(&r.members.reconfigured)...)
+	r.Audit.handOut(out)
 	r.trimWindow()
-	r.stampJourneys(out)
-	r.putTicket()
+	r.trace.endPass(out)
+	r.Lease.putTicket(&r.clocks.keys)
 }
 
 // trimWindow keeps the window within its budget. While snapshots are being sent, it keeps the entries after them a
 // little longer, so that their receivers can continue with the log. Entries that all members have may take only a small
 // part of the budget.
 func (r *Replica) trimWindow() {
-	limit := r.state.Meta().Applied
-	for _, index := range r.snapshots.sending {
-		if index < limit && r.window.bytes < windowSlack*r.cfg.WindowBytes {
+	limit := r.raft.applied()
+	for _, index := range r.Snapshots.sending {
+		if index < limit && r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {
 			limit = index
 		}
 	}
-	r.window.trim(uint64(limit), r.cfg.WindowBytes)
-	if budget := r.cfg.WindowBytes / commonShare; r.window.bytes > budget {
-		r.noteCommon()
-		r.window.trimCommon(uint64(limit), budget)
+	r.raft.window.trim(uint64(limit), r.cfg.WindowBytes)
+	if budget := r.cfg.WindowBytes / commonShare; r.raft.window.bytes > budget {
+		r.raft.noteCommon()
+		r.raft.window.trimCommon(uint64(limit), budget)
 	}
-}
-
-// noteCommon lets a leader find the entry up to which all members have the log. It tells followers in the Index field
-// of its heartbeats, which Raft leaves unused and earlier releases ignore.
-func (r *Replica) noteCommon() {
-	if !r.leads {
-		return
-	}
-	common := r.window.last()
-	r.raft.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) { common = min(common, p.Match) })
-	r.window.common = common
 }

@@ -17,13 +17,13 @@ import (
 // index. Each replica that applies the entry keeps a snapshot of its engine at that index, whose checksum is computed
 // outside the core:
 //
-//	entry applied -> Output.Audits -> checksum -> Replica.Audited -> sent to the leader -> Output.Verdicts
+//	entry applied -> Output.Audits -> checksum -> Auditor.SetChecksum -> sent to the leader -> Output.Verdicts
 //
 // No replica waits for another. If a checksum is lost, the report lacks it until the next audit. When the leader
 // changes, members send their checksums to the new one.
 
-// Audit asks for the checksum of a shard's state in View. Report it with [Replica.Audited]. The receiver owns View and
-// must close it.
+// Audit asks for the checksum of a shard's state in View. Report it with [Auditor.SetChecksum]. The receiver owns View
+// and must close it.
 type Audit struct {
 	Shard   katakv.ShardID
 	Replica katakv.ReplicaID
@@ -38,8 +38,11 @@ type Verdict struct {
 	internode.Verdict
 }
 
-// audit is the newest audit that a replica knows of.
-type audit struct {
+// Auditor takes part in the newest audit that the replica knows of.
+type Auditor struct {
+	cfg  *Config
+	raft *raftNode
+
 	index katakv.Index
 	// voters are the replicas whose checksums count. They are recorded at the start, since a replica that differs may
 	// be removed before others have answered.
@@ -52,84 +55,84 @@ type audit struct {
 	lastVerdict internode.Verdict
 }
 
-// beginAudit takes a snapshot of the state at index, whose entry marks an audit. It first commits w, since the engine
-// must hold exactly what is applied.
-func (r *Replica) beginAudit(index katakv.Index, w *kv.Writer) error {
+// begin takes a snapshot of the state at index, whose entry marks an audit.
+func (a *Auditor) begin(index katakv.Index, w *kv.Writer) error {
+	// The engine must hold exactly what is applied.
 	if err := w.Commit(); err != nil {
 		return fmt.Errorf("commit what comes before an audit: %w", err)
 	}
-	r.newAudit(index)
-	if index < r.audit.index { // members that are ahead have sent checksums of a later audit
+	a.advance(index)
+	if index < a.index { // members that are ahead have sent checksums of a later audit
 		return nil
 	}
-	r.closeAudit() // of two audits in one pass only the later one counts
-	r.audit.view = r.cfg.Engine.NewSnapshot()
+	a.closeView() // of two audits in one pass only the later one counts
+	a.view = a.cfg.Engine.NewSnapshot()
 	return nil
 }
 
-// newAudit begins the audit at index, unless it is under way or a later one is. It forgets the earlier audit.
-func (r *Replica) newAudit(index katakv.Index) {
-	if index > r.audit.index {
-		r.audit.index, r.audit.voters = index, r.Voters()
-		r.audit.sums, r.audit.lastVerdict = make(map[katakv.ReplicaID]uint64), internode.Verdict{}
+// advance begins the audit at index, unless it is under way or a later one is. It forgets the earlier audit.
+func (a *Auditor) advance(index katakv.Index) {
+	if index > a.index {
+		a.index, a.voters = index, replicaIDs(a.raft.conf().GetVoters())
+		a.sums, a.lastVerdict = make(map[katakv.ReplicaID]uint64), internode.Verdict{}
 	}
 }
 
-// closeAudit closes the snapshot that no Finish has handed out yet.
-func (r *Replica) closeAudit() {
-	if r.audit.view != nil {
-		_ = r.audit.view.Close() // the snapshot is only read, so an error loses nothing
-		r.audit.view = nil
+// closeView closes the snapshot that no Finish has handed out yet.
+func (a *Auditor) closeView() {
+	if a.view != nil {
+		_ = a.view.Close() // the snapshot is only read, so an error loses nothing
+		a.view = nil
 	}
 }
 
-// finishAudit hands out the state whose checksum is wanted, and a new verdict.
-func (r *Replica) finishAudit(out *Output) {
-	if r.audit.view != nil {
-		out.Audits = append(out.Audits, Audit{Shard: r.shard, Replica: r.id, Index: r.audit.index, View: r.audit.view})
-		r.audit.view = nil
+// handOut hands out the state whose checksum is wanted, and a new verdict.
+func (a *Auditor) handOut(out *Output) {
+	if a.view != nil {
+		out.Audits = append(out.Audits, Audit{Shard: a.raft.shard, Replica: a.raft.id, Index: a.index, View: a.view})
+		a.view = nil
 	}
-	if r.audit.newVerdict != nil {
-		out.Verdicts = append(out.Verdicts, *r.audit.newVerdict)
-		r.audit.newVerdict = nil
+	if a.newVerdict != nil {
+		out.Verdicts = append(out.Verdicts, *a.newVerdict)
+		a.newVerdict = nil
 	}
 }
 
-// Audited records the checksum of this replica's state at an index, and sends it to the leader.
-func (r *Replica) Audited(index katakv.Index, sum uint64) {
-	r.noteChecksum(r.id, index, sum)
-	r.sendChecksum()
+// SetChecksum records the checksum of this replica's state at an index, and sends it to the leader.
+func (a *Auditor) SetChecksum(index katakv.Index, sum uint64) {
+	a.noteChecksum(a.raft.id, index, sum)
+	a.sendChecksum()
 }
 
 // noteChecksum records the checksum of a member, which may have applied more than this replica.
-func (r *Replica) noteChecksum(member katakv.ReplicaID, index katakv.Index, sum uint64) {
-	r.newAudit(index)
-	if index == r.audit.index && slices.Contains(r.audit.voters, member) {
-		r.audit.sums[member] = sum
-		r.updateVerdict()
+func (a *Auditor) noteChecksum(member katakv.ReplicaID, index katakv.Index, sum uint64) {
+	a.advance(index)
+	if index == a.index && slices.Contains(a.voters, member) {
+		a.sums[member] = sum
+		a.updateVerdict()
 	}
 }
 
 // updateVerdict derives the verdict from the checksums, if this replica leads, and keeps it for Finish if it has
 // changed.
-func (r *Replica) updateVerdict() {
-	if !r.leads || r.audit.index == 0 {
+func (a *Auditor) updateVerdict() {
+	if !a.raft.leads || a.index == 0 {
 		return
 	}
-	report := r.auditReport()
-	verdict, last := report.Verdict(), &r.audit.lastVerdict
+	report := a.report()
+	verdict, last := report.Verdict(), &a.lastVerdict
 	if verdict.Complete != last.Complete || verdict.Undecided != last.Undecided ||
 		!slices.Equal(verdict.Differ, last.Differ) {
-		r.audit.lastVerdict = verdict
-		r.audit.newVerdict = &Verdict{Shard: r.shard, AuditReport: report, Verdict: verdict}
+		a.lastVerdict = verdict
+		a.newVerdict = &Verdict{Shard: a.raft.shard, AuditReport: report, Verdict: verdict}
 	}
 }
 
-// auditReport returns what this replica knows of the newest audit.
-func (r *Replica) auditReport() internode.AuditReport {
-	report := internode.AuditReport{Index: r.audit.index, Voters: r.audit.voters}
+// report returns what this replica knows of the newest audit.
+func (a *Auditor) report() internode.AuditReport {
+	report := internode.AuditReport{Index: a.index, Voters: a.voters}
 	for _, id := range report.Voters {
-		if sum, ok := r.audit.sums[id]; ok {
+		if sum, ok := a.sums[id]; ok {
 			report.Sums = append(report.Sums, internode.AuditSum{Replica: id, Sum: sum})
 		}
 	}
@@ -144,38 +147,24 @@ const (
 )
 
 // sendChecksum sends the checksum of this replica's state to the leader, if there is one.
-func (r *Replica) sendChecksum() {
-	sum, ok := r.audit.sums[r.id]
-	if !ok || r.leads || r.leader == 0 {
+func (a *Auditor) sendChecksum() {
+	sum, ok := a.sums[a.raft.id]
+	if !ok || a.raft.leads || a.raft.leader == 0 {
 		return
 	}
-	context := binary.BigEndian.AppendUint64([]byte(sumMark), uint64(r.audit.index))
-	r.replies = append(r.replies, &raftpb.Message{
-		Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(r.id)), To: new(uint64(r.leader)),
-		Context: binary.BigEndian.AppendUint64(context, sum),
-	})
+	context := binary.BigEndian.AppendUint64([]byte(sumMark), uint64(a.index))
+	context = binary.BigEndian.AppendUint64(context, sum)
+	a.raft.send(raftpb.MsgReadIndexResp, uint64(a.raft.leader), &raftpb.Message{Context: context})
 }
 
 // handleChecksum handles m if it contains a member's checksum, and reports whether it did.
-func (r *Replica) handleChecksum(m *raftpb.Message) bool {
+func (a *Auditor) handleChecksum(m *raftpb.Message) bool {
 	context := m.GetContext()
 	if len(context) != sumContextBytes || string(context[:len(sumMark)]) != sumMark {
 		return false
 	}
 	numbers := context[len(sumMark):]
-	r.noteChecksum(katakv.ReplicaID(m.GetFrom()),
+	a.noteChecksum(katakv.ReplicaID(m.GetFrom()),
 		katakv.Index(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]))
 	return true
-}
-
-// Quarantine marks the state of this replica as damaged, for good. From then on it refuses all requests and sends no
-// snapshots. Its log is still correct: so it votes, acknowledges entries, and leads if it must, until another replica
-// has the same log.
-func (r *Replica) Quarantine(out *Output) {
-	if r.quarantined {
-		return
-	}
-	r.quarantined = true
-	r.refuseAll("the state of the leader turned out to be damaged", out)
-	r.RenewTicket()
 }

@@ -25,45 +25,45 @@ func (e *ContradictionError) Error() string {
 }
 
 // contradiction returns the error to panic with.
-func (r *Replica) contradiction(forgotten bool, format string, args ...any) *ContradictionError {
-	return &ContradictionError{Shard: r.shard, Replica: r.id, Forgotten: forgotten, text: fmt.Sprintf(format, args...)}
+func (n *raftNode) contradiction(forgotten bool, format string, args ...any) *ContradictionError {
+	return &ContradictionError{Shard: n.shard, Replica: n.id, Forgotten: forgotten, text: fmt.Sprintf(format, args...)}
 }
 
 // checkLeader compares what a leader says with the log here, and panics if durable entries were lost.
 //
 // A heartbeat never names a commit index beyond what its receiver has acknowledged, and a replica acknowledges only
 // what is durable. Entries that are committed here are the same in the log of every later leader.
-func (r *Replica) checkLeader(m *raftpb.Message) {
+func (n *raftNode) checkLeader(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeat {
-		if last := r.window.last(); m.GetCommit() > last && r.acceptsTerm(m) {
-			panic(r.contradiction(true,
+		if last := n.window.last(); m.GetCommit() > last && n.acceptsTerm(m) {
+			panic(n.contradiction(true,
 				"the leader knows that it had entry %d, and its log ends with entry %d", m.GetCommit(), last))
 		}
 		return
 	}
-	commit := r.stored.hardState.GetCommit() // as of the last pass, like the window
-	if m.GetIndex() >= commit || !r.acceptsTerm(m) {
+	commit := n.stored.hardState.GetCommit() // as of the last pass, like the window
+	if m.GetIndex() >= commit || !n.acceptsTerm(m) {
 		return
 	}
-	r.checkCommitted(m.GetIndex(), m.GetLogTerm())
+	n.checkCommitted(m.GetIndex(), m.GetLogTerm())
 	for _, e := range m.GetEntries() {
 		if e.GetIndex() > commit {
 			return
 		}
-		r.checkCommitted(e.GetIndex(), e.GetTerm())
+		n.checkCommitted(e.GetIndex(), e.GetTerm())
 	}
 }
 
 // acceptsTerm reports whether Raft will accept a leader's message, because its term is not over.
-func (r *Replica) acceptsTerm(m *raftpb.Message) bool {
-	return m.GetTerm() >= r.raft.BasicStatus().GetTerm()
+func (n *raftNode) acceptsTerm(m *raftpb.Message) bool {
+	return m.GetTerm() >= n.BasicStatus().GetTerm()
 }
 
 // checkCommitted compares the term of an entry that is committed here with the term that it has in a leader's log. It
 // ignores entries that are no longer in the window.
-func (r *Replica) checkCommitted(index, term uint64) {
-	if here, err := r.window.Term(index); err == nil && here != term {
-		panic(r.contradiction(false,
+func (n *raftNode) checkCommitted(index, term uint64) {
+	if here, err := n.window.Term(index); err == nil && here != term {
+		panic(n.contradiction(false,
 			"entry %d was committed here in term %d, and the leader has another one there, of term %d",
 			index, here, term))
 	}

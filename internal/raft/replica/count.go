@@ -38,15 +38,15 @@ func Long(ops []command.Operation) bool {
 
 // count returns the Count for a request. A request that counts keys takes too long to be repeated by a later clock. So
 // a leader lets it count by the lowest time that its next entry would have.
-func (r *Replica) count(q read, done Completion) *Count {
+func (r *readPath) count(q read, done Completion) *Count {
 	c := &Count{
-		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.state.Frozen(),
-		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.now()),
+		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
+		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
 	}
-	if !c.reads && r.evaluable {
-		c.state = r.state.FrozenAt(r.clocks.keys.stamp(r.now()))
+	if !c.reads && r.writes.evaluable {
+		c.state = r.raft.state.FrozenAt(r.clocks.keys.stamp(r.cfg.now()))
 	}
-	r.state.ShareCensus(c.state, q.Operations)
+	r.raft.state.ShareCensus(c.state, q.Operations)
 	return c
 }
 

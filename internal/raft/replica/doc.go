@@ -13,6 +13,15 @@
 // It calls [Replica.Durable] when the log batch that Collect filled is on disk. A replica appends everything that
 // others must do for it to an [Output].
 //
+// # Components
+//
+// Each component owns its state, and none refers to the Replica. [Replica.connect] shows what each depends on.
+//
+//	requests     writePath, readPath, WritePause, tracer
+//	leadership   Election, Lease, Handover, quiescence
+//	maintenance  membership, splitter, Snapshots, History, Auditor
+//	below all    raftNode: Raft, the log in memory, and the shard's state
+//
 // # Promises
 //
 //   - The operations of a completion without an error were applied, and their entry is durable on a majority.

@@ -21,114 +21,142 @@ const (
 	maxHeldReplyBytes = 16 << 20
 )
 
+// writePath takes writes from the queue to their log entry. It also keeps those that wait for locked keys or for
+// elements.
+type writePath struct {
+	cfg    *Config
+	raft   *raftNode
+	target *Members
+	clocks *clocks
+	lease  *Lease
+	split  *splitter
+	pause  *WritePause
+	reads  *reads // takes the requests that turn out to change nothing
+
+	// evaluator evaluates writes while this replica leads, and evaluable is set while it may be used.
+	evaluator *kv.Evaluator
+	evaluable bool
+	proposals proposals
+	waits     waits
+	blocked   blocked
+	limits    limits
+	// answered are the completions that the next Finish hands out, after the engine has committed.
+	answered []Completion
+}
+
+// refuse answers a request with an error.
+func (w *writePath) refuse(req *Request, err *katakv.Error) {
+	w.answered = append(w.answered, Completion{Request: req, Err: err})
+}
+
+// hasWork reports whether propose would do something.
+func (w *writePath) hasWork() bool {
+	return len(w.proposals.queue) > 0 && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue()
+}
+
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
 // have committed, no split is about to change the shard's slots, writes are not held back for a moment of all shards,
 // no very large entry waits to be applied, and there is room for more replies.
-func (r *Replica) mayEvaluate() bool {
-	return r.leads && r.evaluable && !r.splitting() && !r.holdsWrites() && !r.evaluator.Congested() &&
-		r.proposals.replyBytes+r.reads.preparedBytes < maxHeldReplyBytes
+func (w *writePath) mayEvaluate() bool {
+	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
+		w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
 }
 
 // beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
 // evaluator how far the engine's state is.
-func (r *Replica) beginEvaluating() {
-	r.evaluable = r.leads && r.current() && (!r.cfg.AwaitWalls || r.knowsWalls())
-	if !r.evaluable {
+func (w *writePath) beginEvaluating() {
+	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitWalls || w.knowsWalls())
+	if !w.evaluable {
 		return
 	}
-	if r.evaluator == nil {
-		r.evaluator = kv.NewEvaluator(r.cfg.Engine, r.state)
-		r.evaluator.Awaited, r.evaluator.Busy = &r.waits, r.cfg.Busy
-		r.evaluator.Subscribers = r.cfg.Subscribers
+	if w.evaluator == nil {
+		w.evaluator = kv.NewEvaluator(w.cfg.Engine, w.raft.state)
+		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, w.cfg.Busy
+		w.evaluator.Subscribers = w.cfg.Subscribers
 	}
-	r.evaluator.Applied(r.Applied())
+	w.evaluator.Applied(w.raft.applied())
 }
 
 // knowsWalls reports whether this node has compared its wall clock with others. If the shard has other voters, it is
 // not enough that no other node has answered: the leader is about to hear from them.
-func (r *Replica) knowsWalls() bool {
-	walls := r.now().Walls
-	return walls != WallsUnknown && (walls != WallsAlone || len(r.voters()) == 1)
+func (w *writePath) knowsWalls() bool {
+	walls := w.cfg.now().Walls
+	return walls != WallsUnknown && (walls != WallsAlone || len(w.raft.voters()) == 1)
 }
 
 // expires reports whether this leader should propose an entry just to delete expired keys, or to evict some, since
 // there are no requests whose entry could do that.
-func (r *Replica) expires() bool {
-	return r.mayEvaluate() && !r.proposals.stalled && len(r.proposals.queue)+len(r.proposals.numbered) == 0 &&
-		r.evaluator.DeletionDue(r.clocks.keys.next(r.now())) && r.hearsMajority(r.silent)
+func (w *writePath) expires() bool {
+	return w.mayEvaluate() && !w.raft.stalled && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
+		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && w.raft.hearsMajority(w.cfg.silent)
 }
 
 // endEvaluating discards the effects of this leadership's proposals, which may never be applied. It is also called when
 // the shard's slots have changed.
-func (r *Replica) endEvaluating() {
-	r.evaluable, r.evaluator, r.limits.evicted = false, nil, 0
-	r.blocked.releases = 0
-	r.unblock()
+func (w *writePath) endEvaluating() {
+	w.evaluable, w.evaluator, w.limits.evicted = false, nil, 0
+	w.blocked.releases = 0
+	w.unblock()
 }
 
 // propose evaluates the queued requests and proposes their effects, until Raft accepts no more. If there are none, it
 // may propose what is due by time: the deletion of expired keys, and claims of idle stream entries.
-func (r *Replica) propose() error {
-	p, due := &r.proposals, r.expires() || r.claimsDue()
-	if len(p.queue) == 0 && !due || !r.mayEvaluate() {
+func (w *writePath) propose() error {
+	p, due := &w.proposals, w.expires() || w.claimsDue()
+	if len(p.queue) == 0 && !due || !w.mayEvaluate() {
 		return nil
 	}
-	r.refuseMisplaced()
-	r.refuseOverdue()
-	r.refuseUnheard()
-	r.evaluator.MaxValueBytes = cmp.Or(r.members.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
-	if r.members.target.Voters != nil { // it knows the cluster map
-		r.evaluator.FeatureLevel = r.members.target.FeatureLevel
+	w.refuseMisplaced()
+	w.refuseOverdue()
+	w.refuseUnheard()
+	w.evaluator.MaxValueBytes = cmp.Or(w.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
+	if w.target.Voters != nil { // it knows the cluster map
+		w.evaluator.FeatureLevel = w.target.FeatureLevel
 	}
-	r.evaluator.Events, r.evaluator.Feeds = r.members.target.Events, r.members.target.Feeds
-	r.evaluator.SplitAt, r.evaluator.Journals = 0, r.members.target.Journals
-	if r.wantsSplit() {
-		r.evaluator.SplitAt = r.members.target.Split.At
+	w.evaluator.Events, w.evaluator.Feeds = w.target.Events, w.target.Feeds
+	w.evaluator.SplitAt, w.evaluator.Journals = 0, w.target.Journals
+	if w.split.wanted() {
+		w.evaluator.SplitAt = w.target.Split.At
 	}
-	for (len(p.queue) > 0 || due) && !r.proposals.stalled && r.mayEvaluate() {
+	for (len(p.queue) > 0 || due) && !w.raft.stalled && w.mayEvaluate() {
 		due = false
-		index := r.nextIndex()
-		requests, taken, data, err := r.evaluate(index)
+		index := w.raft.nextIndex()
+		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
-			return fmt.Errorf("%v: evaluate what is to be entry %d: %w", r.shard, index, err)
+			return fmt.Errorf("%v: evaluate what is to be entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
-			r.answerWithoutEntry(requests, index-1)
-		case !r.hasRoomFor(data) || r.raft.Propose(data) != nil:
+			w.answerWithoutEntry(requests, index-1)
+		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:
 			// Too much is uncommitted, or a transfer of leadership is under way: the requests wait.
-			r.proposals.stalled = true
-			r.waits.undo()
-			r.blocked.tried = nil
+			w.raft.stalled = true
+			w.waits.undo()
+			w.blocked.tried = nil
 			return nil
 		default:
-			r.proposals.unlogged++
-			p.proposed(requests, r.evaluator.Proposed(data), r.term, index)
+			w.raft.unlogged++
+			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
 		}
-		r.settleWaits()
+		w.settleWaits()
 		p.dequeue(taken)
-		r.settleBlocked()
-		if warning := r.clocks.requests.alarm(r.now()); warning != "" && r.cfg.Warn != nil {
-			r.cfg.Warn(fmt.Sprintf("%v: %s", r.shard, warning))
+		w.settleBlocked()
+		if warning := w.clocks.requests.alarm(w.cfg.now()); warning != "" && w.cfg.Warn != nil {
+			w.cfg.Warn(fmt.Sprintf("%v: %s", w.raft.shard, warning))
 		}
 	}
 	return nil
 }
 
-// nextIndex returns the index of the next entry that this leader proposes. The revisions in that entry contain it.
-func (r *Replica) nextIndex() katakv.Index {
-	return katakv.Index(r.window.last() + r.proposals.unlogged + 1)
-}
-
 // evaluate executes as many requests from the front of the queue as fit into one entry, and returns how many it took.
 // It returns the requests that now have replies, including those of clients that had waited for elements, and the
 // entry's payload, which is nil if they change nothing.
-func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int, data []byte, err error) {
-	e := r.evaluator
-	stamp, queue := r.planEntry()
+func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken int, data []byte, err error) {
+	e := w.evaluator
+	stamp, queue := w.planEntry()
 	e.Begin(index, stamp)
 	size := 0
 	for _, req := range queue {
-		if taken > 0 && (e.Full() || r.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
+		if taken > 0 && (e.Full() || w.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
 			break
 		}
 		e.WriteRefusal = req.WriteRefusal
@@ -139,14 +167,14 @@ func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int,
 		}
 		if e.Blocked() && (len(replies) == 0 || !req.Writes()) { // reads are answered together
 			taken++
-			r.block(req)
+			w.block(req)
 			continue
 		}
 		if len(replies) == 0 { // it waits for the next entry
 			break
 		}
 		taken++
-		if r.mayWait(req, replies) {
+		if w.mayWait(req, replies) {
 			e.Changed() // a consumer of a stream may be new, but nobody else gets anything by that
 			continue
 		}
@@ -155,24 +183,24 @@ func (r *Replica) evaluate(index katakv.Index) (requests []evaluated, taken int,
 			done.bytes += replies[i].Bytes()
 		}
 		size += max(done.bytes, req.bytes())
-		if requests, err = r.serveWaiting(append(requests, done), index); err != nil {
+		if requests, err = w.serveWaiting(append(requests, done), index); err != nil {
 			return nil, 0, nil, err
 		}
 	}
-	if requests, err = r.serveClaims(requests); err != nil {
+	if requests, err = w.serveClaims(requests); err != nil {
 		return nil, 0, nil, err
 	}
 	data, err = e.Entry()
-	r.waits.expired = e.Changed()
+	w.waits.expired = e.Changed()
 	return requests, taken, data, err
 }
 
 // answerWithoutEntry answers requests that change nothing, and so need no entry. As for any read, this replica first
 // makes sure that it still leads. The replies also depend on all entries up to last, which must be applied before.
-func (r *Replica) answerWithoutEntry(requests []evaluated, last katakv.Index) {
+func (w *writePath) answerWithoutEntry(requests []evaluated, last katakv.Index) {
 	for _, done := range requests {
-		r.reads.preparedBytes += done.bytes
-		r.reads.queue = append(r.reads.queue, read{Request: done.Request, prepared: &prepared{
+		w.reads.preparedBytes += done.bytes
+		w.reads.queue = append(w.reads.queue, read{Request: done.Request, prepared: &prepared{
 			replies: done.all(), bytes: done.bytes, index: last,
 		}})
 	}
@@ -199,4 +227,10 @@ type prepared struct {
 	replies []command.Reply
 	bytes   int // size of the replies
 	index   katakv.Index
+}
+
+// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
+// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
+func (w *writePath) hasRoomFor(entry []byte) bool {
+	return w.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

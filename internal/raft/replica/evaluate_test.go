@@ -34,12 +34,12 @@ const ownTerm = 51
 func newAlone(t *testing.T) *alone {
 	t.Helper()
 	e := engine.NewMemory()
-	r, err := New(Config{Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, ownTerm-1, 11), nil)
+	r, err := New(Config{Promises: noPromises{}, Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, ownTerm-1, 11), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := &alone{Replica: r, t: t, writer: kv.NewWriter(e), done: make(map[*Request]Completion)}
-	a.Campaign()
+	a.Election.Campaign()
 	a.sync()
 	if a.Applied() != ownTerm || !a.Leadership().Leads {
 		t.Fatalf("it has applied %d, and leads: %v", a.Applied(), a.Leadership().Leads)
@@ -209,7 +209,7 @@ func TestRepliesThatWaitAreBounded(t *testing.T) {
 				a.Tick()
 				a.pass()
 			}
-			evaluated := many - len(a.proposals.queue)
+			evaluated := many - len(a.writes.proposals.queue)
 			if want := maxHeldReplyBytes / size; evaluated != want {
 				t.Errorf("%d replies of %d MiB wait; want %d", evaluated, size>>20, want)
 			}
@@ -266,7 +266,7 @@ func TestRevisionsBesideOtherEntries(t *testing.T) {
 	for name, propose := range map[string]func(*alone){
 		"a change of members": func(a *alone) { a.SetMembers(aLearner) },
 		"a split":             func(a *alone) { a.SetMembers(aSplit) },
-		"an empty entry":      func(a *alone) { a.membersKnown() },
+		"an empty entry":      func(a *alone) { a.members.membersKnown() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAlone(t)

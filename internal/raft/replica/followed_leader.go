@@ -10,6 +10,18 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
+// Election decides when a replica votes and campaigns, so that it keeps its node's promises.
+type Election struct {
+	cfg    *Config
+	raft   *raftNode
+	target *Members
+
+	followed followedLeader
+	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
+	// leader.
+	revoking katakv.Term
+}
+
 // followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's promise to that leader's
 // node holds, this replica neither campaigns nor votes: leases depend on that. Raft cannot be asked for this leader,
 // since it forgets its leader with any message of a later term.
@@ -46,138 +58,132 @@ func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
 
 // noteLeaderMessage records the sender of an append or heartbeat as the followed leader, after Raft has handled the
 // message.
-func (r *Replica) noteLeaderMessage(m *raftpb.Message) {
+func (e *Election) noteLeaderMessage(m *raftpb.Message) {
 	leader, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
-	if r.followed.leader != leader || r.followed.term != term {
-		if s := r.raft.BasicStatus(); s.Lead != m.GetFrom() || s.GetTerm() != m.GetTerm() {
+	if e.followed.leader != leader || e.followed.term != term {
+		if s := e.raft.BasicStatus(); s.Lead != m.GetFrom() || s.GetTerm() != m.GetTerm() {
 			return
 		}
-		r.followed.leader, r.followed.term = leader, term
+		e.followed.leader, e.followed.term = leader, term
 	}
-	r.followed.withheld = nil
+	e.followed.withheld = nil
 }
 
 // stopFollowing forgets the followed leader, so that this replica may vote and campaign again.
-func (r *Replica) stopFollowing() { r.followed.leader, r.followed.term = 0, 0 }
+func (e *Election) stopFollowing() { e.followed.leader, e.followed.term = 0, 0 }
 
 // Release makes this replica stop following a leader, because the promise to its node or its leadership has ended. It
-// reports whether the replica followed that leader. Raft still remembers the leader; see [Replica.ForgetLeader].
-func (r *Replica) Release(leader katakv.ReplicaID) bool {
-	if r.followed.leader != leader {
+// reports whether the replica followed that leader. Raft still remembers the leader; see [Election.ForgetLeader].
+func (e *Election) Release(leader katakv.ReplicaID) bool {
+	if e.followed.leader != leader {
 		return false
 	}
-	r.stopFollowing()
+	e.stopFollowing()
 	return true
 }
 
 // WithholdsVote reports whether a promise forbids this replica to vote and to campaign: that to the followed leader's
 // node or, for a while after a start, any that this node gave before.
-func (r *Replica) WithholdsVote() bool {
-	if r.promises.Quiet() {
-		return true
-	}
-	return r.keepsPromise()
-}
+func (e *Election) WithholdsVote() bool { return e.cfg.Promises.Quiet() || e.keepsPromise() }
 
 // keepsPromise reports whether this node's promise to the followed leader's node holds.
-func (r *Replica) keepsPromise() bool {
-	return r.followed.leader != 0 && r.promises.Given(r.followed.leader) != (wire.Session{})
+func (e *Election) keepsPromise() bool {
+	return e.followed.leader != 0 && e.cfg.Promises.Given(e.followed.leader) != (wire.Session{})
 }
 
 // isFollowedWithPromise reports whether a message is from the followed leader, in its term, while the promise to its
 // node holds.
-func (r *Replica) isFollowedWithPromise(m *raftpb.Message) bool {
-	f := &r.followed
-	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && r.keepsPromise()
+func (e *Election) isFollowedWithPromise(m *raftpb.Message) bool {
+	f := &e.followed
+	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.keepsPromise()
 }
 
 // currentStamp returns the stamp for acknowledgements that are created now. An acknowledgement waits for the disk, and
 // may be sent after this replica has voted in a later term. So it must get its stamp before it waits.
-func (r *Replica) currentStamp() stamp {
-	if r.followed.leader == 0 {
+func (e *Election) currentStamp() stamp {
+	if e.followed.leader == 0 {
 		return stamp{}
 	}
-	session := r.promises.Given(r.followed.leader)
+	session := e.cfg.Promises.Given(e.followed.leader)
 	if session == (wire.Session{}) {
 		return stamp{}
 	}
-	s := r.raft.BasicStatus()
-	if s.Lead != uint64(r.followed.leader) || s.GetTerm() != uint64(r.followed.term) {
+	s := e.raft.BasicStatus()
+	if s.Lead != uint64(e.followed.leader) || s.GetTerm() != uint64(e.followed.term) {
 		return stamp{}
 	}
-	return stamp{leader: r.followed.leader, term: r.followed.term, session: session}
+	return stamp{leader: e.followed.leader, term: e.followed.term, session: session}
 }
 
-// stepVote handles a request for a vote, or keeps it for later. If it comes from the followed leader, with a later
-// term, that leader no longer leads. If it comes from the target of a transfer, it may be answered in spite of the
-// promise, since the former leader has given up its lease.
-func (r *Replica) stepVote(m *raftpb.Message) {
-	if !r.mayVote() {
+// stepVote handles a request for a vote, or keeps it for later.
+func (e *Election) stepVote(m *raftpb.Message) {
+	if !e.mayVote() {
 		return
 	}
 	from := katakv.ReplicaID(m.GetFrom())
-	if m.GetTerm() > uint64(r.followed.term) && r.Release(from) {
-		r.ForgetLeader()
+	// A leader that campaigns in a later term no longer leads.
+	if m.GetTerm() > uint64(e.followed.term) && e.Release(from) {
+		e.ForgetLeader()
 	}
-	transfer := string(m.GetContext()) == campaignTransfer && !r.promises.Quiet()
-	if r.WithholdsVote() && !transfer {
-		r.withhold(m)
+	// The target of a transfer may be answered in spite of the promise: the former leader has given up its lease.
+	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Promises.Quiet()
+	if e.WithholdsVote() && !transfer {
+		e.withhold(m)
 		return
 	}
-	r.answerVote(m)
+	e.answerVote(m)
 }
 
-// answerVote lets Raft decide about a vote. If Raft refuses it because this replica's log goes further, this replica
-// campaigns at once. The candidate that the members agree on cannot win without this vote, and otherwise all would wait
-// for Raft's timers. That includes a pre-candidate, whose own requests may have been lost.
-func (r *Replica) answerVote(m *raftpb.Message) {
-	if r.voteAfterRemoval(m) {
+// answerVote lets Raft decide about a vote.
+func (e *Election) answerVote(m *raftpb.Message) {
+	if e.voteAfterRemoval(m) {
 		return
 	}
-	r.step(m)
-	s := r.raft.BasicStatus()
-	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && r.outruns(m) {
-		r.Campaign()
+	e.raft.step(m)
+	// If Raft refuses it because this replica's log goes further, this replica campaigns at once. The candidate that
+	// the members agree on cannot win without this vote, and otherwise all would wait for Raft's timers. That includes
+	// a pre-candidate, whose own requests may have been lost.
+	s := e.raft.BasicStatus()
+	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.outruns(m) {
+		e.Campaign()
 	}
 }
 
 // outruns reports whether this replica's log goes further than a candidate's.
-func (r *Replica) outruns(candidate *raftpb.Message) bool {
-	last := r.window.last()
-	term, err := r.window.Term(last)
+func (e *Election) outruns(candidate *raftpb.Message) bool {
+	last := e.raft.window.last()
+	term, err := e.raft.window.Term(last)
 	return err == nil &&
 		(term > candidate.GetLogTerm() || (term == candidate.GetLogTerm() && last > candidate.GetIndex()))
 }
 
 // withhold keeps a request for a vote until this replica may vote. It replaces an earlier one of the same candidate.
-func (r *Replica) withhold(m *raftpb.Message) {
-	list := slices.DeleteFunc(r.followed.withheld,
+func (e *Election) withhold(m *raftpb.Message) {
+	list := slices.DeleteFunc(e.followed.withheld,
 		func(kept *raftpb.Message) bool { return kept.GetFrom() == m.GetFrom() })
-	r.followed.withheld = append(list, m)
+	e.followed.withheld = append(list, m)
 }
 
 // stepWithheld answers the withheld requests for votes once this replica may vote again.
-func (r *Replica) stepWithheld() {
-	if len(r.followed.withheld) == 0 || r.WithholdsVote() {
+func (e *Election) stepWithheld() {
+	if len(e.followed.withheld) == 0 || e.WithholdsVote() {
 		return
 	}
-	votes := r.followed.withheld
-	r.followed.withheld = nil
-	for _, m := range votes {
-		r.answerVote(m)
+	for _, m := range takeAll(&e.followed.withheld) {
+		e.answerVote(m)
 	}
 }
 
-// stepTimeoutNow handles the message that makes the target of a transfer campaign. It ends the promise to the sender if
-// that is the followed leader, which has given up its lease for the rest of the term.
-func (r *Replica) stepTimeoutNow(m *raftpb.Message) {
-	if r.promises.Quiet() {
+// stepTimeoutNow handles the message that makes the target of a transfer campaign.
+func (e *Election) stepTimeoutNow(m *raftpb.Message) {
+	if e.cfg.Promises.Quiet() {
 		return
 	}
-	if katakv.ReplicaID(m.GetFrom()) == r.followed.leader && m.GetTerm() == uint64(r.followed.term) {
-		r.stopFollowing()
+	// The followed leader has given up its lease for the rest of the term, so the promise to it ends.
+	if katakv.ReplicaID(m.GetFrom()) == e.followed.leader && m.GetTerm() == uint64(e.followed.term) {
+		e.stopFollowing()
 	}
-	r.step(m)
+	e.raft.step(m)
 }
 
 // A leader that steps down while its node lives tells the other members. Otherwise they would keep their promise to its
@@ -185,40 +191,97 @@ func (r *Replica) stepTimeoutNow(m *raftpb.Message) {
 
 // revoke tells all voters that this replica no longer leads. It does so with every tick until there is another leader.
 // After a transfer there usually is one before the first tick.
-func (r *Replica) revoke() {
-	if r.handover.revoking == 0 {
+func (e *Election) revoke() {
+	if e.revoking == 0 {
 		return
 	}
-	if r.leader != 0 {
-		r.handover.revoking = 0
+	if e.raft.leader != 0 {
+		e.revoking = 0
 		return
 	}
-	for _, id := range r.voters() {
-		if id != uint64(r.id) {
-			r.replies = append(r.replies, &raftpb.Message{
-				Type: raftpb.MsgForgetLeader.Enum(), From: new(uint64(r.id)), To: new(id),
-				Term: new(uint64(r.handover.revoking)),
-			})
+	for _, id := range e.raft.voters() {
+		if id != uint64(e.raft.id) {
+			e.raft.send(raftpb.MsgForgetLeader, id, &raftpb.Message{Term: new(uint64(e.revoking))})
 		}
 	}
 }
 
-// revoked stops following a leader that says it no longer leads. It reports whether another replica should campaign,
-// which is not so if this one has seen a later term.
-func (r *Replica) revoked(m *raftpb.Message) bool {
-	term, leader := katakv.Term(m.GetTerm()), katakv.ReplicaID(m.GetFrom())
-	if term < r.followed.term || !r.Release(leader) {
-		return false
-	}
-	r.ForgetLeader()
-	return r.raft.BasicStatus().GetTerm() <= uint64(term)
-}
-
 // Revokes handles m if it is a leader's message that it no longer leads. revokes says whether it was, and vacant
 // whether another replica should campaign.
-func (r *Replica) Revokes(m *raftpb.Message) (revokes, vacant bool) {
-	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(r.id) {
+func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
+	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(e.raft.id) {
 		return false, false
 	}
-	return true, r.revoked(m)
+	if katakv.Term(m.GetTerm()) < e.followed.term || !e.Release(katakv.ReplicaID(m.GetFrom())) {
+		return true, false
+	}
+	e.ForgetLeader()
+	// If this replica has seen a later term, an election is already under way or over.
+	return true, e.raft.BasicStatus().GetTerm() <= m.GetTerm()
+}
+
+// Campaign starts an election now, unless it cannot be won or a promise forbids it.
+func (e *Election) Campaign() {
+	if e.WithholdsVote() {
+		return
+	}
+	_ = e.raft.Campaign() // an error means that it cannot campaign now
+	if e.raft.BasicStatus().RaftState != raft.StateFollower {
+		// Drop the withheld requests for votes: with two candidates, neither might win.
+		e.followed.withheld = nil
+	}
+}
+
+// IsCandidate reports whether this replica is a candidate whose votes may still arrive. A majority has already said, in
+// the pre-vote, that it would vote for it.
+func (e *Election) IsCandidate() bool { return e.raft.BasicStatus().RaftState == raft.StateCandidate }
+
+// ForgetLeader lets a follower vote and campaign although it has heard from its leader recently.
+func (e *Election) ForgetLeader() {
+	if !e.raft.leads {
+		_ = e.raft.ForgetLeader() // fails only with Raft's lease-based reads, which are not used here
+	}
+}
+
+// mayVote reports whether this replica may vote. One without state may only if a split should have created it, as a
+// voter from the start: it has never acknowledged anything, so its empty log is correct. Only replicas with state
+// campaign, so a candidate has everything from before the split. A learner is promoted only once it has state.
+func (e *Election) mayVote() bool { return !e.raft.state.Meta().Empty() || e.target.IsVoter }
+
+// hasLeft reports whether this replica has applied its own removal from the shard. The core deletes the
+// replica only once the cluster map no longer names it; until then, candidates may ask it for votes.
+func (e *Election) hasLeft() bool {
+	conf := e.raft.conf()
+	return len(conf.GetVoters()) > 0 && !slices.Contains(
+		slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners()), uint64(e.raft.id))
+}
+
+// voteAfterRemoval answers a request for a vote if this replica has left the shard, and reports whether it did.
+func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
+	// The candidate asks because it does not know of the removal yet. Raft would refuse, if the log here goes further
+	// than the candidate's. That may be so for every member, and they would never elect a leader. So this replica votes
+	// for any candidate that has everything that is applied here, as a majority of the members has. Such a candidate
+	// knows at least of the joint configuration, in which the members' own votes decide. So this vote need not be
+	// stored.
+	meta := e.raft.state.Meta()
+	behind := katakv.Term(m.GetLogTerm()) < meta.AppliedTerm ||
+		katakv.Term(m.GetLogTerm()) == meta.AppliedTerm && katakv.Index(m.GetIndex()) < meta.Applied
+	if !e.hasLeft() || behind {
+		return false
+	}
+	answer := raftpb.MsgVoteResp
+	if m.GetType() == raftpb.MsgPreVote {
+		answer = raftpb.MsgPreVoteResp
+	}
+	e.raft.send(answer, m.GetFrom(), &raftpb.Message{Term: new(m.GetTerm())})
+	return true
+}
+
+// mayConfirmCommit removes the question from a leader's heartbeat, so that the answer confirms nothing, unless this
+// replica keeps its promise to that leader's node. Without a promise its timers run, and it would campaign against a
+// leader that sleeps.
+func (e *Election) mayConfirmCommit(m *raftpb.Message) {
+	if len(m.GetContext()) > contextBytes && !e.isFollowedWithPromise(m) {
+		m.Context = nil
+	}
 }

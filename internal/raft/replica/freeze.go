@@ -30,7 +30,7 @@ type Pin struct {
 type freeze struct {
 	id           internode.SnapshotID
 	began, until time.Duration
-	force        bool // see [command.SnapshotStep]
+	force        bool // see [internode.SnapshotStep]
 	allWrites    bool // the second round has begun
 }
 
@@ -38,22 +38,22 @@ type freeze struct {
 // are requested.
 func (f *freeze) next() time.Duration { return f.until + (f.until - f.began) }
 
-func (r *Replica) frozen() bool { return r.now().Monotonic < r.freeze.until }
+func (p *WritePause) frozen() bool { return p.cfg.now().Monotonic < p.freeze.until }
 
-func (r *Replica) frozenFor(id internode.SnapshotID) bool { return r.frozen() && r.freeze.id == id }
+func (p *WritePause) frozenFor(id internode.SnapshotID) bool { return p.frozen() && p.freeze.id == id }
 
 // thawBy makes the freeze end no later than at a time.
-func (r *Replica) thawBy(at time.Duration) {
-	r.freeze.until = min(r.freeze.until, max(at, r.now().Monotonic))
+func (p *WritePause) thawBy(at time.Duration) {
+	p.freeze.until = min(p.freeze.until, max(at, p.cfg.now().Monotonic))
 }
 
 // thawFor shortens the freeze if it could make a write miss its deadline.
-func (r *Replica) thawFor(write *Request) {
-	if !r.frozen() || r.freeze.force || write.Until == 0 || write.waits() {
+func (p *WritePause) thawFor(write *Request) {
+	if !p.frozen() || p.freeze.force || write.Until == 0 || write.waits() {
 		return
 	}
-	if r.freeze.allWrites || slices.ContainsFunc(write.Operations, isPart) {
-		r.thawBy(write.Until - thawMargin)
+	if p.freeze.allWrites || slices.ContainsFunc(write.Operations, isPart) {
+		p.thawBy(write.Until - thawMargin)
 	}
 }
 
@@ -67,61 +67,61 @@ func snapshotStepOf(req *Request) (internode.SnapshotStep, bool) {
 }
 
 // freezeFor begins or tightens the freeze if the request is a snapshot step that asks for that.
-func (r *Replica) freezeFor(req *Request) {
+func (p *WritePause) freezeFor(req *Request) {
 	step, ok := snapshotStepOf(req)
-	switch now := r.now().Monotonic; {
+	switch now := p.cfg.now().Monotonic; {
 	case !ok:
 		return
-	case step.Round == internode.RoundDrain && now >= r.freeze.next():
-		r.freeze = freeze{id: step.ID, began: now, until: now + step.Freeze, force: step.Force}
-	case (step.Round == internode.RoundPin || step.Round == internode.RoundHold) && r.frozenFor(step.ID):
-		r.freeze.allWrites = true
+	case step.Round == internode.RoundDrain && now >= p.freeze.next():
+		p.freeze = freeze{id: step.ID, began: now, until: now + step.Freeze, force: step.Force}
+	case (step.Round == internode.RoundPin || step.Round == internode.RoundHold) && p.frozenFor(step.ID):
+		p.freeze.allWrites = true
 	default:
 		return
 	}
-	for _, write := range r.proposals.queue {
-		r.thawFor(write)
+	for _, write := range p.proposals.queue {
+		p.thawFor(write)
 	}
 }
 
 // answerSnapshotStep answers a step after leadership was confirmed, or lets it wait for the log while the freeze lasts.
-func (r *Replica) answerSnapshotStep(q read, step internode.SnapshotStep, done Completion, out *Output) {
-	if !r.leads {
+func (r *readPath) answerSnapshotStep(q read, step internode.SnapshotStep, done Completion, out *Output) {
+	if !r.raft.leads {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return
 	}
-	if r.frozenFor(step.ID) && !r.readyFor(step.Round) {
-		q.until = r.freeze.until
-		r.reads.awaitingStatus = append(r.reads.awaitingStatus, q)
+	if r.pause.frozenFor(step.ID) && !r.readyFor(step.Round) {
+		q.until = r.pause.freeze.until
+		r.pending.awaitingStatus = append(r.pending.awaitingStatus, q)
 		return
 	}
 	reply := command.OKReply()
 	switch step.Round {
 	case internode.RoundDrain:
 	case internode.RoundPin, internode.RoundHold:
-		if reply = command.IntReply(0); r.state.LocksFrom(0) {
+		if reply = command.IntReply(0); r.raft.state.LocksFrom(0) {
 			break
 		}
 		if reply = command.IntReply(1); step.Round == internode.RoundPin {
-			out.Pins = append(out.Pins, Pin{ID: step.ID, Shard: r.shard, View: r.cfg.Engine.NewSnapshot()})
+			out.Pins = append(out.Pins, Pin{ID: step.ID, Shard: r.raft.shard, View: r.cfg.Engine.NewSnapshot()})
 		}
 	case internode.RoundConfirm:
-		if r.frozenFor(step.ID) {
-			r.thawBy(r.now().Monotonic)
+		if r.pause.frozenFor(step.ID) {
+			r.pause.thawBy(r.cfg.now().Monotonic)
 		}
-		reply = command.SlotRangeReply(r.Slots())
+		reply = command.SlotRangeReply(r.raft.slots())
 	}
 	done.Replies = []command.Reply{reply}
 	out.Completions = append(out.Completions, done)
 }
 
 // readyFor reports whether the log has reached what a round waits for.
-func (r *Replica) readyFor(round internode.SnapshotRound) bool {
+func (r *readPath) readyFor(round internode.SnapshotRound) bool {
 	switch round {
 	case internode.RoundDrain:
-		return !r.state.LocksFrom(0) && (r.evaluator == nil || !r.evaluator.LocksFrom(0))
+		return !r.raft.state.LocksFrom(0) && (r.writes.evaluator == nil || !r.writes.evaluator.LocksFrom(0))
 	case internode.RoundPin, internode.RoundHold:
-		return r.Applied() == r.nextIndex()-1
+		return r.raft.applied() == r.raft.nextIndex()-1
 	default:
 		return true
 	}

@@ -97,8 +97,8 @@ func TestFreezeEndsWithoutItsRequester(t *testing.T) {
 	}{{0, true}, {testFreeze - 1, true}, {1, false}, {testFreeze - 1, false}, {1, true}} {
 		now.Monotonic += tt.after
 		a.submit(snapshotStep(7, internode.RoundDrain))
-		if a.frozen() != tt.frozen {
-			t.Errorf("at %v: frozen is %v, want %v", now.Monotonic-time.Hour, a.frozen(), tt.frozen)
+		if a.Pause.frozen() != tt.frozen {
+			t.Errorf("at %v: frozen is %v, want %v", now.Monotonic-time.Hour, a.Pause.frozen(), tt.frozen)
 		}
 	}
 }
@@ -112,10 +112,10 @@ func TestFreezeYieldsToDeadlinesUnlessForced(t *testing.T) {
 				a.submit(snapshotStep(7, internode.RoundPin))
 			}
 			a.Submit(&Request{Shard: 1, Operations: []command.Operation{op}, Until: now.Monotonic + thawMargin + 1}, &Output{})
-			before := a.frozen()
+			before := a.Pause.frozen()
 			now.Monotonic++
-			if !before || a.frozen() != force {
-				t.Errorf("%s, force %v: frozen is %v, then %v", op.Spec.Name, force, before, a.frozen())
+			if !before || a.Pause.frozen() != force {
+				t.Errorf("%s, force %v: frozen is %v, then %v", op.Spec.Name, force, before, a.Pause.frozen())
 			}
 		}
 	}

@@ -68,29 +68,25 @@ func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration 
 	return p.Until
 }
 
-// currentGrant returns the grant of a leader, for which mayLease is true.
-func (r *Replica) currentGrant() *grant {
-	if r.ticketed.grant == nil {
-		r.ticketed.grant = r.newGrant()
+// currentGrant returns the grant of a leader, for which a lease is possible.
+func (l *Lease) currentGrant() *grant {
+	if l.grant == nil {
+		conf := l.raft.conf()
+		l.grant = &grant{
+			state: l.raft.state.Frozen(), term: l.raft.term,
+			halves: [2][]voter{l.votersOf(conf.GetVoters()), l.votersOf(conf.GetVotersOutgoing())},
+		}
 	}
-	return r.ticketed.grant
-}
-
-func (r *Replica) newGrant() *grant {
-	conf := r.state.Meta().ConfState
-	return &grant{
-		state: r.state.Frozen(), term: r.term,
-		halves: [2][]voter{r.votersOf(conf.GetVoters()), r.votersOf(conf.GetVotersOutgoing())},
-	}
+	return l.grant
 }
 
 // votersOf returns the voters of one half of the configuration, with the sessions of their acknowledgements.
-func (r *Replica) votersOf(ids []uint64) []voter {
+func (l *Lease) votersOf(ids []uint64) []voter {
 	voters := make([]voter, 0, len(ids))
 	for _, id := range ids {
 		member := katakv.ReplicaID(id)
-		v := voter{self: member == r.id, node: r.promises.Node(member)}
-		if a := r.lease.acknowledged[member]; a.term == r.term {
+		v := voter{self: member == l.raft.id, node: l.cfg.Promises.Node(member)}
+		if a := l.acknowledged[member]; a.term == l.raft.term {
 			v.session = a.session
 		}
 		voters = append(voters, v)

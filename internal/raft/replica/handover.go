@@ -15,13 +15,15 @@ const transferTicks = 5
 // maxTransferLagEntries is how far the target of a transfer may lag in a busy shard: what one or two syncs make up for.
 const maxTransferLagEntries = 32
 
-// handover is the end of this replica's leadership.
-type handover struct {
+// Handover ends the leadership of a replica on purpose.
+type Handover struct {
+	cfg        *Config
+	raft       *raftNode
+	lease      *Lease
+	quiescence *quiescence
+
 	// ticks counts the ticks since the present transfer of leadership began.
 	ticks int
-	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
-	// leader.
-	revoking katakv.Term
 	// attemptTerm and attemptIndex are the term and the last index at the previous call of TransferTo.
 	attemptTerm  katakv.Term
 	attemptIndex uint64
@@ -29,37 +31,38 @@ type handover struct {
 
 // TransferTo starts to hand the leadership to a voter that keeps up with the log. It returns false if this replica does
 // not lead, the target is not ready, or another transfer is under way.
-func (r *Replica) TransferTo(target katakv.ReplicaID) bool {
-	if !r.leads || target == r.id || !r.keepsUp(target) || r.transferring() != 0 {
+func (h *Handover) TransferTo(target katakv.ReplicaID) bool {
+	if !h.raft.leads || target == h.raft.id || !h.keepsUp(target) || h.raft.transferring() != 0 {
 		return false
 	}
-	r.transfer(target)
+	h.transfer(target)
 	return true
 }
 
-// keepsUp reports whether a voter can take over quickly. Under constant writes no follower ever has the whole log, so
-// it is enough that it lags little and has all that was there at the previous attempt. One with a stalled disk has not.
-func (r *Replica) keepsUp(target katakv.ReplicaID) bool {
-	h, last := &r.handover, r.window.last()
-	p, voter := r.progress(target)
-	advances := h.attemptTerm == r.term && p.Match >= h.attemptIndex && p.Match+maxTransferLagEntries >= last
-	h.attemptTerm, h.attemptIndex = r.term, last
-	return r.caughtUp(target) || voter && p.RecentActive && p.State == tracker.StateReplicate && advances
+// keepsUp reports whether a voter can take over quickly.
+func (h *Handover) keepsUp(target katakv.ReplicaID) bool {
+	last := h.raft.window.last()
+	p, voter := h.raft.progress(target)
+	// Under constant writes no follower ever has the whole log, so it is enough that it lags little and has all that
+	// was there at the previous attempt. One with a stalled disk has not.
+	advances := h.attemptTerm == h.raft.term && p.Match >= h.attemptIndex && p.Match+maxTransferLagEntries >= last
+	h.attemptTerm, h.attemptIndex = h.raft.term, last
+	return h.raft.caughtUp(target) || voter && p.RecentActive && p.State == tracker.StateReplicate && advances
 }
 
 // TransferAway starts to hand the leadership to the candidate with the longest log, the first among equals. It returns
 // false if this replica does not lead or has heard from no candidate recently.
-func (r *Replica) TransferAway(candidates []katakv.ReplicaID) bool {
-	if !r.leads {
+func (h *Handover) TransferAway(candidates []katakv.ReplicaID) bool {
+	if !h.raft.leads {
 		return false
 	}
-	if r.transferring() != 0 {
+	if h.raft.transferring() != 0 {
 		return true // a second call would only restart the transfer
 	}
 	var best katakv.ReplicaID
 	var match uint64
 	for _, id := range candidates {
-		p, voter := r.progress(id)
+		p, voter := h.raft.progress(id)
 		if voter && p.RecentActive && p.Match > match {
 			best, match = id, p.Match
 		}
@@ -67,42 +70,37 @@ func (r *Replica) TransferAway(candidates []katakv.ReplicaID) bool {
 	if best == 0 {
 		return false
 	}
-	r.transfer(best)
+	h.transfer(best)
 	return true
 }
 
 // StepDown gives up the leadership without naming a successor, so the other members elect one.
-func (r *Replica) StepDown() {
-	r.Wake()
-	r.giveUpLease()
+func (h *Handover) StepDown() {
+	h.quiescence.wake()
+	h.lease.giveUp()
 	// Raft has no call for this. But its leader steps down after a whole election timeout without answers, and no
 	// answer arrives between these ticks.
-	for range 2 * r.cfg.ElectionTicks {
-		if r.raft.BasicStatus().RaftState == raft.StateLeader {
-			r.raft.Tick()
+	for range 2 * h.cfg.ElectionTicks {
+		if h.raft.BasicStatus().RaftState == raft.StateLeader {
+			h.raft.Tick()
 		}
 	}
 }
 
-func (r *Replica) transfer(target katakv.ReplicaID) {
-	r.Wake()
-	r.giveUpLease()
-	r.handover.ticks = 0
-	r.raft.TransferLeader(uint64(target))
-}
-
-// transferring returns the target of the transfer that is under way; zero: there is none.
-func (r *Replica) transferring() katakv.ReplicaID {
-	return katakv.ReplicaID(r.raft.BasicStatus().LeadTransferee)
+func (h *Handover) transfer(target katakv.ReplicaID) {
+	h.quiescence.wake()
+	h.lease.giveUp()
+	h.ticks = 0
+	h.raft.TransferLeader(uint64(target))
 }
 
 // boundTransfer cancels a transfer that takes too long: its target, or the message to it, may be lost. If the target
 // still comes to lead, that is as valid as any election.
-func (r *Replica) boundTransfer() {
-	if !r.leads || r.transferring() == 0 {
+func (h *Handover) boundTransfer() {
+	if !h.raft.leads || h.raft.transferring() == 0 {
 		return
 	}
-	if r.handover.ticks++; r.handover.ticks >= transferTicks {
-		r.raft.TransferLeader(uint64(r.id)) // a transfer to the leader itself cancels the one under way
+	if h.ticks++; h.ticks >= transferTicks {
+		h.raft.TransferLeader(uint64(h.raft.id)) // a transfer to the leader itself cancels the one under way
 	}
 }

@@ -12,8 +12,15 @@ import (
 // as the cluster map says, deletes what was read, and what is too much. While there is a history, each leader starts a
 // timeline: see [kv.Timelines].
 
-// historyKeeper is what a leader knows about the history of changes.
-type historyKeeper struct {
+// History begins, trims and ends the history of changes while the replica leads.
+type History struct {
+	cfg       *Config
+	raft      *raftNode
+	target    *Members
+	split     *splitter
+	pause     *WritePause
+	proposals *proposals
+
 	// trim is the index below which the history is to be deleted. There is nothing to delete once the history begins
 	// there.
 	trim katakv.Index
@@ -23,26 +30,21 @@ type historyKeeper struct {
 	// proposed is the index of the last entry about the history that this leader proposed, in that term.
 	proposed katakv.Index
 	term     katakv.Term
-	// started is the last term in which this replica has proposed a timeline, and seed what the ids are made from.
+	// started is the last term in which this replica has proposed a timeline.
 	started katakv.Term
-	seed    uint64
 }
 
-// SeedTimelines sets the random number from which the ids of this replica's timelines are derived. It must differ at
-// each start of the node, also when the node starts from the same disk snapshot again.
-func (r *Replica) SeedTimelines(seed uint64) { r.history.seed = seed }
-
 // wantsTimeline reports whether the shard is to have a history, and this leader has yet to start a timeline for it.
-func (r *Replica) wantsTimeline() bool {
-	target := &r.members.target
-	return r.leads && target.HistoryBytes > 0 && target.FeatureLevel >= feature.Level11 &&
-		(r.history.started != r.term || !r.state.Meta().History.On())
+func (h *History) wantsTimeline() bool {
+	target := h.target
+	return h.raft.leads && target.HistoryBytes > 0 && target.FeatureLevel >= feature.Level11 &&
+		(h.started != h.raft.term || !h.raft.state.Meta().History.On())
 }
 
 // newTimeline returns the id of the timeline that the next entry starts.
-func (r *Replica) newTimeline() katakv.TimelineID {
-	id := r.history.seed
-	for _, n := range [...]uint64{uint64(r.shard), uint64(r.term), uint64(r.nextIndex())} {
+func (h *History) newTimeline() katakv.TimelineID {
+	id := h.cfg.Seed
+	for _, n := range [...]uint64{uint64(h.raft.shard), uint64(h.raft.term), uint64(h.raft.nextIndex())} {
 		id = (bits.RotateLeft64(id, 29) ^ n) * 0x9e3779b97f4a7c15 // reversible, so different seeds give different ids
 	}
 	return katakv.TimelineID(max(id, 1))
@@ -52,90 +54,88 @@ func (r *Replica) newTimeline() katakv.TimelineID {
 // further write would need an entry that trims the history.
 const keptAfterTrim = 0.75
 
-// HistoryRead reports that everybody has read the shard's history of changes up to an index, exclusively. The leader
+// MarkRead reports that everybody has read the shard's history of changes up to an index, exclusively. The leader
 // then deletes that part. It costs an entry, so do not call it for every change.
-func (r *Replica) HistoryRead(next katakv.Index) error {
-	h := r.state.Meta().History
-	if !r.leads || !h.On() || next <= max(h.From, r.history.trim) {
+func (h *History) MarkRead(next katakv.Index) error {
+	stored := h.raft.state.Meta().History
+	if !h.raft.leads || !stored.On() || next <= max(stored.From, h.trim) {
 		return nil
 	}
-	first, _, err := history.Kept(r.cfg.Engine, r.shard, h, 0)
+	first, _, err := history.Kept(h.cfg.Engine, h.raft.shard, stored, 0)
 	if first != 0 && first < next {
-		r.history.trim = min(next, r.Applied()+1)
+		h.trim = min(next, h.raft.applied()+1)
 	}
 	return err
 }
 
-// wantsHistory reports whether the shard's history differs from what this leader wants, as far as it knows without a
+// wantsChange reports whether the shard's history differs from what this leader wants, as far as it knows without a
 // look at the engine.
-func (r *Replica) wantsHistory() bool {
-	h, limit := &r.state.Meta().History, r.members.target.HistoryBytes
+func (h *History) wantsChange() bool {
+	stored, limit := &h.raft.state.Meta().History, h.target.HistoryBytes
 	switch {
-	case limit == 0 && !h.On(), r.members.target.Voters == nil, r.Slots() == nil: // without Voters, the map is unknown
+	case limit == 0 && !stored.On(), h.target.Voters == nil, h.raft.slots() == nil: // no Voters: the map is unknown
 		return false
 	case limit == 0:
-		return h.Since <= r.members.target.MapEpoch
+		return stored.Since <= h.target.MapEpoch
 	default:
-		return !h.On() || r.wantsTimeline() ||
-			r.history.trim > h.From || r.history.from != h.From || h.Total-r.history.before > limit
+		return !stored.On() || h.wantsTimeline() ||
+			h.trim > stored.From || h.from != stored.From || stored.Total-h.before > limit
 	}
 }
 
-// mayChangeHistory reports whether this leader should look after the history now.
-func (r *Replica) mayChangeHistory() bool {
-	return r.leads && r.wantsHistory() && r.current() && !r.proposals.stalled && !r.splitting() &&
-		!r.holdsWrites() && r.transferring() == 0 && (r.history.term != r.term || r.Applied() >= r.history.proposed)
+// due reports whether this leader should look after the history now.
+func (h *History) due() bool {
+	return h.raft.leads && h.wantsChange() && h.raft.current() && !h.raft.stalled && !h.split.pending() &&
+		!h.pause.holdsWrites() && h.raft.transferring() == 0 &&
+		(h.term != h.raft.term || h.raft.applied() >= h.proposed)
 }
 
-// proposeHistory proposes the entry that makes the history what it should be, if one is needed. The engine must hold
+// propose proposes the entry that makes the history what it should be, if one is needed. The engine must hold
 // everything that is applied.
-func (r *Replica) proposeHistory() error {
-	if !r.mayChangeHistory() {
+func (h *History) propose() error {
+	if !h.due() {
 		return nil
 	}
-	meta, limit := r.state.Meta(), r.members.target.HistoryBytes
-	if r.wantsTimeline() {
-		if r.proposeHistoryEntry(history.TimelineEntry(meta.Slots, r.newTimeline(), r.members.target.MapEpoch)) {
-			r.history.started = r.term
+	meta, limit := h.raft.state.Meta(), h.target.HistoryBytes
+	if h.wantsTimeline() {
+		if h.proposeEntry(history.TimelineEntry(meta.Slots, h.newTimeline(), h.target.MapEpoch)) {
+			h.started = h.raft.term
 		}
 		return nil
 	}
-	h := meta.History
+	stored := meta.History
 	from := katakv.Index(1) // begins the history
 	switch {
 	case limit == 0:
 		from = 0
-	case h.On():
-		_, kept, err := history.Kept(r.cfg.Engine, r.shard, h, 0)
+	case stored.On():
+		_, kept, err := history.Kept(h.cfg.Engine, h.raft.shard, stored, 0)
 		if err != nil {
 			return err
 		}
-		r.history.from, r.history.before = h.From, h.Total-kept
-		if from = r.history.trim; kept > limit {
-			fits, err := history.Fit(r.cfg.Engine, r.shard, meta, uint64(float64(limit)*keptAfterTrim))
+		h.from, h.before = stored.From, stored.Total-kept
+		if from = h.trim; kept > limit {
+			fits, err := history.Fit(h.cfg.Engine, h.raft.shard, meta, uint64(float64(limit)*keptAfterTrim))
 			if err != nil {
 				return err
 			}
 			from = max(from, fits)
 		}
-		if from <= h.From {
-			r.history.before = h.Total - min(kept, limit) // a last entry that is larger stays until the next one
+		if from <= stored.From {
+			h.before = stored.Total - min(kept, limit) // a last entry that is larger stays until the next one
 			return nil
 		}
 	}
-	r.proposeHistoryEntry(history.ControlEntry(meta.Slots, from, r.members.target.MapEpoch))
+	h.proposeEntry(history.ControlEntry(meta.Slots, from, h.target.MapEpoch))
 	return nil
 }
 
-// proposeHistoryEntry proposes an entry about the history, and reports whether Raft has accepted it.
-func (r *Replica) proposeHistoryEntry(data []byte) bool {
-	index := r.nextIndex()
-	if r.raft.Propose(data) != nil {
-		r.proposals.stalled = true
+// proposeEntry proposes an entry about the history, and reports whether Raft has accepted it.
+func (h *History) proposeEntry(data []byte) bool {
+	index := h.raft.nextIndex()
+	if !h.proposals.proposeInternal(h.raft, data) {
 		return false
 	}
-	r.proposals.unlogged++
-	r.history.proposed, r.history.term = index, r.term
-	r.proposals.proposed(nil, nil, r.term, index)
+	h.proposed, h.term = index, h.raft.term
 	return true
 }

@@ -18,136 +18,135 @@ type traced struct {
 	term  katakv.Term
 }
 
-// During a pass, steps are recorded in the order of events. At the end of the pass all of them get the same time. For a
-// request that is not traced, each of these functions costs one comparison.
-
-// role returns the role that steps of this replica name.
-func (r *Replica) role() journey.Role {
-	if r.leads {
-		return journey.Leader
-	}
-	return journey.Follower
+// tracer records the journeys of requests. During a pass, steps are recorded in the order of events. At the end of the
+// pass all of them get the same time. For a request that is not traced, each of its methods costs one comparison.
+type tracer struct {
+	cfg      *Config
+	raft     *raftNode
+	requests []traced
 }
 
-// trace adds a step of this replica to the journey of a request, if it is traced.
-func (r *Replica) trace(req *Request, s journey.Step) {
+// step adds a step of this replica to the journey of a request, if it is traced.
+func (t *tracer) step(req *Request, s journey.Step) {
 	if req.Leg != nil {
-		s.Role = r.role()
+		if s.Role = journey.Follower; t.raft.leads {
+			s.Role = journey.Leader
+		}
 		req.Leg.Note(s)
 	}
 }
 
-// traceTaken records that the core has taken up a request, and begins to trace it here.
-func (r *Replica) traceTaken(req *Request) {
+// taken records that the core has taken up a request, and begins to trace it here.
+func (t *tracer) taken(req *Request) {
 	if req.Leg != nil {
-		r.trace(req, journey.Step{Kind: journey.Taken})
-		r.traced = append(r.traced, traced{Request: req})
+		t.step(req, journey.Step{Kind: journey.Taken})
+		t.requests = append(t.requests, traced{Request: req})
 	}
 }
 
-// traceReady records what a Ready of Raft says about traced requests: which entries they have become, to whom these are
+// ready records what a Ready of Raft says about traced requests: which entries they have become, to whom these are
 // sent, and which are committed.
-func (r *Replica) traceReady(messages []*raftpb.Message) {
-	if len(r.traced) == 0 {
+func (t *tracer) ready(messages []*raftpb.Message, proposed []proposal) {
+	if len(t.requests) == 0 {
 		return
 	}
-	for i := range r.proposals.numbered {
-		for _, req := range r.proposals.numbered[i].requests {
-			r.traceProposed(req.Request, &r.proposals.numbered[i])
+	for i := range proposed {
+		for _, req := range proposed[i].requests {
+			t.proposed(req.Request, &proposed[i])
 		}
 	}
 	for _, m := range messages {
 		if m.GetType() == raftpb.MsgApp {
-			r.traceSent(m)
+			t.sent(m)
 		}
 	}
-	r.traceCommitted()
+	t.committed()
 }
 
-// traceProposed records the entry that a request has become, once.
-func (r *Replica) traceProposed(req *Request, p *proposal) {
+// proposed records the entry that a request has become, once.
+func (t *tracer) proposed(req *Request, p *proposal) {
 	if req.Leg == nil || req.Leg.Has(journey.Proposed, 0) {
 		return
 	}
-	for i := range r.traced {
-		if r.traced[i].Request == req {
-			r.traced[i].index, r.traced[i].term = p.index, p.term
+	for i := range t.requests {
+		if t.requests[i].Request == req {
+			t.requests[i].index, t.requests[i].term = p.index, p.term
 		}
 	}
-	r.trace(req, journey.Step{Kind: journey.Proposed, Index: p.index, Term: p.term})
+	t.step(req, journey.Step{Kind: journey.Proposed, Index: p.index, Term: p.term})
 }
 
-// traceSent records that an append takes entries of traced requests to a member.
-func (r *Replica) traceSent(m *raftpb.Message) {
-	for _, t := range r.traced {
+// sent records that an append takes entries of traced requests to a member.
+func (t *tracer) sent(m *raftpb.Message) {
+	for _, req := range t.requests {
 		for _, e := range m.GetEntries() {
-			if katakv.Index(e.GetIndex()) == t.index && katakv.Term(e.GetTerm()) == t.term {
-				r.trace(t.Request, journey.Step{Kind: journey.Sent, Replica: katakv.ReplicaID(m.GetTo())})
+			if katakv.Index(e.GetIndex()) == req.index && katakv.Term(e.GetTerm()) == req.term {
+				t.step(req.Request, journey.Step{Kind: journey.Sent, Replica: katakv.ReplicaID(m.GetTo())})
 			}
 		}
 	}
 }
 
-// traceDurable records which members have an entry on disk. A leader receives its own acknowledgement as a message too.
-func (r *Replica) traceDurable(m *raftpb.Message) {
-	if len(r.traced) == 0 || m.GetType() != raftpb.MsgAppResp || m.GetReject() {
+// durable records which members have an entry on disk. A leader receives its own acknowledgement as a message too.
+func (t *tracer) durable(m *raftpb.Message) {
+	if len(t.requests) == 0 || m.GetType() != raftpb.MsgAppResp || m.GetReject() {
 		return
 	}
 	from := katakv.ReplicaID(m.GetFrom())
-	for _, t := range r.traced {
-		if t.index != 0 && t.index <= katakv.Index(m.GetIndex()) && t.term == katakv.Term(m.GetTerm()) &&
-			!t.Leg.Has(journey.Durable, from) {
-			r.trace(t.Request, journey.Step{Kind: journey.Durable, Replica: from})
+	for _, req := range t.requests {
+		if req.index != 0 && req.index <= katakv.Index(m.GetIndex()) && req.term == katakv.Term(m.GetTerm()) &&
+			!req.Leg.Has(journey.Durable, from) {
+			t.step(req.Request, journey.Step{Kind: journey.Durable, Replica: from})
 		}
 	}
 }
 
-// traceCommitted records which entries a quorum has, according to this leader. It skips entries of earlier terms, which
+// committed records which entries a quorum has, according to this leader. It skips entries of earlier terms, which
 // this replica does not count.
-func (r *Replica) traceCommitted() {
-	s := r.raft.BasicStatus()
+func (t *tracer) committed() {
+	s := t.raft.BasicStatus()
 	if s.RaftState != raft.StateLeader {
 		return
 	}
-	for _, t := range r.traced {
-		if t.index != 0 && t.index <= katakv.Index(s.GetCommit()) && t.term == katakv.Term(s.GetTerm()) &&
-			!t.Leg.Has(journey.Quorum, 0) {
-			r.trace(t.Request, journey.Step{Kind: journey.Quorum, Index: t.index, Term: t.term})
+	for _, req := range t.requests {
+		if req.index != 0 && req.index <= katakv.Index(s.GetCommit()) && req.term == katakv.Term(s.GetTerm()) &&
+			!req.Leg.Has(journey.Quorum, 0) {
+			t.step(req.Request, journey.Step{Kind: journey.Quorum, Index: req.index, Term: req.term})
 		}
 	}
 }
 
-// traceApplied records that the entry of a proposal is applied in this pass.
-func (r *Replica) traceApplied(p *proposal) {
-	if len(r.traced) == 0 {
+// applied records that the entry of a proposal is applied in this pass.
+func (t *tracer) applied(p *proposal) {
+	if len(t.requests) == 0 {
 		return
 	}
-	r.traceCommitted()
+	t.committed()
 	for _, req := range p.requests {
-		r.trace(req.Request, journey.Step{Kind: journey.Applied, Index: p.index, Term: p.term})
+		t.step(req.Request, journey.Step{Kind: journey.Applied, Index: p.index, Term: p.term})
 	}
 }
 
-// traceRound records whom the round that has just begun asks. If this leader has a lease, the round is over already.
-func (r *Replica) traceRound() {
-	if len(r.traced) == 0 {
+// roundBegun records whom the round that has just begun asks. If this leader has a lease, the round is over already.
+func (t *tracer) roundBegun(asking []read) {
+	if len(t.requests) == 0 {
 		return
 	}
 	step := journey.Step{Kind: journey.QuorumAsked}
-	if !r.leads {
-		step = journey.Step{Kind: journey.LeaderAsked, Replica: r.leader}
+	if !t.raft.leads {
+		step = journey.Step{Kind: journey.LeaderAsked, Replica: t.raft.leader}
 	}
-	for _, q := range r.reads.asking {
-		r.trace(q.Request, step)
+	for _, q := range asking {
+		t.step(q.Request, step)
 	}
 }
 
-// traceRoundEnd records how the round that has just ended was answered: by a quorum, by the lease, or by the leader.
-func (r *Replica) traceRoundEnd() {
-	if len(r.traced) == 0 || len(r.reads.confirmed) == 0 {
+// roundEnded records how the round that has just ended was answered: by a quorum, by the lease, or by the leader.
+func (t *tracer) roundEnded(confirmed []confirmedRead) {
+	if len(t.requests) == 0 || len(confirmed) == 0 {
 		return
 	}
-	round := &r.reads.confirmed[len(r.reads.confirmed)-1]
+	round := &confirmed[len(confirmed)-1]
 	for _, q := range round.reads {
 		if q.Leg == nil || q.Leg.Has(journey.Confirmed, 0) ||
 			q.Leg.Has(journey.Leased, 0) || q.Leg.Has(journey.Told, 0) {
@@ -155,45 +154,45 @@ func (r *Replica) traceRoundEnd() {
 		}
 		kind := journey.Told
 		switch {
-		case r.leads && q.Leg.Last().Kind == journey.QuorumAsked:
+		case t.raft.leads && q.Leg.Last().Kind == journey.QuorumAsked:
 			kind = journey.Confirmed
-		case r.leads:
+		case t.raft.leads:
 			kind = journey.Leased
 		}
-		r.trace(q.Request, journey.Step{Kind: kind, Index: round.index})
-		if round.index > r.Applied() {
-			r.traceBehind(q.Request, round.index)
+		t.step(q.Request, journey.Step{Kind: kind, Index: round.index})
+		if round.index > t.raft.applied() {
+			t.behind(q.Request, round.index)
 		}
 	}
 }
 
-// traceBehind records that a read waits until index is applied here.
-func (r *Replica) traceBehind(req *Request, index katakv.Index) {
+// behind records that a read waits until index is applied here.
+func (t *tracer) behind(req *Request, index katakv.Index) {
 	if req.Leg != nil && !req.Leg.Has(journey.Behind, 0) {
-		r.trace(req, journey.Step{Kind: journey.Behind, Index: index})
+		t.step(req, journey.Step{Kind: journey.Behind, Index: index})
 	}
 }
 
-// stampJourneys gives the steps of this pass their time. It stops tracing the requests that the pass has answered,
+// endPass gives the steps of this pass their time. It stops tracing the requests that the pass has answered,
 // whose journeys belong to the router from then on.
-func (r *Replica) stampJourneys(out *Output) {
-	if len(r.traced) == 0 {
+func (t *tracer) endPass(out *Output) {
+	if len(t.requests) == 0 {
 		return
 	}
-	for _, t := range r.traced {
-		t.Leg.Stamp(r.now().Monotonic)
+	for _, req := range t.requests {
+		req.Leg.Stamp(t.cfg.now().Monotonic)
 	}
 	for i := range out.Completions {
-		r.stopTracing(out.Completions[i].Request)
+		t.stop(out.Completions[i].Request)
 	}
 	for _, c := range out.Counts {
-		r.stopTracing(c.done.Request)
+		t.stop(c.done.Request)
 	}
 }
 
-// stopTracing stops tracing a request.
-func (r *Replica) stopTracing(done *Request) {
+// stop stops tracing a request.
+func (t *tracer) stop(done *Request) {
 	if done.Leg != nil {
-		r.traced = slices.DeleteFunc(r.traced, func(t traced) bool { return t.Request == done })
+		t.requests = slices.DeleteFunc(t.requests, func(req traced) bool { return req.Request == done })
 	}
 }

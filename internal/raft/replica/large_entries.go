@@ -32,7 +32,7 @@ type largeEntry struct {
 func (r *Replica) noteSize(e *raftpb.Entry) {
 	if len(e.GetData()) >= largeEntryBytes && r.cfg.Busy != nil {
 		r.cfg.Busy()
-		r.committed.large = largeEntry{e.GetIndex(), r.now().Monotonic + BusyGrace}
+		r.committed.large = largeEntry{e.GetIndex(), r.cfg.now().Monotonic + BusyGrace}
 	}
 }
 
@@ -40,24 +40,19 @@ func (r *Replica) noteSize(e *raftpb.Entry) {
 // nodes answer probes. A heartbeat response without a context confirms no read, and leases do not depend on it.
 func (r *Replica) excuseFollowers() {
 	large := r.committed.large
-	if !r.leads || r.now().Monotonic >= large.until {
+	if !r.raft.leads || r.cfg.now().Monotonic >= large.until {
 		return
 	}
 	var excused []uint64
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if !p.RecentActive && p.Match >= large.index && !r.silent(katakv.ReplicaID(id)) {
+		if !p.RecentActive && p.Match >= large.index && !r.cfg.silent(katakv.ReplicaID(id)) {
 			excused = append(excused, id)
 		}
 	})
 	for _, id := range excused {
-		r.step(&raftpb.Message{
-			Type: raftpb.MsgHeartbeatResp.Enum(), From: new(id), To: new(uint64(r.id)), Term: new(uint64(r.term)),
+		r.raft.step(&raftpb.Message{
+			Type: raftpb.MsgHeartbeatResp.Enum(), From: new(id), To: new(uint64(r.raft.id)),
+			Term: new(uint64(r.raft.term)),
 		})
 	}
-}
-
-// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
-// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
-func (r *Replica) hasRoomFor(entry []byte) bool {
-	return r.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

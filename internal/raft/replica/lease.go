@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -31,27 +31,14 @@ type Promises interface {
 	Quiet() bool
 }
 
-// noPromises is used where no node promises anything.
-type noPromises struct{}
+// Lease records what gives a leader the right to answer strong reads without asking a quorum: a majority of voters has
+// acknowledged an append of its term, each in the session in which its node still promises. It publishes the tickets
+// that extend this right to other goroutines.
+type Lease struct {
+	cfg        *Config
+	raft       *raftNode
+	quiescence *quiescence
 
-// Given returns none.
-func (noPromises) Given(katakv.ReplicaID) wire.Session { return wire.Session{} }
-
-// Received returns none.
-func (noPromises) Received() map[katakv.NodeID]Promise { return nil }
-
-// Node returns zero.
-func (noPromises) Node(katakv.ReplicaID) katakv.NodeID { return 0 }
-
-// Suspects returns false.
-func (noPromises) Suspects(katakv.ReplicaID) bool { return false }
-
-// Quiet returns false.
-func (noPromises) Quiet() bool { return false }
-
-// lease records what gives a leader the right to answer strong reads without asking a quorum: a majority of voters has
-// acknowledged an append of its term, each in the session in which its node still promises.
-type lease struct {
 	// givenUp is the last term in which this replica began to transfer its leadership. Voters vote for the target of a
 	// transfer in spite of their promises.
 	givenUp katakv.Term
@@ -59,6 +46,9 @@ type lease struct {
 	acknowledged map[katakv.ReplicaID]acknowledgement
 	// requested holds, for each member, the session in which it was last asked for an acknowledgement.
 	requested map[katakv.ReplicaID]wire.Session
+
+	grant     *grant // for the next tickets; nil: it must be built anew
+	published bool   // a ticket is published, and valid
 }
 
 // acknowledgement is the term of an acknowledged append, and the session in which it was acknowledged.
@@ -67,75 +57,73 @@ type acknowledgement struct {
 	session wire.Session
 }
 
-func newLease() lease {
-	return lease{
-		acknowledged: make(map[katakv.ReplicaID]acknowledgement),
-		requested:    make(map[katakv.ReplicaID]wire.Session),
-	}
+// beginTerm must be called when a leadership begins.
+func (l *Lease) beginTerm() {
+	l.givenUp = 0
+	clear(l.acknowledged)
+	clear(l.requested)
 }
 
-// note records an acknowledgement, and reports whether it is newer than the last one. They may arrive in any order.
-func (l *lease) note(member katakv.ReplicaID, a acknowledgement) bool {
-	last := l.acknowledged[member]
-	news := a.term > last.term || (a.term == last.term && last.session.Before(a.session))
-	if news {
-		l.acknowledged[member] = a
-	}
-	return news
-}
-
-// LeaseUntil returns until when this replica may answer strong reads without asking a quorum; zero: not at all.
-func (r *Replica) LeaseUntil() time.Duration {
-	if !r.mayLease() {
-		return 0
-	}
-	if s := r.raft.BasicStatus(); s.RaftState != raft.StateLeader || katakv.Term(s.GetTerm()) != r.term {
-		return 0 // Raft has learnt in this pass that this replica no longer leads
-	}
-	return r.currentGrant().LeaseUntil(r.promises.Received())
-}
-
-// mayLease reports whether this replica has a lease once enough nodes promise. It need not check for the installation
-// of a snapshot, since a leader never installs one.
-func (r *Replica) mayLease() bool {
-	return r.cfg.Leases && r.mayConfirm() && r.lease.givenUp != r.term && !r.quarantined
-}
-
-// voters returns the voters of both halves of a joint configuration. One may be in it twice.
-func (r *Replica) voters() []uint64 {
-	conf := r.state.Meta().ConfState
-	return slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
-}
-
-// hasLease reports whether this replica may answer strong reads now.
-func (r *Replica) hasLease() bool { return r.now().Monotonic < r.LeaseUntil() }
-
-// wantAcknowledgements makes Raft ask voters to acknowledge an append in the present session, if none is on its way to
-// them. For that it reports them as unreachable: Raft then looks for the end of their log again, with an empty append
-// after the next heartbeat.
-func (r *Replica) wantAcknowledgements() {
-	if !r.cfg.Leases || r.lease.givenUp == r.term {
+// noteAcknowledgement records the session in which a member acknowledges an append.
+func (l *Lease) noteAcknowledgement(m *raftpb.Message, session wire.Session) {
+	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
+	delete(l.requested, member)
+	if session == (wire.Session{}) || m.GetReject() {
 		return
 	}
-	for _, id := range r.voters() {
+	// Acknowledgements may arrive in any order.
+	if last := l.acknowledged[member]; term > last.term || term == last.term && last.session.Before(session) {
+		l.acknowledged[member] = acknowledgement{term: term, session: session}
+		l.RenewTicket()
+	}
+}
+
+// Until returns until when this replica may answer strong reads without asking a quorum; zero: not at all.
+func (l *Lease) Until() time.Duration {
+	if !l.possible() {
+		return 0
+	}
+	if s := l.raft.BasicStatus(); s.RaftState != raft.StateLeader || katakv.Term(s.GetTerm()) != l.raft.term {
+		return 0 // Raft has learnt in this pass that this replica no longer leads
+	}
+	return l.currentGrant().LeaseUntil(l.cfg.Promises.Received())
+}
+
+// possible reports whether this replica has a lease once enough nodes promise. It need not check for the installation
+// of a snapshot, since a leader never installs one.
+func (l *Lease) possible() bool {
+	return l.cfg.Leases && l.raft.mayConfirm() && l.givenUp != l.raft.term && !l.raft.quarantined
+}
+
+// holds reports whether this replica may answer strong reads now.
+func (l *Lease) holds() bool { return l.cfg.now().Monotonic < l.Until() }
+
+// wantAcknowledgements makes Raft ask voters to acknowledge an append in the present session, if none is on its way to
+// them.
+func (l *Lease) wantAcknowledgements() {
+	if !l.cfg.Leases || l.givenUp == l.raft.term {
+		return
+	}
+	for _, id := range l.raft.voters() {
 		member := katakv.ReplicaID(id)
-		session := r.promises.Received()[r.promises.Node(member)].Session
-		current := acknowledgement{term: r.term, session: session}
-		if session == (wire.Session{}) || r.lease.acknowledged[member] == current ||
-			r.lease.requested[member] == session {
+		session := l.cfg.Promises.Received()[l.cfg.Promises.Node(member)].Session
+		current := acknowledgement{term: l.raft.term, session: session}
+		if session == (wire.Session{}) || l.acknowledged[member] == current ||
+			l.requested[member] == session {
 			continue
 		}
-		if r.caughtUp(member) {
-			r.lease.requested[member] = session
-			r.Wake()
-			r.raft.ReportUnreachable(id)
+		if l.raft.caughtUp(member) {
+			l.requested[member] = session
+			l.quiescence.wake()
+			// Raft then looks for the end of the member's log again, with an empty append after the next heartbeat.
+			l.raft.ReportUnreachable(id)
 		}
 	}
 }
 
-// giveUpLease ends the lease for the rest of the term, before a transfer begins. It stays ended if the transfer fails,
+// giveUp ends the lease for the rest of the term, before a transfer begins. It stays ended if the transfer fails,
 // since the message that makes the target campaign may still be on its way.
-func (r *Replica) giveUpLease() {
-	r.lease.givenUp = r.term
-	r.withdraw()
+func (l *Lease) giveUp() {
+	l.givenUp = l.raft.term
+	l.withdrawTicket()
 }

@@ -28,44 +28,44 @@ type limits struct {
 
 // followLimits passes the limits on databases to the evaluator, and asks for a count of what they hold if it needs one.
 // The engine must hold exactly what is applied.
-func (r *Replica) followLimits(out *Output) {
-	if r.evaluator != nil {
-		before := r.state.Traces()
-		r.evaluator.SetLimits(r.members.target.Limits)
-		r.evaluator.GrowTraces()
-		if r.state.RecordLastUses(r.clocks.keys.highest(r.now())) || r.state.Traces() != before {
-			r.RenewTicket() // readers leave their traces where the ticket says
+func (w *writePath) followLimits(out *Output) {
+	if w.evaluator != nil {
+		before := w.raft.state.Traces()
+		w.evaluator.SetLimits(w.target.Limits)
+		w.evaluator.GrowTraces()
+		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.Traces() != before {
+			w.lease.RenewTicket() // readers leave their traces where the ticket says
 		}
-		if m := r.evaluator.BeginMeasure(r.cfg.Engine.NewSnapshot); m != nil {
+		if m := w.evaluator.BeginMeasure(w.cfg.Engine.NewSnapshot); m != nil {
 			out.Measures = append(out.Measures, m)
 		}
 	}
-	r.reportSizes(out)
+	w.reportSizes(out)
 }
 
 // reportSizes adds the sizes of databases to out if they have changed.
-func (r *Replica) reportSizes(out *Output) {
-	l := &r.limits
+func (w *writePath) reportSizes(out *Output) {
+	l := &w.limits
 	var sizes []kv.DatabaseSize
 	evicted := l.evicted
-	if r.evaluator != nil {
-		sizes, evicted = r.evaluator.Sizes()
+	if w.evaluator != nil {
+		sizes, evicted = w.evaluator.Sizes()
 	}
 	var table *traces.Table
-	if t := r.state.Traces(); t != nil && (len(sizes) > 0 || l.traces != nil) {
+	if t := w.raft.state.Traces(); t != nil && (len(sizes) > 0 || l.traces != nil) {
 		table = t.Table
 	}
 	if slices.Equal(sizes, l.reported) && table == l.traces && evicted == l.evicted {
 		return
 	}
 	out.Sizes = append(out.Sizes,
-		DatabaseSizes{Shard: r.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table})
+		DatabaseSizes{Shard: w.raft.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table})
 	l.reported, l.evicted, l.traces = sizes, evicted, table
 }
 
 // Measured takes the count that Output.Measures asked for.
 func (r *Replica) Measured(m *kv.Measured) {
-	if r.evaluator != nil {
-		r.evaluator.Measured(m)
+	if r.writes.evaluator != nil {
+		r.writes.evaluator.Measured(m)
 	}
 }

@@ -19,79 +19,89 @@ const readWait = 400 * time.Millisecond
 // shorter than any router's timeout.
 const statusWait = 250 * time.Millisecond
 
-// submitLocal accepts a read that any replica may answer.
-func (r *Replica) submitLocal(req *Request) {
-	q := read{Request: req, until: r.now().Monotonic + readWait}
-	if req.Read.Level == katakv.LevelStrong {
-		r.reads.queue = append(r.reads.queue, q)
-		return
-	}
-	r.reads.local = append(r.reads.local, q)
+// readPath answers reads: it confirms the commit index, waits until that is applied, and reads the engine.
+type readPath struct {
+	cfg    *Config
+	raft   *raftNode
+	clocks *clocks
+	lease  *Lease
+	trace  *tracer
+	writes *writePath // takes the reads that must be evaluated, or that wait for elements
+	// Some reads between nodes ask for the state of these components.
+	pause   *WritePause
+	audit   *Auditor
+	members *membership
+
+	pending reads
 }
 
-// runReads answers the reads that may run now. The engine must hold everything that was applied. While a snapshot is
-// being installed, reads wait, since nobody can say what the engine holds.
-//
-// Invariant: the engine's state of this shard changes only in Collect and in an installation. So everything that one
-// request reads here is from one moment, and belongs to the replica and the slots that r.state names.
-func (r *Replica) runReads(out *Output) {
-	if r.snapshots.installing {
+// takeAll empties a list and returns its elements. They may be added to the list again while the caller iterates.
+func takeAll[T any](list *[]T) []T {
+	all := *list
+	*list = nil
+	return all
+}
+
+// submitLocal accepts a read that any replica may answer.
+func (r *readPath) submitLocal(req *Request) {
+	q := read{Request: req, until: r.cfg.now().Monotonic + readWait}
+	if req.Read.Level == katakv.LevelStrong {
+		r.pending.queue = append(r.pending.queue, q)
 		return
 	}
-	applied := r.state.Meta().Applied
-	showing := r.reads.showing
-	r.reads.showing = nil
-	for _, q := range slices.Concat(showing, r.reads.ready(applied), r.waits.takeWoken(applied)) {
+	r.pending.local = append(r.pending.local, q)
+}
+
+// run answers the reads that may run now. The engine must hold everything that was applied.
+//
+// Invariant: the engine's state of this shard changes only in Collect and in an installation. So everything that one
+// request reads here is from one moment, and belongs to the replica and the slots that r.raft.state names.
+func (r *readPath) run(out *Output) {
+	applied := r.raft.applied()
+	showing := takeAll(&r.pending.showing)
+	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		if q.prepared != nil && q.prepared.index > applied {
-			r.reads.showing = append(r.reads.showing, q)
+			r.pending.showing = append(r.pending.showing, q)
 			continue
 		}
 		r.answerRead(q, out)
 	}
-	held := r.reads.awaitingStatus
-	r.reads.awaitingStatus = nil
-	for _, q := range held {
+	for _, q := range takeAll(&r.pending.awaitingStatus) {
 		r.answerRead(q, out)
 	}
-	if len(r.reads.awaitingParts) > 0 && applied != r.reads.checkedAt {
-		again := r.reads.awaitingParts
-		r.reads.awaitingParts = nil
-		for _, q := range again {
+	if applied != r.pending.checkedAt {
+		for _, q := range takeAll(&r.pending.awaitingParts) {
 			r.answerRead(q, out)
 		}
-	}
-	if len(r.reads.behind) > 0 && applied != r.reads.checkedAt {
-		again := r.reads.behind
-		r.reads.behind = nil
-		for _, q := range again {
+		for _, q := range takeAll(&r.pending.behind) {
 			r.answerOrWait(q, applied, out)
 		}
 	}
-	r.reads.checkedAt = applied
-	before := len(r.reads.behind)
-	for _, q := range r.reads.local {
+	r.pending.checkedAt = applied
+	before := len(r.pending.behind)
+	for _, q := range r.pending.local {
 		r.answerOrWait(q, applied, out)
 	}
-	clear(r.reads.local)
-	r.reads.local = r.reads.local[:0]
-	if len(r.reads.behind) > before {
+	clear(r.pending.local)
+	r.pending.local = r.pending.local[:0]
+	if len(r.pending.behind) > before {
 		// Begin a round: the leader then sends heartbeats, which tell this replica the commit index sooner than it
 		// would hear of it otherwise.
-		r.reads.refresh = true
+		r.pending.refresh = true
 	}
 }
 
 // answerOrWait answers a read below LevelStrong, or lets it wait if the state is too old for it.
-func (r *Replica) answerOrWait(q read, applied katakv.Index, out *Output) {
+func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 	switch {
 	case q.Read.Level == katakv.LevelSession && applied < q.Index:
-		r.reads.behind = append(r.reads.behind, q)
-		r.traceBehind(q.Request, q.Index)
-	case q.Read.Level == katakv.LevelBounded && !r.reads.fresh.within(r.now().Monotonic, q.Read.Bound):
-		r.reads.queue = append(r.reads.queue, q)
+		r.pending.behind = append(r.pending.behind, q)
+		r.trace.behind(q.Request, q.Index)
+	case q.Read.Level == katakv.LevelBounded && !r.pending.fresh.within(r.cfg.now().Monotonic, q.Read.Bound):
+		r.pending.queue = append(r.pending.queue, q)
 	default:
-		if q.Read.Level == katakv.LevelBounded && !r.reads.fresh.within(r.now().Monotonic, q.Read.Bound/2) {
-			r.reads.refresh = true // half the bound is used up: learn of a fresher state before later reads must wait
+		if q.Read.Level == katakv.LevelBounded && !r.pending.fresh.within(r.cfg.now().Monotonic, q.Read.Bound/2) {
+			r.pending.refresh = true // half the bound is used up: learn of a fresher state before later reads must wait
 		}
 		r.answerRead(q, out)
 	}
@@ -99,28 +109,28 @@ func (r *Replica) answerOrWait(q read, applied katakv.Index, out *Output) {
 
 // answerRead answers a read from the present state. A read that takes long leaves the core as a [Count], and one that
 // needs a later clock is evaluated like a write.
-func (r *Replica) answerRead(q read, out *Output) {
-	done := Completion{Request: q.Request, Index: r.state.Meta().Applied, Consistency: q.Read.Level}
+func (r *readPath) answerRead(q read, out *Output) {
+	done := Completion{Request: q.Request, Index: r.raft.applied(), Consistency: q.Read.Level}
 	if q.prepared != nil {
 		// A read at a lower level that has waited for a locked key was answered as a strong one.
 		done.Index, done.Replies, done.Consistency = q.prepared.index, q.prepared.replies, katakv.LevelStrong
-		r.reads.preparedBytes -= q.prepared.bytes
-		r.trace(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
+		r.pending.preparedBytes -= q.prepared.bytes
+		r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
 		out.Completions = append(out.Completions, done)
 		return
 	}
 	if q.Read.Level != katakv.LevelStrong {
-		done.Age = r.reads.fresh.age(r.now().Monotonic)
+		done.Age = r.pending.fresh.age(r.cfg.now().Monotonic)
 	}
-	if q.Read.Level == katakv.LevelBounded && !r.reads.fresh.within(r.now().Monotonic, q.Read.Bound) {
+	if q.Read.Level == katakv.LevelBounded && !r.pending.fresh.within(r.cfg.now().Monotonic, q.Read.Bound) {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return
 	}
-	if err := r.state.CheckSlots(q.Operations); err != nil {
-		out.Completions = append(out.Completions, Completion{Request: q.Request, Err: err})
+	if err := r.raft.state.CheckSlots(q.Operations); err != nil {
+		out.refuse(q.Request, err)
 		return
 	}
-	if q.needsLeader && r.leads {
+	if q.needsLeader && r.raft.leads {
 		r.evaluateRead(q, out)
 		return
 	}
@@ -135,15 +145,15 @@ func (r *Replica) answerRead(q read, out *Output) {
 		out.Counts = append(out.Counts, r.count(q, done))
 		return
 	}
-	if len(q.Operations) == 1 && q.Operations[0].AsksLeader() && r.leads {
+	if len(q.Operations) == 1 && q.Operations[0].AsksLeader() && r.raft.leads {
 		reply, final := r.answerStatus(&q.Operations[0])
 		if !final && r.awaitStatus(q) {
 			return
 		}
 		done.Replies = []command.Reply{reply}
 	} else {
-		done.Replies = r.state.ReadAll(
-			r.cfg.Engine, q.Operations, r.clocks.keys.highest(r.now()), q.Read.Level == katakv.LevelStrong)
+		done.Replies = r.raft.state.ReadAll(
+			r.cfg.Engine, q.Operations, r.clocks.keys.highest(r.cfg.now()), q.Read.Level == katakv.LevelStrong)
 		if slices.ContainsFunc(done.Replies, needsLeader) {
 			r.evaluateRead(q, out)
 			return
@@ -154,10 +164,10 @@ func (r *Replica) answerRead(q read, out *Output) {
 			return
 		}
 	}
-	if r.awaitEntries(q, done.Replies, out) {
+	if r.writes.awaitEntries(q, done.Replies, out) {
 		return
 	}
-	r.trace(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
+	r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
 	out.Completions = append(out.Completions, done)
 }
 
@@ -171,9 +181,9 @@ func takesTooLong(reply command.Reply) bool { return kv.TakesTooLong(&reply) }
 // evaluateRead handles a read that meets a key which may have expired since the last entry, or which a transaction has
 // locked. The leader evaluates the read like a write, which moves the shard's clock if that makes a difference, and
 // waits for locked keys. A follower sends the read to the leader.
-func (r *Replica) evaluateRead(q read, out *Output) {
-	if r.leads {
-		r.proposals.queue = append(r.proposals.queue, q.Request)
+func (r *readPath) evaluateRead(q read, out *Output) {
+	if r.raft.leads {
+		r.writes.proposals.queue = append(r.writes.proposals.queue, q.Request)
 		return
 	}
 	out.Completions = append(out.Completions, r.referToLeader(q))
@@ -181,35 +191,58 @@ func (r *Replica) evaluateRead(q read, out *Output) {
 
 // answerStatus answers an operation that asks for something that only a leader knows: the status or the audit of the
 // shard, or its slots at the end of a hold. final is false if the caller wants to wait for another status.
-func (r *Replica) answerStatus(op *command.Operation) (reply command.Reply, final bool) {
+func (r *readPath) answerStatus(op *command.Operation) (reply command.Reply, final bool) {
 	switch {
 	case internode.AsksAudit(op):
-		report := r.auditReport()
+		report := r.audit.report()
 		return report.Reply(), true
 	case internode.ResumesWrites(op):
-		r.ResumeWrites()
-		return command.SlotRangeReply(r.Slots()), true
+		r.pause.ResumeWrites()
+		return command.SlotRangeReply(r.raft.slots()), true
 	}
-	status := r.shardStatus()
+	status := r.members.shardStatus()
 	return status.Reply(), status.Satisfies(op)
 }
 
 // awaitStatus makes a read wait for another status of the shard. It returns false if the read has waited long enough.
-func (r *Replica) awaitStatus(q read) bool {
-	now := r.now().Monotonic
+func (r *readPath) awaitStatus(q read) bool {
+	now := r.cfg.now().Monotonic
 	if q.until == 0 {
 		q.until = now + statusWait
 	}
 	if now >= q.until {
 		return false
 	}
-	r.reads.awaitingStatus = append(r.reads.awaitingStatus, q)
+	r.pending.awaitingStatus = append(r.pending.awaitingStatus, q)
 	return true
 }
 
 // referToLeader returns the completion that sends a read to the leader.
-func (r *Replica) referToLeader(q read) Completion {
-	r.trace(q.Request, journey.Step{Kind: journey.TooSlow})
+func (r *readPath) referToLeader(q read) Completion {
+	r.trace.step(q.Request, journey.Step{Kind: journey.TooSlow})
 	return Completion{Request: q.Request, Err: katakv.Errorf(katakv.CodeNotLeader,
-		"%v of %v cannot answer a read at level %v in time, leader %v: ask there", r.id, r.shard, q.Read, r.leader)}
+		"%v of %v cannot answer a read at level %v in time, leader %v: ask there",
+		r.raft.id, r.raft.shard, q.Read, r.raft.leader)}
 }
+
+// awaitParts makes a read that needs all keys of some slots wait for the decisions on the parts that were logged before
+// it, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
+func (r *readPath) awaitParts(q read, out *Output) bool {
+	if r.raft.state.Meta().Transactions == 0 || !slices.ContainsFunc(q.Operations, usesKeyspace) {
+		return false
+	}
+	if !r.raft.leads {
+		out.Completions = append(out.Completions, r.referToLeader(q))
+		return true
+	}
+	if q.parts == 0 {
+		q.parts = r.raft.applied()
+	}
+	if !r.raft.state.HasParts(q.parts) {
+		return false
+	}
+	r.pending.awaitingParts = append(r.pending.awaitingParts, q)
+	return true
+}
+
+func usesKeyspace(op command.Operation) bool { return op.UsesKeyspace() }

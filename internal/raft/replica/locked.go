@@ -27,19 +27,19 @@ type blocked struct {
 
 // block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
 // further part is accepted until it was executed.
-func (r *Replica) block(req *Request) {
-	req.reserved = req.reserved || r.evaluator.BlockedByReservation()
-	req.scheduledAt = r.evaluator.BlockedUntil()
-	r.blocked.scheduled = r.blocked.scheduled || req.scheduledAt != 0
-	r.blocked.tried = append(r.blocked.tried, req)
-	r.blocked.allKeys = r.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
-	r.refuseParts()
+func (w *writePath) block(req *Request) {
+	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
+	req.scheduledAt = w.evaluator.BlockedUntil()
+	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
+	w.blocked.tried = append(w.blocked.tried, req)
+	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
+	w.refuseParts()
 }
 
 // refuseParts tells the evaluator whether to reject new parts: while a request or a snapshot waits for all open ones.
-func (r *Replica) refuseParts() {
-	if r.evaluator != nil {
-		r.evaluator.RefuseParts = r.blocked.allKeys || r.frozen()
+func (w *writePath) refuseParts() {
+	if w.evaluator != nil {
+		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen()
 	}
 }
 
@@ -47,57 +47,35 @@ func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeys
 
 // settleBlocked makes final which requests wait since the last entry. If a transaction has released its keys since, all
 // of them return to the front of the queue, in the order of their arrival.
-func (r *Replica) settleBlocked() {
-	b := &r.blocked
+func (w *writePath) settleBlocked() {
+	b := &w.blocked
 	b.requests, b.tried = append(b.requests, b.tried...), nil
-	if releases := r.evaluator.Releases(); releases != b.releases {
+	if releases := w.evaluator.Releases(); releases != b.releases {
 		b.releases = releases
-		r.unblock()
+		w.unblock()
 	}
 }
 
 // mustYield reports whether keys were released while requests wait for some. The entry must then take no further
 // request, or a stream of transactions on one key would lock it again each time before those requests get their turn.
-func (r *Replica) mustYield() bool {
-	return len(r.blocked.requests)+len(r.blocked.tried) > 0 && r.evaluator.Releases() != r.blocked.releases
+func (w *writePath) mustYield() bool {
+	return len(w.blocked.requests)+len(w.blocked.tried) > 0 && w.evaluator.Releases() != w.blocked.releases
 }
 
 // retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired,
 // or for their scheduled time.
-func (r *Replica) retryReserved() {
-	if r.evaluator != nil && (r.evaluator.HasReservations() || r.blocked.scheduled) && !r.blocked.allKeys {
-		r.unblock()
+func (w *writePath) retryReserved() {
+	if w.evaluator != nil && (w.evaluator.HasReservations() || w.blocked.scheduled) && !w.blocked.allKeys {
+		w.unblock()
 	}
 }
 
 // unblock lets all blocked requests be evaluated again.
-func (r *Replica) unblock() {
-	b := &r.blocked
+func (w *writePath) unblock() {
+	b := &w.blocked
 	if len(b.requests) > 0 {
-		r.proposals.queue = slices.Concat(b.requests, r.proposals.queue)
+		w.proposals.queue = slices.Concat(b.requests, w.proposals.queue)
 	}
 	b.requests, b.tried, b.allKeys = nil, nil, false
-	r.refuseParts()
+	w.refuseParts()
 }
-
-// awaitParts makes a read that needs all keys of some slots wait for the decisions on the parts that were logged before
-// it, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
-func (r *Replica) awaitParts(q read, out *Output) bool {
-	if r.state.Meta().Transactions == 0 || !slices.ContainsFunc(q.Operations, usesKeyspace) {
-		return false
-	}
-	if !r.leads {
-		out.Completions = append(out.Completions, r.referToLeader(q))
-		return true
-	}
-	if q.parts == 0 {
-		q.parts = r.state.Meta().Applied
-	}
-	if !r.state.HasParts(q.parts) {
-		return false
-	}
-	r.reads.awaitingParts = append(r.reads.awaitingParts, q)
-	return true
-}
-
-func usesKeyspace(op command.Operation) bool { return op.UsesKeyspace() }

@@ -139,7 +139,7 @@ func TestUnfinishedTransactionsAreReported(t *testing.T) {
 	}
 	a.step(txn.StepAbort)
 	a.sync()
-	if a.state.Meta().Transactions != 0 || a.HasWork() || a.LockedSince() != 0 {
-		t.Errorf("%d are left, locked since %d", a.state.Meta().Transactions, a.LockedSince())
+	if a.raft.state.Meta().Transactions != 0 || a.HasWork() || a.LockedSince() != 0 {
+		t.Errorf("%d are left, locked since %d", a.raft.state.Meta().Transactions, a.LockedSince())
 	}
 }

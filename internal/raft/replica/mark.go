@@ -20,36 +20,46 @@ const (
 	holdPause = 500 * time.Millisecond
 )
 
+// WritePause decides when a leader holds back writes: for a restore point, or for a consistent snapshot (freeze.go).
+type WritePause struct {
+	cfg       *Config
+	raft      *raftNode
+	proposals *proposals
+
+	hold   hold
+	freeze freeze
+}
+
 // hold says until when this leader holds back writes, and from when on it may do so again.
 type hold struct{ until, next time.Duration }
 
 // holdWrites begins to hold back writes if the request asks for that. It returns the reply, which is valid once all
 // entries in the log are applied. For any other request it returns nil.
-func (r *Replica) holdWrites(req *Request, out *Output) *prepared {
+func (p *WritePause) holdWrites(req *Request, out *Output) *prepared {
 	if len(req.Operations) != 1 || !internode.HoldsWrites(&req.Operations[0]) {
 		return nil
 	}
-	if now := r.now().Monotonic; now >= r.hold.next {
-		r.hold = hold{until: now + MaxHold, next: now + holdPause}
-		for _, write := range r.proposals.queue {
-			r.endHoldFor(write)
+	if now := p.cfg.now().Monotonic; now >= p.hold.next {
+		p.hold = hold{until: now + MaxHold, next: now + holdPause}
+		for _, write := range p.proposals.queue {
+			p.endHoldFor(write)
 		}
-		out.Held = append(out.Held, r.shard)
+		out.Held = append(out.Held, p.raft.shard)
 	}
-	return &prepared{replies: []command.Reply{command.OKReply()}, index: r.nextIndex() - 1}
+	return &prepared{replies: []command.Reply{command.OKReply()}, index: p.raft.nextIndex() - 1}
 }
 
 // endHoldFor ends the hold if it could make a write miss its deadline. The end of a hold may come late.
-func (r *Replica) endHoldFor(write *Request) {
-	if write.Until != 0 && write.Until < r.hold.until+MaxHold && !write.waits() {
-		r.ResumeWrites()
+func (p *WritePause) endHoldFor(write *Request) {
+	if write.Until != 0 && write.Until < p.hold.until+MaxHold && !write.waits() {
+		p.ResumeWrites()
 	}
 }
 
 // ResumeWrites ends the hold if there is one. The core calls it after [MaxHold].
-func (r *Replica) ResumeWrites() { r.hold.until = 0 }
+func (p *WritePause) ResumeWrites() { p.hold.until = 0 }
 
 // holdsWrites reports whether this leader holds back writes now, for a cut or for a snapshot.
-func (r *Replica) holdsWrites() bool {
-	return r.now().Monotonic < r.hold.until || r.freeze.allWrites && r.frozen()
+func (p *WritePause) holdsWrites() bool {
+	return p.cfg.now().Monotonic < p.hold.until || p.freeze.allWrites && p.frozen()
 }

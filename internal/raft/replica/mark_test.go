@@ -51,8 +51,8 @@ func TestWritesAreHeldBackOnlyForAMoment(t *testing.T) {
 	a, now, _, late := newHolding(t)
 	a.sync()
 	now.Monotonic += MaxHold - 1
-	if a.HasWork() || len(a.proposals.queue) != 1 {
-		t.Errorf("it has work: %v, and %d writes wait; want that it rests with one", a.HasWork(), len(a.proposals.queue))
+	if a.HasWork() || len(a.writes.proposals.queue) != 1 {
+		t.Errorf("it has work: %v, and %d writes wait; want that it rests with one", a.HasWork(), len(a.writes.proposals.queue))
 	}
 	now.Monotonic++
 	a.sync()
@@ -64,8 +64,8 @@ func TestWritesAreHeldBackOnlyForAMoment(t *testing.T) {
 		now.Monotonic += tt.after
 		var out Output
 		a.Submit(&Request{Shard: 1, Operations: []command.Operation{internode.HoldWrites(1)}}, &out)
-		if a.holdsWrites() != tt.held || len(out.Held) == 1 != tt.held {
-			t.Errorf("at %v it holds back writes: %v, and tells the core of %v; want %v", now.Monotonic-time.Hour, a.holdsWrites(), out.Held, tt.held)
+		if a.Pause.holdsWrites() != tt.held || len(out.Held) == 1 != tt.held {
+			t.Errorf("at %v it holds back writes: %v, and tells the core of %v; want %v", now.Monotonic-time.Hour, a.Pause.holdsWrites(), out.Held, tt.held)
 		}
 	}
 }

@@ -58,9 +58,12 @@ type Members struct {
 	MapEpoch katakv.Epoch
 }
 
-// members records how far this replica has followed the map.
-type members struct {
-	target Members
+// membership makes Raft's configuration follow the map.
+type membership struct {
+	raft   *raftNode
+	lease  *Lease
+	target *Members
+
 	// proposed is set from when a change is proposed until its entry is in the window. Then decided is the index of
 	// that entry or a later one. Raft may have put an empty entry in the place of the change, so its result is known
 	// only once decided is applied.
@@ -74,49 +77,42 @@ type members struct {
 	// to lead. Members that have the log up to there may still not know, after a restart, that the change is committed:
 	// see membersKnown.
 	lastAtChange katakv.Index
-	// split is the new shard for which this leader last proposed a split, and the term in which it did.
-	split struct {
-		child katakv.ShardID
-		term  katakv.Term
-	}
-	// splitAt is the index of the last entry in the log that divides the shard.
-	splitAt katakv.Index
 	// reconfigured are the changes applied since the last Finish.
 	reconfigured []Reconfigured
 }
 
 // SetMembers sets who should take part in the shard. The replica keeps the slices in m.
 func (r *Replica) SetMembers(m Members) {
-	r.members.target = m
+	r.target = m
 	r.setMissEvents()
-	if !r.settled() || r.wantsSplit() || r.wantsHistory() {
-		r.Wake()
+	if !r.members.settled() || r.split.wanted() || r.History.wantsChange() {
+		r.quiescence.wake()
 	}
 }
 
 // setMissEvents makes reads emit events for keys that they do not find, if clients may subscribe to such events.
 func (r *Replica) setMissEvents() {
-	if misses := r.members.target.Events&keyevent.Miss != 0; misses != r.state.TellsMisses {
-		r.RenewTicket()
-		r.state.TellsMisses = misses
+	if misses := r.target.Events&keyevent.Miss != 0; misses != r.raft.state.TellsMisses {
+		r.Lease.RenewTicket()
+		r.raft.state.TellsMisses = misses
 	}
 }
 
 // settled reports whether the configuration follows the map's epoch and is not joint.
-func (r *Replica) settled() bool {
-	meta := r.state.Meta()
-	return r.members.target.Epoch <= meta.Configured && len(meta.ConfState.GetVotersOutgoing()) == 0
+func (m *membership) settled() bool {
+	meta := m.raft.state.Meta()
+	return m.target.Epoch <= meta.Configured && len(meta.ConfState.GetVotersOutgoing()) == 0
 }
 
 // mayChange reports whether this leader should propose a change of members now. Raft refuses one before it has been
 // told of everything that was applied, and drops it during a transfer of leadership.
-func (r *Replica) mayChange() bool {
-	meta := r.state.Meta()
-	if !r.leads || r.settled() || r.handsOver() {
+func (m *membership) mayChange() bool {
+	meta := m.raft.state.Meta()
+	if !m.raft.leads || m.settled() || m.handsOver() {
 		return false
 	}
-	return r.current() && !r.members.proposed && uint64(meta.Applied) >= r.members.decided &&
-		r.raft.BasicStatus().Applied == uint64(meta.Applied) && r.transferring() == 0 && r.leaversKnow()
+	return m.raft.current() && !m.proposed && uint64(meta.Applied) >= m.decided &&
+		m.raft.BasicStatus().Applied == uint64(meta.Applied) && m.raft.transferring() == 0 && m.leaversKnow()
 }
 
 const (
@@ -129,66 +125,63 @@ const (
 
 // leaversKnow reports whether the replicas that are about to leave know the outcome of the writes that they proposed
 // while they led. Their clients wait for it, and only the log contains it, which nobody sends to a replica that has
-// left. The entry at decided is the last one that this leader proposed to change the members. A replica that has it has
-// also learnt that the writes of all earlier leaders are committed.
-func (r *Replica) leaversKnow() bool {
-	if r.members.ticksSinceChange >= leaveTicks {
+// left.
+func (m *membership) leaversKnow() bool {
+	if m.ticksSinceChange >= leaveTicks {
 		return true
 	}
-	conf := r.state.Meta().ConfState
+	// The entry at decided is the last one that this leader proposed to change the members. A replica that has it has
+	// also learnt that the writes of all earlier leaders are committed.
+	conf := m.raft.conf()
 	return !slices.ContainsFunc(conf.GetVotersOutgoing(), func(id uint64) bool {
-		p, _ := r.progress(katakv.ReplicaID(id))
-		silent := !p.RecentActive && r.members.ticksSinceChange >= silentTicks
-		return !slices.Contains(conf.GetVoters(), id) && !silent && p.Match < r.members.decided
+		p, _ := m.raft.progress(katakv.ReplicaID(id))
+		silent := !p.RecentActive && m.ticksSinceChange >= silentTicks
+		return !slices.Contains(conf.GetVoters(), id) && !silent && p.Match < m.decided
 	})
 }
 
 // handsOver reports whether this replica must hand over its leadership before the members change, since it is about to
 // leave and a voter that stays can lead. The core then starts the transfer. Otherwise the shard could lose the only
 // leader that knows what was proposed here. If no present voter stays, a joint configuration comes first, to add one.
-func (r *Replica) handsOver() bool {
-	voters := r.state.Meta().ConfState.GetVoters()
-	if !slices.Contains(voters, uint64(r.id)) {
+func (m *membership) handsOver() bool {
+	voters := m.raft.conf().GetVoters()
+	if !slices.Contains(voters, uint64(m.raft.id)) {
 		return true
 	}
-	stays := func(id uint64) bool { return slices.Contains(r.members.target.Voters, katakv.ReplicaID(id)) }
-	return !stays(uint64(r.id)) && slices.ContainsFunc(voters, stays)
+	stays := func(id uint64) bool { return slices.Contains(m.target.Voters, katakv.ReplicaID(id)) }
+	return !stays(uint64(m.raft.id)) && slices.ContainsFunc(voters, stays)
 }
 
-// proposeMembers proposes the change that makes the configuration follow the map, or the one that ends a joint
+// propose proposes the change that makes the configuration follow the map, or the one that ends a joint
 // configuration.
-func (r *Replica) proposeMembers() {
-	if !r.mayChange() {
+func (m *membership) propose() {
+	if !m.mayChange() {
 		return
 	}
 	var err error
-	switch joint := len(r.state.Meta().ConfState.GetVotersOutgoing()) > 0; {
+	switch joint := len(m.raft.conf().GetVotersOutgoing()) > 0; {
 	case !joint:
-		err = r.raft.ProposeConfChange(r.change())
-	case r.members.decided == 0: // an earlier leader has made it joint: leaversKnow needs an entry of this one
-		err = r.raft.Propose(nil)
+		err = m.raft.ProposeConfChange(m.change())
+	case m.decided == 0: // an earlier leader has made it joint: leaversKnow needs an entry of this one
+		err = m.raft.Propose(nil)
 	default:
-		err = r.raft.ProposeConfChange(&raftpb.ConfChangeV2{})
+		err = m.raft.ProposeConfChange(&raftpb.ConfChangeV2{})
 	}
-	if r.members.proposed = err == nil; r.members.proposed {
-		r.proposals.unlogged++
+	if m.proposed = err == nil; m.proposed {
+		m.raft.unlogged++
 	}
 }
 
 // noteChange records the highest index that a proposed change can have, once Raft has handed out its log.
-func (r *Replica) noteChange() {
-	if r.members.proposed {
-		r.members.proposed, r.members.decided, r.members.ticksSinceChange = false, r.window.last(), 0
+func (m *membership) noteChange() {
+	if m.proposed {
+		m.proposed, m.decided, m.ticksSinceChange = false, m.raft.window.last(), 0
 	}
 }
 
-// change returns the configuration change that the map asks for. Voters are removed only through a joint configuration.
-// That way one replica is promoted at the same moment as another is removed, so that no voter is missing in between.
-// And a candidate that does not know yet that a replica was removed still needs a majority without it; see
-// voteAfterRemoval. The joint configuration must be left explicitly, because Raft would leave it under a leader that is
-// about to go.
-func (r *Replica) change() *raftpb.ConfChangeV2 {
-	conf, target := r.state.Meta().ConfState, &r.members.target
+// change returns the configuration change that the map asks for.
+func (m *membership) change() *raftpb.ConfChangeV2 {
+	conf, target := m.raft.conf(), m.target
 	change := &raftpb.ConfChangeV2{Context: binary.BigEndian.AppendUint64(nil, uint64(target.Epoch))}
 	step := func(t raftpb.ConfChangeType, id uint64) {
 		change.Changes = append(change.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(id)})
@@ -210,8 +203,12 @@ func (r *Replica) change() *raftpb.ConfChangeV2 {
 		}
 	}
 	if len(change.Changes) == 0 {
-		step(raftpb.ConfChangeUpdateNode, uint64(r.id)) // changes no member, but records the epoch
+		step(raftpb.ConfChangeUpdateNode, uint64(m.raft.id)) // changes no member, but records the epoch
 	}
+	// Voters are removed only through a joint configuration. That way one replica is promoted at the same moment as
+	// another is removed, so that no voter is missing in between. And a candidate that does not know yet that a replica
+	// was removed still needs a majority without it; see voteAfterRemoval. The joint configuration must be left
+	// explicitly, because Raft would leave it under a leader that is about to go.
 	removes := func(s *raftpb.ConfChangeSingle) bool {
 		return s.GetType() == raftpb.ConfChangeRemoveNode && slices.Contains(conf.GetVoters(), s.GetNodeId())
 	}
@@ -222,7 +219,7 @@ func (r *Replica) change() *raftpb.ConfChangeV2 {
 }
 
 // applyConf applies a configuration change. An empty change leaves a joint configuration.
-func (r *Replica) applyConf(e *raftpb.Entry, w *kv.Writer) error {
+func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 	change := &raftpb.ConfChangeV2{}
 	if t := e.GetType(); t != raftpb.EntryConfChangeV2 {
 		return fmt.Errorf("entry of type %v", t)
@@ -231,7 +228,7 @@ func (r *Replica) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 		return fmt.Errorf("decode configuration change: %w", err)
 	}
 	index, term := katakv.Index(e.GetIndex()), katakv.Term(e.GetTerm())
-	meta := r.state.Meta()
+	meta := m.raft.state.Meta()
 	configured := meta.Configured
 	if len(change.Changes) > 0 {
 		if len(change.Context) != epochBytes {
@@ -239,25 +236,20 @@ func (r *Replica) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 		}
 		epoch := katakv.Epoch(binary.BigEndian.Uint64(change.Context))
 		if epoch <= configured {
-			return w.ApplyConf(r.state, index, term, meta.ConfState, configured) // Raft need not be told
+			return w.ApplyConf(m.raft.state, index, term, meta.ConfState, configured) // Raft need not be told
 		}
 		configured = epoch
 	}
-	r.RenewTicket()
-	conf := r.raft.ApplyConfChange(change)
-	r.members.changed, r.members.lastAtChange = index, katakv.Index(r.window.last())
-	r.members.reconfigured = append(r.members.reconfigured,
-		Reconfigured{Shard: r.shard, Replica: r.id, Index: index, Members: conf})
-	return w.ApplyConf(r.state, index, term, conf, configured)
+	m.lease.RenewTicket()
+	conf := m.raft.ApplyConfChange(change)
+	m.changed, m.lastAtChange = index, katakv.Index(m.raft.window.last())
+	m.reconfigured = append(m.reconfigured,
+		Reconfigured{Shard: m.raft.shard, Replica: m.raft.id, Index: index, Members: conf})
+	return w.ApplyConf(m.raft.state, index, term, conf, configured)
 }
 
 // epochBytes is the length of a change's context, which holds the epoch.
 const epochBytes = 8
-
-// Voters returns the voters by id. Of a joint configuration it returns the incoming ones.
-func (r *Replica) Voters() []katakv.ReplicaID {
-	return replicaIDs(r.state.Meta().ConfState.GetVoters())
-}
 
 func replicaIDs(list []uint64) []katakv.ReplicaID {
 	ids := make([]katakv.ReplicaID, len(list))
@@ -267,66 +259,28 @@ func replicaIDs(list []uint64) []katakv.ReplicaID {
 	return ids
 }
 
-// Empty reports whether this replica has no state yet. It then refuses all requests.
-func (r *Replica) Empty() bool { return r.state.Meta().Empty() }
-
-// mayVote reports whether this replica may vote. One without state may only if a split should have created it, as a
-// voter from the start: it has never acknowledged anything, so its empty log is correct. Only replicas with state
-// campaign, so a candidate has everything from before the split. A learner is promoted only once it has state.
-func (r *Replica) mayVote() bool { return !r.Empty() || r.members.target.IsVoter }
-
-// membersKnown reports whether elections can do without the replicas that were removed last. Members store that a
-// change is committed only with the next entry. If they restart before that, they still ask removed replicas for votes.
-// The entries that this leader proposes after it has applied the change tell members that it is committed. Once such an
-// entry is committed itself, nobody can be elected without it. If there is none yet, membersKnown proposes an empty
-// one.
-func (r *Replica) membersKnown() bool {
-	known := r.state.Meta().Applied > r.members.lastAtChange
-	if !known && katakv.Index(r.window.last()) <= r.members.lastAtChange {
-		if r.raft.Propose(nil) == nil { // otherwise the next call tries again
-			r.proposals.unlogged++
+// membersKnown reports whether elections can do without the replicas that were removed last.
+func (m *membership) membersKnown() bool {
+	// Members store that a change is committed only with the next entry. If they restart before that, they still ask
+	// removed replicas for votes. The entries that this leader proposes after it has applied the change tell members
+	// that it is committed. Once such an entry is committed itself, nobody can be elected without it.
+	known := m.raft.applied() > m.lastAtChange
+	if !known && katakv.Index(m.raft.window.last()) <= m.lastAtChange {
+		// There is no such entry yet: propose an empty one.
+		if m.raft.Propose(nil) == nil { // otherwise the next call tries again
+			m.raft.unlogged++
 		}
 	}
 	return known
 }
 
-// hasLeft reports whether this replica has applied its own removal from the shard. The core deletes the
-// replica only once the cluster map no longer names it; until then, candidates may ask it for votes.
-func (r *Replica) hasLeft() bool {
-	conf := r.state.Meta().ConfState
-	return len(conf.GetVoters()) > 0 && !slices.Contains(
-		slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners()), uint64(r.id))
-}
-
-// voteAfterRemoval answers a request for a vote if this replica has left the shard, and reports whether it did. The
-// candidate asks because it does not know of the removal yet. Raft would refuse, if the log here goes further than the
-// candidate's. That may be so for every member, and they would never elect a leader. So this replica votes for any
-// candidate that has everything that is applied here, as a majority of the members has. Such a candidate knows at least
-// of the joint configuration, in which the members' own votes decide. So this vote need not be stored.
-func (r *Replica) voteAfterRemoval(m *raftpb.Message) bool {
-	meta := r.state.Meta()
-	behind := katakv.Term(m.GetLogTerm()) < meta.AppliedTerm ||
-		katakv.Term(m.GetLogTerm()) == meta.AppliedTerm && katakv.Index(m.GetIndex()) < meta.Applied
-	if !r.hasLeft() || behind {
-		return false
-	}
-	answer := raftpb.MsgVoteResp
-	if m.GetType() == raftpb.MsgPreVote {
-		answer = raftpb.MsgPreVoteResp
-	}
-	r.replies = append(r.replies, &raftpb.Message{
-		Type: answer.Enum(), From: new(uint64(r.id)), To: new(m.GetFrom()), Term: new(m.GetTerm()),
-	})
-	return true
-}
-
 // Behind returns how many entries the slowest learner lacks, or zero if this replica does not lead.
 func (r *Replica) Behind() uint64 {
 	most := uint64(0)
-	if r.leads {
-		for _, id := range r.state.Meta().ConfState.GetLearners() {
-			p, _ := r.progress(katakv.ReplicaID(id))
-			most = max(most, r.window.last()-min(p.Match, r.window.last()))
+	if r.raft.leads {
+		for _, id := range r.raft.conf().GetLearners() {
+			p, _ := r.raft.progress(katakv.ReplicaID(id))
+			most = max(most, r.raft.window.last()-min(p.Match, r.raft.window.last()))
 		}
 	}
 	return most
@@ -340,7 +294,7 @@ const farBehind = 16 * readyLag
 // sent entries as they come. before is the result of the last call: a voter stays in the list until it lacks no more
 // than readyLag entries.
 func (r *Replica) Lagging(before []katakv.ReplicaID) []katakv.ReplicaID {
-	if !r.leads {
+	if !r.raft.leads {
 		return nil
 	}
 	var lagging []katakv.ReplicaID
@@ -349,8 +303,8 @@ func (r *Replica) Lagging(before []katakv.ReplicaID) []katakv.ReplicaID {
 		if slices.Contains(before, katakv.ReplicaID(id)) {
 			allowed = readyLag
 		}
-		follows := p.State == tracker.StateReplicate && p.Match+allowed >= r.window.last()
-		if kind == raft.ProgressTypePeer && id != uint64(r.id) && !follows {
+		follows := p.State == tracker.StateReplicate && p.Match+allowed >= r.raft.window.last()
+		if kind == raft.ProgressTypePeer && id != uint64(r.raft.id) && !follows {
 			lagging = append(lagging, katakv.ReplicaID(id))
 		}
 	})
@@ -363,17 +317,19 @@ const readyLag = 256
 
 // shardStatus returns how far the shard has followed the map, as far as this leader knows. Configured is zero while the
 // change is not complete.
-func (r *Replica) shardStatus() internode.ShardStatus {
-	invariant.Check(r.leads, "%v: status of a replica that does not lead", r.shard)
-	meta := r.state.Meta()
+func (m *membership) shardStatus() internode.ShardStatus {
+	invariant.Check(m.raft.leads, "%v: status of a replica that does not lead", m.raft.shard)
+	meta := m.raft.state.Meta()
 	s := internode.ShardStatus{
-		Configured: meta.Configured, Voters: r.Voters(), Learners: replicaIDs(meta.ConfState.GetLearners()),
+		Configured: meta.Configured, Voters: replicaIDs(m.raft.conf().GetVoters()),
+		Learners: replicaIDs(meta.ConfState.GetLearners()),
 	}
-	if len(meta.ConfState.GetVotersOutgoing()) > 0 || !r.membersKnown() {
+	if len(meta.ConfState.GetVotersOutgoing()) > 0 || !m.membersKnown() {
 		s.Configured = 0
 	}
 	for _, id := range s.Learners {
-		if p, _ := r.progress(id); p.RecentActive && r.replicating(id) && p.Match+readyLag >= r.window.last() {
+		p, _ := m.raft.progress(id)
+		if p.RecentActive && m.raft.replicating(id) && p.Match+readyLag >= m.raft.window.last() {
 			s.Ready = append(s.Ready, id)
 		}
 	}

@@ -22,11 +22,20 @@ type Output struct {
 	Awaiting []Awaiting
 	// Messages go to other members of their shards.
 	Messages []Outgoing
+	// Sends are snapshots to stream to followers.
+	Sends []SnapshotSend
+	Effects
+}
+
+// Effects is the part of an [Output] that the core passes on to its caller unchanged.
+type Effects struct {
 	// Completions answer requests.
 	Completions []Completion
-	// Written are the keys that leaders have written, while that is wanted.
+	// Written are the keys that leaders have written, while that is wanted. Send them before the completions, in order.
+	// They may be lost.
 	Written []wire.Written
-	// Events are the key events to publish to clients, in order for each shard.
+	// Events are the key events to publish to clients, in order for each shard. Send them before the completions. They
+	// may be lost.
 	Events []keyevent.Event
 	// Expired is how many expired keys leaders have deleted or replaced.
 	Expired int
@@ -36,23 +45,27 @@ type Output struct {
 	Measures []*kv.Measure
 	// Sizes are the sizes of such databases.
 	Sizes []DatabaseSizes
-	// Held are the shards whose leaders have begun to hold back writes. Call [Replica.ResumeWrites] after [MaxHold].
+	// Held are the shards whose leaders have begun to hold back writes. Call [WritePause.ResumeWrites] after [MaxHold].
 	Held []katakv.ShardID
 	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
 	Pins []Pin
 	// Unfinished are transactions over several slots that somebody has to finish.
 	Unfinished []Unfinished
-	// Sends are snapshots to stream to followers.
-	Sends []SnapshotSend
 	// Installs are received snapshots to be made durable in the engine.
 	Installs []SnapshotInstall
 	// Leaderships are the shards whose known leader changed.
 	Leaderships []Leadership
 	// Reconfigured are the changes of members that replicas have applied.
 	Reconfigured []Reconfigured
-	// Audits are states whose checksums are to be computed. Verdicts are new results of audits.
+	// Audits are states whose checksums are to be computed outside the core, at low priority. Verdicts are new results
+	// of audits.
 	Audits   []Audit
 	Verdicts []Verdict
+}
+
+// refuse answers a request with an error.
+func (o *Output) refuse(req *Request, err *katakv.Error) {
+	o.Completions = append(o.Completions, Completion{Request: req, Err: err})
 }
 
 // Reconfigured describes the members of a shard from an index on.
@@ -78,7 +91,7 @@ type Outgoing struct {
 	Session wire.Session
 }
 
-// SnapshotSend asks for a shard's state to be streamed to a follower. Report the end with [Replica.SnapshotSent]. The
+// SnapshotSend asks for a shard's state to be streamed to a follower. Report the end with [Snapshots.Sent]. The
 // receiver owns View and must close it.
 type SnapshotSend struct {
 	Shard   katakv.ShardID

@@ -23,23 +23,23 @@ func Overdue(shard katakv.ShardID) *katakv.Error {
 func IsOverdue(err *katakv.Error) bool { return strings.HasSuffix(err.Message, overdueText) }
 
 // refuseOverdue refuses the queued writes whose deadline for being proposed has passed.
-func (r *Replica) refuseOverdue() {
-	if len(r.proposals.queue)+len(r.blocked.requests) == 0 {
+func (w *writePath) refuseOverdue() {
+	if len(w.proposals.queue)+len(w.blocked.requests) == 0 {
 		return
 	}
-	now := r.now().Monotonic
+	now := w.cfg.now().Monotonic
 	refuse := func(req *Request) bool {
 		over := req.Until != 0 && now >= req.Until && !req.waits() // a request that waits for elements gets a nil reply
 		if over && req.reserved {
-			r.answered = append(r.answered, Completion{Request: req, Err: txn.ErrReserved})
+			w.refuse(req, txn.ErrReserved)
 		} else if over {
-			r.answered = append(r.answered, Completion{Request: req, Err: Overdue(r.shard)})
+			w.refuse(req, Overdue(w.raft.shard))
 		}
 		req.reserved = req.reserved && !over
 		return over
 	}
-	r.proposals.queue = slices.DeleteFunc(r.proposals.queue, refuse)
-	r.blocked.requests = slices.DeleteFunc(r.blocked.requests, refuse)
+	w.proposals.queue = slices.DeleteFunc(w.proposals.queue, refuse)
+	w.blocked.requests = slices.DeleteFunc(w.blocked.requests, refuse)
 }
 
 // longSilence is how long after its node's promise has run out a member counts as silent. When processors are busy, a
@@ -49,22 +49,22 @@ const longSilence = 750 * time.Millisecond
 
 // refuseUnheard refuses all queued writes while the leader hears from no majority. The outcome of proposed writes is
 // unknown then. Their callers are told so once the nodes of the other members are suspected.
-func (r *Replica) refuseUnheard() {
-	if len(r.proposals.queue)+len(r.blocked.requests)+r.waits.left > 0 && !r.hearsMajority(r.silent) {
-		r.unblock()
-		for _, req := range r.proposals.queue {
-			r.answered = append(r.answered, Completion{Request: req, Err: katakv.Errorf(katakv.CodeTryAgain,
-				"the leader of %v cannot reach a majority; nothing was changed: try again later", r.shard)})
+func (w *writePath) refuseUnheard() {
+	if len(w.proposals.queue)+len(w.blocked.requests)+w.waits.left > 0 && !w.raft.hearsMajority(w.cfg.silent) {
+		w.unblock()
+		for _, req := range w.proposals.queue {
+			w.refuse(req, katakv.Errorf(katakv.CodeTryAgain,
+				"the leader of %v cannot reach a majority; nothing was changed: try again later", w.raft.shard))
 		}
-		r.answered = r.refuseWaits(katakv.Errorf(katakv.CodeTryAgain,
-			"the leader of %v cannot reach a majority: wait elsewhere", r.shard), r.answered)
-		clear(r.proposals.queue)
-		r.proposals.queue = r.proposals.queue[:0]
+		w.answered = w.refuseWaits(katakv.Errorf(katakv.CodeTryAgain,
+			"the leader of %v cannot reach a majority: wait elsewhere", w.raft.shard), w.answered)
+		clear(w.proposals.queue)
+		w.proposals.queue = w.proposals.queue[:0]
 	}
-	if len(r.proposals.numbered) > 0 && !r.hearsMajority(r.promises.Suspects) {
+	if len(w.proposals.numbered) > 0 && !w.raft.hearsMajority(w.cfg.Promises.Suspects) {
 		err := katakv.Errorf(katakv.CodeUnknown,
-			"%v cannot reach a majority; the write may or may not take effect: read before you retry", r.shard)
-		r.answered = r.proposals.refuseAll(err, r.answered)
+			"%v cannot reach a majority; the write may or may not take effect: read before you retry", w.raft.shard)
+		w.answered = w.proposals.refuseAll(err, w.answered)
 	}
 }
 
@@ -72,7 +72,7 @@ func (r *Replica) refuseUnheard() {
 // Raft checks that only once in an election timeout, which is long after a pause of this process. So Raft gets all
 // ticks of one timeout at once.
 func (r *Replica) CheckMajority() {
-	if r.leads && !r.hearsMajority(r.promises.Suspects) {
+	if r.raft.leads && !r.raft.hearsMajority(r.cfg.Promises.Suspects) {
 		for range r.cfg.ElectionTicks {
 			r.raft.Tick()
 		}
@@ -80,25 +80,18 @@ func (r *Replica) CheckMajority() {
 }
 
 // silent reports whether the node of a member is suspected, or has promised before but not for longSilence.
-func (r *Replica) silent(member katakv.ReplicaID) bool {
-	last, promised := r.promises.Received()[r.promises.Node(member)]
-	return promised && r.now().Monotonic-last.Until > longSilence || r.promises.Suspects(member)
+func (c *Config) silent(member katakv.ReplicaID) bool {
+	last, promised := c.Promises.Received()[c.Promises.Node(member)]
+	return promised && c.now().Monotonic-last.Until > longSilence || c.Promises.Suspects(member)
 }
 
-// hearsMajority reports whether a majority of voters, in both halves of a joint configuration, is not lost. lost says
-// which members are.
-func (r *Replica) hearsMajority(lost func(katakv.ReplicaID) bool) bool {
-	conf := r.state.Meta().ConfState
-	return r.hears(conf.GetVoters(), lost) && r.hears(conf.GetVotersOutgoing(), lost)
-}
-
-// hears reports whether a majority of one half of a configuration is not lost. An empty half needs none.
-func (r *Replica) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool {
-	heard := 0
-	for _, id := range voters {
-		if member := katakv.ReplicaID(id); member == r.id || !lost(member) {
-			heard++
+// refuseMisplaced refuses the queued writes that need slots of another shard.
+func (w *writePath) refuseMisplaced() {
+	w.proposals.queue = slices.DeleteFunc(w.proposals.queue, func(req *Request) bool {
+		err := w.raft.state.CheckSlots(req.Operations)
+		if err != nil {
+			w.refuse(req, err)
 		}
-	}
-	return len(voters) == 0 || 2*heard > len(voters)
+		return err != nil
+	})
 }

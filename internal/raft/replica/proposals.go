@@ -29,10 +29,6 @@ type proposals struct {
 	unnumbered []proposal
 	numbered   []proposal
 	replyBytes int // bytes of the replies in unnumbered and numbered
-	// unlogged counts the entries that were proposed here and are not in the window yet.
-	unlogged uint64
-	// stalled is set when Raft has refused a proposal, until an event after which it may accept one.
-	stalled bool
 }
 
 // proposed records that Raft accepted the entry for these requests. The entry is expected to get that index.
@@ -41,6 +37,18 @@ func (p *proposals) proposed(requests []evaluated, events []keyevent.Event, term
 		p.replyBytes += requests[i].bytes
 	}
 	p.unnumbered = append(p.unnumbered, proposal{index: index, term: term, requests: requests, events: events})
+}
+
+// proposeInternal proposes an entry that answers no request, and reports whether Raft has accepted it.
+func (p *proposals) proposeInternal(n *raftNode, data []byte) bool {
+	index := n.nextIndex()
+	if n.Propose(data) != nil {
+		n.stalled = true
+		return false
+	}
+	n.unlogged++
+	p.proposed(nil, nil, n.term, index)
+	return true
 }
 
 // dequeue removes the first n requests from the queue.

@@ -27,11 +27,13 @@ func TestEntriesTakeRequestsUpToTheirSize(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			r := Replica{evaluator: kv.NewEvaluator(engine.NewMemory(), machineAt(t, 50, 11))}
+			var r Replica
+			r.connect()
+			r.writes.evaluator = kv.NewEvaluator(engine.NewMemory(), machineAt(t, 50, 11))
 			for _, s := range tt.sizes {
-				r.proposals.queue = append(r.proposals.queue, write(s))
+				r.writes.proposals.queue = append(r.writes.proposals.queue, write(s))
 			}
-			requests, _, _, err := r.evaluate(51)
+			requests, _, _, err := r.writes.evaluate(51)
 			if err != nil || len(requests) != tt.want {
 				t.Errorf("the entry has %d requests of %d, %v; want %d", len(requests), len(tt.sizes), err, tt.want)
 			}

@@ -11,7 +11,7 @@ import (
 // A follower asks its leader for the commit index when a read needs more than the follower knows. The question is a
 // MsgReadIndex and the answer a MsgReadIndexResp, sent with Raft's messages, but Raft never sees either. The leader
 // treats a question like a read of its own, so that leadership is confirmed in one place (see
-// [Replica.confirmLeadership]).
+// [readPath.confirmLeadership]).
 
 // question is another member's question: which index must be applied to see everything that was acknowledged so far?
 type question struct {
@@ -24,70 +24,69 @@ type question struct {
 const contextBytes = 8
 
 // askLeader sends the question of the present round to the leader.
-func (r *Replica) askLeader(context []byte, out *Output) {
-	out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: &raftpb.Message{
-		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(r.id)), To: new(uint64(r.leader)), Context: context,
+func (r *readPath) askLeader(context []byte, out *Output) {
+	out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: &raftpb.Message{
+		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(r.raft.id)), To: new(uint64(r.raft.leader)),
+		Context: context,
 	}})
 }
 
 // handleQuestion handles a question of another member. A new question replaces the member's earlier one.
-func (r *Replica) handleQuestion(m *raftpb.Message) {
+func (r *readPath) handleQuestion(m *raftpb.Message) {
 	q := question{from: m.GetFrom(), context: m.GetContext()}
 	if len(q.context) != contextBytes {
 		return
 	}
-	if !r.leads {
+	if !r.raft.leads {
 		r.reply(q, 0)
 		return
 	}
-	for i := range r.reads.questions {
-		if r.reads.questions[i].from == q.from {
-			r.reads.questions[i] = q
+	for i := range r.pending.questions {
+		if r.pending.questions[i].from == q.from {
+			r.pending.questions[i] = q
 			return
 		}
 	}
-	r.reads.questions = append(r.reads.questions, q)
+	r.pending.questions = append(r.pending.questions, q)
 }
 
 // reply answers a question; the next Finish sends the answer. Index 0 means that this replica does not lead.
-func (r *Replica) reply(q question, index katakv.Index) {
-	r.replies = append(r.replies, &raftpb.Message{
-		Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(r.id)), To: new(q.from), Context: q.context,
-		Index: new(uint64(index)), Reject: new(index == 0),
+func (r *readPath) reply(q question, index katakv.Index) {
+	r.raft.send(raftpb.MsgReadIndexResp, q.from, &raftpb.Message{
+		Context: q.context, Index: new(uint64(index)), Reject: new(index == 0),
 	})
 }
 
 // sendCommitToAskers sends the commit index to the members whose questions the present round answers, in heartbeats
 // like those of Raft: those members can then apply up to it. Without a lease, the round asks a quorum with heartbeats
 // that do the same.
-func (r *Replica) sendCommitToAskers() {
+func (r *readPath) sendCommitToAskers() {
 	commit := r.raft.BasicStatus().GetCommit()
-	for _, q := range r.reads.roundQuestions {
-		p, _ := r.progress(katakv.ReplicaID(q.from))
-		r.replies = append(r.replies, &raftpb.Message{
-			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(r.id)), To: new(q.from), Term: new(uint64(r.term)),
-			Commit: new(min(commit, p.Match)),
+	for _, q := range r.pending.roundQuestions {
+		p, _ := r.raft.progress(katakv.ReplicaID(q.from))
+		r.raft.send(raftpb.MsgHeartbeat, q.from, &raftpb.Message{
+			Term: new(uint64(r.raft.term)), Commit: new(min(commit, p.Match)),
 		})
 	}
 }
 
 // refuseQuestions answers all queued questions with the news that this replica no longer leads.
-func (r *Replica) refuseQuestions() {
-	for _, q := range r.reads.questions {
+func (r *readPath) refuseQuestions() {
+	for _, q := range r.pending.questions {
 		r.reply(q, 0)
 	}
-	r.reads.questions = nil
+	r.pending.questions = nil
 }
 
 // handleIndex handles the leader's answer to this replica's question. After a refusal, the next tick starts another
 // round.
-func (r *Replica) handleIndex(m *raftpb.Message) {
+func (r *readPath) handleIndex(m *raftpb.Message) {
 	context := m.GetContext()
-	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.reads.context || r.leads {
+	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.pending.context || r.raft.leads {
 		return
 	}
 	if m.GetReject() {
-		r.reads.age = readRetryTicks
+		r.pending.age = readRetryTicks
 		return
 	}
 	r.finishRound(context, katakv.Index(m.GetIndex()))
@@ -95,9 +94,49 @@ func (r *Replica) handleIndex(m *raftpb.Message) {
 
 // finishRound ends the present round: reads may run once index is applied here, and questions of other members are
 // answered.
-func (r *Replica) finishRound(context []byte, index katakv.Index) {
-	for _, q := range r.reads.confirm(context, index) {
+func (r *readPath) finishRound(context []byte, index katakv.Index) {
+	for _, q := range r.pending.confirm(context, index) {
 		r.reply(q, index)
 	}
-	r.traceRoundEnd()
+	r.trace.roundEnded(r.pending.confirmed)
+}
+
+// ask begins a round for the reads and questions that wait, if there are any. In a round, a leader confirms that it
+// still leads, and a follower asks its leader for the commit index.
+func (r *readPath) ask(out *Output) {
+	if !r.mayAsk() {
+		return
+	}
+	context, ok := r.pending.next(r.cfg.now().Monotonic)
+	switch {
+	case !ok:
+		return
+	case r.raft.leads:
+		r.confirmLeadership(context)
+	default:
+		r.askLeader(context, out)
+	}
+	r.trace.roundBegun(r.pending.asking)
+}
+
+// mayAsk reports whether a round may begin: a leader must be able to confirm its leadership, a follower must know its
+// leader.
+func (r *readPath) mayAsk() bool {
+	if r.raft.leads {
+		return r.raft.mayConfirm()
+	}
+	return r.raft.leader != 0
+}
+
+// confirmLeadership makes sure that this replica still leads, by its lease or by asking a quorum. On success,
+// finishRound is called with the present commit index, both for the leader's own reads and for the questions of other
+// members.
+func (r *readPath) confirmLeadership(context []byte) {
+	if r.lease.holds() {
+		r.sendCommitToAskers()
+		r.finishRound(context, katakv.Index(r.raft.BasicStatus().GetCommit()))
+		return
+	}
+	r.lease.wantAcknowledgements()
+	r.raft.ReadIndex(context)
 }

@@ -16,7 +16,7 @@ import (
 //
 // A leader quiesces (it is "asleep") once every member has the whole log and has confirmed that it knows the commit
 // index, since no later message would tell it. Every event that may make this untrue wakes the leader: see the callers
-// of [Replica.Wake].
+// of [quiescence.wake].
 
 // idleTicks is how many ticks a leader must have been idle before it asks its members whether it may quiesce. Waking
 // costs nothing, and the questions cost no more than two of the heartbeats that are saved.
@@ -24,6 +24,8 @@ const idleTicks = 5
 
 // quiescence records how far a leader is on its way to quiesce.
 type quiescence struct {
+	raft *raftNode
+
 	// last is the index of the last entry in the log when the leader became idle. A new entry ends the rest.
 	last uint64
 	// idle counts the ticks without anything to do.
@@ -34,19 +36,22 @@ type quiescence struct {
 }
 
 // Quiesced reports whether this replica leads and has stopped Raft's timers.
-func (r *Replica) Quiesced() bool { return r.leads && r.quiescence.asleep }
+func (r *Replica) Quiesced() bool { return r.raft.leads && r.quiescence.asleep }
 
 // Idle reports whether a tick would change nothing: this replica is a leader that is asleep, or a follower that keeps
 // its promise, and nothing is under way here.
 func (r *Replica) Idle() bool {
-	if r.leads {
-		return r.quiescence.asleep && r.waits.left == 0 && !r.mustStayAwake()
+	if r.raft.leads {
+		return r.quiescence.asleep && r.writes.waits.left == 0 && !r.mustStayAwake()
 	}
-	return r.keepsPromise() && r.handover.revoking == 0 && len(r.committed.messages) == 0 && !r.reads.busy()
+	return r.Election.keepsPromise() && r.Election.revoking == 0 && len(r.committed.messages) == 0 &&
+		!r.reads.pending.busy()
 }
 
 // Wake starts the timers of a leader again, until it finds again that it may quiesce.
-func (r *Replica) Wake() { r.quiescence = quiescence{} }
+func (r *Replica) Wake() { r.quiescence.wake() }
+
+func (q *quiescence) wake() { *q = quiescence{raft: q.raft} }
 
 // wakes reports whether a message of that type from a member must wake the leader. The other types only answer
 // heartbeats or belong to reads.
@@ -61,49 +66,50 @@ func wakes(t raftpb.MessageType) bool {
 
 // mayQuiesce decides, with each tick of a leader, whether Raft's timers stand still. It asks the members that have not
 // yet confirmed the commit index.
-func (r *Replica) mayQuiesce() bool {
-	if r.mustStayAwake() {
-		r.Wake()
+func (q *quiescence) mayQuiesce(busy bool) bool {
+	if busy {
+		q.wake()
 		return false
 	}
-	if r.quiescence.asleep {
+	if q.asleep {
 		return true
 	}
-	if r.quiescence.idle == 0 {
-		r.quiescence = quiescence{last: r.window.last(), confirmed: make(map[uint64]bool)}
+	if q.idle == 0 {
+		q.last, q.confirmed = q.raft.window.last(), make(map[uint64]bool)
 	}
-	r.quiescence.idle++
-	if r.quiescence.idle <= idleTicks {
+	q.idle++
+	if q.idle <= idleTicks {
 		return false
 	}
-	awaited, level := r.awaited()
-	r.quiescence.asleep = level && len(awaited) == 0
+	awaited, level := q.awaited()
+	q.asleep = level && len(awaited) == 0
 	if level {
-		r.askToConfirm(awaited)
+		q.askToConfirm(awaited)
 	}
-	return r.quiescence.asleep
+	return q.asleep
 }
 
 // mustStayAwake reports whether the leader has anything to do, or had since it became idle.
 func (r *Replica) mustStayAwake() bool {
-	last, queue := r.window.last(), &r.proposals
-	return (r.quiescence.idle > 0 && last != r.quiescence.last) || uint64(r.Applied()) != last || !r.current() ||
-		!r.settled() || r.wantsSplit() || r.wantsHistory() || len(queue.queue) > 0 || len(queue.numbered) > 0 ||
-		len(r.snapshots.sending) > 0 || r.reads.busy() || r.state.Meta().Transactions > 0
+	last, queue := r.raft.window.last(), &r.writes.proposals
+	return (r.quiescence.idle > 0 && last != r.quiescence.last) || uint64(r.raft.applied()) != last ||
+		!r.raft.current() || !r.members.settled() || r.split.wanted() || r.History.wantsChange() ||
+		len(queue.queue) > 0 || len(queue.numbered) > 0 ||
+		len(r.Snapshots.sending) > 0 || r.reads.pending.busy() || r.raft.state.Meta().Transactions > 0
 }
 
 // awaited returns the members that have not yet confirmed that they know the commit index. level is true if Raft has
 // nothing to do either: there is no transfer and no change of members, and every member has the whole log.
-func (r *Replica) awaited() (members []uint64, level bool) {
-	s := r.raft.BasicStatus()
-	conf := r.state.Meta().ConfState
-	level = s.LeadTransferee == raft.None && s.GetCommit() == r.quiescence.last && len(conf.GetVotersOutgoing()) == 0
-	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == uint64(r.id) {
+func (q *quiescence) awaited() (members []uint64, level bool) {
+	s := q.raft.BasicStatus()
+	conf := q.raft.conf()
+	level = s.LeadTransferee == raft.None && s.GetCommit() == q.last && len(conf.GetVotersOutgoing()) == 0
+	q.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == uint64(q.raft.id) {
 			return
 		}
-		level = level && p.Match == r.quiescence.last && p.State == tracker.StateReplicate
-		if !r.quiescence.confirmed[id] || !p.RecentActive {
+		level = level && p.Match == q.last && p.State == tracker.StateReplicate
+		if !q.confirmed[id] || !p.RecentActive {
 			members = append(members, id)
 		}
 	})
@@ -120,34 +126,24 @@ func quiesceContext(last uint64) []byte {
 }
 
 // askToConfirm sends the commit index to members, and asks them to confirm it.
-func (r *Replica) askToConfirm(members []uint64) {
+func (q *quiescence) askToConfirm(members []uint64) {
 	for _, id := range members {
-		r.replies = append(r.replies, &raftpb.Message{
-			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(r.id)), To: new(id), Term: new(uint64(r.term)),
-			Commit: new(r.quiescence.last), Context: quiesceContext(r.quiescence.last),
+		q.raft.send(raftpb.MsgHeartbeat, id, &raftpb.Message{
+			Term: new(uint64(q.raft.term)), Commit: new(q.last), Context: quiesceContext(q.last),
 		})
-	}
-}
-
-// mayConfirmCommit removes the question from a leader's heartbeat, so that the answer confirms nothing, unless this
-// replica keeps its promise to that leader's node. Without a promise its timers run, and it would campaign against a
-// leader that sleeps.
-func (r *Replica) mayConfirmCommit(m *raftpb.Message) {
-	if len(m.GetContext()) > contextBytes && !r.isFollowedWithPromise(m) {
-		m.Context = nil
 	}
 }
 
 // confirmedCommit handles the confirmation in a member's answer to a heartbeat, and removes it before Raft sees the
 // message.
-func (r *Replica) confirmedCommit(m *raftpb.Message) {
+func (q *quiescence) confirmedCommit(m *raftpb.Message) {
 	context := m.GetContext()
 	if len(context) <= contextBytes {
 		return
 	}
 	m.Context = nil
-	if r.leads && katakv.Term(m.GetTerm()) == r.term && r.quiescence.confirmed != nil &&
-		string(context) == string(quiesceContext(r.quiescence.last)) {
-		r.quiescence.confirmed[m.GetFrom()] = true
+	if q.raft.leads && katakv.Term(m.GetTerm()) == q.raft.term && q.confirmed != nil &&
+		string(context) == string(quiesceContext(q.last)) {
+		q.confirmed[m.GetFrom()] = true
 	}
 }

@@ -11,18 +11,18 @@ import (
 func TestQuestionsOfEarlierLives(t *testing.T) {
 	asked := map[string]bool{}
 	for boot := range katakv.BootID(3) {
-		r, err := New(Config{ElectionTicks: 10, HeartbeatTicks: 1, Boot: boot}, 1, machineAt(t, 50), nil)
+		r, err := New(Config{Promises: noPromises{}, ElectionTicks: 10, HeartbeatTicks: 1, Boot: boot}, 1, machineAt(t, 50), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 100 {
-			r.reads.refresh = true
-			context, ok := r.reads.next(0)
+			r.reads.pending.refresh = true
+			context, ok := r.reads.pending.next(0)
 			if !ok || asked[string(context)] {
 				t.Fatalf("start %d asks with context %x, which was used before", boot, context)
 			}
 			asked[string(context)] = true
-			r.reads.confirm(context, 50)
+			r.reads.pending.confirm(context, 50)
 		}
 	}
 }

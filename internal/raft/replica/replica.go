@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -49,13 +51,16 @@ type Config struct {
 	MaySnapshot func() bool
 	// Boot counts the node's starts.
 	Boot katakv.BootID
+	// Seed is the random number from which the ids of timelines are derived. It must differ at each start of the node,
+	// also when the node starts from the same disk snapshot again.
+	Seed uint64
 	// Warn receives Raft's warnings; nil drops them.
 	Warn func(message string)
 	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
 	Busy func()
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
-	// Promises are the promises between this node and others not to vote against leaders; nil: none.
+	// Promises are the promises between this node and others not to vote against leaders.
 	Promises Promises
 	// AwaitWalls makes a leader evaluate no writes until this node has compared its wall clock with those of others.
 	AwaitWalls bool
@@ -67,62 +72,45 @@ type Config struct {
 	Subscribers command.SubscriberCounter
 }
 
-// Replica is one member of one shard. See the package comment for how the core drives it. Its parts are described where
-// their types are.
+// now returns the present time, or zero in tests without time.
+func (c *Config) now() Time {
+	if c.Now == nil {
+		return Time{}
+	}
+	return *c.Now
+}
+
+// Replica is one member of one shard. It calls its components in the right order, and applies the log. See the package
+// comment for how the core drives it.
 type Replica struct {
-	shard katakv.ShardID
-	id    katakv.ReplicaID
-	cfg   Config
-	raft  *raft.RawNode
+	cfg    Config
+	target Members // what the cluster map wants
+	raft   raftNode
+	clocks clocks
 
-	// What this replica holds: its log and its state.
-	window    window
-	state     *kv.ShardState
-	stored    stored
-	committed committed
-	snapshots snapshots
-	audit     audit
-	// quarantined is set for good once the cluster map says that this replica's state is damaged.
-	quarantined bool
+	// Components that the core calls too. They point to each other, and must not be copied.
+	Election  Election
+	Lease     Lease
+	Handover  Handover
+	Snapshots Snapshots
+	Audit     Auditor
+	History   History
+	Pause     WritePause
 
-	// Who leads and takes part in the shard.
-	term       katakv.Term
-	leader     katakv.ReplicaID
-	leads      bool
-	members    members
-	promises   Promises
-	followed   followedLeader
-	lease      lease
-	ticketed   ticketed
-	handover   handover
+	writes     writePath
+	reads      readPath
+	members    membership
+	split      splitter
 	quiescence quiescence
-	history    historyKeeper
+	trace      tracer
+
+	committed  committed
+	written    written
+	unfinished unfinished
+	events     []keyevent.Event // until the next Finish
 	// probes is set when a follower has answered a heartbeat since the last Collect. An empty append may then be Raft's
 	// probe for lost messages, and must be sent.
 	probes bool
-
-	// What clients ask for. evaluator evaluates writes while this replica leads, and evaluable is set while it may be
-	// used.
-	evaluator *kv.Evaluator
-	evaluable bool
-	proposals proposals
-	waits     waits
-	blocked   blocked
-	reads     reads
-	clocks    clocks
-	hold      hold
-	freeze    freeze
-	limits    limits
-	traced    []traced
-	written   written
-	// unfinished are transactions over several slots that may have lost their coordinator.
-	unfinished unfinished
-
-	// What the next Finish hands out. replies are messages to other members: answers to their questions, revocations,
-	// heartbeats and checksums.
-	answered []Completion
-	events   []keyevent.Event
-	replies  []*raftpb.Message
 }
 
 // New builds a replica from what the engine and the log hold: state is its state, recovered what the log has of it
@@ -133,28 +121,23 @@ func New(
 	cfg Config, shard katakv.ShardID, state *kv.ShardState, recovered *raftlog.RecoveredReplica,
 ) (*Replica, error) {
 	meta := state.Meta()
-	r := &Replica{
-		shard: shard, id: meta.Replica, cfg: cfg, state: state, promises: cfg.Promises, lease: newLease(),
-		snapshots: snapshots{sending: make(map[katakv.ReplicaID]katakv.Index)},
-	}
-	if r.promises == nil {
-		r.promises = noPromises{}
-	}
-	r.reads.context = cfg.Boot.Numbers()
-	r.window.takeSnapshot = r.takeSnapshot
+	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
+	r.connect()
+	r.reads.pending.context = cfg.Boot.Numbers()
 	r.clocks.keys.leaps = true
 	r.noteClocks()
 	if err := checkReaches(recovered, meta.Applied); err != nil {
-		return nil, fmt.Errorf("start %v of %v: %w", r.id, shard, err)
+		return nil, fmt.Errorf("start %v of %v: %w", meta.Replica, shard, err)
 	}
-	r.restoreLog(recovered)
-	r.window.initialConf = meta.ConfState
+	r.raft.restoreLog(recovered)
+	r.split.noteEntries(r.raft.window.entries)
+	r.raft.window.initialConf = meta.ConfState
 
 	rn, err := raft.NewRawNode(&raft.Config{
-		ID:                        uint64(r.id),
+		ID:                        uint64(meta.Replica),
 		ElectionTick:              cfg.ElectionTicks,
 		HeartbeatTick:             cfg.HeartbeatTicks,
-		Storage:                   &r.window,
+		Storage:                   &r.raft.window,
 		Applied:                   uint64(meta.Applied),
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxAppendBytes,
@@ -165,25 +148,54 @@ func New(
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
-		Logger:                    &raftLogger{prefix: fmt.Sprintf("%v %v: ", shard, r.id), warn: cfg.Warn},
+		Logger:                    &raftLogger{prefix: fmt.Sprintf("%v %v: ", shard, meta.Replica), warn: cfg.Warn},
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("start %v of %v: %w", r.id, shard, err)
+		return nil, fmt.Errorf("start %v of %v: %w", meta.Replica, shard, err)
 	}
-	r.raft = rn
+	r.raft.RawNode = rn
 	return r, nil
 }
 
+// connect builds the components. Each calls only those before it. The queues of writes and reads are plain data, which
+// earlier components use too.
+func (r *Replica) connect() {
+	cfg, n, target, proposals := &r.cfg, &r.raft, &r.target, &r.writes.proposals
+	r.trace = tracer{cfg: cfg, raft: n}
+	r.quiescence = quiescence{raft: n}
+	r.Audit = Auditor{cfg: cfg, raft: n}
+	r.Election = Election{cfg: cfg, raft: n, target: target}
+	r.Lease = Lease{
+		cfg: cfg, raft: n, quiescence: &r.quiescence,
+		acknowledged: map[katakv.ReplicaID]acknowledgement{}, requested: map[katakv.ReplicaID]wire.Session{},
+	}
+	r.Handover = Handover{cfg: cfg, raft: n, lease: &r.Lease, quiescence: &r.quiescence}
+	r.members = membership{raft: n, lease: &r.Lease, target: target}
+	r.Snapshots = Snapshots{cfg: cfg, raft: n, members: &r.members, sending: map[katakv.ReplicaID]katakv.Index{}}
+	n.window.takeSnapshot = r.Snapshots.take
+	r.split = splitter{raft: n, target: target, members: &r.members, proposals: proposals}
+	r.Pause = WritePause{cfg: cfg, raft: n, proposals: proposals}
+	r.History = History{cfg: cfg, raft: n, target: target, split: &r.split, pause: &r.Pause, proposals: proposals}
+	r.writes = writePath{
+		cfg: cfg, raft: n, target: target, clocks: &r.clocks, lease: &r.Lease,
+		split: &r.split, pause: &r.Pause, reads: &r.reads.pending,
+	}
+	r.reads = readPath{
+		cfg: cfg, raft: n, clocks: &r.clocks, lease: &r.Lease, trace: &r.trace, writes: &r.writes,
+		pause: &r.Pause, audit: &r.Audit, members: &r.members,
+	}
+}
+
 // Shard returns the shard's id.
-func (r *Replica) Shard() katakv.ShardID { return r.shard }
+func (r *Replica) Shard() katakv.ShardID { return r.raft.shard }
 
 // ID returns the replica's id.
-func (r *Replica) ID() katakv.ReplicaID { return r.id }
+func (r *Replica) ID() katakv.ReplicaID { return r.raft.id }
 
 // Applied returns the applied index that the engine holds now, or will hold after this pass.
-func (r *Replica) Applied() katakv.Index { return r.state.Meta().Applied }
+func (r *Replica) Applied() katakv.Index { return r.raft.applied() }
 
 // Status describes a replica's position in its log, for reports.
 type Status struct {
@@ -201,108 +213,109 @@ type Status struct {
 func (r *Replica) Status() Status {
 	s := r.raft.BasicStatus()
 	return Status{
-		Vote: katakv.ReplicaID(s.GetVote()), Commit: katakv.Index(s.GetCommit()), Last: katakv.Index(r.window.last()),
-		WindowBytes: r.window.bytes, Pending: len(r.proposals.numbered), Installing: r.snapshots.installing,
-		Quiesced: r.Quiesced(), Age: r.reads.fresh.age(r.now().Monotonic),
+		Vote:   katakv.ReplicaID(s.GetVote()),
+		Commit: katakv.Index(s.GetCommit()), Last: katakv.Index(r.raft.window.last()),
+		WindowBytes: r.raft.window.bytes, Pending: len(r.writes.proposals.numbered), Installing: r.Snapshots.installing,
+		Quiesced: r.Quiesced(), Age: r.reads.pending.fresh.age(r.cfg.now().Monotonic),
 	}
 }
 
 // Submit accepts a request. It is refused at once if only a leader may answer it and this replica does not lead, or if
 // this replica has no state or is quarantined.
 func (r *Replica) Submit(req *Request, out *Output) {
-	invariant.Check(req.Shard == r.shard, "request for %v submitted to %v", req.Shard, r.shard)
+	invariant.Check(req.Shard == r.raft.shard, "request for %v submitted to %v", req.Shard, r.raft.shard)
 	writes := req.Writes()
-	r.traceTaken(req)
+	r.trace.taken(req)
 	switch {
-	case r.Empty(), r.quarantined:
-		out.Completions = append(out.Completions, Completion{Request: req, Err: r.notLeader()})
+	case r.Empty(), r.raft.quarantined:
+		out.refuse(req, r.raft.notLeader())
 	case req.Read.Anywhere() && !writes:
-		r.submitLocal(req)
-	case !r.leads:
-		out.Completions = append(out.Completions, Completion{Request: req, Err: r.notLeader()})
+		r.reads.submitLocal(req)
+	case !r.raft.leads:
+		out.refuse(req, r.raft.notLeader())
 	case writes:
-		r.proposals.queue = append(r.proposals.queue, req)
-		r.endHoldFor(req)
-		r.thawFor(req)
+		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
+		r.Pause.endHoldFor(req)
+		r.Pause.thawFor(req)
 	default:
-		r.freezeFor(req)
-		r.reads.queue = append(r.reads.queue, read{Request: req, prepared: r.holdWrites(req, out)})
+		r.Pause.freezeFor(req)
+		q := read{Request: req, prepared: r.Pause.holdWrites(req, out)}
+		r.reads.pending.queue = append(r.reads.pending.queue, q)
 	}
 }
 
 // Tick advances Raft's timers by one tick, unless they are stopped, and ends what has waited for too long.
 func (r *Replica) Tick() {
-	r.proposals.stalled = false
+	r.raft.stalled = false
 	r.committed.due = len(r.committed.messages) > 0
 	if !r.timersStand() {
 		r.excuseFollowers()
 		r.raft.Tick()
 	}
-	r.boundTransfer()
+	r.Handover.boundTransfer()
 	r.members.ticksSinceChange++
-	r.revoke()
-	r.refuseOverdue()
-	r.refuseUnheard()
-	r.retryReserved()
-	r.endWaits()
-	for _, q := range r.reads.tick(r.now().Monotonic) {
-		r.answered = append(r.answered, r.referToLeader(q))
+	r.Election.revoke()
+	r.writes.refuseOverdue()
+	r.writes.refuseUnheard()
+	r.writes.retryReserved()
+	r.writes.endWaits()
+	for _, q := range r.reads.pending.tick(r.cfg.now().Monotonic) {
+		r.writes.answered = append(r.writes.answered, r.reads.referToLeader(q))
 	}
 }
 
 // timersStand reports whether Raft's timers are stopped. A follower's timer starts elections, which a promise forbids;
 // a leader's sends heartbeats, which an idle shard does not need.
 func (r *Replica) timersStand() bool {
-	if r.leads {
-		return r.mayQuiesce()
+	if r.raft.leads {
+		return r.quiescence.mayQuiesce(r.mustStayAwake())
 	}
-	return r.WithholdsVote()
+	return r.Election.WithholdsVote()
 }
 
 // HasWork reports whether Collect would do something.
 func (r *Replica) HasWork() bool {
-	if r.snapshots.installing {
-		return len(r.answered) > 0
+	if r.Snapshots.installing {
+		return len(r.writes.answered) > 0
 	}
-	return r.committed.due || r.mayChange() || r.maySplit() || r.mayChangeHistory() ||
-		(len(r.proposals.queue) > 0 && !r.proposals.stalled && r.mayEvaluate()) || r.expires() || r.claimsDue() ||
-		(r.reads.startable() && r.mayAsk()) ||
-		len(r.answered) > 0 || len(r.replies) > 0 ||
-		(len(r.followed.withheld) > 0 && !r.WithholdsVote()) || r.raft.HasReady() ||
-		r.reads.statusOverdue(r.now().Monotonic) || r.looksForUnfinished()
+	return r.committed.due || r.members.mayChange() || r.split.due(r.writes.evaluator) || r.History.due() ||
+		r.writes.hasWork() || (r.reads.pending.startable() && r.reads.mayAsk()) ||
+		len(r.writes.answered) > 0 || len(r.raft.outbox) > 0 ||
+		(len(r.Election.followed.withheld) > 0 && !r.Election.WithholdsVote()) || r.raft.HasReady() ||
+		r.reads.pending.statusOverdue(r.cfg.now().Monotonic) || r.looksForUnfinished()
 }
 
 // Collect proposes what waits, drains Raft's Ready into out, and applies committed entries to w. While a snapshot is
 // being installed it does nothing.
 func (r *Replica) Collect(w *kv.Writer, out *Output) error {
-	if r.snapshots.installing {
+	if r.Snapshots.installing {
 		return nil
 	}
-	r.stepWithheld()
+	r.Election.stepWithheld()
 	if err := r.reportUnfinished(out); err != nil {
 		return err
 	}
-	if err := r.proposeHistory(); err != nil {
+	if err := r.History.propose(); err != nil {
 		return err
 	}
-	if r.committed.due || r.leads || r.snapshots.received != nil || r.reads.waiting(r.state.Meta().Applied) {
+	if r.committed.due || r.raft.leads || r.Snapshots.received != nil || r.reads.pending.waiting(r.raft.applied()) {
 		if err := r.applyWaiting(w); err != nil {
 			return err
 		}
 	}
-	r.proposeMembers()
-	r.refuseParts()
-	if err := r.propose(); err != nil {
+	r.members.propose()
+	r.writes.refuseParts()
+	if err := r.writes.propose(); err != nil {
 		return err
 	}
-	r.proposeSplit()
-	r.ask(out)
+	r.split.propose(r.writes.evaluator)
+	r.reads.ask(out)
 	if !r.raft.HasReady() {
 		return nil
 	}
 	rd := r.raft.Ready()
 	for _, s := range rd.ReadStates {
-		r.finishRound(s.RequestCtx, katakv.Index(s.Index))
+		r.reads.finishRound(s.RequestCtx, katakv.Index(s.Index))
 	}
 	var votes []*raftpb.Message
 	for _, m := range rd.Messages {
@@ -314,14 +327,15 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 			return err
 		}
 	}
-	r.proposals.unlogged = 0
-	r.noteChange()
-	r.traceReady(rd.Messages)
+	r.raft.unlogged = 0
+	r.members.noteChange()
+	r.trace.ready(rd.Messages, r.writes.proposals.numbered)
 	// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until then.
 	// That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the same term
 	// again by the same votes, with another log. So requests for votes wait for the disk.
 	r.await(votes, out)
-	invariant.Check(len(r.proposals.unnumbered) == 0, "%v: a proposal of term %d has no entry", r.shard, r.term)
+	invariant.Check(len(r.writes.proposals.unnumbered) == 0, "%v: a proposal of term %d has no entry",
+		r.raft.shard, r.raft.term)
 	if rd.SoftState != nil || rd.HardState != nil {
 		r.noteLeadership(out)
 	}
@@ -329,63 +343,8 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	return nil
 }
 
-// ask begins a round for the reads and questions that wait, if there are any. In a round, a leader confirms that it
-// still leads, and a follower asks its leader for the commit index.
-func (r *Replica) ask(out *Output) {
-	if !r.mayAsk() {
-		return
-	}
-	context, ok := r.reads.next(r.now().Monotonic)
-	switch {
-	case !ok:
-		return
-	case r.leads:
-		r.confirmLeadership(context)
-	default:
-		r.askLeader(context, out)
-	}
-	r.traceRound()
-}
-
-// mayAsk reports whether a round may begin: a leader must be able to confirm its leadership, a follower must know its
-// leader.
-func (r *Replica) mayAsk() bool {
-	if r.leads {
-		return r.mayConfirm()
-	}
-	return r.leader != 0
-}
-
-// confirmLeadership makes sure that this replica still leads, by its lease or by asking a quorum. On success, confirmed
-// is called with the present commit index, both for the leader's own reads and for the questions of other members.
-func (r *Replica) confirmLeadership(context []byte) {
-	if r.hasLease() {
-		r.sendCommitToAskers()
-		r.finishRound(context, katakv.Index(r.raft.BasicStatus().GetCommit()))
-		return
-	}
-	r.wantAcknowledgements()
-	r.raft.ReadIndex(context)
-}
-
-// mayConfirm reports whether this replica leads and has applied an entry of its own term. Before that, its commit index
-// can be behind what earlier leaders acknowledged. Raft checks that too, except in a group with a single voter, whose
-// commit index can be behind its log after a restart.
-func (r *Replica) mayConfirm() bool { return r.leads && r.current() }
-
-// current reports whether an entry of the present term is applied here.
-func (r *Replica) current() bool { return r.state.Meta().AppliedTerm == r.term }
-
 // noteClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
-func (r *Replica) noteClocks() { r.clocks.note(r.state.Meta(), r.now()) }
-
-// now returns the present time, or zero in tests without time.
-func (r *Replica) now() Time {
-	if r.cfg.Now == nil {
-		return Time{}
-	}
-	return *r.cfg.Now
-}
+func (r *Replica) noteClocks() { r.clocks.note(r.raft.state.Meta(), r.cfg.now()) }
 
 // handle acts on one message of a Ready.
 func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
@@ -395,26 +354,34 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 	case raftpb.MsgStorageApply:
 		return r.handleApply(m, w)
 	case raftpb.MsgSnap:
-		r.handleSend(m, out)
+		r.Snapshots.handleSend(m, out)
 	case raftpb.MsgApp:
 		if !r.onlyCommit(m) {
-			out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
+			out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 		}
 	case raftpb.MsgHeartbeat:
-		r.noteCommon()
-		m.Index = new(r.window.common)
-		out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
+		r.raft.noteCommon()
+		m.Index = new(r.raft.window.common)
+		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	case raftpb.MsgReadIndex:
 		// Raft forwards its read index request when it no longer leads. It is dropped here: the reads that caused it
 		// are refused with the end of the leadership, or ask the new leader in another round.
 	default:
-		out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m})
+		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	}
 	return nil
 }
 
-// Installing reports whether the engine is installing a snapshot.
-func (r *Replica) Installing() bool { return r.snapshots.installing }
-
 // SetWindowBytes changes the budget for log entries in memory.
 func (r *Replica) SetWindowBytes(budget int) { r.cfg.WindowBytes = budget }
+
+// Slots returns the slots of this replica's shard; nil for the meta shard.
+func (r *Replica) Slots() *slot.Range { return r.raft.slots() }
+
+// Voters returns the voters by id. Of a joint configuration it returns the incoming ones.
+func (r *Replica) Voters() []katakv.ReplicaID {
+	return replicaIDs(r.raft.conf().GetVoters())
+}
+
+// Empty reports whether this replica has no state yet. It then refuses all requests.
+func (r *Replica) Empty() bool { return r.raft.state.Meta().Empty() }

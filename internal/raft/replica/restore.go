@@ -28,11 +28,11 @@ func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) err
 }
 
 // restoreLog fills the window and the initial hard state from what the log holds.
-func (r *Replica) restoreLog(recovered *raftlog.RecoveredReplica) {
-	meta := r.state.Meta()
+func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
+	meta := n.state.Meta()
 	applied, term := meta.Applied, meta.AppliedTerm
-	r.window.reset(applied, term)
-	hard := &r.stored.hardState
+	n.window.reset(applied, term)
+	hard := &n.stored.hardState
 	if recovered == nil {
 		recovered = &raftlog.RecoveredReplica{}
 	}
@@ -42,21 +42,19 @@ func (r *Replica) restoreLog(recovered *raftlog.RecoveredReplica) {
 		hard.Term, hard.Vote, hard.Commit = new(uint64(term)), new(uint64), new(uint64)
 	}
 	if logHolds(recovered, applied, term) {
-		entries := entriesAfter(recovered, applied)
-		r.window.append(entries)
-		r.noteSplit(entries)
+		n.window.append(entriesAfter(recovered, applied))
 	} else {
-		r.stored.restart = raftlog.SnapshotMark{Index: applied, Term: term}
+		n.stored.restart = raftlog.SnapshotMark{Index: applied, Term: term}
 	}
 	if hard.GetTerm() < uint64(term) {
 		// The state proves that there was a later term than that of the stored vote, so the vote no longer counts.
 		hard.Term, hard.Vote = new(uint64(term)), new(uint64)
 	}
 	// Invariant after a restart: applied <= commit <= last.
-	hard.Commit = new(min(max(hard.GetCommit(), uint64(applied)), r.window.last()))
+	hard.Commit = new(min(max(hard.GetCommit(), uint64(applied)), n.window.last()))
 	initial := &raftpb.HardState{Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(hard.GetCommit())}
-	r.window.initialHard = initial
-	r.term = katakv.Term(hard.GetTerm())
+	n.window.initialHard = initial
+	n.term = katakv.Term(hard.GetTerm())
 }
 
 // entriesAfter returns the entries that follow the applied one.

@@ -7,12 +7,8 @@ import (
 )
 
 // planEntry returns the stamp of the next entry, and the prefix of the queue that the entry may take.
-//
-// A scheduled part that is due goes first, in an entry of its own with the time for which it was computed; see
-// [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply that shows
-// a key as expired needs an entry, and so comes after this one.
-func (r *Replica) planEntry() (layout.Stamp, []*Request) {
-	stamp, b, p := r.clocks.stamp(r.now()), &r.blocked, &r.proposals
+func (w *writePath) planEntry() (layout.Stamp, []*Request) {
+	stamp, b, p := w.clocks.stamp(w.cfg.now()), &w.blocked, &w.proposals
 	if !b.scheduled {
 		return stamp, p.queue
 	}
@@ -20,6 +16,9 @@ func (r *Replica) planEntry() (layout.Stamp, []*Request) {
 	if b.scheduled = first != nil; first == nil || first.scheduledAt > stamp.Time {
 		return stamp, p.queue
 	}
+	// A scheduled part that is due goes first, in an entry of its own with the time for which it was computed; see
+	// [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply that
+	// shows a key as expired needs an entry, and so comes after this one.
 	isFirst := func(req *Request) bool { return req == first }
 	b.requests = slices.DeleteFunc(b.requests, isFirst)
 	p.queue = slices.Insert(slices.DeleteFunc(p.queue, isFirst), 0, first)

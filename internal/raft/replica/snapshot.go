@@ -14,8 +14,12 @@ import (
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
-// snapshots are those that this replica sends and receives.
-type snapshots struct {
+// Snapshots tracks the Raft snapshots that a replica sends and receives.
+type Snapshots struct {
+	cfg     *Config
+	raft    *raftNode
+	members *membership
+
 	// view is the snapshot of the engine for the Raft snapshot that Raft asked for in this pass.
 	view engine.Snapshot
 	// sending holds the index of each snapshot that is being sent, by target.
@@ -29,7 +33,7 @@ type snapshots struct {
 }
 
 // closeView closes the view if it is not to be sent.
-func (s *snapshots) closeView() {
+func (s *Snapshots) closeView() {
 	if s.view != nil {
 		_ = s.view.Close() // the snapshot is only read, so an error loses nothing
 		s.view = nil
@@ -37,28 +41,29 @@ func (s *snapshots) closeView() {
 }
 
 // drop aborts the received snapshot, if there is one.
-func (s *snapshots) drop() {
+func (s *Snapshots) drop() {
 	if s.received != nil {
 		s.received.Abort()
 		s.received = nil
 	}
 }
 
-// takeSnapshot takes a snapshot of the engine when Raft wants to send one to a follower. handleSend hands it on,
+// take takes a snapshot of the engine when Raft wants to send one to a follower. handleSend hands it on,
 // together with the MsgSnap that Raft then creates; the message itself contains only the slots. A quarantined replica
-// sends no snapshots. Nor does takeSnapshot return a state from before the last change of members: a replica that was
-// added by that change would refuse it.
-func (r *Replica) takeSnapshot() (*raftpb.Snapshot, error) {
-	if r.quarantined || r.snapshots.view != nil || (r.cfg.MaySnapshot != nil && !r.cfg.MaySnapshot()) {
+// sends no snapshots.
+func (s *Snapshots) take() (*raftpb.Snapshot, error) {
+	if s.raft.quarantined || s.view != nil || (s.cfg.MaySnapshot != nil && !s.cfg.MaySnapshot()) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	view := r.cfg.Engine.NewSnapshot()
-	meta, err := layout.ReadMeta(view, r.shard)
-	if err != nil || meta.Replica != r.id || uint64(meta.Applied) < r.window.base || meta.Applied < r.members.changed {
+	view := s.cfg.Engine.NewSnapshot()
+	meta, err := layout.ReadMeta(view, s.raft.shard)
+	// Never send a state from before the last change of members: a replica that this change added would refuse it.
+	if err != nil || meta.Replica != s.raft.id || uint64(meta.Applied) < s.raft.window.base ||
+		meta.Applied < s.members.changed {
 		_ = view.Close()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	r.snapshots.view = view
+	s.view = view
 	return &raftpb.Snapshot{Data: layout.AppendSlots(nil, meta.Slots), Metadata: &raftpb.SnapshotMetadata{
 		ConfState: meta.ConfState,
 		Index:     new(uint64(meta.Applied)),
@@ -67,88 +72,89 @@ func (r *Replica) takeSnapshot() (*raftpb.Snapshot, error) {
 }
 
 // handleSend hands on a MsgSnap together with the snapshot of the engine that belongs to it.
-func (r *Replica) handleSend(m *raftpb.Message, out *Output) {
+func (s *Snapshots) handleSend(m *raftpb.Message, out *Output) {
 	to := katakv.ReplicaID(m.GetTo())
-	if _, busy := r.snapshots.sending[to]; busy || r.snapshots.view == nil {
+	if _, busy := s.sending[to]; busy || s.view == nil {
 		// A replica that leads again may not know that an earlier stream of its own is still under way. And Raft may
 		// repeat the snapshot that it was restored from itself, for which there is no view. Let it try again later.
-		r.snapshots.closeView()
-		r.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
+		s.closeView()
+		s.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
 	}
-	r.snapshots.sending[to] = katakv.Index(m.GetSnapshot().GetMetadata().GetIndex())
-	out.Sends = append(out.Sends, SnapshotSend{Shard: r.shard, Message: m, View: r.snapshots.view})
-	r.snapshots.view = nil
+	s.sending[to] = katakv.Index(m.GetSnapshot().GetMetadata().GetIndex())
+	out.Sends = append(out.Sends, SnapshotSend{Shard: s.raft.shard, Message: m, View: s.view})
+	s.view = nil
 }
 
-// SnapshotSent reports the end of a stream to a follower, and whether the follower has the whole snapshot.
-func (r *Replica) SnapshotSent(to katakv.ReplicaID, ok bool) {
-	delete(r.snapshots.sending, to)
+// Sent reports the end of a stream to a follower, and whether the follower has the whole snapshot.
+func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
+	delete(s.sending, to)
 	status := raft.SnapshotFinish
 	if !ok {
 		status = raft.SnapshotFailure
 	}
-	r.raft.ReportSnapshot(uint64(to), status)
+	s.raft.ReportSnapshot(uint64(to), status)
 }
 
-// HoldsSnapshot reports whether Raft has taken a snapshot of the engine that is not handed on yet.
-func (r *Replica) HoldsSnapshot() bool { return r.snapshots.view != nil }
+// HoldsView reports whether Raft has taken a snapshot of the engine that is not handed on yet.
+func (s *Snapshots) HoldsView() bool { return s.view != nil }
 
-// SnapshotReceived hands over a staged snapshot with the MsgSnap that announced it. The replica owns the installation
-// from then on. Of several between two passes it keeps only the first: Raft may have accepted that one, and then need
-// no other once it has the entries that follow. If Raft has not, the leader sends another.
-func (r *Replica) SnapshotReceived(m *raftpb.Message, staged Installation) {
-	if r.snapshots.installing || r.snapshots.received != nil || m.GetTo() != uint64(r.id) {
+// Received hands over a staged snapshot with the MsgSnap that announced it. The replica owns the installation
+// from then on.
+func (s *Snapshots) Received(m *raftpb.Message, staged Installation) {
+	// Of several snapshots between two passes, keep only the first: Raft may have accepted that one, and then need no
+	// other once it has the entries that follow. If Raft has not, the leader sends another.
+	if s.installing || s.received != nil || m.GetTo() != uint64(s.raft.id) {
 		staged.Abort()
 		return
 	}
-	r.snapshots.received = staged
-	r.step(m)
+	s.received = staged
+	s.raft.step(m)
 }
 
 // DropUnaccepted aborts a received snapshot that Raft has not accepted, because it was older than the state here. Call
 // it after Collect.
-func (r *Replica) DropUnaccepted() {
-	if !r.snapshots.installing {
-		r.snapshots.drop()
+func (s *Snapshots) DropUnaccepted() {
+	if !s.installing {
+		s.drop()
 	}
 }
 
 // install begins to install a snapshot that Raft has accepted. The engine takes it first; only then does the log record
 // it.
 func (r *Replica) install(m *raftpb.Message, out *Output) {
-	invariant.Check(r.snapshots.received != nil, "%v: raft accepted a snapshot that was not staged", r.shard)
-	r.RenewTicket()
-	r.snapshots.installing, r.snapshots.append = true, m
-	out.Installs = append(out.Installs, SnapshotInstall{Shard: r.shard, Installation: r.snapshots.received})
-	r.snapshots.received = nil
+	invariant.Check(r.Snapshots.received != nil, "%v: raft accepted a snapshot that was not staged", r.raft.shard)
+	r.Lease.RenewTicket()
+	r.Snapshots.installing, r.Snapshots.append = true, m
+	out.Installs = append(out.Installs, SnapshotInstall{Shard: r.raft.shard, Installation: r.Snapshots.received})
+	r.Snapshots.received = nil
 }
 
 // SnapshotInstalled must be called when an installation is durable in the engine. The replica then has the state of the
 // snapshot, and the log records that.
 func (r *Replica) SnapshotInstalled(out *Output) error {
-	invariant.Check(r.snapshots.installing, "%v: no snapshot is being installed", r.shard)
-	m := r.snapshots.append
-	r.snapshots.installing, r.snapshots.append = false, nil
-	machine, err := kv.Open(r.cfg.Engine, r.shard)
+	invariant.Check(r.Snapshots.installing, "%v: no snapshot is being installed", r.raft.shard)
+	m := r.Snapshots.append
+	r.Snapshots.installing, r.Snapshots.append = false, nil
+	machine, err := kv.Open(r.cfg.Engine, r.raft.shard)
 	if err != nil {
-		return fmt.Errorf("open %v after its snapshot: %w", r.shard, err)
+		return fmt.Errorf("open %v after its snapshot: %w", r.raft.shard, err)
 	}
 	meta, want := machine.Meta(), m.GetSnapshot().GetMetadata()
 	invariant.Check(uint64(meta.Applied) == want.GetIndex() && uint64(meta.AppliedTerm) == want.GetTerm(),
 		"%v: the snapshot announced (%d, %d) and holds (%d, %d)",
-		r.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
-	r.state = machine
+		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
+	r.raft.state = machine
 	r.setMissEvents()
 	r.noteClocks()
-	r.window.reset(meta.Applied, meta.AppliedTerm)
-	r.window.append(m.GetEntries())
+	r.raft.window.reset(meta.Applied, meta.AppliedTerm)
+	r.raft.window.append(m.GetEntries())
 	r.dropProposalsUpTo(meta.Applied, out)
-	r.stored.note(m)
-	r.stored.commitStale = true
-	r.stored.restart = raftlog.SnapshotMark{}
+	r.raft.stored.note(m)
+	r.raft.stored.commitStale = true
+	r.raft.stored.restart = raftlog.SnapshotMark{}
 	r.emit(raftlog.Update{
-		Shard: r.shard, Replica: r.id,
+		Shard: r.raft.shard, Replica: r.raft.id,
 		Snapshot: raftlog.SnapshotMark{Index: meta.Applied, Term: meta.AppliedTerm},
 		Entries:  m.GetEntries(),
 	}, m.GetResponses(), out)
@@ -161,7 +167,10 @@ func (r *Replica) dropProposalsUpTo(index katakv.Index, out *Output) {
 	err := katakv.Errorf(katakv.CodeUnknown,
 		"leadership was lost and a snapshot covers the write; "+
 			"it may or may not have taken effect: read before you retry")
-	for p, ok := r.proposals.take(index, 0); ok; p, ok = r.proposals.take(index, 0) {
+	for p, ok := r.writes.proposals.take(index, 0); ok; p, ok = r.writes.proposals.take(index, 0) {
 		out.Completions = p.refuse(err, out.Completions)
 	}
 }
+
+// Installing reports whether the engine is installing a snapshot.
+func (s *Snapshots) Installing() bool { return s.installing }

@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"slices"
-
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -22,73 +20,64 @@ import (
 // has applied the split. Then it refuses each request that needs a slot of another shard, as a whole and before any of
 // it is executed.
 
-// noteSplit looks for a split among new entries of the log. The new entries replace all old ones from the first index
+// splitter proposes the split that the map wants, and knows whether the log contains one.
+type splitter struct {
+	raft      *raftNode
+	target    *Members
+	members   *membership
+	proposals *proposals
+
+	// child is the new shard for which this leader last proposed a split, and term the term in which it did.
+	child katakv.ShardID
+	term  katakv.Term
+	// index is that of the last entry in the log that divides the shard.
+	index katakv.Index
+}
+
+// noteEntries looks for a split among new entries of the log. The new entries replace all old ones from the first index
 // on.
-func (r *Replica) noteSplit(entries []*raftpb.Entry) {
-	if len(entries) > 0 && katakv.Index(entries[0].GetIndex()) <= r.members.splitAt {
-		r.members.splitAt = 0
+func (s *splitter) noteEntries(entries []*raftpb.Entry) {
+	if len(entries) > 0 && katakv.Index(entries[0].GetIndex()) <= s.index {
+		s.index = 0
 	}
 	for _, e := range entries {
 		if layout.IsSplit(e.GetData()) {
-			r.members.splitAt = katakv.Index(e.GetIndex())
+			s.index = katakv.Index(e.GetIndex())
 		}
 	}
 }
 
-// splitting reports whether the log contains a split that is not applied yet.
-func (r *Replica) splitting() bool { return r.members.splitAt > r.state.Meta().Applied }
+// pending reports whether the log contains a split that is not applied yet.
+func (s *splitter) pending() bool { return s.index > s.raft.applied() }
 
-// refuseMisplaced refuses the queued writes that need slots of another shard.
-func (r *Replica) refuseMisplaced() {
-	r.proposals.queue = slices.DeleteFunc(r.proposals.queue, func(req *Request) bool {
-		err := r.state.CheckSlots(req.Operations)
-		if err != nil {
-			r.answered = append(r.answered, Completion{Request: req, Err: err})
-		}
-		return err != nil
-	})
+// wanted reports whether the map wants a split of the shard that this replica has not applied yet.
+func (s *splitter) wanted() bool {
+	return s.target.Split != nil && s.target.Split.Divides(s.raft.slots())
 }
 
-// Slots returns the slots of this replica's shard; nil for the meta shard.
-func (r *Replica) Slots() *slot.Range { return r.state.Meta().Slots }
-
-// wantsSplit reports whether the map wants a split of the shard that this replica has not applied yet.
-func (r *Replica) wantsSplit() bool {
-	s := r.members.target.Split
-	return s != nil && s.Divides(r.Slots())
-}
-
-// maySplit reports whether this leader should propose the split now. It does so once in its term: the entry then is in
+// due reports whether this leader should propose the split now. It does so once in its term: the entry then is in
 // its log.
-func (r *Replica) maySplit() bool {
-	if !r.leads || !r.wantsSplit() || r.proposals.stalled || !r.current() || !r.settled() || r.transferring() != 0 {
+func (s *splitter) due(evaluator *kv.Evaluator) bool {
+	if !s.raft.leads || !s.wanted() || s.raft.stalled || !s.raft.current() || !s.members.settled() ||
+		s.raft.transferring() != 0 {
 		return false
 	}
-	last := &r.members.split
-	return (last.child != r.members.target.Split.Child || last.term != r.term) && !r.splitAwaitsParts()
+	return (s.child != s.target.Split.Child || s.term != s.raft.term) && !s.awaitsParts(evaluator)
 }
 
-// splitAwaitsParts reports whether transactions have locked keys that the wanted split would give to the new shard. No
+// awaitsParts reports whether transactions have locked keys that the wanted split would give to the new shard. No
 // further ones do: see [kv.Evaluator.SplitAt].
-func (r *Replica) splitAwaitsParts() bool {
-	at := r.members.target.Split.At
-	if r.evaluator != nil {
-		return r.evaluator.LocksFrom(at)
+func (s *splitter) awaitsParts(evaluator *kv.Evaluator) bool {
+	at := s.target.Split.At
+	if evaluator != nil {
+		return evaluator.LocksFrom(at)
 	}
-	return r.state.LocksFrom(at)
+	return s.raft.state.LocksFrom(at)
 }
 
-// proposeSplit proposes the split that the map wants.
-func (r *Replica) proposeSplit() {
-	if !r.maySplit() {
-		return
+// propose proposes the split that the map wants.
+func (s *splitter) propose(evaluator *kv.Evaluator) {
+	if s.due(evaluator) && s.proposals.proposeInternal(s.raft, s.target.Split.Entry(s.raft.slots())) {
+		s.child, s.term = s.target.Split.Child, s.raft.term
 	}
-	split, index := r.members.target.Split, r.nextIndex()
-	if err := r.raft.Propose(split.Entry(r.Slots())); err != nil {
-		r.proposals.stalled = true
-		return
-	}
-	r.proposals.unlogged++
-	r.members.split.child, r.members.split.term = split.Child, r.term
-	r.proposals.proposed(nil, nil, r.term, index)
 }

@@ -49,28 +49,29 @@ func (r *Replica) handleAppend(m *raftpb.Message, out *Output) {
 		r.install(m, out)
 		return
 	}
-	r.window.append(m.GetEntries())
-	r.noteSplit(m.GetEntries())
-	r.proposals.number(m.GetEntries())
-	onlyCommit := r.stored.note(m)
-	if onlyCommit && len(m.GetEntries()) == 0 && r.stored.restart == (raftlog.SnapshotMark{}) {
+	r.raft.window.append(m.GetEntries())
+	r.split.noteEntries(m.GetEntries())
+	r.writes.proposals.number(m.GetEntries())
+	onlyCommit := r.raft.stored.note(m)
+	if onlyCommit && len(m.GetEntries()) == 0 && r.raft.stored.restart == (raftlog.SnapshotMark{}) {
 		// Nothing to write; the responses wait for what was written before.
 		r.await(m.GetResponses(), out)
 		return
 	}
-	r.emit(raftlog.Update{Shard: r.shard, Replica: r.id, Entries: m.GetEntries()}, m.GetResponses(), out)
+	r.emit(raftlog.Update{Shard: r.raft.shard, Replica: r.raft.id, Entries: m.GetEntries()}, m.GetResponses(), out)
 }
 
 // await holds responses back until the log batch of this pass, or the last one before it, is durable.
 func (r *Replica) await(responses []*raftpb.Message, out *Output) {
 	if len(responses) > 0 {
-		out.Awaiting = append(out.Awaiting, Awaiting{Replica: r, Responses: responses, stamp: r.currentStamp()})
+		out.Awaiting = append(out.Awaiting,
+			Awaiting{Replica: r, Responses: responses, stamp: r.Election.currentStamp()})
 	}
 }
 
 // emit adds an update to the log batch of this pass.
 func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *Output) {
-	r.stored.complete(&update)
+	r.raft.stored.complete(&update)
 	out.Updates = append(out.Updates, update)
 	r.await(responses, out)
 }
@@ -78,10 +79,11 @@ func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *
 // Durable delivers the responses that waited for an update, which is now on disk.
 func (r *Replica) Durable(a *Awaiting, out *Output) {
 	for _, m := range a.Responses {
-		if m.GetTo() == uint64(r.id) {
-			r.step(m)
+		if m.GetTo() == uint64(r.raft.id) {
+			r.trace.durable(m)
+			r.raft.step(m)
 			continue
 		}
-		out.Messages = append(out.Messages, Outgoing{Shard: r.shard, Message: m, Session: a.stamp.sessionOf(m)})
+		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m, Session: a.stamp.sessionOf(m)})
 	}
 }

@@ -55,43 +55,36 @@ func (t *Ticket) Term() katakv.Term { return t.term }
 // Applied returns the applied index of the state that the ticket stands for.
 func (t *Ticket) Applied() katakv.Index { return t.applied }
 
-// ticketed records what a replica has published.
-type ticketed struct {
-	grant     *grant // for the next tickets; nil: it must be built anew
-	published bool   // a ticket is published, and valid
-}
-
-// withdraw removes the published ticket. Call it before anything changes that the ticket says.
-func (r *Replica) withdraw() {
-	if r.ticketed.published {
-		r.ticketed.published = false
-		r.cfg.Tickets.Put(r.shard, nil)
+// withdrawTicket removes the published ticket. Call it before anything changes that the ticket says.
+func (l *Lease) withdrawTicket() {
+	if l.published {
+		l.published = false
+		l.cfg.Tickets.Put(l.raft.shard, nil)
 	}
 }
 
 // RenewTicket withdraws the ticket, and makes the next one name the promises behind the lease anew.
-func (r *Replica) RenewTicket() {
-	r.withdraw()
-	r.ticketed.grant = nil
+func (l *Lease) RenewTicket() {
+	l.withdrawTicket()
+	l.grant = nil
 }
 
 // putTicket publishes a ticket if this replica may have one. The engine must hold exactly what is applied.
-//
-// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them without
-// it. Other replicas may show those from then on, so the leader withdraws the ticket for its older state. No message of
-// this pass contains a later commit index than stored.hardState.
-func (r *Replica) putTicket() {
-	if uint64(r.state.Meta().Applied) < r.stored.hardState.GetCommit() {
-		r.withdraw()
+func (l *Lease) putTicket(keyPace *pace) {
+	// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them
+	// without it. Other replicas may show those from then on, so the leader withdraws the ticket for its older state.
+	// No message of this pass contains a later commit index than stored.hardState.
+	if uint64(l.raft.applied()) < l.raft.stored.hardState.GetCommit() {
+		l.withdrawTicket()
 		return
 	}
-	if r.ticketed.published || r.cfg.Tickets == nil || !r.mayLease() {
+	if l.published || l.cfg.Tickets == nil || !l.possible() {
 		return
 	}
-	r.ticketed.published = true
-	now := r.now()
-	r.cfg.Tickets.Put(r.shard, &Ticket{
-		grant: r.currentGrant(), applied: r.state.Meta().Applied, keyPace: r.clocks.keys,
-		walls: now.Walls, ahead: now.WallAhead(), recent: r.state.Recent(),
+	l.published = true
+	now := l.cfg.now()
+	l.cfg.Tickets.Put(l.raft.shard, &Ticket{
+		grant: l.currentGrant(), applied: l.raft.applied(), keyPace: *keyPace,
+		walls: now.Walls, ahead: now.WallAhead(), recent: l.raft.state.Recent(),
 	})
 }

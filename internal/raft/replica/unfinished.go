@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -46,7 +47,7 @@ type sighting struct {
 // LockedSince returns since when a transaction has locked keys of this shard, by the wall clock in milliseconds since
 // 1970. Zero means for less than some seconds, as far as this replica has seen, or that it does not lead.
 func (r *Replica) LockedSince() int64 {
-	if !r.leads || r.state.Meta().Transactions == 0 {
+	if !r.raft.leads || r.raft.state.Meta().Transactions == 0 {
 		return 0
 	}
 	return r.unfinished.lockedSince
@@ -55,27 +56,28 @@ func (r *Replica) LockedSince() int64 {
 // looksForUnfinished reports whether it is time to look for unfinished transactions. A replica without a leader may
 // have records of transactions that are long finished.
 func (r *Replica) looksForUnfinished() bool {
-	follows := !r.leads && r.leader != 0 && !r.quarantined
-	return r.state.Meta().Transactions > 0 && (r.evaluable || follows) && r.now().Monotonic >= r.unfinished.look
+	follows := !r.raft.leads && r.raft.leader != 0 && !r.raft.quarantined
+	return r.raft.state.Meta().Transactions > 0 && (r.writes.evaluable || follows) &&
+		r.cfg.now().Monotonic >= r.unfinished.look
 }
 
 // reportUnfinished reports the transactions that have not been finished in time. The engine must hold everything that
 // was applied.
 func (r *Replica) reportUnfinished(out *Output) error {
 	if !r.looksForUnfinished() {
-		if r.state.Meta().Transactions == 0 {
+		if r.raft.state.Meta().Transactions == 0 {
 			r.unfinished = unfinished{}
 		}
 		return nil
 	}
-	clocks, patience := r.now(), followerPatience
-	if r.leads {
+	clocks, patience := r.cfg.now(), followerPatience
+	if r.raft.leads {
 		patience = leaderPatience
 	}
 	now := clocks.Monotonic
-	all, err := r.state.Transactions(r.cfg.Engine)
+	all, err := r.raft.state.Transactions(r.cfg.Engine)
 	if err != nil {
-		return fmt.Errorf("%v: look for unfinished transactions: %w", r.shard, err)
+		return fmt.Errorf("%v: look for unfinished transactions: %w", r.raft.shard, err)
 	}
 	before := r.unfinished.seen
 	r.unfinished = unfinished{look: now + patience/4, seen: make(map[txn.ID]sighting, len(all))}
@@ -86,7 +88,7 @@ func (r *Replica) reportUnfinished(out *Output) error {
 		case !known:
 			s.first, s.last = clocks, now
 		case now >= s.last+pause:
-			s.last, s.pause = now, min(2*pause, maxUnfinishedPause)
+			s.last, s.pause = now, backoff.Exponential{Max: maxUnfinishedPause}.Next(pause)
 			out.Unfinished = append(out.Unfinished, t)
 		}
 		r.unfinished.seen[t.ID] = s

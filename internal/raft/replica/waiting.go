@@ -236,41 +236,41 @@ var inVain = command.Reply{Kind: command.ReplyNilArray}
 
 // mayWait makes a request wait if it has found no elements, and reports whether it did. If the request's time is over,
 // it sets the reply to inVain instead.
-func (r *Replica) mayWait(req *Request, replies []command.Reply) bool {
+func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 	if !req.waits() {
 		return false
 	}
 	op := &req.Operations[0]
-	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Once == nil || !r.evaluator.Recalled())
-	if !nothing || r.timedOut(req) {
+	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Once == nil || !w.evaluator.Recalled())
+	if !nothing || w.timedOut(req) {
 		if nothing {
 			replies[0] = inVain
 			if op.Once != nil {
-				r.evaluator.GivesUp(op, &inVain)
+				w.evaluator.GivesUp(op, &inVain)
 			}
 		}
-		r.waits.endFormer(req)
+		w.waits.endFormer(req)
 		return false
 	}
-	r.setEnd(req)
-	r.waits.add(req)
+	w.setEnd(req)
+	w.waits.add(req)
 	return true
 }
 
 // setEnd sets until when a request waits, if the router did not know this node's clock.
-func (r *Replica) setEnd(req *Request) {
+func (w *writePath) setEnd(req *Request) {
 	if timeout := req.Operations[0].Wait.Timeout; req.Until == 0 && timeout != 0 {
-		req.Until = r.now().Monotonic + timeout
+		req.Until = w.cfg.now().Monotonic + timeout
 	}
 }
 
 // settleWaits makes final how the last entry has changed the waits, and answers the requests that were replaced. Those
 // that wait for a group of a stream which has expired are evaluated again, and find that out. So are those that the
 // entry could not serve.
-func (r *Replica) settleWaits() {
-	again := r.waits.unserved
-	for _, gone := range r.waits.expired {
-		for _, l := range r.waits.byKey[gone.Key] {
+func (w *writePath) settleWaits() {
+	again := w.waits.unserved
+	for _, gone := range w.waits.expired {
+		for _, l := range w.waits.byKey[gone.Key] {
 			if l.group != "" {
 				again = append(again, l)
 			}
@@ -279,88 +279,86 @@ func (r *Replica) settleWaits() {
 	for _, l := range again {
 		for _, x := range l.waits {
 			if !x.over {
-				r.waits.end(x)
-				r.proposals.queue = append(r.proposals.queue, x.Request)
+				w.waits.end(x)
+				w.proposals.queue = append(w.proposals.queue, x.Request)
 			}
 		}
 	}
-	for _, req := range r.waits.settle() {
-		r.answered = append(r.answered, Completion{
-			Request: req, Err: katakv.Errorf(katakv.CodeTryAgain, "it was sent again"),
-		})
+	for _, req := range w.waits.settle() {
+		w.refuse(req, katakv.Errorf(katakv.CodeTryAgain, "it was sent again"))
 	}
 }
 
 // serveWaiting gives the elements of the keys that were changed since its last call to the requests that wait for them,
 // and appends these to requests. They may move elements to other keys, for which others wait. index is that of the
 // entry being made.
-func (r *Replica) serveWaiting(requests []evaluated, index katakv.Index) ([]evaluated, error) {
-	if r.waits.left == 0 {
+func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]evaluated, error) {
+	if w.waits.left == 0 {
 		return requests, nil
 	}
-	changed := r.evaluator.Changed()
+	changed := w.evaluator.Changed()
 	for len(changed) > 0 {
 		now := changed[0]
-		for _, l := range r.waits.byKey[now.Key] {
+		for _, l := range w.waits.byKey[now.Key] {
 			var err error
 			switch {
 			case l.takes && (l.of == now.Type || l.group != ""):
-				requests, err = r.serve(l, requests)
-			case l.of == now.Type && r.evaluator.MayHaveNewEntries(now.Key):
-				r.waits.wake(l, index)
+				requests, err = w.serve(l, requests)
+			case l.of == now.Type && w.evaluator.MayHaveNewEntries(now.Key):
+				w.waits.wake(l, index)
 			}
 			if err != nil {
 				return nil, err
 			}
 		}
 		// What was served has changed this key as well, but has left nothing there for others.
-		again := slices.DeleteFunc(r.evaluator.Changed(), func(c kv.Changed) bool { return c.Key == now.Key })
+		again := slices.DeleteFunc(w.evaluator.Changed(), func(c kv.Changed) bool { return c.Key == now.Key })
 		changed = append(changed[1:], again...)
 	}
 	return requests, nil
 }
 
 // claimsDue reports whether an evaluation is needed for the requests that wait for idle entries.
-func (r *Replica) claimsDue() bool {
-	return r.waits.claimsDue && r.waits.left > 0 && !r.proposals.stalled && r.mayEvaluate()
+func (w *writePath) claimsDue() bool {
+	return w.waits.claimsDue && w.waits.left > 0 && !w.raft.stalled && w.mayEvaluate()
 }
 
 // serveClaims gives pending entries that have become idle to the requests that wait for them, once for each tick.
-func (r *Replica) serveClaims(requests []evaluated) (_ []evaluated, err error) {
-	if !r.waits.claimsDue {
+func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error) {
+	if !w.waits.claimsDue {
 		return requests, nil
 	}
-	r.waits.claimsDue = false
-	for _, l := range r.waits.claiming {
-		if requests, err = r.serve(l, requests); err != nil {
+	w.waits.claimsDue = false
+	for _, l := range w.waits.claiming {
+		if requests, err = w.serve(l, requests); err != nil {
 			return nil, err
 		}
 	}
-	r.evaluator.Changed() // a claim leaves nothing new for others
+	w.evaluator.Changed() // a claim leaves nothing new for others
 	return requests, nil
 }
 
 // serve executes the requests of a line until one finds nothing, and appends the others to requests.
-func (r *Replica) serve(l *line, requests []evaluated) ([]evaluated, error) {
-	if r.members.target.Closed { // the next tick refuses them
+func (w *writePath) serve(l *line, requests []evaluated) ([]evaluated, error) {
+	if w.target.Closed { // the next tick refuses them
 		return requests, nil
 	}
 	for _, x := range l.waits {
 		if x.over {
 			continue
 		}
-		replies, err := r.evaluator.Execute(x.Operations)
+		replies, err := w.evaluator.Execute(x.Operations)
 		if err != nil {
 			return nil, err
 		}
 		if len(replies) == 0 {
-			r.waits.unserved = append(r.waits.unserved, l)
+			w.waits.unserved = append(w.waits.unserved, l)
 			break
 		}
 		if replies[0].NoElements() {
 			break
 		}
-		r.waits.end(x)
+		w.waits.end(x)
 		requests = append(requests, evaluated{Request: x.Request, replies: replies, bytes: replies[0].Bytes()})
 	}
 	return requests, nil

@@ -8,66 +8,66 @@ import (
 )
 
 // timedOut reports whether a request's deadline has passed, or its client no longer waits.
-func (r *Replica) timedOut(req *Request) bool {
-	return req.cancelled || req.Until != 0 && r.now().Monotonic >= req.Until
+func (w *writePath) timedOut(req *Request) bool {
+	return req.cancelled || req.Until != 0 && w.cfg.now().Monotonic >= req.Until
 }
 
 // endWaits answers the waiting requests whose time is over. This replica first makes sure that it still leads, since
 // another leader may have elements for them. If a request may be sent again, it is evaluated once more instead, so that
 // the log stores its reply. Reads are read once more.
-func (r *Replica) endWaits() {
-	if r.waits.left == 0 {
+func (w *writePath) endWaits() {
+	if w.waits.left == 0 {
 		return
 	}
-	r.waits.claimsDue = len(r.waits.claiming) > 0
-	if r.members.target.Closed { // they came before, and would take what the cluster itself writes
+	w.waits.claimsDue = len(w.waits.claiming) > 0
+	if w.target.Closed { // they came before, and would take what the cluster itself writes
 		takes := func(req *Request) bool { return req.Operations[0].Wait.Takes }
-		for _, req := range r.waits.remove(takes) {
-			r.answered = append(r.answered, Completion{Request: req, Index: r.Applied(), Err: katakv.Errorf(
+		for _, req := range w.waits.remove(takes) {
+			w.answered = append(w.answered, Completion{Request: req, Index: w.raft.applied(), Err: katakv.Errorf(
 				katakv.CodeClosed, "the cluster takes no writes any more, and this would take elements")})
 		}
 	}
 	var over []evaluated
-	for _, req := range r.waits.remove(r.timedOut) {
+	for _, req := range w.waits.remove(w.timedOut) {
 		if !req.Operations[0].Wait.Takes {
-			r.reads.queue = append(r.reads.queue, read{Request: req, waited: true})
+			w.reads.queue = append(w.reads.queue, read{Request: req, waited: true})
 			continue
 		}
 		if once := req.Operations[0].Once; once != nil && once.MayHaveOtherAttempts() {
-			r.proposals.queue = append(r.proposals.queue, req)
+			w.proposals.queue = append(w.proposals.queue, req)
 			continue
 		}
 		over = append(over, evaluated{Request: req, replies: []command.Reply{inVain}})
 	}
-	r.answerWithoutEntry(over, r.nextIndex()-1)
+	w.answerWithoutEntry(over, w.raft.nextIndex()-1)
 }
 
 // refuseWaits refuses all waiting requests with err, so that they wait elsewhere. The index tells their routers that
 // there was no stored reply.
-func (r *Replica) refuseWaits(err *katakv.Error, out []Completion) []Completion {
-	for _, req := range r.waits.remove(func(*Request) bool { return true }) {
-		out = append(out, Completion{Request: req, Index: r.Applied(), Err: err})
+func (w *writePath) refuseWaits(err *katakv.Error, out []Completion) []Completion {
+	for _, req := range w.waits.remove(func(*Request) bool { return true }) {
+		out = append(out, Completion{Request: req, Index: w.raft.applied(), Err: err})
 	}
 	return out
 }
 
 // Cancel answers a request whose client has gone, and forgets it, unless it is in the log already.
 func (r *Replica) Cancel(req *Request) {
-	found := r.waits.cancel(req)
-	if at := slices.Index(r.blocked.requests, req); at >= 0 {
+	found := r.writes.waits.cancel(req)
+	if at := slices.Index(r.writes.blocked.requests, req); at >= 0 {
 		found = true
-		r.blocked.requests = slices.Delete(r.blocked.requests, at, at+1)
+		r.writes.blocked.requests = slices.Delete(r.writes.blocked.requests, at, at+1)
 	}
 	if !found {
-		if at := slices.Index(r.proposals.queue, req); at >= 0 {
+		if at := slices.Index(r.writes.proposals.queue, req); at >= 0 {
 			found = true
-			r.proposals.queue = slices.Delete(r.proposals.queue, at, at+1)
+			r.writes.proposals.queue = slices.Delete(r.writes.proposals.queue, at, at+1)
 		}
 	}
 	switch {
 	case found:
-		r.answered = append(r.answered, Completion{Request: req, Err: katakv.Errorf(katakv.CodeClusterDown,
-			"the client has gone; nothing was changed")})
+		r.writes.refuse(req, katakv.Errorf(katakv.CodeClusterDown,
+			"the client has gone; nothing was changed"))
 	case req.waits() && !req.Operations[0].Wait.Takes:
 		req.cancelled = true // it is being read
 	}

@@ -39,8 +39,8 @@ func TestConsumersAreServedInOrder(t *testing.T) {
 	a.submit(do("set", "x", "y"), add("2-0"))
 	a.sync()
 	a.expect(second, "s 2-0 f v2-0    ")
-	if a.waits.left != 0 {
-		t.Errorf("%d requests wait", a.waits.left)
+	if a.writes.waits.left != 0 {
+		t.Errorf("%d requests wait", a.writes.waits.left)
 	}
 }
 
@@ -65,8 +65,8 @@ func TestConsumersHearThatTheirGroupIsGone(t *testing.T) {
 		if got := a.replies(consumer)[0]; got.Kind != command.ReplyError || got.Err.Code != tt.want {
 			t.Errorf("%s: got %+v, want %v", name, got, tt.want)
 		}
-		if a.waits.left != 0 {
-			t.Errorf("%s: %d requests wait", name, a.waits.left)
+		if a.writes.waits.left != 0 {
+			t.Errorf("%s: %d requests wait", name, a.writes.waits.left)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (w *waits) takeWoken(applied katakv.Index) (ready []read) {
 
 // awaitEntries makes a read wait if it has found nothing, and reports whether it did. If its time is over, that is its
 // answer. A read that has waited before goes on waiting if another type of value has taken the place of the stream.
-func (r *Replica) awaitEntries(q read, replies []command.Reply, out *Output) bool {
+func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) bool {
 	req := q.Request
 	if !req.waits() {
 		return false
@@ -61,26 +61,26 @@ func (r *Replica) awaitEntries(q read, replies []command.Reply, out *Output) boo
 	if q.waited && replies[0].WrongType() {
 		replies[0] = inVain
 	}
-	if !replies[0].NoElements() || r.timedOut(req) {
+	if !replies[0].NoElements() || w.timedOut(req) {
 		return false
 	}
-	if !r.leads {
-		out.Completions = append(out.Completions, Completion{Request: req, Err: r.notLeader()})
+	if !w.raft.leads {
+		out.refuse(req, w.raft.notLeader())
 		return true
 	}
-	r.setEnd(req)
-	x := r.waits.add(req)
-	r.waits.settle()
-	if r.evaluator == nil {
+	w.setEnd(req)
+	x := w.waits.add(req)
+	w.waits.settle()
+	if w.evaluator == nil {
 		return true
 	}
 	// Entries that were proposed before are not in the engine yet.
 	op, last := &req.Operations[0], katakv.Index(0)
 	for i := range op.Wait.Keys {
-		last = max(last, r.evaluator.PendingChange(kv.WaitedKey(op.DB, op.Key(i))))
+		last = max(last, w.evaluator.PendingChange(kv.WaitedKey(op.DB, op.Key(i))))
 	}
 	if last > 0 {
-		r.waits.wakeOne(x, last)
+		w.waits.wakeOne(x, last)
 	}
 	return true
 }

@@ -30,8 +30,8 @@ func TestWaitingReadsAllGetWhatComes(t *testing.T) {
 	a.expect(first, "x")
 	a.expect(second, "x")
 	a.expect(other, "")
-	if a.waits.left != 1 {
-		t.Errorf("%d requests wait, want 1", a.waits.left)
+	if a.writes.waits.left != 1 {
+		t.Errorf("%d requests wait, want 1", a.writes.waits.left)
 	}
 }
 
@@ -73,8 +73,8 @@ func TestAWaitingReadIsCancelledWhileItIsRead(t *testing.T) {
 	a.Submit(gone, &Output{})
 	a.Cancel(gone)
 	a.sync()
-	if a.expect(gone, "nil"); a.waits.left != 0 {
-		t.Errorf("%d requests wait", a.waits.left)
+	if a.expect(gone, "nil"); a.writes.waits.left != 0 {
+		t.Errorf("%d requests wait", a.writes.waits.left)
 	}
 }
 

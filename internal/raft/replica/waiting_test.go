@@ -76,8 +76,8 @@ func TestTheLongestWaitingIsServedFirst(t *testing.T) {
 	a.expect(last, "next b ")
 	length := a.submit(do("exists", "q", "next"))
 	a.sync()
-	if n := a.replies(length)[0].Int; n != 0 || a.waits.left != 0 {
-		t.Errorf("%d keys are left, and %d wait", n, a.waits.left)
+	if n := a.replies(length)[0].Int; n != 0 || a.writes.waits.left != 0 {
+		t.Errorf("%d keys are left, and %d wait", n, a.writes.waits.left)
 	}
 }
 
@@ -326,7 +326,7 @@ func TestNobodyWaitsForElementsOfAClosedCluster(t *testing.T) {
 	a := newAlone(t)
 	taker := a.submit(do("blpop", "q", "0"))
 	a.sync()
-	closed := a.members.target
+	closed := a.target
 	closed.Closed = true
 	a.SetMembers(closed)
 	a.submit(do("rpush", "q", "a")) // even before the next tick

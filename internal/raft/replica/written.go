@@ -25,13 +25,13 @@ type written struct {
 func (r *Replica) ReportWritten(wanted bool) {
 	if r.written.wanted != wanted {
 		r.written = written{wanted: wanted}
-		r.Wake()
+		r.quiescence.wake()
 	}
 }
 
 // noteWritten adds the keys of an applied entry to the next report.
 func (r *Replica) noteWritten(e *raftpb.Entry) {
-	if !r.written.wanted || !r.leads {
+	if !r.written.wanted || !r.raft.leads {
 		return
 	}
 	w := &r.written.next
@@ -46,18 +46,18 @@ func (r *Replica) noteWritten(e *raftpb.Entry) {
 // reportWritten adds the report of this pass to out: one for each pass that has applied something, and a first one for
 // each term.
 func (r *Replica) reportWritten(out *Output) {
-	if !r.written.wanted || !r.leads {
+	if !r.written.wanted || !r.raft.leads {
 		r.written.next = wire.Written{}
 		return
 	}
-	w, term, applied := &r.written.next, katakv.Term(r.raft.BasicStatus().GetTerm()), r.state.Meta().Applied
+	w, term, applied := &r.written.next, katakv.Term(r.raft.BasicStatus().GetTerm()), r.raft.applied()
 	if w.Term != term {
 		w.Term, w.After = term, applied
 	} else if w.After == applied {
 		return
 	}
 	report := *w
-	report.Shard, report.Index = r.shard, applied
+	report.Shard, report.Index = r.raft.shard, applied
 	if report.All {
 		report.Keys = nil
 	}
