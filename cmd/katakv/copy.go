@@ -91,7 +91,7 @@ func (f *copyFlags) copy(ctx context.Context, c keycopy.Config, explain func(err
 	progress, err := keycopy.Run(ctx, c)
 	switch {
 	case interrupted(ctx):
-		err = errors.New("interrupted; start it again to go on")
+		err = errors.New("interrupted; run the command again to resume")
 		if f.state != nil {
 			err = fmt.Errorf("%w (%s)", err, f.state.path)
 		}
@@ -133,12 +133,12 @@ type importAnswer struct {
 func (f *copyFlags) report(s *keycopy.Switch, p keycopy.Progress, err error) error {
 	f.display.end()
 	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {
-		err = fmt.Errorf("%d keys are not taken", p.Refused)
+		err = fmt.Errorf("%d keys were rejected", p.Refused)
 	}
 	if errors.Is(err, keycopy.ErrInUse) {
 		err = fmt.Errorf("%w; --overwrite allows that", err)
 		if f.command == "import" {
-			err = fmt.Errorf("%w, and --database names another one, for a URL with a database", err)
+			err = fmt.Errorf("%w, or choose another target database with --database", err)
 		}
 	}
 	if errors.Is(err, keycopy.ErrSourceChanged) {

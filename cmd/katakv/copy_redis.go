@@ -60,15 +60,14 @@ func (f *redisFlags) source(url string) (remote.Server, error) {
 		source.Sentinels.Password = password
 	}
 	if source.User != "" && source.Password == "" {
-		return source, usagef("there is no password for user %s of the Redis: it belongs into $%s, "+
-			"or into a file that --%s names",
+		return source, usagef("no password for Redis user %s: set $%s or --%s",
 			source.User, config.EnvName(redisPasswordVariable), redisPasswordFileVariable)
 	}
 	if f.files == (secure.Files{}) {
 		return source, nil
 	}
 	if source.TLS == nil {
-		return source, usagef("--redis-ca, --redis-cert and --redis-key go with rediss://")
+		return source, usagef("--redis-ca, --redis-cert and --redis-key require a rediss:// URL")
 	}
 	if source.TLS, err = secure.ReadClientConfig(f.files, "--redis-"); err != nil {
 		return source, &usageError{err}
@@ -98,11 +97,11 @@ func explainRedis(err error, source remote.Server, rules string) error {
 			config.EnvName(sentinelPasswordVariable))
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return fmt.Errorf("%w: name the authority's certificates with --redis-ca", err)
+		return fmt.Errorf("%w: pass the CA certificate with --redis-ca", err)
 	}
 	alert, ok := errors.AsType[*net.OpError](err)
 	if ok && alert.Op == "remote error" || closedWithoutCertificate(err, source) {
-		return fmt.Errorf("%w: name a certificate that the Redis accepts with --redis-cert and --redis-key", err)
+		return fmt.Errorf("%w: pass a client certificate that Redis accepts with --redis-cert and --redis-key", err)
 	}
 	reply, ok := errors.AsType[*client.ReplyError](err)
 	if !ok {
@@ -110,14 +109,14 @@ func explainRedis(err error, source remote.Server, rules string) error {
 	}
 	switch reply.Prefix {
 	case "NOPERM":
-		return fmt.Errorf("%s: the user of the Redis needs what ACL SETUSER NAME %s gives", reply.Text, rules)
+		return fmt.Errorf("%s: grant the Redis user these permissions: ACL SETUSER NAME %s", reply.Text, rules)
 	case "NOAUTH", "WRONGPASS":
-		return fmt.Errorf("the Redis answers %s: put its password into $%s, or into a file that --%s names; "+
-			"the user, unless it is the default one, stands in the URL", reply.Text,
+		return fmt.Errorf("authentication to Redis failed (%s): "+
+			"set $%s or --%s, and put the user name, if any, into the URL", reply.Text,
 			config.EnvName(redisPasswordVariable), redisPasswordFileVariable)
 	case "NOREPLICAS":
-		return fmt.Errorf("the Redis answers %s: it was closed for writes, and takes them again after "+
-			"CONFIG SET min-slaves-to-write 0", reply.Text)
+		return fmt.Errorf("the Redis rejects writes (%s): "+
+			"after a cutover, make it writable with CONFIG SET min-slaves-to-write 0", reply.Text)
 	}
 	return err
 }
@@ -156,12 +155,12 @@ func (s *importState) lock() (release func(), err error) {
 	for {
 		file, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("open its lock: %w", err)
+			return nil, fmt.Errorf("lock the state file: %w", err)
 		}
 		// Other errors are ignored, since network file systems may not support locks.
 		if err := filelock.Try(file); errors.Is(err, filelock.ErrHeld) {
 			_ = file.Close()
-			return nil, fmt.Errorf("another import runs, which has locked %s: end it with Ctrl-C first", name)
+			return nil, fmt.Errorf("another import or export has locked %s: stop it first", name)
 		}
 		if !unlinked(file) {
 			return func() {
@@ -190,17 +189,17 @@ func (s *importState) load(restart bool) (keycopy.State, error) {
 		return keycopy.State{}, nil
 	}
 	if err != nil {
-		return keycopy.State{}, fmt.Errorf("read its progress: %w", err)
+		return keycopy.State{}, fmt.Errorf("read the state file: %w", err)
 	}
 	var file importStateFile
 	if err := json.Unmarshal(data, &file); err != nil || file.Version != importStateVersion {
-		return keycopy.State{}, fmt.Errorf("%s does not hold the progress of an import: remove it, "+
-			"or begin anew with --restart", s.path)
+		return keycopy.State{}, fmt.Errorf("%s is not a valid state file: remove it, or start over with --restart",
+			s.path)
 	}
 	if own := s.file(file.State); own.Source != file.Source || own.SourceDatabase != file.SourceDatabase ||
 		own.Database != file.Database || own.Cluster != file.Cluster {
 		return keycopy.State{}, fmt.Errorf("%s belongs to another source, database or cluster: "+
-			"name another file with --state, or begin anew with --restart", s.path)
+			"choose another file with --state, or start over with --restart", s.path)
 	}
 	return file.State, nil
 }
@@ -208,7 +207,7 @@ func (s *importState) load(restart bool) (keycopy.State, error) {
 // remove removes the file after a switch: the cluster is ahead of the source now, and must not follow it again.
 func (s *importState) remove() error {
 	if err := os.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove the progress of the import, which is over: %w", err)
+		return fmt.Errorf("remove the state file: %w", err)
 	}
 	return nil
 }
@@ -220,7 +219,7 @@ func (s *importState) save(state keycopy.State) error {
 		return err
 	}
 	if err := disk.Replace(s.path, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write the progress of the import: %w", err)
+		return fmt.Errorf("write the state file: %w", err)
 	}
 	return nil
 }

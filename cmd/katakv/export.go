@@ -89,7 +89,7 @@ func (f *exportFlags) run(ctx context.Context, url string, c keycopy.Config) err
 		}
 		defer release()
 	} else if f.writersStopped || f.withoutRefused || f.restart || f.statePath != "" {
-		return usagef("--writers-stopped, --without-refused, --state and --restart go with --follow or --switch")
+		return usagef("--writers-stopped, --without-refused, --state and --restart require --follow or --switch")
 	}
 	if c.Target, err = exporter.ToRedis(ctx, redis); err != nil {
 		return fmt.Errorf("export: %w", explainRedis(err, redis, exportRules))

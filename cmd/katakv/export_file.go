@@ -22,7 +22,7 @@ const exportRequestTimeout = 20 * time.Second
 // runFile writes an RDB file.
 func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.follow || f.switchOver {
-		return usagef("--follow and --switch go with the URL of a server, not with a file")
+		return usagef("--follow and --switch require a server URL, not a file")
 	}
 	if _, err := os.Stat(name); !f.overwrite && !errors.Is(err, fs.ErrNotExist) {
 		return f.report(nil, keycopy.Progress{}, fmt.Errorf("%s exists: --overwrite replaces it", name))

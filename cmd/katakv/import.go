@@ -141,16 +141,16 @@ func (f *importFlags) source(url string) (remote.Server, error) {
 	}
 	switch {
 	case f.writersStopped && !f.switchOver:
-		return source, usagef("--writers-stopped goes with --switch")
+		return source, usagef("--writers-stopped requires --switch")
 	case f.withoutRefused && !f.switchOver:
-		return source, usagef("--without-refused goes with --switch")
+		return source, usagef("--without-refused requires --switch")
 	case f.aofBase:
-		return source, usagef("--aof-base goes with a file, not with the URL of a server")
+		return source, usagef("--aof-base requires a file, not a server URL")
 	case f.database == remote.AllDatabases:
 	case source.Database == remote.AllDatabases:
 		return source, usagef("--database: name the source's database in the URL, as redis://HOST:PORT/0")
 	case f.database < 0 || f.database > 15:
-		return source, usagef("--database: a cluster has 0 to 15")
+		return source, usagef("--database must be from 0 to 15")
 	}
 	return source, nil
 }
@@ -192,7 +192,7 @@ const completeRDBAdvice = "Get a complete RDB file from the running server with 
 // runFile imports an RDB file.
 func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
-		return usagef("--look, --switch, --events and --database go with the URL of a server, not with a file")
+		return usagef("--look, --switch, --events and --database require a server URL, not a file")
 	}
 	info, err := os.Stat(name)
 	if err != nil {
@@ -213,7 +213,7 @@ func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	progress, err := importer.LoadFile(ctx, file, c)
 	switch {
 	case interrupted(ctx):
-		err = errors.New("interrupted; it begins anew when it is started again")
+		err = errors.New("interrupted; run the command again to start over")
 	case errors.Is(err, importer.ErrAOFBase):
 		err = fmt.Errorf("%w. %s. To import this file anyway, add --aof-base", err, completeRDBAdvice)
 	case errors.Is(err, rdb.ErrAOF):

@@ -97,7 +97,7 @@ func surveyText(s *importer.Survey, rate int64) string {
 			secondsText(float64(s.Bytes)/float64(rate)), config.FormatBytes(rate))
 	}
 	if !s.Follows {
-		b.WriteString("It does not know PSYNC: set notify-keyspace-events to KA, and import with --events.\n")
+		b.WriteString("It does not support PSYNC: set notify-keyspace-events to KA, and import with --events.\n")
 	}
 	if s.CommandsUnknown {
 		b.WriteString("It does not report INFO commandstats, so the commands in use were not checked.\n")
@@ -128,15 +128,16 @@ func importText(command string, s *keycopy.Switch, p keycopy.Progress) string {
 	if s == nil || s.Closed == 0 {
 		return b.String()
 	}
-	_, _ = fmt.Fprintf(&b, "The %s has everything. Let the clients use it now.\n", targetNames[command])
+	_, _ = fmt.Fprintf(&b, "Cutover complete. Point the clients to the %s now.\n", targetNames[command])
 	if command == "export" && len(s.Reopen) > 0 {
-		_, _ = fmt.Fprintf(&b, "The cluster has refused writes for %.1f s, and will until this:\n  %s --addr %s\n",
+		_, _ = fmt.Fprintf(&b, "The cluster has been read-only for %.1f s. "+
+			"To make it writable again:\n  %s --addr %s\n",
 			s.Closed.Seconds(), strings.Join(s.Reopen[0].Words, " "), s.Reopen[0].Addr)
 		return b.String()
 	}
 	if len(s.Reopen) > 0 {
-		_, _ = fmt.Fprintf(&b, "The source has refused writes for %.1f s, and will until it restarts. "+
-			"To go back, let it take them again:\n", s.Closed.Seconds())
+		_, _ = fmt.Fprintf(&b, "The source has rejected writes for %.1f s, and will until it restarts. "+
+			"To roll back, make it writable again:\n", s.Closed.Seconds())
 	}
 	for _, command := range s.Reopen {
 		flags := "-s " + command.Addr

@@ -83,7 +83,7 @@ func TestImportsOfTheSameProgressExcludeEachOther(t *testing.T) {
 		var stdout, stderr bytes.Buffer
 		args := []string{"import", "redis://127.0.0.1:1", "--addr", "127.0.0.1:1", "--switch", "--state", state.path}
 		code := run(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
-		if out := stderr.String(); code != exitFailure || !strings.Contains(out, "another import runs") {
+		if out := stderr.String(); code != exitFailure || !strings.Contains(out, "another import or export has locked") {
 			t.Errorf("got exit code %d and %q", code, out)
 		}
 		release()

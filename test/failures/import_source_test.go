@@ -269,7 +269,7 @@ func (p *importing) interrupt(t *testing.T) {
 
 func (p *importing) wantSuccess(t *testing.T) {
 	t.Helper()
-	harness.Eventually(t, func() error { return p.said("has everything") })
+	harness.Eventually(t, func() error { return p.said("Cutover complete") })
 	if err := p.Wait(); err != nil {
 		t.Fatal(err)
 	}

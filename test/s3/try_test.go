@@ -56,7 +56,7 @@ func TestTry(t *testing.T) {
 	for _, c := range []struct{ url, want string }{
 		{"s3://" + bucket + "?style=path&endpoint=http://" + deaf, "no server listens at " + deaf},
 		{"s3://other?style=path&endpoint=http://" + gateway, gateway + ` has no bucket "other"`},
-		{"s3://" + bucket + "?style=path&endpoint=" + plainAddress, plainAddress + " does not speak TLS: write endpoint=http://" + plainAddress},
+		{"s3://" + bucket + "?style=path&endpoint=" + plainAddress, plainAddress + " does not use TLS: for plain HTTP, write endpoint=http://" + plainAddress},
 		{"s3://" + bucket + "?style=path&endpoint=" + tls.URL, "certificate"},
 	} {
 		if err := try(c.url); err == nil || !strings.Contains(archive.Cause(err), c.want) || strings.Contains(archive.Cause(err), "try/n1") {
@@ -72,7 +72,7 @@ func TestTry(t *testing.T) {
 		return true
 	})
 	broken.Store(&portal)
-	if err := archive.New(good, 7, nil).Try(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "does not speak S3's protocol") {
+	if err := archive.New(good, 7, nil).Try(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "returned no ETag") {
 		t.Errorf("a page instead of an answer: got %v", err)
 	}
 	released := make(chan struct{})

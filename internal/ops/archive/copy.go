@@ -102,7 +102,7 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if c.folder() != named.folder() || !c.Slots.Valid() || c.Parts < 1 {
-		return nil, fmt.Errorf("%s: it describes no copy of %v", name, named.Shard)
+		return nil, fmt.Errorf("%s: not a base copy of %v", name, named.Shard)
 	}
 	return c, nil
 }

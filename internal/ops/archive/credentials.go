@@ -63,7 +63,7 @@ func localCredentials(cc *credentials.CredContext) (credentials.Value, error) {
 		err = errors.New("it has no aws_access_key_id and aws_secret_access_key")
 	}
 	if err != nil {
-		return value, fmt.Errorf("read the keys of the archive from %s: %w", path, err)
+		return value, fmt.Errorf("read S3 credentials from %s: %w", path, err)
 	}
 	return value, nil
 }

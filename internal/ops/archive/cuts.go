@@ -55,7 +55,7 @@ const (
 func cutsName(t time.Time) string { return cutsFolder + t.UTC().Format(cutsFormat) }
 
 // ErrNoCut says that an archive has no moment to which it can be restored, at or before the one that was asked for.
-var ErrNoCut = errors.New("the archive has no moment so early")
+var ErrNoCut = errors.New("the archive has no restore point that early")
 
 // CutsBefore calls visit with the cuts at or before a moment, newest first, until visit returns false. What it is given
 // in s is from the time of the cut.
@@ -181,7 +181,7 @@ func (a *Archive) readCuts(ctx context.Context, first time.Time) (*Cuts, error) 
 	}
 	for i := range found.Cuts {
 		if i > 0 && !found.Cuts[i].Time.After(found.Cuts[i-1].Time) {
-			return nil, fmt.Errorf("%s: its cuts are in no order", name)
+			return nil, fmt.Errorf("%s: its restore points are out of order", name)
 		}
 	}
 	return found, nil

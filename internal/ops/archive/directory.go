@@ -88,7 +88,7 @@ func (d *Directory) Put(ctx context.Context, name string, data []byte) error {
 // write writes a file under a temporary name of its own, since two nodes may store the same object at a time.
 func (d *Directory) write(path string, data []byte) error {
 	if _, err := os.Stat(d.root); err != nil {
-		return fmt.Errorf("the directory of the archive: %w", err)
+		return fmt.Errorf("archive directory: %w", err)
 	}
 	unfinished := filepath.Join(d.root, unfinishedFolder)
 	if err := os.Mkdir(unfinished, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -158,7 +158,7 @@ func (d *Directory) Get(ctx context.Context, name string) ([]byte, error) {
 			return nil, err
 		}
 		if !info.Mode().IsRegular() || info.Size() > maxObjectBytes {
-			return nil, fmt.Errorf("%s, of %d bytes, is no object of an archive", path, info.Size())
+			return nil, fmt.Errorf("%s (%d bytes) is not an archive object", path, info.Size())
 		}
 		return os.ReadFile(path)
 	})
@@ -185,7 +185,7 @@ func (d *Directory) List(
 	ctx context.Context, prefix, after string, visit func(name string, size int64) bool,
 ) error {
 	if _, err := do(ctx, d, func() (fs.FileInfo, error) { return os.Stat(d.root) }); err != nil {
-		return fmt.Errorf("the directory of the archive: %w", err)
+		return fmt.Errorf("archive directory: %w", err)
 	}
 	l := &listing{directory: d, prefix: prefix, after: after, visit: visit}
 	return l.list(ctx, prefix[:strings.LastIndexByte(prefix, '/')+1])

@@ -40,7 +40,7 @@ const wordPlain = "plain"
 func ReadKeys(path string) (*Keys, error) {
 	data, err := textfile.Read(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the keys of the archive: %w", err)
+		return nil, fmt.Errorf("read the archive's encryption keys: %w", err)
 	}
 	k, err := parseKeys(data)
 	if err != nil {
@@ -63,7 +63,8 @@ func parseKeys(data []byte) (*Keys, error) {
 		}
 		key := make([]byte, hex.DecodedLen(len(line)))
 		if _, err := hex.Decode(key, line); err != nil || len(key) != keyBytes {
-			return nil, fmt.Errorf("line %d is no key of 64 hexadecimal digits: make one by openssl rand -hex 32",
+			return nil, fmt.Errorf("line %d is not a key of 64 hexadecimal digits: "+
+				"generate one with openssl rand -hex 32",
 				number)
 		}
 		k.keys = append(k.keys, key)
@@ -72,9 +73,10 @@ func parseKeys(data []byte) (*Keys, error) {
 	case lines.Err() != nil:
 		return nil, lines.Err()
 	case len(k.keys) == 0:
-		return nil, errors.New("there is no key: make one by openssl rand -hex 32")
+		return nil, errors.New("the file has no key: generate one with openssl rand -hex 32")
 	case len(k.keys) > maxKeys:
-		return nil, fmt.Errorf("%d keys: at most %d are tried for an object", len(k.keys), maxKeys)
+		return nil, fmt.Errorf("the file has %d keys, and the limit is %d: remove those that are no longer used",
+			len(k.keys), maxKeys)
 	}
 	return k, nil
 }
@@ -103,7 +105,7 @@ func (k *Keys) decrypt(data, bound []byte) ([]byte, error) {
 			return body, nil
 		}
 	}
-	return nil, errors.New("it was encrypted with another key: add that to the file of keys")
+	return nil, errors.New("it was encrypted with another key: add that key to archive-key-file")
 }
 
 // objectCipher derives the key of one object from its salt. No key is used twice, so the nonce may always be the same.

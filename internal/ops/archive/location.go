@@ -44,8 +44,8 @@ const (
 
 const defaultEndpoint = "s3.amazonaws.com"
 
-var errSecretInURL = errors.New("an archive's URL holds no keys, since everybody can see it: put them into each " +
-	"node's environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or the file that AWS_SHARED_CREDENTIALS_FILE names")
+var errSecretInURL = errors.New("the archive URL must not contain credentials, because it is not secret: " +
+	"put them into each node's environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or AWS_SHARED_CREDENTIALS_FILE")
 
 // ParseLocation reads where an archive is. A directory is an absolute path, or file:///PATH. S3's protocol is
 // s3://BUCKET/PREFIX with these parameters, all of which may be left out:
@@ -60,8 +60,8 @@ func ParseLocation(text string) (Location, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		return Location{}, errors.New("an archive's URL that cannot be read: write s3://BUCKET/PREFIX, or the path " +
-			"of a directory") // url.Error would repeat the text, which may hold a password
+		return Location{}, errors.New("invalid archive URL: write s3://BUCKET/PREFIX, or the path of a " +
+			"directory") // url.Error would repeat the text, which may hold a password
 	}
 	switch {
 	case u.User != nil:
@@ -69,10 +69,10 @@ func ParseLocation(text string) (Location, error) {
 	case u.Scheme == "file" && u.Host == "" && u.RawQuery == "" && filepath.IsAbs(u.Path):
 		return directoryLocation(u.Path)
 	case u.Scheme != "s3" || u.Opaque != "" || u.Fragment != "":
-		return Location{}, fmt.Errorf("no archive can be at %q: write s3://BUCKET/PREFIX, or the absolute path of a "+
-			"directory that all nodes share", text)
+		return Location{}, fmt.Errorf("invalid archive location %q: "+
+			"write s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes share", text)
 	case u.Host == "":
-		return Location{}, errors.New("an archive's URL without a bucket: write s3://BUCKET/PREFIX")
+		return Location{}, errors.New("the archive URL has no bucket: write s3://BUCKET/PREFIX")
 	}
 	l := Location{Bucket: u.Host, Endpoint: defaultEndpoint, Every: defaultEvery}
 	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
@@ -86,7 +86,7 @@ func ParseLocation(text string) (Location, error) {
 
 func directoryLocation(dir string) (Location, error) {
 	if dir = path.Clean(dir); dir == "/" {
-		return Location{}, errors.New("an archive cannot be in /: name a directory of its own")
+		return Location{}, errors.New("the archive cannot be the root directory: use a dedicated directory")
 	}
 	return Location{Directory: dir, Every: defaultEvery}, nil
 }
@@ -94,7 +94,7 @@ func directoryLocation(dir string) (Location, error) {
 func (l *Location) setParameters(query string) error {
 	parameters, err := url.ParseQuery(query)
 	if err != nil {
-		return errors.New("an archive's URL whose parameters cannot be read")
+		return errors.New("invalid parameters in the archive URL: write ?NAME=VALUE&NAME=VALUE")
 	}
 	for name, values := range parameters {
 		value := values[len(values)-1]
@@ -107,18 +107,18 @@ func (l *Location) setParameters(query string) error {
 			l.Region = value
 		case "style":
 			if value != "path" && value != "host" {
-				return fmt.Errorf("style=%s of an archive's URL: write path or host", value)
+				return fmt.Errorf("invalid style=%s in the archive URL: write path or host", value)
 			}
 			l.Style = value
 		case "every":
 			if l.Every, err = time.ParseDuration(value); err != nil || l.Every < defaultEvery || l.Every > maxEvery {
-				return fmt.Errorf("every=%s of an archive's URL: write 1s to %v", value, maxEvery)
+				return fmt.Errorf("invalid every=%s in the archive URL: write 1s to %v", value, maxEvery)
 			}
 		default:
 			if lower := strings.ToLower(name); strings.Contains(lower, "key") || strings.Contains(lower, "secret") {
 				return errSecretInURL
 			}
-			return fmt.Errorf("an archive's URL knows endpoint, region, style and every, but not %q", name)
+			return fmt.Errorf("unknown archive URL parameter %q: use endpoint, region, style or every", name)
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func (l *Location) setEndpoint(text string) error {
 	}
 	if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" ||
 		u.Scheme != "http" && u.Scheme != "https" {
-		return errors.New("the endpoint of an archive's URL: write HOST, HOST:PORT or http://HOST:PORT")
+		return errors.New("invalid endpoint in the archive URL: write HOST, HOST:PORT or http://HOST:PORT")
 	}
 	l.Endpoint, l.Insecure = u.Host, u.Scheme == "http"
 	return nil

@@ -62,7 +62,7 @@ var (
 // seal returns the object for a body.
 func seal(name string, body []byte, keys *Keys) ([]byte, error) {
 	if len(body) > MaxBodyBytes {
-		return nil, fmt.Errorf("%s: %d bytes, and %d are the most", name, len(body), MaxBodyBytes)
+		return nil, fmt.Errorf("%s: %d bytes exceed the limit of %d", name, len(body), MaxBodyBytes)
 	}
 	object := append(make([]byte, 0, len(body)/2+128), magic...)
 	object = append(object, objectVersion, 0)
@@ -100,17 +100,17 @@ func openBody(name string, object []byte, keys *Keys) ([]byte, error) {
 	}
 	version, flags, packed := object[len(magic)], object[headerBytes-1], object[headerBytes:end]
 	if version != objectVersion || flags&^flagEncrypted != 0 {
-		return nil, fmt.Errorf("it has version %d and flags %#x: a newer release wrote it, and is needed to read it",
+		return nil, fmt.Errorf("unsupported version %d or flags %#x: read it with a newer release",
 			version, flags)
 	}
 	switch {
 	case flags&flagEncrypted == 0:
 		if keys != nil && !keys.plain {
-			return nil, fmt.Errorf("it is not encrypted: if it is from before there was a key, add a line %q to the "+
-				"file of keys", wordPlain)
+			return nil, fmt.Errorf("it is not encrypted: "+
+				"if it was written before encryption was enabled, add a line %q to archive-key-file", wordPlain)
 		}
 	case keys == nil:
-		return nil, errors.New("it is encrypted: name the file of keys by archive-key-file")
+		return nil, errors.New("it is encrypted: set archive-key-file")
 	default:
 		var err error
 		if packed, err = keys.decrypt(packed, bound(object, name)); err != nil {

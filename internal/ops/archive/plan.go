@@ -47,7 +47,7 @@ func (e *MissingError) Error() string {
 	for i, problem := range e.Problems {
 		texts[i] = problem.Error()
 	}
-	return fmt.Sprintf("the moment %s cannot be restored: %s", e.Moment.Format(time.RFC3339Nano),
+	return fmt.Sprintf("restore point %s cannot be restored: %s", e.Moment.Format(time.RFC3339Nano),
 		strings.Join(texts, "; "))
 }
 

@@ -41,7 +41,7 @@ func (s *s3) explain(err error) error {
 	case code == minio.NoSuchBucket:
 		return fmt.Errorf("%s has no bucket %q: %w", s.endpoint, s.bucket, err)
 	case code != "":
-		return fmt.Errorf("%s refuses this for bucket %q: %w (%s)", s.endpoint, s.bucket, err, code)
+		return fmt.Errorf("%s rejected the request for bucket %q: %w (%s)", s.endpoint, s.bucket, err, code)
 	}
 	if request, ok := errors.AsType[*url.Error](err); ok { // it would name the object and the parameters
 		err = request.Err
@@ -53,7 +53,7 @@ func (s *s3) explain(err error) error {
 	case errors.Is(err, errStalled), errors.As(err, &timed) && timed.Timeout():
 		return fmt.Errorf("%s does not answer: %w", s.endpoint, err)
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return fmt.Errorf("%s does not speak TLS: write endpoint=http://%[1]s if that is meant", s.endpoint)
+		return fmt.Errorf("%s does not use TLS: for plain HTTP, write endpoint=http://%[1]s", s.endpoint)
 	case errors.Is(err, errHungUp):
 		return fmt.Errorf("%s: %w", s.endpoint, err)
 	}

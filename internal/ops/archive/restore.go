@@ -90,7 +90,7 @@ func (a *Archive) rebuild(
 ) (err error) {
 	path := filepath.Join(dir, engineName)
 	if err := errors.Join(os.RemoveAll(path), os.MkdirAll(path, 0o700)); err != nil {
-		return fmt.Errorf("make a directory to restore in: %w", err)
+		return fmt.Errorf("create the restore's working directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(path)) }()
 	e, err := pebble.Open(path, pebble.Options{Fatal: o.Fatal})

@@ -394,7 +394,7 @@ func TestVerifyFindsAnotherState(t *testing.T) {
 	must(t, err)
 	p, err = c.archive.PlanVerify(t.Context(), p)
 	must(t, err)
-	if _, err := c.archive.Verify(t.Context(), p, t.TempDir(), archive.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "another state") {
+	if _, err := c.archive.Verify(t.Context(), p, t.TempDir(), archive.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "do not match the base copy") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -65,7 +65,7 @@ func (c *checker) compare(ctx context.Context, r *rebuilding, shard katakv.Shard
 		return err
 	}
 	if own.Sum != stored.Digest {
-		return fmt.Errorf("the changes lead to another state than the copy at %d holds: checksum %016x, and not %016x",
+		return fmt.Errorf("the replayed changes do not match the base copy at %d: checksum %016x, expected %016x",
 			stored.Index, own.Sum, stored.Digest)
 	}
 	c.passed++
@@ -94,7 +94,7 @@ func (a *Archive) Verify(ctx context.Context, p *Plan, dir string, o RestoreOpti
 		_, err = a.put(ctx, verifiedName, body)
 	}
 	if err != nil {
-		return v, fmt.Errorf("everything is whole; note that in the archive: %w", err)
+		return v, fmt.Errorf("the archive is intact, but the result could not be recorded: %w", err)
 	}
 	return v, nil
 }

@@ -42,7 +42,7 @@ type s3 struct {
 func newS3(l Location) (*s3, error) {
 	transport, err := minio.DefaultTransport(!l.Insecure)
 	if err != nil {
-		return nil, fmt.Errorf("prepare for %s: %w", l.Endpoint, err)
+		return nil, fmt.Errorf("create the S3 client for %s: %w", l.Endpoint, err)
 	}
 	return newS3Over(l, &completeTransport{next: transport, stallTimeout: s3StallTimeout})
 }
@@ -90,7 +90,7 @@ func (s *s3) Put(ctx context.Context, name string, data []byte) error {
 		stored, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
 			options)
 		if err == nil && stored.ETag == "" { // a proxy may answer anything with a page of its own
-			err = fmt.Errorf("%s does not confirm that it has stored an object: it does not speak S3's protocol",
+			err = fmt.Errorf("%s returned no ETag for an upload: check that the endpoint is S3-compatible",
 				s.endpoint)
 		}
 		return err
@@ -142,7 +142,7 @@ func (s *s3) List(
 				continue // some servers do not know where to start
 			}
 			if object.Key <= last {
-				failed = fmt.Errorf("the server lists %q after %q", object.Key, last)
+				failed = fmt.Errorf("the listing is not sorted: the server returned %q after %q", object.Key, last)
 				return nil
 			}
 			begun, last = true, object.Key

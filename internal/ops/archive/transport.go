@@ -83,7 +83,7 @@ func bufferBody(response *http.Response, progress func()) error {
 	return nil
 }
 
-var errResponseTooLarge = fmt.Errorf("the response has more than %d bytes: it is no object of an archive",
+var errResponseTooLarge = fmt.Errorf("the response has more than %d bytes, too many for an archive object",
 	maxObjectBytes)
 
 // watchedBody reports each read that transfers bytes.

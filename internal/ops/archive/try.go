@@ -22,14 +22,14 @@ func (a *Archive) Try(ctx context.Context, node katakv.NodeID) error {
 		return true
 	})
 	if err == nil && !found {
-		err = errors.New("the store does not list an object that it has just taken")
+		err = errors.New("the store does not list an object that was just written: it must be strongly consistent")
 	}
 	if err != nil {
 		return err
 	}
 	read, err := a.get(ctx, name)
 	if err == nil && !bytes.Equal(read, body) {
-		err = fmt.Errorf("the store returns something else than it was given as %s", name)
+		err = fmt.Errorf("the store returned different data than was written to %s", name)
 	}
 	if err != nil {
 		return err

@@ -36,8 +36,8 @@ type loss struct {
 // ReportLoss logs and counts that objects have disappeared, and makes [Archiver.Progress] say so for a while. whole is
 // when they were last known to be there.
 func (a *Archiver) ReportLoss(err error, whole time.Time) {
-	a.cfg.Logger.Error("objects have disappeared from the archive, and earlier restore points may be lost. What the "+
-		"cluster has now is archived again. Find out what deletes them", "error", err)
+	a.cfg.Logger.Error("objects have disappeared from the archive, and earlier restore points may be lost. "+
+		"New base copies are being written. Check the bucket's lifecycle rules and other writers", "error", err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if l := &a.mu.loss; a.now() >= l.until || whole.Before(l.whole) {

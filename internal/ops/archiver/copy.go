@@ -32,11 +32,11 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	}
 	a.mu.Unlock()
 	if err == nil {
-		a.cfg.Logger.Info("the archive has a new copy of a shard", "shard", uint64(s.id), "bytes", c.Size)
+		a.cfg.Logger.Info("archived a new base copy of a shard", "shard", uint64(s.id), "bytes", c.Size)
 		return
 	}
 	if ctx.Err() == nil {
-		a.cfg.Logger.Warn("a shard was not copied to the archive: this is tried again",
+		a.cfg.Logger.Warn("cannot archive a base copy of a shard; retrying",
 			"shard", uint64(s.id), "error", err)
 		_ = clock.Sleep(ctx, maxPause)
 	}
@@ -49,7 +49,7 @@ func (a *Archiver) removeOld(ctx context.Context, shard katakv.ShardID) {
 		err = view.Prune(ctx, shard, clock.Wall().Add(-a.cfg.Keep()))
 	}
 	if err != nil && ctx.Err() == nil {
-		a.cfg.Logger.Warn("old objects were not deleted from the archive: this is tried again",
+		a.cfg.Logger.Warn("cannot delete expired objects from the archive; retrying",
 			"shard", uint64(shard), "error", err)
 	}
 }

@@ -56,7 +56,7 @@ func (a *Archiver) Progress() Progress {
 	case lost:
 		p.Problem = problemLost
 	case unknown > 0 || a.mu.shards == nil:
-		p.Problem, p.Passes = "it asks the store what it has", true
+		p.Problem, p.Passes = "it is listing the archive's contents", true
 	case uncopied > 0:
 		p.Problem = fmt.Sprintf("%d of its %d shards must still be copied", uncopied, len(a.mu.shards))
 	}

@@ -39,9 +39,9 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil && failures == 0:
-		a.cfg.Logger.Warn("the archive is not written: this is tried again", "shard", uint64(s.id), "error", err)
+		a.cfg.Logger.Warn("cannot write to the archive; retrying", "shard", uint64(s.id), "error", err)
 	case err == nil && failures > 0:
-		a.cfg.Logger.Info("the archive is written again", "shard", uint64(s.id))
+		a.cfg.Logger.Info("writes to the archive have resumed", "shard", uint64(s.id))
 	}
 }
 
@@ -72,7 +72,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if s.lost(next); !s.connected() {
-			a.cfg.Logger.Warn("the archive lacks changes, which the shard no longer kept: it is copied again",
+			a.cfg.Logger.Warn("changes were trimmed before they were archived; taking a new base copy",
 				"shard", uint64(s.id), "until", uint64(next-1))
 		}
 		return true, nil
@@ -100,7 +100,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	}
 	if err := a.cfg.Archive.RemovePieces(ctx, replaced); err != nil {
 		// They do no harm, and go with all that is older than is kept.
-		a.cfg.Logger.Debug("small pieces remain in the archive", "shard", uint64(s.id), "error", err)
+		a.cfg.Logger.Debug("cannot compact small objects in the archive", "shard", uint64(s.id), "error", err)
 	}
 	return more, nil
 }

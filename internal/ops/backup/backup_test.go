@@ -259,7 +259,7 @@ func TestRoundTrip(t *testing.T) {
 	if _, err := restore(t, dir, d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "restore into a new cluster") {
 		t.Errorf("into a cluster with keys: got %v", err)
 	}
-	if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err == nil || !strings.Contains(err.Error(), "holds a whole backup already") {
+	if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err == nil || !strings.Contains(err.Error(), "already holds a complete backup") {
 		t.Errorf("over another backup: got %v", err)
 	}
 }

@@ -60,10 +60,10 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errCut says that a file or stream ends within a frame, or without its last frame.
-var errCut = errors.New("it is cut short")
+var errCut = errors.New("it is truncated")
 
 // errChecksum says that a frame is damaged. The frames after it may be intact.
-var errChecksum = errors.New("a frame whose checksum is wrong")
+var errChecksum = errors.New("frame checksum mismatch")
 
 // beginFrame appends an empty header and the kind of a frame.
 func beginFrame(dst []byte, kind byte) []byte {
@@ -94,7 +94,7 @@ func (f Frame) body() []byte { return f[frameHeaderBytes+1:] }
 // decode decodes the JSON in a frame, which must be of that kind.
 func (f Frame) decode(kind byte, into any) error {
 	if f.kind() != kind {
-		return fmt.Errorf("a frame of kind %d, where one of kind %d belongs", f.kind(), kind)
+		return fmt.Errorf("unexpected frame of kind %d, expected kind %d", f.kind(), kind)
 	}
 	if err := json.Unmarshal(f.body(), into); err != nil {
 		return fmt.Errorf("a frame of kind %d: %w", kind, err)
@@ -121,7 +121,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 		limit = 2 * MaxFrameBytes // a value in base64
 	}
 	if size < 1 || size > limit {
-		return nil, fmt.Errorf("a frame that says it has %d bytes", size)
+		return nil, fmt.Errorf("invalid frame length of %d bytes", size)
 	}
 	total := int(size) + frameHeaderBytes
 	if cap(buffer) < total {
@@ -159,7 +159,7 @@ func appendRecord(dst []byte, r *Record) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(r.Value))), r.Value...)
 }
 
-var errRecord = errors.New("a record that is malformed")
+var errRecord = errors.New("malformed record")
 
 // Records calls visit with each record of a frame; there are none unless its kind is records. Keys and values share the
 // memory of the frame.
@@ -169,7 +169,7 @@ func (f Frame) Records(visit func(Record)) error {
 	}
 	for data := f.body(); len(data) > 0; {
 		if data[0] > formCollection {
-			return fmt.Errorf("a record of form %d: a newer release wrote it, and is needed to read it", data[0])
+			return fmt.Errorf("unsupported record format %d: read it with a newer release", data[0])
 		}
 		if len(data) < 2 {
 			return errRecord

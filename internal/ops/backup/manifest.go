@@ -96,8 +96,8 @@ func (m *Manifest) encode() ([]byte, error) {
 }
 
 // ErrUnfinished says that a directory holds an interrupted backup.
-var ErrUnfinished = errors.New("the backup was interrupted before it was whole: run katakv backup with the same " +
-	"directory again, which begins anew")
+var ErrUnfinished = errors.New("the backup was interrupted and is incomplete: " +
+	"run katakv backup with the same directory to start over")
 
 // ReadManifest returns the manifest of a complete backup.
 func ReadManifest(dir string) (*Manifest, error) {
@@ -125,8 +125,7 @@ func ReadManifest(dir string) (*Manifest, error) {
 // decodeManifest decodes a manifest. It checks the checksum, the format, the names of files and that they cover all
 // slots.
 func decodeManifest(data []byte) (*Manifest, error) {
-	damaged := errors.New("the manifest, which says what each file holds, is damaged: take another copy of it, or " +
-		"another backup")
+	damaged := errors.New("the manifest is damaged: use another copy of it, or another backup")
 	head := len(fmt.Sprintf(checksumLine, 0))
 	if len(data) < head ||
 		!bytes.Equal(data[:head], fmt.Appendf(nil, checksumLine, crc32.Checksum(data[head:], castagnoli))) {
@@ -137,8 +136,8 @@ func decodeManifest(data []byte) (*Manifest, error) {
 		return nil, damaged
 	}
 	if version.Format < 1 || version.Format > Format {
-		return nil, fmt.Errorf("a backup of format %d, and this release reads formats up to %d: use the one that "+
-			"made it, or a newer one", version.Format, Format)
+		return nil, fmt.Errorf("the backup has format %d, and this release reads formats up to %d: "+
+			"use the release that wrote it, or a newer one", version.Format, Format)
 	}
 	m := &Manifest{}
 	if err := json.Unmarshal(data, m); err != nil {
@@ -148,11 +147,11 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	for i := range m.Files {
 		heads[i] = m.Files[i].Head
 		if name := m.Files[i].Name; name != filepath.Base(name) || !strings.HasSuffix(name, shardSuffix) {
-			return nil, fmt.Errorf("the manifest names a file %q", name)
+			return nil, fmt.Errorf("the manifest has an invalid file name %q", name)
 		}
 	}
 	if err := checkCoverage(heads); err != nil {
-		return nil, fmt.Errorf("the manifest is wrong: %w", err)
+		return nil, fmt.Errorf("invalid manifest: %w", err)
 	}
 	return m, nil
 }
@@ -169,7 +168,7 @@ func readContent(dir string) (content, error) {
 	var c content
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return c, fmt.Errorf("look at the directory of the backup: %w", err)
+		return c, fmt.Errorf("read the backup directory: %w", err)
 	}
 	for _, entry := range entries {
 		switch name := entry.Name(); {
@@ -201,7 +200,7 @@ func Lock(dir string) (unlock func(), err error) {
 	}
 	if err := filelock.Try(d); errors.Is(err, filelock.ErrHeld) {
 		_ = d.Close() // a failure does not matter: nothing was written
-		return nil, fmt.Errorf("%s is in use: another katakv backup or restore works there", dir)
+		return nil, fmt.Errorf("%s is in use by another katakv backup or restore: wait for it to finish", dir)
 	}
 	return func() { _ = filelock.Close(d) }, nil
 }

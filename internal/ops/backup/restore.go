@@ -144,8 +144,8 @@ func Restore(ctx context.Context, dir string, target Target, options RestoreOpti
 	}
 	if missing := m.Records - f.written.Records - f.written.Expired; !options.One && missing != 0 {
 		if !options.SkipDamaged {
-			return &f.written, fmt.Errorf("the backup is damaged: %d keys are missing in its files: katakv backup "+
-				"verify says where", missing)
+			return &f.written, fmt.Errorf("the backup is damaged: %d keys are missing: "+
+				"run katakv backup verify for details", missing)
 		}
 		f.written.Damaged = missing
 	}
@@ -159,7 +159,7 @@ func Restore(ctx context.Context, dir string, target Target, options RestoreOpti
 }
 
 func damaged(file *File, err error) error {
-	return fmt.Errorf("the backup is damaged: %v: %w: katakv backup verify says what else is; take the file from "+
+	return fmt.Errorf("the backup is damaged: %v: %w: run katakv backup verify for details; replace the file from "+
 		"another copy, or restore the rest with --skip-damaged",
 		file, err)
 }
@@ -183,8 +183,8 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	}
 	single := choice.One && choice.Into == slot.Single || !choice.One && m.Databases[slot.Single] > 0
 	if single && cluster.Settings.PlainDatabase0.OrDefault() != placement.DatabaseSingle {
-		return errors.New("the backup is of a cluster whose plain port has a database 0 of its own, whose keys " +
-			"nobody would see here: run katakv set plain-database-0=single first")
+		return errors.New("the backup has keys in an unsharded database 0, which clients would not see here: " +
+			"run katakv set plain-database-0=single first")
 	}
 	return nil
 }
@@ -193,18 +193,18 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 func CheckEmpty(ctx context.Context, target Target, choice Choice) error {
 	keys, err := target.Count(ctx)
 	if err != nil {
-		return fmt.Errorf("see whether the cluster is empty: %w", err)
+		return fmt.Errorf("check that the cluster is empty: %w", err)
 	}
 	for database := range uint8(slot.Single + 1) {
 		switch n := keys[database]; {
 		case n == 0:
 		case !choice.One:
-			return fmt.Errorf("the cluster holds %d keys in database %d, and a backup is never mixed with others: "+
+			return fmt.Errorf("the cluster holds %d keys in database %d, and the target must be empty: "+
 				"restore into a new cluster, or one database into an empty one with --database %d --into N",
 				n, database, database)
 		case choice.Into == database:
-			return fmt.Errorf("database %d holds %d keys, and a backup is never mixed with others: name an empty one "+
-				"with --into", database, n)
+			return fmt.Errorf("database %d holds %d keys, and the target must be empty: "+
+				"choose an empty database with --into", database, n)
 		}
 	}
 	return nil
@@ -214,14 +214,14 @@ func CheckEmpty(ctx context.Context, target Target, choice Choice) error {
 func checkCounts(ctx context.Context, target Target, written *Written, choice Choice) error {
 	keys, err := target.Count(ctx)
 	if err != nil {
-		return fmt.Errorf("everything is written; count the keys: %w", err)
+		return fmt.Errorf("all keys were restored, but counting them failed: %w", err)
 	}
 	for database := range uint8(slot.Single + 1) {
 		most := written.Databases[database]
 		least := most - written.Expiring[database]
 		if n := keys[database]; (!choice.One || choice.Into == database) && (n < least || n > most) {
-			return fmt.Errorf("%d keys were written to database %d, and it holds %d: has anybody else written there "+
-				"meanwhile?", most, database, n)
+			return fmt.Errorf("%d keys were written to database %d, but it holds %d: "+
+				"check whether clients wrote to it during the restore", most, database, n)
 		}
 	}
 	return nil

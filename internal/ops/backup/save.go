@@ -84,7 +84,7 @@ type SaveOptions struct {
 // Save writes a backup into a directory, which it creates if necessary. It replaces an interrupted backup there.
 func Save(ctx context.Context, dir string, source Source, options SaveOptions) (*Manifest, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of the backup: %w", err)
+		return nil, fmt.Errorf("create the backup directory: %w", err)
 	}
 	unlock, err := Lock(dir)
 	if err != nil {
@@ -116,9 +116,9 @@ func clearUnfinished(dir string) error {
 	case err != nil:
 		return err
 	case found.manifest:
-		return fmt.Errorf("%s holds a whole backup already: name a new directory for each", dir)
+		return fmt.Errorf("%s already holds a complete backup: use a new directory", dir)
 	case found.foreign != "":
-		return fmt.Errorf("%s is not empty, it holds %s: name a new directory", dir, found.foreign)
+		return fmt.Errorf("%s is not empty, it holds %s: use a new directory", dir, found.foreign)
 	}
 	for _, name := range found.files {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {

@@ -67,7 +67,7 @@ func verifyFile(ctx context.Context, dir string, file *File, progress func(recor
 			err = check.add(frame)
 		}
 		if err != nil {
-			return fmt.Errorf("damaged from byte %d on, behind %d whole records: %w", at, check.counts.Records, err)
+			return fmt.Errorf("damaged from byte %d on, after %d intact records: %w", at, check.counts.Records, err)
 		}
 		at += int64(len(frame))
 		_, _ = sum.Write(frame) // a hash never returns an error
@@ -75,7 +75,7 @@ func verifyFile(ctx context.Context, dir string, file *File, progress func(recor
 	}
 	switch {
 	case !check.ended:
-		return fmt.Errorf("behind %d records: %w", check.counts.Records, errCut)
+		return fmt.Errorf("after %d records: %w", check.counts.Records, errCut)
 	case !check.counts.equal(&file.Counts) || hex.EncodeToString(sum.Sum(nil)) != file.SHA256:
 		return errors.New("it is intact, but does not belong to this backup")
 	}

@@ -31,7 +31,7 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 			r.Database = choice.Into
 		}
 		if r.Database > slot.Single {
-			failure = fmt.Errorf("a record of database %d", r.Database)
+			failure = fmt.Errorf("a record has the invalid database %d", r.Database)
 			return
 		}
 		op, err := set(&r)
@@ -75,7 +75,7 @@ var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")
 // set returns the command that writes a record, or a piece of a collection, into its database.
 func set(r *Record) (command.Operation, error) {
 	if len(r.Key) > katakv.MaxKeyBytes {
-		return command.Operation{}, fmt.Errorf("a key of %d bytes", len(r.Key))
+		return command.Operation{}, fmt.Errorf("a key of %d bytes is too long", len(r.Key))
 	}
 	if r.Collects {
 		op := patch.AddPiece(r.Key, r.Value, r.ExpireAt)

@@ -86,7 +86,7 @@ func checkUser(m *placement.Map, wanted *placement.User) error {
 	if user := m.User(wanted.Name); user != nil && slices.Equal(user.Passwords, wanted.Passwords) {
 		return nil
 	}
-	return fmt.Errorf("cluster %v is there already, and user %s has no such password in it: change it with ACL SETUSER",
+	return fmt.Errorf("cluster %v already exists, and user %s has a different password: change it with ACL SETUSER",
 		m.Cluster, wanted.Name)
 }
 
@@ -136,10 +136,9 @@ type WipedError struct {
 
 // Error explains why an empty node must not return under its id, and what to do.
 func (e *WipedError) Error() string {
-	return fmt.Sprintf("node at %s is empty, but cluster %v runs already, so it has lost the data and the votes that "+
-		"it had as %v, and must not come back under that number: stop it, start it again with 'katakv serve --data "+
-		"DIR --join %s' and its other flags, and run 'katakv dead %v'. It joins as a new node, and what it had "+
-		"is copied from the others",
+	return fmt.Sprintf("node at %s is empty, but cluster %v is already running. The node has lost its data and votes "+
+		"as %v, and must not reuse that id: restart it with 'katakv serve --data DIR --join %s' and its other flags, "+
+		"and run 'katakv dead %v'. It joins as a new node, and its replicas are rebuilt from the others",
 		e.peer, e.cluster, e.Nodes[0], e.member, e.Nodes[0])
 }
 
@@ -232,7 +231,7 @@ func checkSetting[T comparable](m *placement.Map, name string, wanted, current T
 	if wanted == none || wanted == current {
 		return nil
 	}
-	return fmt.Errorf("cluster %v is there already, with %v as its %s, not %v: leave the setting out, or give a new "+
-		"cluster nodes with empty data directories",
+	return fmt.Errorf("cluster %v already exists, with %v as its %s, not %v: "+
+		"omit the setting, or use nodes with empty data directories",
 		m.Cluster, current, name, wanted)
 }

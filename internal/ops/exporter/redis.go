@@ -27,11 +27,11 @@ func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 	case err != nil:
 		return nil, err
 	case info["cluster_enabled"] == "1":
-		return nil, errors.New("this is a node of a Redis Cluster: only single servers can be written to")
+		return nil, errors.New("the target is a node of a Redis Cluster: export to a standalone server")
 	case info["role"] == "slave":
-		return nil, errors.New("this is a replica: name its master")
+		return nil, errors.New("the target is a replica: export to its master")
 	case !info.AtLeast(5, 0):
-		return nil, errors.New(info.Name() + " is too old: 5.0 is the first version that takes expiries as they are")
+		return nil, errors.New(info.Name() + " is too old: the target must be version 5.0 or later")
 	}
 	pool := remote.NewPool(s, keycopy.Workers)
 	return &redisTarget{pool: pool, exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8)}, nil

@@ -23,7 +23,7 @@ const (
 )
 
 // ErrGone means that the changes behind the position are not kept any more.
-var ErrGone = errors.New("the changes behind this position are not kept any more")
+var ErrGone = errors.New("the changes after this position are no longer retained")
 
 // ErrAbandoned means that the position is on a timeline that the cluster has abandoned: the reader has seen changes
 // that a rollback has undone.
@@ -241,7 +241,7 @@ func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 			return err
 		}
 		if !page.Kept {
-			return katakv.Errorf(katakv.CodeTryAgain, "the shards are about to keep their changes")
+			return katakv.Errorf(katakv.CodeTryAgain, "the shards are starting their change history: try again")
 		}
 		position[shards[i]] = session.Place{Next: page.Next, Timeline: page.Timeline}
 		pages = append(pages, page)

@@ -48,7 +48,7 @@ func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) erro
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("behind %s: %w", last, err)
+			return fmt.Errorf("after %s: %w", last, err)
 		case record.Key != nil:
 			last = fmt.Sprintf("key %.60q of database %d", record.Key, record.Database)
 		}

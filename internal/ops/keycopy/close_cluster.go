@@ -14,8 +14,9 @@ import (
 func (r *run) checkPrimary(ctx context.Context) error {
 	info, err := r.masters.all[0].ReadInfo(ctx)
 	if err == nil && info["role"] == "slave" {
-		return remote.Permanentf("this cluster is a standby, so a cutover would lose writes: promote it, or export its primary "+
-			"with --restart --overwrite --addr %s", net.JoinHostPort(info["master_host"], info["master_port"]))
+		return remote.Permanentf("this cluster is a standby, so a cutover would lose writes: promote it, or export "+
+			"its primary with --restart --overwrite --addr %s",
+			net.JoinHostPort(info["master_host"], info["master_port"]))
 	}
 	return err
 }

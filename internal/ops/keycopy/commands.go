@@ -28,9 +28,9 @@ const (
 
 // errScript ends an import that would miss changes.
 var errScript = remote.Permanentf(
-	"this Redis replicates scripts by their text, which does not tell all keys that they change: import with --events")
+	"this Redis replicates scripts verbatim, which hides the keys that they change: import with --events")
 
-var errStream = errors.New("the source sends something else than commands")
+var errStream = errors.New("invalid replication stream")
 
 // commandReader reads the commands that the source replicates. Offsets count each byte, as Redis does.
 type commandReader struct {

@@ -70,15 +70,15 @@ func (e *events) checkSetting(ctx context.Context) error {
 	reply, err := conn.Do(ctx, "CONFIG", "GET", "notify-keyspace-events")
 	if remote.IsReply(err) || err == nil && len(reply.Elems) < 2 {
 		e.run.config.OnNote(
-			"whether the source sends keyspace events cannot be seen: notify-keyspace-events must have KA")
+			"cannot read the source's notify-keyspace-events: make sure that it includes KA")
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	if now := reply.Elems[1].Text(); !sendsAll(now) {
-		return remote.Permanentf("%s does not send the events by which changes are followed: set notify-keyspace-events to "+
-			"KA%s, for example by CONFIG SET", e.master.Addr, strings.Trim(now, "KA"+eventClasses))
+		return remote.Permanentf("%s does not send the required keyspace notifications: set notify-keyspace-events "+
+			"to KA%s, for example with CONFIG SET", e.master.Addr, strings.Trim(now, "KA"+eventClasses))
 	}
 	return nil
 }

@@ -152,8 +152,9 @@ func (r *run) checkRole(ctx context.Context, m *master) error {
 		case monitored:
 			return fmt.Errorf("replica %s was promoted: waiting for the sentinels to complete the failover", p.Addr)
 		case p.Info.WroteSincePromotion():
-			return remote.Permanentf("both %s and its former replica %s are masters, and the latter has taken writes: make one "+
-				"a replica of the other, or name the right one and add --restart --overwrite", m.Addr, p.Addr)
+			return remote.Permanentf("both %s and its former replica %s are masters, and the latter has accepted "+
+				"writes: make one a replica of the other, or import from the right one with --restart --overwrite",
+				m.Addr, p.Addr)
 		}
 	}
 	return nil

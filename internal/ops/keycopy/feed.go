@@ -126,7 +126,7 @@ func (f *feed) begin(ctx context.Context, before string) error {
 		return err
 	}
 	if before != "" {
-		f.run.beginAnew("the cluster no longer has the changes that are missing here")
+		f.run.beginAnew("the cluster has trimmed changes that were not copied yet")
 		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ type feedLine struct {
 type feedProblem struct{ Code, Reason, Message string }
 
 // errGone says that the cluster cannot continue from a position.
-var errGone = errors.New("the changes behind the position are gone")
+var errGone = errors.New("the changes after the position are no longer retained")
 
 // read adds the keys that have changed behind a position to the queue, and moves on.
 func (f *feed) read(ctx context.Context, from string) error {
@@ -225,7 +225,7 @@ func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) 
 		case errors.Is(err, io.EOF) && ended:
 			return nil
 		case err != nil:
-			return fmt.Errorf("follow the cluster: %w", cutOff(err))
+			return fmt.Errorf("read the cluster's change feed: %w", cutOff(err))
 		case l.Error != nil:
 			return l.Error.asError(answer)
 		}
@@ -299,7 +299,7 @@ func httpAddress(conn *remote.Conn, info remote.Info) (string, error) {
 		return "", fmt.Errorf("node %s is not part of a cluster yet", conn.Addr())
 	}
 	if info["http_port"] == "" {
-		return "", remote.Permanentf("the cluster cannot be followed: start a newer katakv on node %s", conn.Addr())
+		return "", remote.Permanentf("node %s does not support the change feed: upgrade it", conn.Addr())
 	}
 	host, _, err := net.SplitHostPort(conn.Addr())
 	if err != nil {

@@ -38,7 +38,7 @@ func (r *run) refused(key Key, err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.refused) >= maxRefused {
-		return fmt.Errorf("the cluster refuses more than %d keys, the last one: %w", maxRefused, err)
+		return fmt.Errorf("the target rejected more than %d keys, most recently with: %w", maxRefused, err)
 	}
 	r.mu.refused[key] = err.Error()
 	return nil
@@ -63,8 +63,8 @@ func (r *run) loses(key Key, what string) {
 	r.mu.losses[what] = true
 	r.mu.Unlock()
 	if !known {
-		r.config.OnNote(fmt.Sprintf("streams are kept without %s, which the target lacks: %.60q in database %d, "+
-			"and perhaps others", what, key.Name, key.Database))
+		r.config.OnNote(fmt.Sprintf("streams are copied without %s, which the target does not support: "+
+			"%.60q in database %d, and possibly others", what, key.Name, key.Database))
 	}
 }
 

@@ -120,9 +120,9 @@ func (f *replica) connect(ctx context.Context, started func()) error {
 	case words[0] == "+FULLRESYNC" && len(words) == 3:
 		return f.reset(ctx, words[1], words[2], from)
 	case words[0] == "-LOADING", words[0] == "-BUSY", words[0] == "-NOMASTERLINK":
-		return fmt.Errorf("follow the source: %s", reply)
+		return fmt.Errorf("replicate from the source: %s", reply)
 	default:
-		return remote.Permanentf("the source refuses to be followed by PSYNC, as by a replica (%w): import with --events",
+		return remote.Permanentf("the source rejected PSYNC (%w): import with --events",
 			remote.ParseError(reply))
 	}
 	f.resets = 0
@@ -141,15 +141,15 @@ func (f *replica) connect(ctx context.Context, started func()) error {
 // new position without the new jobs.
 func (f *replica) reset(ctx context.Context, history, offset string, from Position) error {
 	if f.resets++; f.resets > maxResets {
-		return remote.Permanentf("the source forgets what it has sent before it can be followed: give it a larger " +
-			"repl-backlog-size")
+		return remote.Permanentf("the source overwrites its replication backlog before replication can start: " +
+			"increase repl-backlog-size")
 	}
 	var at int64
 	if _, err := fmt.Sscan(offset, &at); err != nil {
-		return fmt.Errorf("the source tells no position: %q", offset)
+		return fmt.Errorf("invalid offset in the source's reply to PSYNC: %q", offset)
 	}
 	if from.History != "" {
-		f.run.beginAnew("the source no longer has the changes that are missing here")
+		f.run.beginAnew("the source's replication backlog no longer has the changes to resume from")
 		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string
 			err = remote.ParseError(reply)
 		}
 		if err != nil {
-			return "", fmt.Errorf("sign in to follow the source: %w", err)
+			return "", fmt.Errorf("authenticate to the source for replication: %w", err)
 		}
 	}
 	// What these two are answered does not matter: old versions do not know them.
@@ -225,7 +225,7 @@ func (f *replica) read(ctx context.Context, commands *commandReader) error {
 	for {
 		args, err := commands.next()
 		if err != nil {
-			return fmt.Errorf("follow the source: %w", err)
+			return fmt.Errorf("replicate from the source: %w", err)
 		}
 		if len(args) > 0 {
 			e := effectOf(at.Database, args)

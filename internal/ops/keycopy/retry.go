@@ -70,7 +70,7 @@ func (r *run) failed(err error) error {
 	defer r.mu.Unlock()
 	r.mu.progress.Trouble = err.Error()
 	if clock.Wall().Sub(r.mu.lastSuccess) > r.config.GiveUpAfter {
-		return fmt.Errorf("nothing has succeeded for %v: %w", r.config.GiveUpAfter, err)
+		return fmt.Errorf("no progress for %v: %w", r.config.GiveUpAfter, err)
 	}
 	return nil
 }

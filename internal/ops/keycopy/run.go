@@ -98,7 +98,7 @@ func Run(ctx context.Context, config Config) (Progress, error) {
 		if !errors.Is(err, errMoved) {
 			return progress, err
 		}
-		config.OnNote(err.Error() + ": the import begins again with the new ones")
+		config.OnNote(err.Error() + ": the import restarts with the new masters")
 		r, err = r.again(ctx, config, err)
 	}
 	return Progress{}, err

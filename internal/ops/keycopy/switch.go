@@ -82,9 +82,9 @@ func (r *run) switchOver(ctx context.Context) error {
 		return err
 	}
 	if failure := r.reopenSource(context.WithoutCancel(ctx)); failure != nil {
-		return fmt.Errorf("the switch has failed: %w", errors.Join(err, failure))
+		return fmt.Errorf("the cutover failed: %w", errors.Join(err, failure))
 	}
-	return fmt.Errorf("the switch has failed, and the source takes writes again: %w", err)
+	return fmt.Errorf("the cutover failed, and the source accepts writes again: %w", err)
 }
 
 // cutOver closes the source and copies its last changes. A failover at any time before its end makes it fail.
@@ -115,7 +115,7 @@ func (r *run) cutOver(ctx context.Context) error {
 	return err
 }
 
-var errLate = fmt.Errorf("the last changes have not come within %v", maxClosed)
+var errLate = fmt.Errorf("the last changes were not copied within %v", maxClosed)
 
 // checkRefused returns an error if clients would miss keys after the switch.
 func (r *run) checkRefused() error {
@@ -130,8 +130,8 @@ func (r *run) checkRefused() error {
 	if refused > maxNamed {
 		names = append(names, "...")
 	}
-	return fmt.Errorf("there is no switch, since %s does not take %d keys: %s. Change or delete them at the "+
-		"source, or go without them by --without-refused", r.config.Target.Name(), refused, strings.Join(names, ", "))
+	return fmt.Errorf("no cutover, because %s rejected %d keys: %s. Change or delete them at the source, or skip "+
+		"them with --without-refused", r.config.Target.Name(), refused, strings.Join(names, ", "))
 }
 
 // finish closes the source, brings the last changes to the cluster and compares them.
@@ -158,7 +158,7 @@ func (r *run) finish(ctx context.Context) error {
 			return errors.Join(err, r.checkRefused())
 		}
 	}
-	return errors.New("keys still differ after they were copied again: does another client write to the cluster?")
+	return errors.New("keys still differ after they were copied again: stop other clients that write to the target")
 }
 
 // waitForJobs waits until no pass over all keys is left.
@@ -200,7 +200,7 @@ func (r *run) recheckNoted(ctx context.Context) (checked int, complete bool, err
 	changed, complete := r.queue.startNoting()
 	r.settling.Unlock()
 	if !complete {
-		r.config.OnNote("so many keys have changed that all are compared again")
+		r.config.OnNote("too many keys have changed to track: all keys are compared again")
 		r.addJobs(r.compareJobs())
 	}
 	for key := range changed {
@@ -219,9 +219,9 @@ func (r *run) checkOpen(ctx context.Context) error {
 	}
 	for _, m := range r.masters.all {
 		if closed, err := m.isClosed(ctx); err == nil && closed { // some masters do not tell
-			return remote.Permanentf("%s was closed for writes by a switch, so clients may use the cluster now, and this "+
-				"import would bring old values back. If clients still use the source, let it take writes again by "+
-				"CONFIG SET min-slaves-to-write 0, also on its replicas, and start the import again", m.Addr)
+			return remote.Permanentf("%s was closed for writes by a cutover, so this import could overwrite newer "+
+				"data in the cluster. If clients still use the source, run CONFIG SET min-slaves-to-write 0 on it "+
+				"and its replicas, and start the import again", m.Addr)
 		}
 	}
 	return nil
@@ -320,8 +320,8 @@ func cannotClose(err error) error {
 	if err != nil {
 		why = err.Error()
 	}
-	return remote.Permanentf("the source does not let itself be closed for writes (%s): stop all clients that write to it, "+
-		"then switch with --writers-stopped", why)
+	return remote.Permanentf("cannot block writes on the source (%s): "+
+		"stop all clients that write to it, then add --writers-stopped", why)
 }
 
 // reopenSource takes back what closeSource did, at all masters at once. Commands that fail stay in Reopen.
@@ -361,7 +361,7 @@ func (r *run) reopen(ctx context.Context, command Reopening) error {
 			return nil
 		}
 		if clock.Sleep(ctx, reopenPause) != nil {
-			return fmt.Errorf("%s may still refuse writes: let it take them again by %s: %w", command.Addr,
+			return fmt.Errorf("%s may still reject writes: make it writable with %s: %w", command.Addr,
 				strings.Join(command.Words, " "), err)
 		}
 	}

@@ -115,13 +115,13 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	switch {
 	case len(c.Addrs) == 0:
-		return c, errors.New("no address of a node")
+		return c, errors.New("no node address was given")
 	case c.Connections < 1 || c.Connections > maxConnections:
 		return c, fmt.Errorf("%d connections: choose 1 to %d", c.Connections, maxConnections)
 	case c.Pipeline < 1 || c.Pipeline > maxPipeline:
-		return c, fmt.Errorf("a pipeline of %d: choose 1 to %d", c.Pipeline, maxPipeline)
+		return c, fmt.Errorf("invalid pipeline depth %d: choose 1 to %d", c.Pipeline, maxPipeline)
 	case c.Timeout < 0 || c.GiveUpAfter < 0 || c.ProgressInterval < 0:
-		return c, errors.New("times cannot be negative")
+		return c, errors.New("durations cannot be negative")
 	case c.From.Bytes < 0 || c.From.Lines < 0:
 		return c, errors.New("the position to continue from is negative")
 	}

@@ -90,7 +90,7 @@ func (l *link) exchange(
 		if l.config.Database != 0 {
 			if _, err := l.conn.Do(ctx, "SELECT", l.config.Database); err != nil {
 				l.close()
-				return 0, fmt.Errorf("choose database %d: %w", l.config.Database, err)
+				return 0, fmt.Errorf("select database %d: %w", l.config.Database, err)
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func (l *link) exchange(
 // explain adds to an error reply what to do about it, if retrying does not help.
 func explain(addr string, err error) error {
 	if prefix := prefixOf(err); prefix == "MOVED" || prefix == "ASK" || prefix == "CROSSSLOT" {
-		return fmt.Errorf("%s is a cluster port, which answers for its own slots only: name the plain port (%w)", addr,
+		return fmt.Errorf("%s is a cluster port, which serves only its own slots: use the plain port (%w)", addr,
 			err)
 	}
 	return fmt.Errorf("%s: %w", addr, err)

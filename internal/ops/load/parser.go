@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNoKey is returned without Config.Key if the input is not a listing.
-var ErrNoKey = errors.New("this is no listing of GET /v1/kv, so the field that holds the key must be named")
+var ErrNoKey = errors.New("the input is not a listing of GET /v1/kv, so the key field must be specified")
 
 // ErrIncomplete is returned for an input that was cut off between two records. All records before have been processed.
 var ErrIncomplete = errors.New("the input is not complete")
@@ -80,12 +80,12 @@ func (p *parser) parseText(text []byte) (record, bool, error) {
 func (p *parser) finish() error {
 	switch {
 	case p.config.Key == "" && p.line == 0 && p.config.From.Bytes == 0:
-		return fmt.Errorf("%w: it is empty, and a listing has a last line at least", ErrIncomplete)
+		return fmt.Errorf("%w: it is empty, but a listing always has an end marker", ErrIncomplete)
 	case !p.isListing:
 		return nil
 	case p.lastLine == nil:
-		return fmt.Errorf("%w: line %d is the last, but not the end of a listing: it was cut off, and there may be "+
-			"more records", ErrIncomplete, p.line)
+		return fmt.Errorf("%w: line %d is the last, but the listing has no end marker: "+
+			"it was truncated, and records may be missing", ErrIncomplete, p.line)
 	case len(p.lastLine.Error) > 0:
 		return fmt.Errorf("%w: the listing ended early, as line %d says (%s): load the rest from %s", ErrIncomplete,
 			p.line, p.lastLine.Error, p.lastLine.Next)

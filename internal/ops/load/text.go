@@ -18,12 +18,12 @@ var byteOrderMark = []byte("\xef\xbb\xbf")
 
 // binaryFormats are the first bytes of files that are not text, with advice for each.
 var binaryFormats = []struct{ head, advice string }{
-	{"\x1f\x8b", "the input is compressed with gzip: hand over what 'zcat FILE' writes"},
-	{"\x28\xb5\x2f", "the input is compressed with zstd: hand over what 'zstdcat FILE' writes"},
-	{"\xfd7z", "the input is compressed with xz: hand over what 'xzcat FILE' writes"},
-	{"BZh", "the input is compressed with bzip2: hand over what 'bzcat FILE' writes"},
-	{"PK\x03", "the input is a ZIP file, or a spreadsheet, which is one too: hand over what 'unzip -p FILE' writes, " +
-		"or save the sheet as CSV and convert that, as 'katakv load --help' shows"},
+	{"\x1f\x8b", "the input is compressed with gzip: pipe it in with 'zcat FILE'"},
+	{"\x28\xb5\x2f", "the input is compressed with zstd: pipe it in with 'zstdcat FILE'"},
+	{"\xfd7z", "the input is compressed with xz: pipe it in with 'xzcat FILE'"},
+	{"BZh", "the input is compressed with bzip2: pipe it in with 'bzcat FILE'"},
+	{"PK\x03", "the input is a ZIP file or a spreadsheet: " +
+		"pipe it in with 'unzip -p FILE', or save the sheet as CSV and convert that, as 'katakv load --help' shows"},
 }
 
 // Text returns a stream as UTF-8 without a byte-order mark. It recognizes UTF-16 by its byte-order mark, or by a zero

@@ -321,7 +321,7 @@ func (p *Plan) incarnation() katakv.ClusterID {
 func (p *Plan) Accept(losses []Loss) error {
 	for _, loss := range losses {
 		if loss != LossWrites && loss != LossShard {
-			return fmt.Errorf("%q is no loss to accept: there are %s and %s", loss, LossWrites, LossShard)
+			return fmt.Errorf("unknown kind of data loss %q: use %s or %s", loss, LossWrites, LossShard)
 		}
 	}
 	p.Accepted = append([]Loss{}, losses...)
@@ -340,7 +340,8 @@ func (p *Plan) checkAccepted() error {
 // Validate returns an error if a plan that was read from a file cannot be applied.
 func (p *Plan) Validate() error {
 	if p.Version != Version {
-		return fmt.Errorf("a plan of version %d, want %d: apply it with the program that made it", p.Version, Version)
+		return fmt.Errorf("the plan has version %d, expected %d: apply it with the release that created it",
+			p.Version, Version)
 	}
 	if p.Map == nil || p.Old == 0 || p.Map.Cluster == 0 || p.Map.Cluster == p.Old ||
 		len(p.Shards) != len(p.Map.Shards) {

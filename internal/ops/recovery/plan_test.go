@@ -148,7 +148,7 @@ func TestDecideRefuses(t *testing.T) {
 		want    string
 	}{
 		{"nothing", nil, "no report"},
-		{"a majority of everything", []*recovery.Report{full(1), full(2)}, "nothing need be lost"},
+		{"a majority of everything", []*recovery.Report{full(1), full(2)}, "no recovery is needed"},
 		{"one node twice", []*recovery.Report{full(1), full(1)}, "two reports of node n1"},
 		{"two clusters", []*recovery.Report{full(1), report(other, 2)}, "belongs to cluster 0000000000000007 and node n2 to cluster 0000000000000008"},
 		{"a node that was removed", []*recovery.Report{report(&smaller, 1), full(3)}, "node n3 was removed"},
@@ -203,7 +203,7 @@ func TestAccept(t *testing.T) {
 	}{
 		{nil, "lost-writes"},
 		{[]recovery.Loss{recovery.LossWrites}, "empty-shards"},
-		{[]recovery.Loss{"yes"}, "is no loss to accept"},
+		{[]recovery.Loss{"yes"}, "unknown kind of data loss"},
 		{[]recovery.Loss{recovery.LossShard, recovery.LossWrites}, ""},
 	}
 	for _, test := range tests {

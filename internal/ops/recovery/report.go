@@ -42,9 +42,9 @@ type Replica struct {
 // Reasons not to recover.
 var (
 	// ErrNothingLost says that no recovery is needed: the cluster works as soon as the nodes run.
-	ErrNothingLost = errors.New("every shard has a majority of its voters among these nodes, so nothing need be " +
-		"lost: start them. If their addresses have changed, start them with --join HOST:PORT, the new peer address " +
-		"of one of them: so they find each other")
+	ErrNothingLost = errors.New("every shard has a majority of its voters among these nodes, so no recovery is " +
+		"needed: start them. " +
+		"If their addresses have changed, start them with --join HOST:PORT, the new peer address of one of them")
 	errNoReports = errors.New("there is no report")
 )
 
@@ -56,7 +56,7 @@ func checkReports(reports []*Report) error {
 	for i, r := range reports {
 		switch {
 		case r.Version != Version:
-			return fmt.Errorf("a report of version %d, want %d: make it with the program that reads it", r.Version,
+			return fmt.Errorf("the report has version %d, expected %d: create it again with this release", r.Version,
 				Version)
 		case r.Map == nil || r.Map.Cluster != r.Cluster:
 			return fmt.Errorf("the report of node %v has no map of its cluster", r.Node)

@@ -11,7 +11,7 @@ package standby
 // Freeze makes a primary that is closed for writes keep its expired data, too. source is the same cluster.
 func Freeze(c Cluster, source Source) (Frozen, error) {
 	if s := &c.Map().Settings; s.Follow != "" || !s.ReadOnly {
-		return Frozen{}, refuse("only a primary that is closed for writes can be frozen")
+		return Frozen{}, refuse("only a read-only primary can be frozen: run 'katakv set read-only=true' first")
 	}
 	a, err := idleApplier(c)
 	if err != nil {

@@ -184,7 +184,7 @@ func (s *sender) readPages(shards []katakv.ShardID) (unfinished []katakv.ShardID
 func trimmedFailure(shards ...katakv.ShardID) *Failure {
 	return &Failure{
 		Reason: ReasonTrimmed, Shards: shards,
-		Text: "the primary no longer has the changes that are missing here, so keys are copied again",
+		Text: "the primary has trimmed changes that the standby needs, so keys are copied again",
 	}
 }
 

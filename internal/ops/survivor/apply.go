@@ -23,7 +23,7 @@ type Done struct {
 // [Inspect].
 func Apply(path string, plan *recovery.Plan, fatal func(error)) (*Done, error) {
 	if err := plan.Validate(); err != nil {
-		return nil, fmt.Errorf("this is no plan to apply: %w", err)
+		return nil, fmt.Errorf("invalid recovery plan: %w", err)
 	}
 	dir, err := datadir.OpenStopped(path)
 	if err != nil {
@@ -65,7 +65,7 @@ func apply(dir *datadir.Rebuild, plan *recovery.Plan, fatal func(error)) (*Done,
 // checkSurvivor returns an error if the plan is not for this data directory.
 func checkSurvivor(id *datadir.Identity, plan *recovery.Plan) error {
 	if id.Cluster != plan.Old {
-		return fmt.Errorf("it is that of a node of cluster %v, and the plan is for cluster %v", id.Cluster, plan.Old)
+		return fmt.Errorf("it belongs to cluster %v, and the plan is for cluster %v", id.Cluster, plan.Old)
 	}
 	if plan.Map.Node(id.Node) == nil {
 		return fmt.Errorf("node %v is not in the plan: move the directory away, and let the node join with --join",

@@ -17,7 +17,7 @@ func Inspect(path string, fatal func(error)) (*recovery.Report, error) {
 		return nil, err
 	}
 	if dir.Interrupted() {
-		err := fmt.Errorf("the recovery of data directory %s was cut short: run 'katakv recover apply' again", path)
+		err := fmt.Errorf("the recovery of data directory %s was interrupted: run 'katakv recover apply' again", path)
 		return nil, errors.Join(err, dir.Close())
 	}
 	report, err := inspect(dir, fatal)

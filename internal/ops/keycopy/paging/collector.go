@@ -15,7 +15,7 @@ const (
 )
 
 // ErrChanged says that a paged read was spoiled by a change that cannot be applied to a partly read collection.
-var ErrChanged = errors.New("it keeps changing in ways that a read in pages cannot follow")
+var ErrChanged = errors.New("concurrent writes keep invalidating the paged read")
 
 // Collector assembles one type of collection from pages and changes.
 type Collector interface {

@@ -101,7 +101,7 @@ type Page struct {
 // ParsePage parses the reply to SCAN or one of its variants.
 func ParsePage(reply client.Value, err error) (Page, error) {
 	if err == nil && len(reply.Elems) != 2 {
-		err = fmt.Errorf("SCAN answers %v", reply)
+		err = fmt.Errorf("unexpected reply to SCAN: %v", reply)
 	}
 	if err != nil {
 		return Page{}, fmt.Errorf("list keys: %w", err)

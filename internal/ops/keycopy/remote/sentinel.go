@@ -39,7 +39,7 @@ type Sentinels struct {
 // and in Lettuce's form, which ends with [/database]#name.
 func parseSentinels(rest string) (s Server, err error) {
 	s.Database = AllDatabases
-	wrong := errors.New("name a source by its sentinels as redis+sentinel://HOST:PORT,HOST:PORT/NAME[/DATABASE]")
+	wrong := errors.New("invalid Sentinel URL: write redis+sentinel://HOST:PORT,HOST:PORT/NAME[/DATABASE]")
 	end := strings.IndexAny(rest+"/", "/?#")
 	start := strings.LastIndexByte(rest[:end], '@') + 1
 	u, err := url.Parse("redis://" + rest[:start] + "sentinels" + rest[end:]) // it rejects lists of hosts

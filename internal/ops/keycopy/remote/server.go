@@ -62,7 +62,7 @@ func ParseURL(text string) (Server, error) {
 	s := Server{Database: AllDatabases}
 	u, err := url.Parse(text)
 	if err != nil {
-		return s, errors.New("no URL: write redis://HOST:PORT") // the error of url.Parse repeats the password
+		return s, errors.New("invalid URL: write redis://HOST:PORT") // the error of url.Parse repeats the password
 	}
 	s.User = u.User.Username()
 	s.Password, _ = u.User.Password()
@@ -70,7 +70,7 @@ func ParseURL(text string) (Server, error) {
 	switch u.Scheme {
 	case "redis", "rediss":
 		if u.Hostname() == "" {
-			return s, fmt.Errorf("%s names no host: write %s://HOST:PORT", u.Redacted(), u.Scheme)
+			return s, fmt.Errorf("%s has no host: write %s://HOST:PORT", u.Redacted(), u.Scheme)
 		}
 		s.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultRedisPort))
 		if u.Scheme == "rediss" {
@@ -78,16 +78,16 @@ func ParseURL(text string) (Server, error) {
 		}
 	case "unix":
 		if u.Host != "" || u.Path == "" {
-			return s, errors.New("the path of a Unix socket is absolute: write unix:///PATH")
+			return s, errors.New("the path of a Unix socket must be absolute: write unix:///PATH")
 		}
 		s.Addr, database = u.Path, u.Query().Get("db")
 	default:
-		return s, fmt.Errorf("%s begins with neither redis://, rediss://, redis+sentinel:// nor unix://",
+		return s, fmt.Errorf("%s: the scheme must be redis, rediss, redis+sentinel or unix",
 			u.Redacted())
 	}
 	if database != "" {
 		if s.Database, err = strconv.Atoi(database); err != nil || s.Database < 0 {
-			return s, fmt.Errorf("%s: %q is no number of a database", u.Redacted(), database)
+			return s, fmt.Errorf("%s: %q is not a database number", u.Redacted(), database)
 		}
 	}
 	return s, nil
