@@ -91,7 +91,7 @@ func (m *Map) Apply(c Change) (*Map, error) {
 		return nil, fmt.Errorf("apply map change: %w", err)
 	}
 	if c.Epoch != 0 && c.Epoch != m.Epoch {
-		return nil, fmt.Errorf("%v: it was planned for epoch %d of the cluster map, which is now at %d: plan it anew",
+		return nil, fmt.Errorf("%v: it was planned for epoch %d of the cluster map, which is now at %d: retry",
 			s, c.Epoch, m.Epoch)
 	}
 	next, err := s.apply(m)

@@ -10,7 +10,7 @@ func (d *SetPlainDatabase0) String() string {
 	if d.Database == DatabaseSingle {
 		return "give the plain port a database 0 of its own, in one slot"
 	}
-	return "let the plain port have the database 0 that is spread over all slots"
+	return "serve the sharded database 0 on the plain port"
 }
 
 func (d *SetPlainDatabase0) apply(m *Map) (*Map, error) {

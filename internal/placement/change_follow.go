@@ -31,12 +31,12 @@ func ParseFollowed(text string) (f Followed, err error) {
 		f.User, rest = user, addrs
 	}
 	if strings.Contains(f.User, ":") {
-		return f, errors.New("everybody can see the settings: the password belongs into each node's environment")
+		return f, errors.New("settings are visible to all users: put the password in each node's environment")
 	}
 	for addr := range strings.SplitSeq(rest, ",") {
 		colon := strings.LastIndexByte(addr, ':')
 		if _, err := strconv.ParseUint(addr[colon+1:], 10, 16); err != nil || colon <= 0 {
-			return f, fmt.Errorf("%q is no HOST:PORT", addr)
+			return f, fmt.Errorf("%q is not HOST:PORT", addr)
 		}
 		f.Addrs = append(f.Addrs, addr)
 	}
@@ -68,7 +68,7 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 		return f.resync(m)
 	}
 	if f.Follow != "" {
-		if err := m.RequireLevel("clusters that follow others", feature.Level9); err != nil {
+		if err := m.RequireLevel("standby clusters", feature.Level9); err != nil {
 			return nil, err
 		}
 		if _, err := ParseFollowed(f.Follow); err != nil {

@@ -44,13 +44,13 @@ type SetArchive struct {
 // String says what the step does.
 func (a *SetArchive) String() string {
 	if a.Archive == "" {
-		return "archive nothing"
+		return "disable archiving"
 	}
 	return "archive all changes"
 }
 
 func (a *SetArchive) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("an archive", feature.Level9); err != nil && a.Archive != m.Settings.Archive {
+	if err := m.RequireLevel("archives", feature.Level9); err != nil && a.Archive != m.Settings.Archive {
 		return nil, err
 	}
 	if err := checkArchive(a.Archive); err != nil {
@@ -67,7 +67,7 @@ type SetArchiveKeep struct {
 // String says what the step does.
 func (k *SetArchiveKeep) String() string {
 	if k.ArchiveKeep == 0 {
-		return "keep the archive for ever"
+		return "keep the archive indefinitely"
 	}
 	if days := k.ArchiveKeep / (24 * time.Hour); days*24*time.Hour == k.ArchiveKeep {
 		return fmt.Sprintf("keep the archive for %d days", days)
@@ -76,7 +76,7 @@ func (k *SetArchiveKeep) String() string {
 }
 
 func (k *SetArchiveKeep) apply(m *Map) (*Map, error) {
-	return m.withFeature("an archive", feature.Level9, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
+	return m.withFeature("archives", feature.Level9, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
 }
 
 // SetHistoryBytes sets how much of its history a shard keeps for readers that fall behind; zero means the default.
@@ -90,7 +90,7 @@ func (b *SetHistoryBytes) String() string {
 }
 
 func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
-	return m.withFeature("a history of changes", feature.Level9, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
+	return m.withFeature("change histories", feature.Level9, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
 }
 
 // SetFeed lets applications follow the changes of keys, or ends that.
@@ -101,13 +101,13 @@ type SetFeed struct {
 // String says what the step does.
 func (f *SetFeed) String() string {
 	if f.Feed {
-		return "keep a feed of changes"
+		return "enable the change feed"
 	}
-	return "keep no feed of changes"
+	return "disable the change feed"
 }
 
 func (f *SetFeed) apply(m *Map) (*Map, error) {
-	return m.withFeature("a feed of changes", feature.Level9, func(s *Settings) { s.Feed = f.Feed })
+	return m.withFeature("change feeds", feature.Level9, func(s *Settings) { s.Feed = f.Feed })
 }
 
 // HasFeeds reports whether somebody reads the history besides the archive.
@@ -122,13 +122,13 @@ type SetFeedStreams struct {
 // String says what the step does.
 func (f *SetFeedStreams) String() string {
 	if f.FeedStreams == "" {
-		return "write changes to no stream"
+		return "stop writing changes to streams"
 	}
 	return "write changes to these streams: " + f.FeedStreams
 }
 
 func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
-	return m.withFeature("streams of changes", feature.Level9, func(s *Settings) { s.FeedStreams = f.FeedStreams })
+	return m.withFeature("change feed streams", feature.Level9, func(s *Settings) { s.FeedStreams = f.FeedStreams })
 }
 
 // secretWords are in the names of parameters that hold secrets.
@@ -139,11 +139,11 @@ var secretWords = []string{"key", "secret", "token", "pass", "credential", "sig"
 func checkArchive(archive string) error {
 	u, err := url.Parse(archive)
 	if err != nil {
-		return errors.New("settings: the archive's URL cannot be read")
+		return errors.New("settings: the archive's URL is invalid")
 	}
 	parameters, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return errors.New("settings: the parameters of the archive's URL cannot be read")
+		return errors.New("settings: the query parameters of the archive's URL are invalid")
 	}
 	secret := u.User != nil
 	for name := range parameters {
@@ -152,7 +152,8 @@ func checkArchive(archive string) error {
 		}
 	}
 	if secret {
-		return errors.New("settings: the archive's URL must not hold a secret, since everybody can see it")
+		return errors.New("settings: the archive's URL is visible to all users and must not hold a secret: put " +
+			"credentials in each node's environment")
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func (b *BeginMove) apply(m *Map) (*Map, error) {
 	}
 	return m.withShard(b.Shard, b.Configured, func(next *Map, s *Shard) error {
 		if s.Move != nil {
-			return errors.New("another move is under way")
+			return errors.New("another move is in progress: retry when it has finished")
 		}
 		if m.IsSplitting(s) {
 			return errSplitting
@@ -218,7 +218,7 @@ func (s *Shard) expectStage(stages ...MoveStage) error {
 	case slices.Contains(stages, got):
 		return nil
 	case got == MoveNone:
-		return errors.New("no move is under way")
+		return errors.New("no move is in progress")
 	default:
 		return fmt.Errorf("the move is already %v", got)
 	}

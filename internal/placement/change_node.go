@@ -31,13 +31,13 @@ func (a *AddNode) String() string { return "add node at " + a.Addresses.Peer }
 // apply adds the node, unless one with its token is there: then the request was repeated.
 func (a *AddNode) apply(m *Map) (*Map, error) {
 	if a.Token == "" {
-		return nil, errors.New("it has no token, by which a repeated request is recognized")
+		return nil, errors.New("the join request has no token")
 	}
 	if m.NodeByToken(a.Token) != nil {
 		return nil, ErrNoChange
 	}
 	if len(m.Nodes) >= katakv.MaxNodes {
-		return nil, fmt.Errorf("there are %d nodes already", len(m.Nodes))
+		return nil, fmt.Errorf("the cluster has reached the limit of %d nodes", len(m.Nodes))
 	}
 	if err := m.checkPeerAddress(a.Addresses.Peer); err != nil {
 		return nil, err

@@ -60,7 +60,9 @@ type SetReplicas struct {
 }
 
 // String says what the step does.
-func (r *SetReplicas) String() string { return fmt.Sprintf("ask for %d replicas a shard", r.Replicas) }
+func (r *SetReplicas) String() string {
+	return fmt.Sprintf("set the replication factor to %d", r.Replicas)
+}
 
 func (r *SetReplicas) apply(m *Map) (*Map, error) {
 	next, err := m.withSettings(func(s *Settings) { s.Replicas = r.Replicas })

@@ -22,9 +22,9 @@ type SetMaxBytes struct {
 // String says what the step does.
 func (b *SetMaxBytes) String() string {
 	if b.MaxBytes == 0 {
-		return fmt.Sprintf("let database %d grow", b.Database)
+		return fmt.Sprintf("remove the size limit of database %d", b.Database)
 	}
-	return fmt.Sprintf("hold up to %d bytes in database %d", b.MaxBytes, b.Database)
+	return fmt.Sprintf("set a limit of %d bytes on database %d", b.MaxBytes, b.Database)
 }
 
 func (b *SetMaxBytes) apply(m *Map) (*Map, error) {
@@ -39,7 +39,7 @@ type SetEviction struct {
 
 // String says what the step does.
 func (e *SetEviction) String() string {
-	return fmt.Sprintf("let %v decide what happens when database %d is full", e.Eviction, e.Database)
+	return fmt.Sprintf("use eviction policy %v for database %d", e.Eviction, e.Database)
 }
 
 func (e *SetEviction) apply(m *Map) (*Map, error) {

@@ -72,14 +72,14 @@ func (m *Map) checkSplit(s *Shard, at katakv.Slot) error {
 		return errSplitting
 	case len(s.filter(Replica.MayLead)) < len(s.Replicas):
 		return errors.New(
-			"one of its replicas is quarantined, and both parts would have its damage: wait until it is rebuilt")
+			"one of its replicas is quarantined, and a split would copy the corruption: wait until it is rebuilt")
 	case len(m.Shards) > katakv.MaxShards:
-		return fmt.Errorf("there are %d shards already", katakv.MaxShards)
+		return fmt.Errorf("the cluster has reached the limit of %d shards", katakv.MaxShards)
 	}
 	return nil
 }
 
-var errSplitting = errors.New("a split of it is under way: wait until that is done")
+var errSplitting = errors.New("a split is in progress: retry when it has finished")
 
 // IsSplitting reports whether the shard is the parent or the child of a split under way.
 func (m *Map) IsSplitting(s *Shard) bool {

@@ -147,7 +147,7 @@ func TestMoveStepByStep(t *testing.T) {
 		t.Errorf("configured at %d, then at %d", promoted.Configured, done.Configured)
 	}
 	refuse(t, m, finish(promoted), placement.ErrNoChange.Error())
-	refuse(t, m, promote(done), "no move is under way")
+	refuse(t, m, promote(done), "no move is in progress")
 }
 
 func TestCancelledMoveLeavesNothing(t *testing.T) {
@@ -354,8 +354,8 @@ func TestSplitStepByStep(t *testing.T) {
 	}
 	refuse(t, m, split(parent, 1000), placement.ErrNoChange.Error())
 	for _, s := range []*placement.Shard{m.Shard(1), child} {
-		refuse(t, m, split(s, s.Slots.First+1), "a split of it is under way")
-		refuse(t, m, begin(s, s.Leader, 4), "a split of it is under way")
+		refuse(t, m, split(s, s.Slots.First+1), "a split is in progress")
+		refuse(t, m, begin(s, s.Leader, 4), "a split is in progress")
 	}
 	m = apply(t, m, finishSplit)
 	refuse(t, m, finishSplit, placement.ErrNoChange.Error())

@@ -28,7 +28,7 @@ type Difference struct {
 }
 
 // errOtherMap is the error of applying a difference to a map that lacks other changes as well.
-var errOtherMap = errors.New("the difference does not lead from this map to the later one")
+var errOtherMap = errors.New("the difference does not apply to this cluster map")
 
 // NewDifference compares a map with a later one.
 func NewDifference(before, after *Map) *Difference {

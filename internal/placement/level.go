@@ -95,7 +95,7 @@ func (l *SetMaxFeatureLevel) String() string {
 
 func (l *SetMaxFeatureLevel) apply(m *Map) (*Map, error) {
 	if l.Level != 0 && l.Level < m.FeatureLevel {
-		return nil, fmt.Errorf("the cluster is at feature level %d already, and there is no way back", m.FeatureLevel)
+		return nil, fmt.Errorf("the cluster is at feature level %d already, which cannot be lowered", m.FeatureLevel)
 	}
 	return m.withSettings(func(s *Settings) { s.MaxFeatureLevel = l.Level })
 }

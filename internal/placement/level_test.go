@@ -89,7 +89,7 @@ func TestLevelIsHeldBack(t *testing.T) {
 		t.Fatalf("got %v, want level 2", raise)
 	}
 	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: raise})
-	wantRefused(t, m, limit(1), "no way back")
+	wantRefused(t, m, limit(1), "cannot be lowered")
 }
 
 // TestNewerMapsAreRefused decodes maps of a program that knows more than this one.

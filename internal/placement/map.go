@@ -220,6 +220,6 @@ func (m *Map) RequireLevel(feature string, level katakv.FeatureLevel) error {
 	if m.FeatureLevel >= level {
 		return nil
 	}
-	return fmt.Errorf("%s need feature level %d, but the cluster is at %d "+
-		"until every node runs a katakv that knows them: see katakv status", feature, level, m.FeatureLevel)
+	return fmt.Errorf("%s need feature level %d, but the cluster is at %d: upgrade all nodes, and check katakv "+
+		"status", feature, level, m.FeatureLevel)
 }

@@ -69,11 +69,11 @@ func (m *Map) findUser(name string) (int, bool) {
 // CheckUserName returns an error unless the name is one printable word.
 func CheckUserName(name string) error {
 	if name == "" || len(name) > MaxUserNameBytes {
-		return fmt.Errorf("a user's name has 1 to %d bytes", MaxUserNameBytes)
+		return fmt.Errorf("a user name must have 1 to %d bytes", MaxUserNameBytes)
 	}
 	if !utf8.ValidString(name) ||
 		strings.ContainsFunc(name, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }) {
-		return errors.New("a user's name has no spaces and no characters that do not print")
+		return errors.New("a user name must have no spaces or unprintable characters")
 	}
 	return nil
 }

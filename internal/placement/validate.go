@@ -45,19 +45,19 @@ func (s Settings) validate() error {
 	}
 	if s.RequestRetention < 0 || s.RequestRetention > katakv.MaxRequestRetention ||
 		s.RequestRetention%time.Millisecond != 0 {
-		return fmt.Errorf("settings: requests are remembered for %v, want up to %v in whole milliseconds",
+		return fmt.Errorf("settings: request id retention is %v, want up to %v in whole milliseconds",
 			s.RequestRetention, katakv.MaxRequestRetention)
 	}
 	if s.DeadAfter != 0 && (s.DeadAfter < MinDeadAfter || s.DeadAfter%time.Millisecond != 0) {
-		return fmt.Errorf("settings: nodes are dead after %v, want %v at least, in whole milliseconds",
+		return fmt.Errorf("settings: dead-after is %v, want %v at least, in whole milliseconds",
 			s.DeadAfter, MinDeadAfter)
 	}
 	if s.AuditEvery != 0 && (s.AuditEvery < MinAuditEvery || s.AuditEvery%time.Millisecond != 0) {
-		return fmt.Errorf("settings: replicas are compared every %v, want %v at least, in whole milliseconds",
+		return fmt.Errorf("settings: audit-every is %v, want %v at least, in whole milliseconds",
 			s.AuditEvery, MinAuditEvery)
 	}
 	if s.SplitBytes != 0 && s.SplitBytes < MinSplitBytes {
-		return fmt.Errorf("settings: shards of %d bytes are too large, want %d at least", s.SplitBytes, MinSplitBytes)
+		return fmt.Errorf("settings: split-bytes is %d, want %d at least", s.SplitBytes, MinSplitBytes)
 	}
 	if d := s.PlainDatabase0.OrDefault(); d != DatabaseSpread && d != DatabaseSingle {
 		return fmt.Errorf("settings: database 0 of the plain port is %q, want %q or %q",
@@ -70,16 +70,16 @@ func (s Settings) validate() error {
 		return err
 	}
 	if s.HistoryBytes != 0 && s.HistoryBytes < MinHistoryBytes {
-		return fmt.Errorf("settings: a history of %d bytes, want %d at least", s.HistoryBytes, MinHistoryBytes)
+		return fmt.Errorf("settings: history-bytes is %d, want %d at least", s.HistoryBytes, MinHistoryBytes)
 	}
 	if s.ArchiveKeep != 0 && s.ArchiveKeep < MinArchiveKeep {
-		return fmt.Errorf("settings: an archive that is kept for %v, want %v at least", s.ArchiveKeep, MinArchiveKeep)
+		return fmt.Errorf("settings: archive-keep is %v, want %v at least", s.ArchiveKeep, MinArchiveKeep)
 	}
 	if len(s.Archive) > maxArchiveBytes || !printable(s.Archive) {
 		return fmt.Errorf("settings: the archive's URL must have at most %d visible ASCII characters", maxArchiveBytes)
 	}
 	if len(s.FeedStreams) > maxFeedStreamsBytes || !printable(strings.ReplaceAll(s.FeedStreams, " ", "")) {
-		return fmt.Errorf("settings: streams of changes must be described by at most %d ASCII characters",
+		return fmt.Errorf("settings: feed-streams must have at most %d ASCII characters",
 			maxFeedStreamsBytes)
 	}
 	if len(s.Follow) > maxFollowBytes || !printable(s.Follow) {
@@ -92,7 +92,7 @@ func (s Settings) validate() error {
 		return err
 	}
 	if !s.Consistency.Valid() {
-		return fmt.Errorf("settings: reads at %v by default", s.Consistency)
+		return fmt.Errorf("settings: invalid default read consistency %v", s.Consistency)
 	}
 	if reads := s.StrongReads.OrDefault(); reads != StrongReadsLease && reads != StrongReadsIndex {
 		return fmt.Errorf("settings: strong reads by %q, want %q or %q", reads, StrongReadsLease, StrongReadsIndex)

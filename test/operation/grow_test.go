@@ -82,7 +82,7 @@ func TestReplicationFactorRises(t *testing.T) {
 		t.Fatalf("planning made %d replicas of one", got)
 	}
 	harness.Change(t, c, "apply", plan, "--wait")
-	harness.WantFailure(t, 1, "plan it anew", "apply", plan, "--addr", c.Nodes[0].HTTP)
+	harness.WantFailure(t, 1, "it was planned for epoch", "apply", plan, "--addr", c.Nodes[0].HTTP)
 	harness.WantReplicas(t, c.Nodes[0], 1, 8)
 	if err := c.Nodes[1].Kill(); err != nil {
 		t.Fatal(err)

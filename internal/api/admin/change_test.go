@@ -35,7 +35,7 @@ func TestPlanAndApply(t *testing.T) {
 	if got := backend.clusterMap.Settings.Replicas; got != 1 {
 		t.Errorf("%d replicas", got)
 	}
-	if _, err := adminapi.Change(t.Context(), address, plan.Change, true); err == nil || !strings.Contains(err.Error(), "plan it anew") {
+	if _, err := adminapi.Change(t.Context(), address, plan.Change, true); err == nil || !strings.Contains(err.Error(), "it was planned for epoch") {
 		t.Errorf("an old plan: got %v", err)
 	}
 }

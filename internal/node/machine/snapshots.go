@@ -72,7 +72,7 @@ func (in *Incoming) Add(t *router.Topology, e engine.Engine, c *wire.SnapshotChu
 // add takes the next chunk. Chunks must come in order.
 func (in *Incoming) add(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (err error) {
 	if c.Sequence != in.Next {
-		return fmt.Errorf("chunk %d came instead of %d", c.Sequence, in.Next)
+		return fmt.Errorf("received chunk %d instead of %d", c.Sequence, in.Next)
 	}
 	in.Next++
 	if in.first == nil {
@@ -97,7 +97,7 @@ func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*
 		return nil, fmt.Errorf("%v is not in the map of epoch %d", c.Shard, t.Map.Epoch)
 	}
 	if here, ok := s.ReplicaOn(t.Self); !ok || here.ID != c.To {
-		return nil, fmt.Errorf("replica %v of %v does not live here", c.To, c.Shard)
+		return nil, fmt.Errorf("replica %v of %v is not on this node", c.To, c.Shard)
 	}
 	slots, err := layout.DecodeSlots(c.Message.GetSnapshot().GetData())
 	if err != nil {

@@ -116,7 +116,7 @@ func (c *clusterView) homeOf(s katakv.Slot) katakv.Slot {
 }
 
 func (c *clusterView) notLeader(shard katakv.ShardID) *katakv.Error {
-	err := katakv.Errorf(katakv.CodeNotLeader, "%v is led elsewhere: ask there", shard)
+	err := katakv.Errorf(katakv.CodeNotLeader, "this node does not lead %v: retry on the leader", shard)
 	if l := c.leaders[shard]; l.node != c.self {
 		err.Leader = l.node
 	}
@@ -128,17 +128,17 @@ func (c *clusterView) unanswered(g *group) *katakv.Error {
 	if g.state == waiting && !g.leaderBusy {
 		return c.noLeader(g)
 	}
-	return katakv.Errorf(katakv.CodeTryAgain, "node %v has not answered for %v in time: it has much to do, or large "+
-		"answers are on their way; nothing was changed: try again later, or read less at a time",
+	return katakv.Errorf(katakv.CodeTryAgain, "node %v has not answered for %v in time: it is overloaded or sending "+
+		"large replies; nothing was changed: try again later, or read less at a time",
 		g.tried, g.request.Shard)
 }
 
 // noLeader returns the error for a group that has waited for a leader in vain.
 func (c *clusterView) noLeader(g *group) *katakv.Error {
 	if node := c.liveLeader(g.request.Shard); node != 0 {
-		return katakv.Errorf(katakv.CodeClusterDown, "node %v, which leads %v, has not taken the request in time: "+
-			"it cannot reach a majority, is out of reach, or has too much to do; "+
-			"nothing was changed: try again later, or ask another node", node, g.request.Shard)
+		return katakv.Errorf(katakv.CodeClusterDown, "node %v, which leads %v, did not accept the request in time: "+
+			"it cannot reach a majority, is unreachable, or is overloaded; nothing was changed: try again later, or "+
+			"ask another node", node, g.request.Shard)
 	}
 	return katakv.Errorf(katakv.CodeClusterDown, "%v has no leader that can reach a majority, or none that this node "+
 		"can reach; nothing was changed: try again later, or ask another node", g.request.Shard)

@@ -139,8 +139,8 @@ func (a *admission) refuseLate(now time.Duration, out *Effects) {
 
 var (
 	errExcess = katakv.Errorf(katakv.CodeTryAgain,
-		"the cluster is asked for more than it can do; nothing was changed: wait, then try again")
-	errGone = katakv.Errorf(katakv.CodeClusterDown, "the client has gone; nothing was changed")
+		"the cluster is overloaded; nothing was changed: retry with backoff")
+	errGone = katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
 )
 
 // refuse answers a batch that was not started.

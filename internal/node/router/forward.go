@@ -62,7 +62,7 @@ func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 			// A read can be repeated, so a small refusal takes the place of its answer.
 			f.until = now + timeout
 			f.Message = &wire.ForwardReply{ID: m.ID, Journey: m.Journey, Err: katakv.Errorf(katakv.CodeTryAgain,
-				"too many large answers are on their way to this node: ask again")}
+				"too many large replies are queued for this node: retry")}
 		} else {
 			u.readBytes += size
 		}
@@ -80,7 +80,7 @@ func (r *Router) Clogged() bool { return r.unsent.readBytes > katakv.MaxReplyByt
 // reads and waits end here: if it lives, it asks again.
 func (r *Router) PeerDown(node katakv.NodeID) {
 	lost := katakv.Errorf(katakv.CodeUnknown,
-		"the connection to node %v broke or is dead; the write may or may not take effect: read before you retry", node)
+		"the connection to node %v was lost; the write may or may not take effect: read before you retry", node)
 	for _, g := range r.deadlines.active {
 		if g.waits && g.batch == nil && g.origin == node {
 			r.endWait(g)
@@ -92,7 +92,7 @@ func (r *Router) PeerDown(node katakv.NodeID) {
 			g.readsAnew = !g.writes && g.extended > 0
 			r.refused(g, lost)
 		case g.state == submitted && g.batch == nil && g.origin == node && !g.writes && g.mayReadMuch():
-			r.fail(g, katakv.Errorf(katakv.CodeTryAgain, "the connection to node %v broke: ask again", r.cluster.self))
+			r.fail(g, katakv.Errorf(katakv.CodeTryAgain, "the connection to node %v was lost: retry", r.cluster.self))
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 			from, len(m.Replies), len(g.request.Operations)))
 	case r.learnLastIDs(g, m.Replies):
 	case r.endedEarly(g, m.Replies):
-		r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "node %v let it wait too short", from))
+		r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "node %v ended the wait before its timeout: retry", from))
 	default:
 		g.served = katakv.Served{Shard: g.request.Shard, Index: m.Index, Node: from, Level: m.Consistency, Age: m.Age}
 		r.answerCalls(g, m.Replies)

@@ -366,7 +366,7 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 			r.refused(g, c.Err)
 		case r.learnLastIDs(g, c.Replies):
 		case !g.writes && r.endedEarly(g, c.Replies): // it reads so much that it was not kept waiting: ask again soon
-			r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "%v has nothing yet", g.request.Shard))
+			r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "%v has no new entries yet: retry", g.request.Shard))
 		default:
 			g.served = katakv.Served{
 				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,

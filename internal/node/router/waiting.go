@@ -129,12 +129,13 @@ func (r *Router) Cancel(now time.Duration, b *Batch) {
 		return
 	}
 	r.endWait(g)
-	r.fail(g, katakv.Errorf(katakv.CodeClusterDown, "the client has gone, or its node stops; nothing was changed"))
+	r.fail(g, katakv.Errorf(katakv.CodeClusterDown,
+		"the client disconnected, or the node is shutting down; nothing was changed"))
 }
 
 // ErrUnblocked is the cause of a context that ends a client's wait while the client is still connected: see
 // [Router.Unblock].
-var ErrUnblocked = errors.New("the client is to wait no longer")
+var ErrUnblocked = errors.New("the client was unblocked")
 
 // longOver is the deadline of a group that waits for elements no longer: a leader answers it at once.
 const longOver time.Duration = 1

@@ -54,6 +54,7 @@ func (c *Core) alarm(wrong time.Duration) {
 		where = "behind"
 	}
 	c.cfg.Warn(fmt.Sprintf(
-		"this node's wall clock is %v %s those of a majority of nodes: keys expire by theirs; set it right",
+		"this node's wall clock is %v %s those of a majority of nodes, whose time is used for key expiry: check NTP "+
+			"on this node",
 		wrong.Abs().Round(time.Second), where))
 }

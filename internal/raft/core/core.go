@@ -305,7 +305,7 @@ func (c *Core) Submit(req *replica.Request) {
 	if !ok || (req.Read.Anywhere() && !m.named) {
 		c.out.Completions = append(c.out.Completions, replica.Completion{
 			Request: req,
-			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node has no replica of %v: ask another", req.Shard),
+			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node has no replica of %v: use another node", req.Shard),
 		})
 		return
 	}

@@ -66,7 +66,7 @@ func (c *Core) writeRefusal(m *member, req *replica.Request) *katakv.Error {
 			return katakv.Errorf(katakv.CodeClosed,
 				"You can't write against a read only replica: this cluster follows %s", other)
 		}
-		return katakv.Errorf(katakv.CodeClosed, "the cluster takes no writes until 'katakv set read-only=false'")
+		return katakv.Errorf(katakv.CodeClosed, "the cluster is read-only: run 'katakv set read-only=false'")
 	case c.fullFor(m):
 		return katakv.Errorf(katakv.CodeReadOnly,
 			"the disk of node %v, which leads this slot, is nearly full, and no other node that could lead it has "+

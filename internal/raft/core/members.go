@@ -98,7 +98,7 @@ func (c *Core) makeMissing() error {
 			continue
 		}
 		if err := c.makeEmpty(s, here); err != nil {
-			return fmt.Errorf("make replica %v of %v: %w", here.ID, s.ID, err)
+			return fmt.Errorf("create replica %v of %v: %w", here.ID, s.ID, err)
 		}
 	}
 	c.shareWindows()

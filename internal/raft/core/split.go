@@ -30,7 +30,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 			continue
 		}
 		if err := c.addReplica(shard); err != nil {
-			return fmt.Errorf("begin %v after its split: %w", shard, err)
+			return fmt.Errorf("start %v after its split: %w", shard, err)
 		}
 		c.members[shard].splitTick = max(c.ticks, 1)
 	}

@@ -100,7 +100,8 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	if r.raft.slots() != slots {
 		r.Lease.RenewTicket() // the old ticket would allow reads of slots that another shard has now
 		r.writes.answered = r.writes.refuseWaits(
-			katakv.Errorf(katakv.CodeTryAgain, "%v has other slots now: wait again", r.raft.shard), r.writes.answered)
+			katakv.Errorf(katakv.CodeTryAgain,
+				"%v was split while the command was blocked: retry", r.raft.shard), r.writes.answered)
 		r.writes.endEvaluating()
 	}
 	if r.raft.state.Audited() == index {
@@ -116,7 +117,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	case mine == nil:
 	case !effective:
 		r.writes.answered = mine.refuse(katakv.Errorf(katakv.CodeTryAgain,
-			"%v has other slots now; nothing was changed: send it again", r.raft.shard), r.writes.answered)
+			"%v was split; nothing was changed: retry", r.raft.shard), r.writes.answered)
 	default:
 		r.trace.applied(mine)
 		r.writes.answered = mine.complete(r.writes.answered)

@@ -59,7 +59,7 @@ type Auditor struct {
 func (a *Auditor) begin(index katakv.Index, w *kv.Writer) error {
 	// The engine must hold exactly what is applied.
 	if err := w.Commit(); err != nil {
-		return fmt.Errorf("commit what comes before an audit: %w", err)
+		return fmt.Errorf("commit pending writes before an audit: %w", err)
 	}
 	a.advance(index)
 	if index < a.index { // members that are ahead have sent checksums of a later audit

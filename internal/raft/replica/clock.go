@@ -175,7 +175,7 @@ func (p *pace) alarm(now Time) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		"this node's wall clock is %v from the shard's: the shard's is adjusted towards it at no more than %d times "+
-			"the speed, at no less than 1/%d; check the clocks of all nodes",
+		"this node's wall clock is %v from the shard's clock, which converges at no more than %d times and no less "+
+			"than 1/%d of normal speed: check the clocks of all nodes",
 		time.Duration(apart)*time.Millisecond, clockRate, clockRate)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Close answers everything that is pending: proposed writes have an unknown outcome, other requests had no effect.
-func (r *Replica) Close(out *Output) { r.giveUp("the node stops", out) }
+func (r *Replica) Close(out *Output) { r.giveUp("the node is shutting down", out) }
 
 // Destroy does the same as Close, and deletes the replica's state. No method may be called after it. Do not destroy a
 // replica while a snapshot is being installed: the engine would keep what it is about to install.
@@ -62,6 +62,6 @@ func (r *Replica) Quarantine(out *Output) {
 		return
 	}
 	r.raft.quarantined = true
-	r.refuseAll("the state of the leader turned out to be damaged", out)
+	r.refuseAll("an audit found the leader's state corrupt", out)
 	r.Lease.RenewTicket()
 }

@@ -37,7 +37,7 @@ func (n *raftNode) checkLeader(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		if last := n.window.last(); m.GetCommit() > last && n.acceptsTerm(m) {
 			panic(n.contradiction(true,
-				"the leader knows that it had entry %d, and its log ends with entry %d", m.GetCommit(), last))
+				"it acknowledged entry %d to the leader, but its log ends with entry %d", m.GetCommit(), last))
 		}
 		return
 	}

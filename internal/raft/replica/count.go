@@ -64,7 +64,7 @@ func (c *Count) Drop() Completion {
 	_ = c.view.Close() // nothing was read
 	return Completion{
 		Request: c.done.Request,
-		Err:     katakv.Errorf(katakv.CodeClusterDown, "the client has gone; nothing was read"),
+		Err:     katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was read"),
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *Count) Answer(goOn func() bool) Completion {
 	if err != nil || !goOn() {
 		return Completion{
 			Request: c.done.Request,
-			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another"),
+			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node is shutting down: use another node"),
 		}
 	}
 	if c.needsLeader = slices.ContainsFunc(c.done.Replies, needsLeader); c.needsLeader {

@@ -124,7 +124,7 @@ func (w *writePath) propose() error {
 		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
-			return fmt.Errorf("%v: evaluate what is to be entry %d: %w", w.raft.shard, index, err)
+			return fmt.Errorf("%v: evaluate the commands of entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
 			w.answerWithoutEntry(requests, index-1)
 		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:

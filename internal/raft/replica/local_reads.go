@@ -221,7 +221,7 @@ func (r *readPath) awaitStatus(q read) bool {
 func (r *readPath) referToLeader(q read) Completion {
 	r.trace.step(q.Request, journey.Step{Kind: journey.TooSlow})
 	return Completion{Request: q.Request, Err: katakv.Errorf(katakv.CodeNotLeader,
-		"%v of %v cannot answer a read at level %v in time, leader %v: ask there",
+		"%v of %v cannot serve a read at level %v in time: retry on the leader, %v",
 		r.raft.id, r.raft.shard, q.Read, r.raft.leader)}
 }
 

@@ -57,7 +57,7 @@ func (w *writePath) refuseUnheard() {
 				"the leader of %v cannot reach a majority; nothing was changed: try again later", w.raft.shard))
 		}
 		w.answered = w.refuseWaits(katakv.Errorf(katakv.CodeTryAgain,
-			"the leader of %v cannot reach a majority: wait elsewhere", w.raft.shard), w.answered)
+			"the leader of %v cannot reach a majority: retry the blocking command", w.raft.shard), w.answered)
 		clear(w.proposals.queue)
 		w.proposals.queue = w.proposals.queue[:0]
 	}

@@ -75,7 +75,7 @@ func (n *raftNode) mayConfirm() bool { return n.leads && n.current() }
 
 // notLeader returns the error that sends a request to the leader. The request had no effect.
 func (n *raftNode) notLeader() *katakv.Error {
-	return katakv.Errorf(katakv.CodeNotLeader, "%v of %v does not lead, leader %v: ask there", n.id, n.shard, n.leader)
+	return katakv.Errorf(katakv.CodeNotLeader, "%v of %v is not the leader: retry on %v", n.id, n.shard, n.leader)
 }
 
 // progress returns how far a member's log reaches, as far as this leader knows, and whether it is a voter. For replicas

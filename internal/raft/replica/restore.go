@@ -22,7 +22,7 @@ func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) err
 	}
 	if begins > applied+1 {
 		return fmt.Errorf("the state engine ends with entry %d and the log begins with entry %d: the engine has lost "+
-			"what it had made durable; %s", applied, begins, katakv.RejoinAdvice)
+			"synced data; %s", applied, begins, katakv.RejoinAdvice)
 	}
 	return nil
 }

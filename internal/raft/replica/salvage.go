@@ -104,7 +104,7 @@ func (s *Salvage) Apply(w *kv.Writer) error {
 			err = w.Commit()
 		}
 		if err != nil {
-			return fmt.Errorf("apply what the log of %v of %v holds: %w", meta.Replica, s.state.Shard(), err)
+			return fmt.Errorf("replay the log of %v of %v: %w", meta.Replica, s.state.Shard(), err)
 		}
 	}
 	s.entries = nil

@@ -285,7 +285,7 @@ func (w *writePath) settleWaits() {
 		}
 	}
 	for _, req := range w.waits.settle() {
-		w.refuse(req, katakv.Errorf(katakv.CodeTryAgain, "it was sent again"))
+		w.refuse(req, katakv.Errorf(katakv.CodeTryAgain, "superseded by a retry with the same request id"))
 	}
 }
 

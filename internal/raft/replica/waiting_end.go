@@ -24,7 +24,7 @@ func (w *writePath) endWaits() {
 		takes := func(req *Request) bool { return req.Operations[0].Wait.Takes }
 		for _, req := range w.waits.remove(takes) {
 			w.answered = append(w.answered, Completion{Request: req, Index: w.raft.applied(), Err: katakv.Errorf(
-				katakv.CodeClosed, "the cluster takes no writes any more, and this would take elements")})
+				katakv.CodeClosed, "the cluster became read-only while this command was blocked")})
 		}
 	}
 	var over []evaluated
@@ -67,7 +67,7 @@ func (r *Replica) Cancel(req *Request) {
 	switch {
 	case found:
 		r.writes.refuse(req, katakv.Errorf(katakv.CodeClusterDown,
-			"the client has gone; nothing was changed"))
+			"the client disconnected; nothing was changed"))
 	case req.waits() && !req.Operations[0].Wait.Takes:
 		req.cancelled = true // it is being read
 	}

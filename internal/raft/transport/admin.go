@@ -32,7 +32,7 @@ func (t *Transport) serveAdmin(conn net.Conn) {
 		}
 		data, err := wire.AppendFrames(nil, t.answer(request))
 		if err != nil {
-			t.log.Error("answer an administrator", "error", err)
+			t.log.Error("cannot encode the reply to an admin request", "error", err)
 			return
 		}
 		// Handling the request may have taken its time.

@@ -88,7 +88,7 @@ func readHello(r io.Reader) (*wire.Hello, error) {
 		case magic[0] == secure.HandshakeByte:
 			return nil, errSpeaksTLS
 		}
-		return nil, fmt.Errorf("this is no KataKV node: %s", describe(magic[:]))
+		return nil, fmt.Errorf("not a KataKV node: %s", describe(magic[:]))
 	}
 	var head [wire.FrameHeaderBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -122,7 +122,7 @@ const NeedsTLS = "\x15\x03\x01\x00\x02\x02\x46" + "\x15\x03\x01\x00\x02\x02\x46"
 
 var (
 	errNeedsTLS = secure.NewError(
-		"it speaks TLS only, and nothing here names a node's certificate (--tls-cert, --tls-key, --tls-ca)")
+		"it speaks TLS only, and no node certificate is configured: set --tls-cert, --tls-key and --tls-ca")
 	errSpeaksTLS = secure.NewError(
 		"it speaks TLS, and this node has no certificate (--tls-cert, --tls-key, --tls-ca)")
 )
@@ -138,7 +138,7 @@ func describe(start []byte) string {
 }
 
 // errRedisClient says that a Redis client connected to the port for nodes.
-var errRedisClient = errors.New("this is no KataKV node: it speaks the Redis protocol")
+var errRedisClient = errors.New("not a KataKV node: it speaks the Redis protocol")
 
 func speaksRedis(start []byte) bool {
 	return start[0] == '*' || start[0] == '+' || start[0] == '-' || bytes.HasPrefix(start, []byte("PING"))
@@ -178,8 +178,7 @@ func checkVersions(hello *wire.Hello) string {
 	if min(own.Version, hello.Version) < firstRolling {
 		advice = "stop all nodes of the cluster, then start the newer katakv on each"
 	}
-	return fmt.Sprintf("one of the two programs is too old for the other, "+
-		"as they speak versions %d to %d and %d to %d between nodes: %s",
+	return fmt.Sprintf("incompatible peer protocol versions %d to %d and %d to %d: %s",
 		hello.Oldest, hello.Version, own.Oldest, own.Version, advice)
 }
 
@@ -193,9 +192,10 @@ func checkPeer(me Identity, hello *wire.Hello) string {
 	case hello.To != me.Self:
 		return fmt.Sprintf("this is node %v, not %v: check the addresses in the cluster map", me.Self, hello.To)
 	case hello.From == 0:
-		return "the node that dials has no id"
+		return "the connecting node has no id"
 	case hello.From == me.Self:
-		return fmt.Sprintf("node %v dials, which is this node's own id", hello.From)
+		return fmt.Sprintf(
+			"the connecting node has this node's own id, %v: check for a copied data directory", hello.From)
 	case hello.Carries >= wire.ClassCount:
 		return fmt.Sprintf("unknown class %d", hello.Carries)
 	default:

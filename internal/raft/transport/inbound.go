@@ -35,7 +35,7 @@ func (t *Transport) accept() {
 		}
 		if err != nil {
 			wait = backoff.Exponential{First: t.cfg.Limits.MinBackoff, Max: maxAcceptWait}.Next(wait)
-			t.log.Error("accept a connection from a node", "error", err, "retry in", wait)
+			t.log.Error("cannot accept a peer connection", "error", err, "retry in", wait)
 			if !clock.SleepUnless(t.group.Stopped(), wait) {
 				return
 			}
@@ -223,5 +223,5 @@ func (t *Transport) logEnd(conn net.Conn, l lane, err error) {
 		t.log.Debug("connection from node ended", attributes...)
 		return
 	}
-	t.log.Error("connection from node closed: it sent something invalid", attributes...)
+	t.log.Error("closed a peer connection after an invalid message", attributes...)
 }

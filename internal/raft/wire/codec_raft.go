@@ -101,7 +101,7 @@ func (d *decoder) item() RaftItem {
 // raft decodes a Raft message of a type that other nodes may send.
 func (d *decoder) raft() *raftpb.Message {
 	if len(d.data) < 4 {
-		d.fail("cut short")
+		d.fail("truncated")
 		return nil
 	}
 	n := int(binary.LittleEndian.Uint32(d.data))

@@ -59,7 +59,7 @@ func (d *decoder) fail(format string, args ...any) {
 func (d *decoder) uvarint() uint64 {
 	n, size := binary.Uvarint(d.data)
 	if size <= 0 {
-		d.fail("number in %d bytes", len(d.data))
+		d.fail("invalid varint with %d bytes left", len(d.data))
 		return 0
 	}
 	d.data = d.data[size:]
@@ -83,7 +83,7 @@ func (d *decoder) featureLevel() katakv.FeatureLevel { return katakv.FeatureLeve
 
 func (d *decoder) byte() byte {
 	if len(d.data) == 0 {
-		d.fail("cut short")
+		d.fail("truncated")
 		return 0
 	}
 	b := d.data[0]
@@ -94,7 +94,7 @@ func (d *decoder) byte() byte {
 func (d *decoder) bool() bool {
 	b := d.byte()
 	if b > 1 {
-		d.fail("truth value %d", b)
+		d.fail("invalid boolean %d", b)
 	}
 	return b == 1
 }

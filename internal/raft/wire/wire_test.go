@@ -298,7 +298,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"huge count", "count", []byte{3, 1, 1, 1, 0, 0, 0, 0, 255, 255, 255, 15}},
 		{"error without one", "reply of kind 0 for an error", append(noReplies, 1, 0)},
 		{"step of a report", "kind 31", append(noReplies, 0, 1, 0, 31, 0, 0, 0, 0, 0, 0, 0, 0)},
-		{"truth", "truth value 7", []byte{2, 7}},
+		{"truth", "invalid boolean 7", []byte{2, 7}},
 		{"sequence", "does not fit", []byte{9, 1, 255, 255, 255, 255, 255, 1}},
 	} {
 		m, err := wire.Decode(c.payload)
