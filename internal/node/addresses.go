@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -23,31 +24,23 @@ import (
 // The addresses that were found are in Node.moved. Once there is a majority, each node has its own address changed in
 // the map.
 
-const (
-	// minSeekInterval and maxSeekInterval limit the time between two searches. It grows from one to the other, since
-	// most nodes that do not answer are down.
-	minSeekInterval = 500 * time.Millisecond
-	maxSeekInterval = 10 * time.Second
-	// seekTimeout limits one request: the network may drop packets to an address that is no longer in use.
-	seekTimeout = 5 * time.Second
-)
+// seekTimeout limits one request: the network may drop packets to an address that is no longer in use.
+const seekTimeout = 5 * time.Second
+
+// seekBackoff is the time between two searches. It grows, since most nodes that do not answer are down.
+var seekBackoff = backoff.Exponential{First: 500 * time.Millisecond, Max: 10 * time.Second}
 
 // findMissingMembers searches for members that do not answer, until the node stops.
 func (n *Node) findMissingMembers() {
-	wait := minSeekInterval
-	for turn := 0; ; turn++ {
-		select {
-		case <-n.ctx.Done():
-			return
-		case <-clock.After(wait):
-		}
+	wait := seekBackoff.First
+	for turn := 0; clock.Sleep(n.ctx, wait) == nil; turn++ {
 		missing, heard := n.unheard()
 		if len(missing) == 0 {
-			wait = minSeekInterval
+			wait = seekBackoff.First
 			continue
 		}
 		n.askEverywhere(missing, heard, turn)
-		wait = min(2*wait, maxSeekInterval)
+		wait = seekBackoff.Next(wait)
 	}
 }
 
@@ -87,16 +80,11 @@ func (n *Node) askEverywhere(missing, heard []katakv.NodeID, turn int) {
 func (n *Node) askAll(addresses []string, ask func(ctx context.Context, address string)) {
 	var asked sync.WaitGroup
 	for _, address := range addresses {
-		asked.Add(1)
-		started := n.group.Start(func() {
-			defer asked.Done()
+		asked.Go(func() {
 			ctx, cancel := context.WithTimeout(n.ctx, seekTimeout)
 			defer cancel()
 			ask(ctx, address)
 		})
-		if !started {
-			asked.Done()
-		}
 	}
 	asked.Wait()
 }

@@ -61,9 +61,7 @@ func (n *Node) foundCut(cut cuts.Cut) {
 
 // archive writes to the cluster's archive, as long as there is one.
 func (n *Node) archive() {
-	ticks := clock.NewTicker(archiveInterval)
-	defer ticks.Stop()
-	for url := ""; ; {
+	for url := ""; n.ctx.Err() == nil; url = n.archiveURL() {
 		ctx, cancel := context.WithCancel(n.ctx)
 		var running sync.WaitGroup
 		if url != "" {
@@ -71,17 +69,10 @@ func (n *Node) archive() {
 		}
 		for now, began := url, clock.Wall(); now == url && n.ctx.Err() == nil; now = n.archiveURL() {
 			n.noteArchive(url, began)
-			select {
-			case <-n.ctx.Done():
-			case <-ticks.C:
-			}
+			clock.SleepUnless(ctx.Done(), archiveInterval)
 		}
 		cancel()
 		running.Wait()
-		if n.ctx.Err() != nil {
-			return
-		}
-		url = n.archiveURL()
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/archive"
@@ -130,7 +129,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 	}
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
-	for i, answer := range (asking{s.node, ctx}).Ask(queries, katakv.Consistency{}) {
+	for i, answer := range s.node.Ask(ctx, queries...) {
 		page, err := cdc.DecodePage(&answer.Reply)
 		if err != nil || !page.Kept {
 			return nil, false

@@ -160,16 +160,10 @@ func (n *Node) checkArchive(ctx context.Context, url string) error {
 // watchVerified notes when the archive was last verified, until the context ends.
 func (n *Node) watchVerified(ctx context.Context, a *archive.Archive) {
 	defer n.archiving.verified.Store(nil)
-	ticks := clock.NewTicker(verifiedInterval)
-	defer ticks.Stop()
-	for {
+	for ctx.Err() == nil {
 		if verified, err := a.LastVerified(ctx); err == nil { // a store that fails is reported by those who write
 			n.archiving.verified.Store(verified)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks.C:
-		}
+		clock.SleepUnless(ctx.Done(), verifiedInterval)
 	}
 }

@@ -3,11 +3,13 @@ package node
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/pace"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -28,14 +30,13 @@ const (
 
 // auditor computes checksums for the cores, one at a time and at a limited speed.
 type auditor struct {
-	node  *Node
+	group *group.Group
+	log   *slog.Logger
 	turn  chan struct{} // holds one value while a checksum is computed
 	count atomic.Int32  // audits that run or wait
 
 	stats struct{ states, differences, undecided atomic.Uint64 }
 }
-
-func newAuditor(n *Node) *auditor { return &auditor{node: n, turn: make(chan struct{}, 1)} }
 
 // AuditCounts counts since the start: States are the replicas of this node for which a checksum was computed.
 // Differences and Undecided are the audits, of shards that this node led, that found a replica that differs, or no
@@ -48,20 +49,13 @@ func (a *auditor) counts() AuditCounts {
 	}
 }
 
-// passed handles the audit results of a core's pass.
-func (a *auditor) passed(fx *core.Effects) {
-	for i := range fx.Verdicts {
-		a.reportVerdict(&fx.Verdicts[i])
-	}
-}
-
 // start computes a checksum in its own goroutine. If too many wait, the audit continues without this replica.
-func (a *auditor) start(l *coreLoop, audit replica.Audit) {
-	started := a.count.Add(1) <= maxAudits && a.node.group.Start(func() {
+func (a *auditor) start(l machine.Core, audit replica.Audit) {
+	started := a.count.Add(1) <= maxAudits && a.group.Start(func() {
 		defer a.count.Add(-1)
 		sum, err := a.checksum(&audit)
 		if err != nil {
-			a.node.cfg.Logger.Warn("an audit goes on without this replica", "shard", uint64(audit.Shard), "error", err)
+			a.log.Warn("an audit goes on without this replica", "shard", uint64(audit.Shard), "error", err)
 			return
 		}
 		a.stats.states.Add(1)
@@ -82,11 +76,11 @@ func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	select {
 	case a.turn <- struct{}{}:
 		defer func() { <-a.turn }()
-	case <-a.node.group.Stopped():
-		return 0, errStopping
+	case <-a.group.Stopped():
+		return 0, group.ErrStopping
 	}
 	reader := &pacedReader{
-		Reader: audit.View, stop: a.node.group.Stopped(), pace: pacer{bytesPerSecond: auditBytesPerSecond},
+		Reader: audit.View, stop: a.group.Stopped(), limiter: pace.Limiter{BytesPerSecond: auditBytesPerSecond},
 	}
 	sum, at, err := snapshot.Checksum(reader, audit.Shard)
 	if err == nil && at != audit.Index {
@@ -97,7 +91,7 @@ func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 
 // reportVerdict logs and counts the result of an audit: an error if replicas differ.
 func (a *auditor) reportVerdict(v *replica.Verdict) {
-	log := a.node.cfg.Logger.With("shard", uint64(v.Shard), "index", uint64(v.Index))
+	log := a.log.With("shard", uint64(v.Shard), "index", uint64(v.Index))
 	if len(v.Differ) > 0 {
 		a.stats.differences.Add(1)
 		log.Error("replicas differ from the majority: they are quarantined and rebuilt", "replicas", v.Differ)
@@ -116,8 +110,8 @@ func (a *auditor) reportVerdict(v *replica.Verdict) {
 // pacedReader reads at a limited speed until it is stopped.
 type pacedReader struct {
 	engine.Reader
-	stop <-chan struct{}
-	pace pacer
+	stop    <-chan struct{}
+	limiter pace.Limiter
 }
 
 // Scan implements [engine.Reader].
@@ -125,30 +119,20 @@ func (r *pacedReader) Scan(span engine.Span, visit func(key, value []byte) bool)
 	read, stopped := 0, false
 	err := r.Reader.Scan(span, func(key, value []byte) bool {
 		if read += len(key) + len(value); read >= auditPieceBytes {
-			stopped = !r.pause(r.pace.delay(clock.Monotonic(), read))
+			stopped = !clock.SleepUnless(r.stop, r.limiter.Delay(clock.Monotonic(), read))
 			read = 0
 		}
 		return !stopped && visit(key, value)
 	})
 	if stopped {
-		return errStopping
+		return group.ErrStopping
 	}
 	return err
 }
 
-// pause waits for d. It returns false if the reader was stopped meanwhile.
-func (r *pacedReader) pause(d time.Duration) bool {
-	select {
-	case <-r.stop:
-		return false
-	case <-clock.After(d):
-		return true
-	}
-}
-
 // Audit starts to compare the replicas of a shard. It returns the index at which they are compared.
 func (n *Node) Audit(shard katakv.ShardID) (katakv.Index, error) {
-	answer := n.askLeader(internode.AskAudit(shard))
+	answer := &n.Ask(n.ctx, internode.AskAudit(shard))[0]
 	if answer.Reply.Err != nil {
 		return 0, answer.Reply.Err
 	}
@@ -157,7 +141,7 @@ func (n *Node) Audit(shard katakv.ShardID) (katakv.Index, error) {
 
 // AuditReport returns the result of a shard's last audit, as its leader knows it.
 func (n *Node) AuditReport(shard katakv.ShardID) (internode.AuditReport, error) {
-	answer := n.askLeader(internode.AskAuditReport(shard))
+	answer := &n.Ask(n.ctx, internode.AskAuditReport(shard))[0]
 	if answer.Reply.Err != nil {
 		return internode.AuditReport{}, answer.Reply.Err
 	}

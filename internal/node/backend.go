@@ -52,7 +52,7 @@ func (n *Node) assemble() error {
 	if err != nil {
 		return err
 	}
-	m := &backend{halted: make(chan struct{}), starts: newStarts(n)}
+	m := &backend{tickets: &tickets{}, halted: make(chan struct{}), starts: newStarts(n)}
 	if err := n.openEngine(m); err != nil {
 		return err
 	}
@@ -64,7 +64,6 @@ func (n *Node) assemble() error {
 	if err == nil {
 		err = inventory.CheckReplicas(clusterMap, id.Node, metas)
 	}
-	m.tickets = &tickets{}
 	var logged []raftlog.RecoveredReplica
 	if err == nil {
 		logged, err = n.openLogs(m)
@@ -109,7 +108,7 @@ func (n *Node) openEngine(m *backend) error {
 		Logger:        n.cfg.Logger,
 		OnFlush: func() {
 			if m.flusher != nil {
-				m.flusher.flushed()
+				notify(m.flusher.wake)
 			}
 		},
 		Fatal: func(err error) {
@@ -120,7 +119,7 @@ func (n *Node) openEngine(m *backend) error {
 	if err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
-	m.flusher = newFlusher(n, m)
+	m.flusher = &flusher{backend: m, wake: make(chan struct{}, 1)}
 	return nil
 }
 
@@ -187,7 +186,7 @@ func (n *Node) takePart(m *backend) {
 		})
 		l.Wake()
 	}
-	n.group.Start(func() { m.flusher.run(n.group.Stopped()) })
+	n.group.Start(func() { n.fail(m.flusher.run(n.group.Stopped())) })
 	n.group.Start(n.announce)
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
@@ -207,9 +206,7 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	select {
 	case <-engineFailed:
 	default:
-		if m.tickets != nil {
-			m.tickets.close()
-		}
+		m.tickets.close()
 		errs = append(errs, m.engine.Close())
 	}
 	return errors.Join(errs...)

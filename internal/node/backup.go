@@ -8,9 +8,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/pace"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -84,14 +87,14 @@ func (n *Node) stream(
 
 // pacedEmit returns a function that sends frames to pieces at the limited rate.
 func (n *Node) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- []byte) func([]byte) error {
-	pace := pacer{bytesPerSecond: min(bytesPerSecond, n.cfg.SnapshotBytesPerSecond)}
+	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, n.cfg.SnapshotBytesPerSecond)}
 	return func(frame []byte) error {
 		select {
-		case <-clock.After(pace.delay(clock.Monotonic(), len(frame))):
+		case <-clock.After(limiter.Delay(clock.Monotonic(), len(frame))):
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-n.group.Stopped():
-			return errStopping
+			return group.ErrStopping
 		}
 		select {
 		case pieces <- frame:
@@ -99,7 +102,7 @@ func (n *Node) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- 
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-n.group.Stopped():
-			return errStopping
+			return group.ErrStopping
 		}
 	}
 }
@@ -110,16 +113,16 @@ func (n *Node) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snap
 	if t.Map == nil || m == nil {
 		return nil, router.ErrNoCluster
 	}
-	calls := make([]router.Call, len(shards))
+	reads := make([]command.Operation, len(shards))
 	for i, id := range shards {
 		s := t.Map.Shard(id)
 		if s == nil || s.Slots == nil || !trusted(s, t.Self) {
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
 				"this node has no replica of %v that counts: look at the cluster again", id)
 		}
-		calls[i].Operation = internode.HoldsKeys(0, s.Slots.First) // any strong read returns the index of the shard
+		reads[i] = internode.HoldsKeys(0, s.Slots.First) // any strong read returns the index of the shard
 	}
-	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+	calls := n.Ask(ctx, reads...)
 	for i := range calls {
 		switch {
 		case calls[i].Reply.Err != nil:
@@ -142,10 +145,8 @@ func (n *Node) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snap
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
 				"this node's replica of %v is behind its leader: ask that", *behind)
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, viewInterval) != nil {
 			return nil, katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
-		case <-clock.After(viewInterval):
 		}
 	}
 }

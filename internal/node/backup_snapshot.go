@@ -82,11 +82,7 @@ func (n *Node) takeCut(
 
 // askLeaders implements [cuts.Ask]. A canceled request does not end it, because the last round must reach the leaders.
 func (n *Node) askLeaders(ops []command.Operation) []cuts.Answer {
-	calls := make([]router.Call, len(ops))
-	for i := range ops {
-		calls[i].Operation = ops[i]
-	}
-	n.execute(n.ctx, router.Batch{Mode: router.Forward, Calls: calls})
+	calls := n.Ask(n.ctx, ops...)
 	answers := make([]cuts.Answer, len(calls))
 	for i := range calls {
 		answers[i] = cuts.Answer{Index: calls[i].Served.Index, Node: calls[i].Served.Node, Reply: calls[i].Reply}

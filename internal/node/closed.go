@@ -70,16 +70,7 @@ func (n *Node) silentToAll() []katakv.NodeID {
 
 // awaitKnown waits until all nodes but some have the map of an epoch, and reports whether they do.
 func (n *Node) awaitKnown(ctx context.Context, epoch katakv.Epoch, but func() []katakv.NodeID) bool {
-	ticks := clock.NewTicker(learnInterval)
-	defer ticks.Stop()
-	for !n.allKnow(epoch, but()) {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-ticks.C:
-		}
-	}
-	return true
+	return clock.Poll(ctx, learnInterval, func() bool { return n.allKnow(epoch, but()) })
 }
 
 // awaitLogged returns once leaders have applied all writes that they had accepted before.

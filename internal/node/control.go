@@ -3,9 +3,7 @@ package node
 import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/machine"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -64,11 +62,4 @@ func (n *Node) logTask(e *machine.Task) {
 			n.cfg.Logger.Debug("the cluster changes", "step", e.Changes[i].String())
 		}
 	}
-}
-
-// askLeader has the leader of the operation's shard execute it, on whichever node it is.
-func (n *Node) askLeader(op command.Operation) *router.Call {
-	e := machine.Ask(op)
-	n.execute(n.ctx, e.Batch)
-	return &e.Batch.Calls[0]
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -20,18 +19,17 @@ func (n *Node) checkPlainDatabase0(ctx context.Context, wanted placement.PlainDa
 	if m.Settings.PlainDatabase0.OrDefault() == wanted.OrDefault() {
 		return nil
 	}
-	calls := []router.Call{{Operation: internode.HoldsKeys(slot.Single, slot.In(slot.Single, nil))}}
+	ops := []command.Operation{internode.HoldsKeys(slot.Single, slot.In(slot.Single, nil))}
 	if wanted == placement.DatabaseSingle {
-		calls = calls[:0]
+		ops = ops[:0]
 		for i := range m.Shards {
 			if slots := m.Shards[i].Slots; slots != nil {
-				calls = append(calls, router.Call{Operation: internode.HoldsKeys(0, slots.First)})
+				ops = append(ops, internode.HoldsKeys(0, slots.First))
 			}
 		}
 	}
-	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-	for i := range calls {
-		switch reply := &calls[i].Reply; {
+	for _, call := range n.Ask(ctx, ops...) {
+		switch reply := &call.Reply; {
 		case reply.Kind == command.ReplyError:
 			return reply.Err
 		case reply.Int != 0:

@@ -33,21 +33,12 @@ const (
 
 // watchDisk reports a nearly full disk to the cores and the other nodes, and stops the node before the disk is full.
 func (n *Node) watchDisk() {
-	ticker := clock.NewTicker(diskInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-n.group.Stopped():
-			return
-		case <-ticker.C:
-			free, total, err := n.dir.Space()
-			if err != nil {
-				n.cfg.Logger.Warn("read free disk space", "error", err)
-				continue
-			}
-			if n.judgeSpace(free, total) {
-				n.machine.GossipSoon()
-			}
+	for clock.SleepUnless(n.group.Stopped(), diskInterval) {
+		free, total, err := n.dir.Space()
+		if err != nil {
+			n.cfg.Logger.Warn("read free disk space", "error", err)
+		} else if n.judgeSpace(free, total) {
+			n.machine.GossipSoon()
 		}
 	}
 }

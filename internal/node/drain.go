@@ -62,9 +62,7 @@ func (n *Node) AwaitHandOff(ctx context.Context, id katakv.NodeID) error {
 		if m, reports := n.Members(); !slices.ContainsFunc(reports, pending) || !m.Drained(id) {
 			return nil
 		}
-		select {
-		case <-clock.After(learnInterval):
-		case <-ctx.Done():
+		if clock.Sleep(ctx, learnInterval) != nil {
 			return &affinity.HandOffError{Node: id}
 		}
 	}

@@ -24,8 +24,6 @@ func (n *Node) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
 }
 
 func (n *Node) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, ignored ...katakv.NodeID) error {
-	ticks := clock.NewTicker(learnInterval)
-	defer ticks.Stop()
 	deadline := clock.Monotonic() + adoptTimeout + machine.GossipDelay(n.Topology().Map)
 	var detection time.Duration // extends the deadline, so that a failed node is suspected first
 	for {
@@ -40,7 +38,7 @@ func (n *Node) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, ignored
 		}
 		// Nodes that share no shard with this one are probed only on demand.
 		n.machine.Watch(func(w *liveness.Watch) { w.Ask(clock.Boot(), behind) })
-		<-ticks.C
+		<-clock.After(learnInterval)
 	}
 }
 
@@ -65,10 +63,7 @@ func (n *Node) announceEpoch(before, now *placement.Map) {
 		return
 	}
 	n.machine.AnnounceEpoch(now.Epoch)
-	select {
-	case n.announced <- struct{}{}:
-	default:
-	}
+	notify(n.announced)
 }
 
 // clientAwaits reports whether two maps differ by a change whose client waits in [Node.AwaitEpoch]. This affects only
@@ -87,9 +82,7 @@ func clientAwaits(before, now *placement.Map) bool {
 // and serving clients, who would otherwise get the users and settings from before the node went down. It needs no
 // quorum, and gives up after adoptTimeout.
 func (n *Node) CatchUp(ctx context.Context) {
-	ticks := clock.NewTicker(learnInterval)
-	defer ticks.Stop()
-	for deadline := clock.Monotonic() + adoptTimeout; ctx.Err() == nil && !n.failing.Load(); <-ticks.C {
+	for deadline := clock.Monotonic() + adoptTimeout; ctx.Err() == nil && !n.failing.Load(); {
 		t, silent := n.Topology(), n.silent()
 		if t.Map == nil {
 			return
@@ -107,5 +100,6 @@ func (n *Node) CatchUp(ctx context.Context) {
 				"some nodes have not sent their cluster map", "nodes", pending)
 			return
 		}
+		<-clock.After(learnInterval)
 	}
 }

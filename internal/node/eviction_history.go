@@ -60,9 +60,7 @@ func (n *Node) retireEvictionHistory(place *atomic.Pointer[evictionHistory]) {
 	retired := &evictionHistory{table: place.Load().table, retired: true}
 	place.Store(retired)
 	n.group.Start(func() {
-		select {
-		case <-n.ctx.Done():
-		case <-clock.After(evictionHistoryLife):
+		if clock.Sleep(n.ctx, evictionHistoryLife) == nil {
 			place.CompareAndSwap(retired, nil)
 		}
 	})

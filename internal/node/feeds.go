@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -41,8 +40,6 @@ func (n *Node) feedSettings() feedSettings {
 
 // fillStreams fills the cluster's streams of changes, until the node stops.
 func (n *Node) fillStreams() {
-	ticks := clock.NewTicker(feedRetry)
-	defer ticks.Stop()
 	for n.ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(n.ctx)
 		var running sync.WaitGroup
@@ -51,12 +48,7 @@ func (n *Node) fillStreams() {
 		for i := range streams {
 			running.Go(func() { n.fillStream(ctx, &streams[i], streams) })
 		}
-		for settings == n.feedSettings() && n.ctx.Err() == nil {
-			select {
-			case <-n.ctx.Done():
-			case <-ticks.C:
-			}
-		}
+		clock.Poll(ctx, feedRetry, func() bool { return n.feedSettings() != settings })
 		cancel()
 		running.Wait()
 	}
@@ -91,10 +83,7 @@ func (n *Node) fillStream(ctx context.Context, definition *cdc.FeedStream, all [
 				continue
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-clock.After(pause):
-		}
+		clock.SleepUnless(ctx.Done(), pause)
 	}
 }
 
@@ -106,11 +95,7 @@ type asking struct {
 
 // Ask implements [feed.Cluster].
 func (a asking) Ask(operations []command.Operation, level katakv.Consistency) []feed.Answer {
-	calls := make([]router.Call, len(operations))
-	for i := range operations {
-		calls[i].Operation = operations[i]
-	}
-	a.execute(a.ctx, router.Batch{Mode: router.Forward, Calls: calls, Read: level})
+	calls := a.AskWith(a.ctx, level, operations)
 	answers := make([]feed.Answer, len(calls))
 	for i := range calls {
 		answers[i] = feed.Answer{Reply: calls[i].Reply, Index: calls[i].Served.Index}
@@ -133,8 +118,7 @@ func (n *Node) checkFeedStreams(ctx context.Context, text string) error {
 			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
 		}
 		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
-		answers := asking{n, ctx}.Ask([]command.Operation{where.Operation()}, katakv.Consistency{})
-		if err := answers[0].Reply.Err; err != nil {
+		if err := n.Ask(ctx, where.Operation())[0].Reply.Err; err != nil {
 			return err
 		}
 	}

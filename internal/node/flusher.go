@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -22,24 +23,11 @@ const (
 
 // flusher flushes the state engine regularly, and lets the logs delete entries that the engine then has on disk.
 type flusher struct {
-	node    *Node
 	backend *backend
 	wake    chan struct{} // has a token when a flush has ended
 }
 
-func newFlusher(n *Node, m *backend) *flusher {
-	return &flusher{node: n, backend: m, wake: make(chan struct{}, 1)}
-}
-
-// flushed is called by the engine after each flush, from a goroutine of its own.
-func (f *flusher) flushed() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (f *flusher) run(stop <-chan struct{}) {
+func (f *flusher) run(stop <-chan struct{}) error {
 	pressure := clock.NewTicker(logPressureInterval)
 	defer pressure.Stop()
 	last := clock.Monotonic()
@@ -47,7 +35,7 @@ func (f *flusher) run(stop <-chan struct{}) {
 		var err error
 		select {
 		case <-stop:
-			return
+			return nil
 		case <-f.wake:
 			err = f.release()
 		case <-pressure.C:
@@ -58,19 +46,14 @@ func (f *flusher) run(stop <-chan struct{}) {
 			}
 		}
 		if err != nil {
-			f.node.fail(fmt.Errorf("flush the state engine: %w", err))
-			return
+			return fmt.Errorf("flush the state engine: %w", err)
 		}
 	}
 }
 
 func (f *flusher) pressed() bool {
-	for _, w := range f.backend.writers {
-		if w.stats.Load().DiskBytes > logPressureBytes {
-			return true
-		}
-	}
-	return false
+	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
+	return slices.ContainsFunc(f.backend.writers, large)
 }
 
 // release tells each log which entries the engine has on disk.

@@ -67,7 +67,7 @@ func (n standbyNode) LeadsMeta() bool { return n.leadsMeta() }
 // Ask implements [link.Node].
 func (n standbyNode) Ask(ctx context.Context, operations []command.Operation) []command.Reply {
 	replies := make([]command.Reply, len(operations))
-	for i, answer := range (asking{n.Node, ctx}).Ask(operations, katakv.Consistency{}) {
+	for i, answer := range n.Node.Ask(ctx, operations...) {
 		replies[i] = answer.Reply
 	}
 	return replies
@@ -122,10 +122,8 @@ func (n *Node) becomeFirst(epoch katakv.Epoch) error {
 		if !n.allKnow(epoch, nil) {
 			pause = n.keyCopyPause()
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, pause) != nil {
 			return errNotPromoted
-		case <-clock.After(pause):
 		}
 	}
 	return n.openAfterPromotion()

@@ -82,8 +82,7 @@ func (r fenceReader) Fence() (standby.Fence, *katakv.Error) {
 	if !r.node.hasFence() {
 		return "", nil
 	}
-	calls := []router.Call{{Operation: standby.ReadFence()}}
-	r.node.execute(r.ctx, router.Batch{Mode: router.Forward, Calls: calls})
+	calls := r.node.Ask(r.ctx, standby.ReadFence())
 	return standby.Fence(calls[0].Reply.Bulk), calls[0].Reply.Err
 }
 

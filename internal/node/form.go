@@ -35,10 +35,8 @@ func (n *Node) form() {
 			nextLog = now + formLogInterval
 			n.cfg.Logger.Warn("waiting to form or join a cluster", "reason", reason)
 		}
-		select {
-		case <-n.ctx.Done():
+		if clock.Sleep(n.ctx, joinInterval) != nil {
 			return
-		case <-clock.After(joinInterval):
 		}
 	}
 }

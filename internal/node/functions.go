@@ -8,7 +8,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -32,9 +31,7 @@ func (n *Node) findFunction(ctx context.Context, name string) ([]byte, *katakv.E
 		return nil, nil
 	}
 	libraries, err := n.functions.get(clock.Boot(), func(op command.Operation) command.Reply {
-		calls := []router.Call{{Operation: op}}
-		n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-		return calls[0].Reply
+		return n.Ask(ctx, op)[0].Reply
 	})
 	if err != nil {
 		return nil, katakv.Errorf(err.Code, "read the libraries of functions: %s", err.Message)

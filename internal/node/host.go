@@ -56,10 +56,7 @@ func (host) Answer(batch *router.Batch) { batch.Caller.(*waiter).done <- struct{
 func (h host) Publish(t *router.Topology) {
 	for {
 		have := h.topology.Load()
-		if have != nil && have.Version >= t.Version {
-			return
-		}
-		if h.topology.CompareAndSwap(have, t) {
+		if have != nil && have.Version >= t.Version || h.topology.CompareAndSwap(have, t) {
 			return
 		}
 	}
@@ -89,14 +86,3 @@ func (h host) Adopt(encoded []byte) { h.mapChanged(encoded) }
 
 // AdoptMap adopts a cluster map in another goroutine.
 func (h host) AdoptMap(m *placement.Map) { h.group.Start(func() { h.adopt(m) }) }
-
-// Own returns the part of this node's gossip that the machine does not know.
-func (h host) Own() wire.Gossip {
-	archivedUntil, archiveProblem := h.archiveLag().gossip()
-	return wire.Gossip{
-		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.measured(), Version: h.cfg.Version,
-		DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
-		ArchiveProblem: archiveProblem, Clients: h.clientsGossip(), CertificateExpiry: h.certificateExpiry(),
-		FullDatabases: h.fullDatabases.bits(), Epoch: h.enforcement.confirmed(h.Topology().Map),
-	}
-}

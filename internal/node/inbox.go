@@ -90,10 +90,7 @@ func (b *inbox) WaitingSince() time.Duration {
 
 // Wake wakes the core loop.
 func (b *inbox) Wake() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	notify(b.wake)
 }
 
 // take returns all events, and when the oldest arrived. It keeps spare, emptied, for the next ones.
@@ -120,4 +117,12 @@ func (b *inbox) close() []machine.Event {
 	events := b.mu.events
 	b.mu.events = nil
 	return events
+}
+
+// notify puts a token into a channel, unless it has one.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

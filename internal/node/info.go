@@ -182,17 +182,6 @@ func (n *Node) PeerStatuses() []PeerStatus {
 	return peers
 }
 
-// VersionOf returns the program version of a node by its last gossip; empty: there was none yet.
-func (n *Node) VersionOf(id katakv.NodeID) string {
-	if id == n.Topology().Self {
-		return n.cfg.Version
-	}
-	if gossip := n.machine.LastGossip(id); gossip != nil {
-		return gossip.Version
-	}
-	return ""
-}
-
 func bit(set bool) int {
 	if set {
 		return 1

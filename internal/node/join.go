@@ -54,10 +54,8 @@ func (n *Node) join() {
 			told[err.Error()] = true
 			n.cfg.Logger.Warn("cannot join the cluster yet", "address", address, "error", err)
 		}
-		select {
-		case <-n.ctx.Done():
+		if clock.Sleep(n.ctx, joinInterval) != nil {
 			return
-		case <-clock.After(joinInterval):
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (w *logWriter) put(core int, b *raftlog.Batch, seq uint64) {
 	w.mu.batches = append(w.mu.batches, b)
 	w.mu.last[core] = seq
 	w.mu.Unlock()
-	w.signal()
+	notify(w.wake)
 }
 
 // release queues which entries the log may delete.
@@ -82,7 +82,7 @@ func (w *logWriter) release(r []release) {
 	w.mu.Lock()
 	w.mu.releases = append(w.mu.releases, r...)
 	w.mu.Unlock()
-	w.signal()
+	notify(w.wake)
 }
 
 // probe asks for a write, so that the disk is measured even if the log is idle.
@@ -90,7 +90,7 @@ func (w *logWriter) probe() {
 	w.mu.Lock()
 	w.mu.probe = true
 	w.mu.Unlock()
-	w.signal()
+	notify(w.wake)
 }
 
 // takeWrites returns the writes that have ended since the previous call.
@@ -99,13 +99,6 @@ func (w *logWriter) takeWrites() (writes slowness.Writes) {
 	defer w.mu.Unlock()
 	writes, w.mu.recent = w.mu.recent, slowness.Writes{}
 	return writes
-}
-
-func (w *logWriter) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
 }
 
 // run writes batches until stop is closed. After an error the log can no longer be trusted.

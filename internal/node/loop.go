@@ -82,10 +82,8 @@ func (l *coreLoop) Submit(requests []*replica.Request) {
 // PutLater puts an event after a time.
 func (l *coreLoop) PutLater(after time.Duration, e machine.Event) {
 	l.node.group.Start(func() {
-		select {
-		case <-clock.After(after):
+		if clock.Sleep(l.node.ctx, after) == nil {
 			l.Put(e)
-		case <-l.node.ctx.Done():
 		}
 	})
 }
@@ -95,7 +93,9 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	for _, r := range fx.Reconfigured {
 		l.node.logMembers(r)
 	}
-	l.node.auditor.passed(&fx)
+	for i := range fx.Verdicts {
+		l.node.auditor.reportVerdict(&fx.Verdicts[i])
+	}
 	l.node.keepPins(fx.Pins)
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
@@ -150,10 +150,8 @@ func (l *coreLoop) Count(c *replica.Count) {
 			return
 		}
 		done := c.Answer(goOn)
-		if again := []*replica.Request{done.Request}; c.NeedsLeader() {
-			if !l.putRequests(again) {
-				n.rejectStopped(again)
-			}
+		if c.NeedsLeader() {
+			l.Submit([]*replica.Request{done.Request})
 			return
 		}
 		n.coreAnswered([]replica.Completion{done})

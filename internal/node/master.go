@@ -33,10 +33,8 @@ func (n *Node) noteFailover(received *placement.Map) {
 		return
 	}
 	n.group.Start(func() {
-		select {
-		case <-n.group.Stopped():
+		if !clock.SleepUnless(n.group.Stopped(), learnTimeout) {
 			return
-		case <-clock.After(learnTimeout):
 		}
 		for {
 			old := n.clients.failover.Load()

@@ -137,7 +137,8 @@ func Open(cfg Config) (*Node, error) {
 	n.topology.Store(n.router.Topology())
 	n.promises.Store(&map[katakv.NodeID]replica.Promise{})
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
-	n.senders, n.auditor = newSenders(n), newAuditor(n)
+	n.senders = newSenders(n)
+	n.auditor = &auditor{group: n.group, log: cfg.Logger, turn: make(chan struct{}, 1)}
 	n.receiver = newReceiver(n)
 	n.activity = newActivityHub(n)
 	n.subscriberExchange = channels.NewExchange(&n.channels, subscriberNetwork{n}, dir.Identity().Boot+1)
@@ -225,10 +226,3 @@ func (n *Node) Replicas() []core.Status {
 
 // Health returns which shards and nodes of the cluster work, as far as this node knows.
 func (n *Node) Health() machine.Health { return n.machine.Health() }
-
-// Ready returns nil if this node is ready to serve: it is part of a cluster, and its replicas have caught up. Else it
-// returns the reason.
-func (n *Node) Ready() error {
-	h := n.Health()
-	return h.NodeProblem(n.Topology().Self)
-}

@@ -118,7 +118,7 @@ func (c *cluster) bootstrapWith(replicas int) {
 	for i := range founders {
 		c.awaitReady(i)
 		require.Eventually(c.t, patience, func() error {
-			if level := c.nodes[i].FeatureLevel(); level != katakv.MaxFeatureLevel {
+			if level := c.nodes[i].Topology().Map.FeatureLevel; level != katakv.MaxFeatureLevel {
 				return fmt.Errorf("node %d takes the feature level for %d", i+1, level)
 			}
 			return nil
@@ -151,7 +151,8 @@ func (c *cluster) bootstrapNode(i int, m *placement.Map, activate bool) {
 func (c *cluster) awaitReady(i int) {
 	c.t.Helper()
 	require.Eventually(c.t, patience, func() error {
-		if err := c.nodes[i].Ready(); err != nil {
+		health := c.nodes[i].Health()
+		if err := health.NodeProblem(c.nodes[i].Topology().Self); err != nil {
 			return fmt.Errorf("node %d: %w", i+1, err)
 		}
 		return nil

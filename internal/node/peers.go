@@ -107,18 +107,13 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	n.refreshConnections(before.Map, clusterMap)
 	n.signalMembersChanged()
 	logChanges(n.cfg.Logger, before.Map, clusterMap)
-	select {
-	case n.newMap <- struct{}{}:
-	default: // the controller has not handled the last one yet
-	}
+	notify(n.newMap)
 }
 
 // adoptLater tries again to adopt a map after adoptInterval.
 func (n *Node) adoptLater(clusterMap *placement.Map) {
 	n.group.Start(func() {
-		select {
-		case <-n.group.Stopped():
-		case <-clock.After(adoptInterval):
+		if clock.SleepUnless(n.group.Stopped(), adoptInterval) {
 			n.adopt(clusterMap)
 		}
 	})
@@ -166,10 +161,8 @@ func (n *Node) announce() {
 			n.cfg.Logger.Warn("the cluster refused the new addresses of this node: clients are sent to the old ones",
 				"error", err)
 		}
-		select {
-		case <-n.ctx.Done():
+		if clock.Sleep(n.ctx, announceInterval) != nil {
 			return
-		case <-clock.After(announceInterval):
 		}
 	}
 }

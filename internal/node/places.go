@@ -44,9 +44,7 @@ func (p *places[T]) of(shard katakv.ShardID) *T {
 		return place
 	}
 	larger, place := map[katakv.ShardID]*T{}, new(T)
-	if all := p.all.Load(); all != nil {
-		larger = maps.Clone(*all)
-	}
+	maps.Copy(larger, p.known())
 	larger[shard] = place
 	p.all.Store(&larger)
 	if shard < katakv.ShardID(len(p.first)) {

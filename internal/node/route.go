@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // waiter has what one call of Execute needs: its batch, the means to read locally, and the channel on which it waits.
@@ -75,6 +76,21 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		return // waiting does not count as latency
 	}
 	n.traffic.note(batch.Calls, clock.Monotonic()-begun)
+}
+
+// Ask executes operations of the node itself, which do not count as client traffic. Reads are strong.
+func (n *Node) Ask(ctx context.Context, ops ...command.Operation) []router.Call {
+	return n.AskWith(ctx, katakv.Consistency{}, ops)
+}
+
+// AskWith is Ask with a consistency level for the reads.
+func (n *Node) AskWith(ctx context.Context, level katakv.Consistency, ops []command.Operation) []router.Call {
+	calls := make([]router.Call, len(ops))
+	for i := range ops {
+		calls[i].Operation = ops[i]
+	}
+	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls, Read: level})
+	return calls
 }
 
 // dispatch executes a batch whose scripts are prepared.
@@ -149,23 +165,24 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		return
 	}
 	defer n.inflight.Release(size)
-	w.batch.Caller = w
-	if w.batch.Client == nil {
-		w.ctx, w.batch.Client = ctx, w
-	}
-	n.machine.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
+	n.route(ctx, w)
 	<-w.done
 	w.ctx = nil
 }
 
-// awaitElements is await for an operation that waits for elements of a list or sorted set. It does not count towards
-// InflightBytes, and ends with ctx.
-func (n *Node) awaitElements(ctx context.Context, w *waiter) {
+// route starts a waiter's batch in the router, which signals w.done once it has all replies.
+func (n *Node) route(ctx context.Context, w *waiter) {
 	w.batch.Caller = w
 	if w.batch.Client == nil {
 		w.ctx, w.batch.Client = ctx, w
 	}
 	n.machine.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
+}
+
+// awaitElements is awaitReplies for an operation that waits for elements of a list or sorted set. It does not count
+// towards InflightBytes, and ends with ctx.
+func (n *Node) awaitElements(ctx context.Context, w *waiter) {
+	n.route(ctx, w)
 	select {
 	case <-w.done:
 	case <-ctx.Done():

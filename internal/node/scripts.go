@@ -134,8 +134,7 @@ func (n *Node) findScript(ctx context.Context, hash []byte) []byte {
 	if source := n.scripts.source(name); source != nil {
 		return source
 	}
-	calls := []router.Call{{Operation: scripting.StoredScripts("get", name)}}
-	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+	calls := n.Ask(ctx, scripting.StoredScripts("get", name))
 	if calls[0].Reply.Kind != command.ReplyBulk {
 		return nil
 	}

@@ -90,7 +90,7 @@ func (r *receiver) stream(m *backend, from katakv.NodeID, c *wire.SnapshotChunk)
 	}
 	in := newIncoming(key)
 	if !r.group.Start(func() { r.stage(m, in) }) {
-		return nil, errStopping
+		return nil, group.ErrStopping
 	}
 	r.mu.streams[key] = in
 	return in, nil
@@ -157,16 +157,14 @@ func (r *receiver) fill(m *backend, in *incoming, staged *machine.Incoming) erro
 }
 
 func (r *receiver) next(in *incoming) (*wire.SnapshotChunk, error) {
-	patience := clock.NewTimer(incomingTimeout)
-	defer patience.Stop()
 	select {
 	case c := <-in.chunks:
 		return c, nil
 	case <-in.ended:
 		return nil, fmt.Errorf("the connection broke, or the sender ignored its window")
-	case <-patience.C:
+	case <-clock.After(incomingTimeout):
 		return nil, fmt.Errorf("no chunk within %v", incomingTimeout)
 	case <-r.group.Stopped():
-		return nil, errStopping
+		return nil, group.ErrStopping
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/pace"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -35,7 +36,7 @@ type senders struct {
 		sync.Mutex
 		next    uint64
 		streams map[uint64]*outgoing
-		pace    pacer // of all streams together
+		limiter pace.Limiter // of all streams together
 		bytes   uint64
 		rate    copyRate
 	}
@@ -55,7 +56,7 @@ type outgoing struct {
 func newSenders(n *Node) *senders {
 	s := &senders{node: n, group: group.New()}
 	s.mu.streams = make(map[uint64]*outgoing)
-	s.mu.pace.bytesPerSecond = n.cfg.SnapshotBytesPerSecond
+	s.mu.limiter.BytesPerSecond = n.cfg.SnapshotBytesPerSecond
 	return s
 }
 
@@ -66,7 +67,7 @@ func (s *senders) reserve(o *outgoing, n int) time.Duration {
 	s.mu.bytes += uint64(n)
 	s.mu.rate.bytes += uint64(n)
 	o.sent += uint64(n)
-	return s.mu.pace.delay(clock.Monotonic(), n)
+	return s.mu.limiter.Delay(clock.Monotonic(), n)
 }
 
 // sent returns how many bytes of snapshots were sent.
@@ -183,49 +184,32 @@ func (s *senders) stream(o *outgoing, send *core.SnapshotSend) error {
 
 // push waits as long as the rate limit demands, and gives a chunk to the transport once that has room.
 func (s *senders) push(o *outgoing, chunk *wire.SnapshotChunk) error {
-	if err := s.pause(s.reserve(o, len(chunk.Data))); err != nil {
-		return err
+	if wait := s.reserve(o, len(chunk.Data)); wait > 0 && !clock.SleepUnless(s.group.Stopped(), wait) {
+		return group.ErrStopping
 	}
 	for waited := time.Duration(0); !s.node.transport.Send(o.to, chunk); waited += snapshotRetry {
 		if waited >= snapshotTimeout {
 			return errors.New("no room to send for too long")
 		}
-		if err := s.pause(snapshotRetry); err != nil {
-			return err
+		if !clock.SleepUnless(s.group.Stopped(), snapshotRetry) {
+			return group.ErrStopping
 		}
 	}
 	return nil
 }
 
-// pause waits, so that a copy keeps to its rate. It returns an error at once when the node stops.
-func (s *senders) pause(d time.Duration) error {
-	if d <= 0 {
-		return nil
-	}
-	select {
-	case <-s.group.Stopped():
-		return errStopping
-	case <-clock.After(d):
-		return nil
-	}
-}
-
-var errStopping = errors.New("the node is stopping")
-
 // await waits for the follower's next acknowledgement. It returns an error if the follower has refused the snapshot.
 func (s *senders) await(o *outgoing) (*wire.SnapshotAck, error) {
-	patience := clock.NewTimer(snapshotTimeout)
-	defer patience.Stop()
 	select {
 	case ack := <-o.acks:
 		if ack.Done && ack.Error != "" {
 			return nil, fmt.Errorf("the follower refused: %s", ack.Error)
 		}
 		return ack, nil
-	case <-patience.C:
+	case <-clock.After(snapshotTimeout):
 		return nil, fmt.Errorf("no answer within %v", snapshotTimeout)
 	case <-s.group.Stopped():
-		return nil, errStopping
+		return nil, group.ErrStopping
 	}
 }
 
@@ -236,17 +220,4 @@ func (s *senders) awaitDone(o *outgoing) error {
 			return err
 		}
 	}
-}
-
-// pacer limits a rate of bytes.
-type pacer struct {
-	bytesPerSecond int
-	next           time.Duration // when the next chunk may go
-}
-
-// delay returns how long to wait before sending n bytes.
-func (p *pacer) delay(now time.Duration, n int) time.Duration {
-	start := max(p.next, now)
-	p.next = start + time.Duration(n)*time.Second/time.Duration(p.bytesPerSecond)
-	return start - now
 }

@@ -3,8 +3,10 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
@@ -97,13 +99,11 @@ func (n *Node) unlessEngineFails(work func()) {
 // Stop ends the node. Unless the node has failed, it first hands over its shards to other leaders. Stop may be called
 // twice.
 func (n *Node) Stop() {
-	n.stopOnce.Do(n.stop)
-}
-
-func (n *Node) stop() {
-	n.cancel()
-	n.unlessEngineFails(n.stopAll)
-	n.unlessEngineFails(n.transport.Stop) // its goroutines read the engine for other nodes
+	n.stopOnce.Do(func() {
+		n.cancel()
+		n.unlessEngineFails(n.stopAll)
+		n.unlessEngineFails(n.transport.Stop) // its goroutines read the engine for other nodes
+	})
 }
 
 // stopAll stops the parts of the node in the order in which they need each other.
@@ -123,12 +123,11 @@ func (n *Node) stopAll() {
 	n.receiver.stop()
 	n.transport.Stop()
 	n.stopGroup()
+	var err error
 	if m != nil {
-		if err := m.close(n.engineFailed); err != nil {
-			n.cfg.Logger.Error("close", "error", err)
-		}
+		err = m.close(n.engineFailed)
 	}
-	if err := n.dir.Close(); err != nil {
+	if err := errors.Join(err, n.dir.Close()); err != nil {
 		n.cfg.Logger.Error("close", "error", err)
 	}
 }
@@ -141,16 +140,11 @@ func (n *Node) stopGroup() {
 		defer close(ended)
 		n.group.Stop()
 	}()
-	for {
-		select {
-		case <-ended:
-			return
-		case <-clock.After(machine.RouterInterval):
-			n.machine.Route(func(r *router.Router) {
-				r.EndOvertime()
-				r.Tick(clock.Monotonic() + n.cfg.RequestTimeout)
-			})
-		}
+	for clock.SleepUnless(ended, machine.RouterInterval) {
+		n.machine.Route(func(r *router.Router) {
+			r.EndOvertime()
+			r.Tick(clock.Monotonic() + n.cfg.RequestTimeout)
+		})
 	}
 }
 
@@ -177,13 +171,7 @@ func (n *Node) evacuate() {
 // requests: a node disconnects its clients before it says that it stops.
 func (n *Node) lastToStop() bool {
 	t := n.Topology()
-	for i := range t.Map.Nodes {
-		id := t.Map.Nodes[i].ID
-		if gossip := n.machine.LastGossip(id); id != t.Self && (gossip == nil || !gossip.Stopping) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(t.Map.Others(t.Self), func(id katakv.NodeID) bool { return !n.gossipOf(id).Stopping })
 }
 
 // unsettled returns the number of shards that still need this node: it leads them, has proposed writes of unknown

@@ -33,22 +33,10 @@ func (n *Node) StartTracking(ctx context.Context) {
 	n.askForReports(true)
 	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
 	defer cancel()
-	ticks := clock.NewTicker(time.Millisecond)
-	defer ticks.Stop()
-	for {
-		var shards []katakv.ShardID
-		if m := n.Topology().Map; m != nil {
-			shards = m.DataShards()
-		}
-		if n.tracking.Covers(shards) {
-			return
-		}
-		select {
-		case <-ticks.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	clock.Poll(ctx, time.Millisecond, func() bool {
+		m := n.Topology().Map
+		return m == nil || n.tracking.Covers(m.DataShards())
+	})
 }
 
 // followTracking keeps the reports coming while there are clients for them, and says that this node still leads.

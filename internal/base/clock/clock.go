@@ -40,3 +40,13 @@ func SleepUnless(stop <-chan struct{}, d time.Duration) bool {
 		return false
 	}
 }
+
+// Poll calls done at once and then after each interval, until it returns true. If ctx ends first, Poll returns false.
+func Poll(ctx context.Context, interval time.Duration, done func() bool) bool {
+	for !done() {
+		if Sleep(ctx, interval) != nil {
+			return false
+		}
+	}
+	return true
+}

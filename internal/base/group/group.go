@@ -1,6 +1,12 @@
 package group
 
-import "sync"
+import (
+	"errors"
+	"sync"
+)
+
+// ErrStopping is the error for work that a stopping group has refused or interrupted.
+var ErrStopping = errors.New("the node is stopping")
 
 // Group runs goroutines and waits for them. Create it with New.
 type Group struct {

@@ -81,7 +81,7 @@ func (h *Hub) Monitor(ctx context.Context, scope Scope, sink Sink) (stop func(),
 	}
 	opened.Wait()
 	relays.Go(func() { // for nodes that join
-		for scope == Cluster && pause(ctx, queryTimeout) {
+		for scope == Cluster && clock.Sleep(ctx, queryTimeout) == nil {
 			for _, peer := range h.peers(scope) {
 				if !slices.Contains(known, peer) {
 					known = append(known, peer)
@@ -99,7 +99,7 @@ func (h *Hub) Monitor(ctx context.Context, scope Scope, sink Sink) (stop func(),
 
 // relay passes a node's events to the sink until ctx ends.
 func (h *Hub) relay(ctx context.Context, peer katakv.NodeID, id uint64, sink Sink) {
-	for more := false; more && ctx.Err() == nil || pause(ctx, pollInterval); {
+	for more := false; more && ctx.Err() == nil || clock.Sleep(ctx, pollInterval) == nil; {
 		more = h.relayPage(ctx, peer, id, sink, feedLease/2)
 	}
 	h.send(peer, 0, query{Kind: queryEndFeed, ID: id})
@@ -117,15 +117,6 @@ func (h *Hub) relayPage(ctx context.Context, peer katakv.NodeID, id uint64, sink
 	}
 	sink.Show(r.Feed.Events)
 	return r.Feed.More
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-clock.After(d):
-		return true
-	}
 }
 
 func (m *monitors) addSink(sink Sink) bool {

@@ -10,16 +10,52 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
+// runClock calls the machine's timers for the cores, the router and gossip, until the node stops.
+func (n *Node) runClock() {
+	ticks := clock.NewTicker(n.cfg.TickInterval)
+	defer ticks.Stop()
+	routes := clock.NewTimer(machine.RouterInterval)
+	defer routes.Stop()
+	expiry := n.certificateExpiry()
+	for {
+		select {
+		case <-n.group.Stopped():
+			return
+		case <-ticks.C:
+			n.machine.Tick(n.cfg.TickInterval)
+			n.executor.Tick()
+			if renewed := n.certificateExpiry(); renewed != expiry {
+				expiry = renewed
+				n.machine.GossipSoon()
+			}
+		case <-n.announced:
+			routes.Reset(0)
+		case <-routes.C:
+			routes.Reset(n.machine.CheckDeadlines())
+		}
+	}
+}
+
+// pulse probes the other nodes and ends promises, until the node stops. It must not be delayed by heavy work in the
+// node, or else other nodes look dead, and this one does to them. So it has its own goroutine, a clock that also runs
+// while the computer is suspended, and a lock that is never held for long.
+func (n *Node) pulse() {
+	for {
+		next := n.machine.Pulse()
+		if !clock.SleepUnless(n.group.Stopped(), next-clock.Boot()) {
+			return
+		}
+	}
+}
+
 // monitorLatency passes this node's measurements to the detector of slowness, until the node stops.
 func (n *Node) monitorLatency() {
 	monitor := machine.LatencyMonitor{Machine: n.machine}
 	var before wire.Latency
 	for {
 		due := clock.Monotonic() + slowness.Interval
-		select {
-		case <-n.group.Stopped():
+		if !clock.SleepUnless(n.group.Stopped(), slowness.Interval) {
 			return
-		case <-clock.After(slowness.Interval):
 		}
 		// A goroutine that a timer wakes runs ahead of others. Yield, to queue like one that has waited for I/O.
 		runtime.Gosched()

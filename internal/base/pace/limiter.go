@@ -1,0 +1,16 @@
+package pace
+
+import "time"
+
+// Limiter limits a rate of bytes.
+type Limiter struct {
+	BytesPerSecond int
+	next           time.Duration // when the next chunk may go
+}
+
+// Delay returns how long to wait before sending n bytes.
+func (l *Limiter) Delay(now time.Duration, n int) time.Duration {
+	start := max(l.next, now)
+	l.next = start + time.Duration(n)*time.Second/time.Duration(l.BytesPerSecond)
+	return start - now
+}

@@ -1,0 +1,91 @@
+package node
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// Own returns the part of this node's gossip that the machine does not know.
+func (h host) Own() wire.Gossip {
+	archivedUntil, archiveProblem := h.archiveLag().gossip()
+	return wire.Gossip{
+		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.measured(), Version: h.cfg.Version,
+		DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
+		ArchiveProblem: archiveProblem, Clients: h.clientsGossip(), CertificateExpiry: h.certificateExpiry(),
+		FullDatabases: h.fullDatabases.bits(), Epoch: h.enforcement.confirmed(h.Topology().Map),
+	}
+}
+
+// gossipOf returns what a node, which may be this one, last reported about itself. It is empty if there is no report.
+func (n *Node) gossipOf(id katakv.NodeID) *wire.Gossip {
+	if id == n.Topology().Self {
+		return new(host{n}.Own())
+	}
+	return cmp.Or(n.machine.LastGossip(id), &wire.Gossip{})
+}
+
+// VersionOf returns the program version of a node; empty if it has reported none.
+func (n *Node) VersionOf(id katakv.NodeID) string { return n.gossipOf(id).Version }
+
+// ClockOffsetOf returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
+func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.machine.ClockOffset(id) }
+
+// CertificateExpiryOf returns when a node's TLS certificate expires; zero if it has reported none.
+func (n *Node) CertificateExpiryOf(id katakv.NodeID) time.Time {
+	seconds := n.gossipOf(id).CertificateExpiry
+	if seconds == 0 {
+		return time.Time{}
+	}
+	return time.Unix(int64(seconds), 0).UTC()
+}
+
+// certificateExpiry returns the value for this node's gossip.
+func (n *Node) certificateExpiry() uint64 {
+	if n.cfg.CertificateExpiry == nil {
+		return 0
+	}
+	return uint64(n.cfg.CertificateExpiry().Unix())
+}
+
+// fullMemory is how long a database counts as full after it has rejected a write. It spans several metric scrapes.
+const fullMemory = time.Minute
+
+// fullDatabases has, by the number that clients use, the monotonic time until which a database counts as full.
+type fullDatabases [slot.Single]atomic.Int64
+
+// note records the calls that were rejected with OOM.
+func (f *fullDatabases) note(calls []router.Call) {
+	for i := range calls {
+		if err := calls[i].Reply.Err; err != nil && err.Code == katakv.CodeFull {
+			f[calls[i].Operation.DB%slot.Single].Store(int64(clock.Monotonic() + fullMemory))
+		}
+	}
+}
+
+// bits returns the value for this node's gossip.
+func (f *fullDatabases) bits() (bits uint64) {
+	for db := range f {
+		if f[db].Load() > int64(clock.Monotonic()) {
+			bits |= 1 << db
+		}
+	}
+	return bits
+}
+
+// FullDatabasesOf returns the databases that have recently rejected writes of a node's clients with OOM.
+func (n *Node) FullDatabasesOf(id katakv.NodeID) (databases []int) {
+	bits := n.gossipOf(id).FullDatabases
+	for db := range n.fullDatabases {
+		if bits&(1<<db) != 0 {
+			databases = append(databases, db)
+		}
+	}
+	return databases
+}
