@@ -10,13 +10,17 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/feeds"
 	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -28,7 +32,6 @@ type backend struct {
 	writers []*logWriter
 	flusher *flusher
 	tickets *tickets
-	starts  *starts
 
 	halted   chan struct{} // closed when the first loop has ended
 	haltOnce sync.Once
@@ -45,14 +48,15 @@ func (n *Node) assemble() error {
 		return fmt.Errorf("data directory %s has no map of its cluster %v: it is damaged; %s",
 			n.dir.Path(), id.Cluster, katakv.RejoinAdvice)
 	}
-	if err := checkMembership(clusterMap, id.Node, n.dir.Path()); err != nil {
+	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
 	quietUntil, err := n.nextBoot(clusterMap)
 	if err != nil {
 		return err
 	}
-	m := &backend{tickets: &tickets{}, halted: make(chan struct{}), starts: newStarts(n)}
+	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
+	n.admission.Load()
 	if err := n.openEngine(m); err != nil {
 		return err
 	}
@@ -71,7 +75,7 @@ func (n *Node) assemble() error {
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{
 			QuietUntil: quietUntil, AwaitWalls: true, Leases: clusterMap.Settings.Leases(),
-			Subscribers: n.channels.Counts(),
+			Subscribers: n.PubSub.Channels().Counts(),
 		})
 	}
 	if err == nil {
@@ -148,17 +152,27 @@ func (n *Node) buildCore(
 	return l.core.AddReplicas(shards, recoveredOf(cfg.Owns, logged))
 }
 
+// Activate implements [membership.Host].
+func (h host) Activate() error {
+	if err := h.markIfUntrustworthy(h.assemble()); err != nil {
+		h.Fail(err)
+		return err
+	}
+	h.launch(h.backend.Load())
+	return nil
+}
+
 // launch starts the backend, after the other nodes were asked whether this data directory is an old copy. Until then
 // peers can connect, but get no answers.
 func (n *Node) launch(m *backend) {
-	addresses := n.addressesToAsk()
+	addresses := n.admission.AddressesToAsk()
 	if len(addresses) == 0 {
 		n.takePart(m)
 		return
 	}
 	n.group.Start(func() {
-		if err := n.checkNotOldCopy(addresses); err != nil || n.ctx.Err() != nil {
-			n.fail(err)
+		if err := n.admission.CheckNotOldCopy(n.ctx, addresses); err != nil || n.ctx.Err() != nil {
+			n.Fail(err)
 			m.haltOnce.Do(func() { close(m.halted) }) // ends calls that wait for the cores, which never run
 			return
 		}
@@ -182,18 +196,18 @@ func (n *Node) takePart(m *backend) {
 		n.group.Start(func() {
 			err := l.run(n.group.Stopped())
 			m.haltOnce.Do(func() { close(m.halted) })
-			n.fail(err)
+			n.Fail(err)
 		})
 		l.Wake()
 	}
-	n.group.Start(func() { n.fail(m.flusher.run(n.group.Stopped())) })
-	n.group.Start(n.announce)
+	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
+	n.group.Start(n.Joiner.Announce)
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
-	n.group.Start(n.archive)
-	n.group.Start(n.fillStreams)
-	n.group.Start(n.follow)
-	n.group.Start(n.followTracking)
+	n.group.Start(func() { n.Archive.Run(n.ctx) })
+	n.group.Start(func() { feeds.Run(n.ctx, n, n.cfg.Logger) })
+	n.group.Start(func() { n.Standby.Replicator().Run(n.ctx) })
+	n.group.Start(func() { n.Invalidations.Maintain(n.ctx) })
 }
 
 // close closes the logs and the engine, after their goroutines have ended. An engine that has failed stays open:
@@ -212,36 +226,23 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	return errors.Join(errs...)
 }
 
-func (n *Node) transportConfig() transport.Config {
-	return transport.Config{
-		Listener:   n.cfg.Listener,
-		Dial:       n.cfg.Dial,
-		MapVersion: n.mapVersion,
-		Resolve:    n.resolve,
-		Admit:      n.admitStart,
-		Outdated:   n.outdated,
-		MayConnect: n.takesPart.Load,
-		Handler:    n,
-		Logger:     n.cfg.Logger,
-	}
-}
-
-// resolve returns the address at which another node accepts connections from peers. It must not block. It may return
-// false only for nodes that are not in the map, since transport then closes all connections with them.
-func (n *Node) resolve(id katakv.NodeID) (string, bool) {
-	node := n.Topology().Node(id)
-	if node == nil {
-		return "", false
-	}
-	if address, ok := n.moved.Load(id); ok {
-		return address.(string), true
-	}
-	return node.Addresses.Peer, true
-}
-
 // newSeed returns a random number that owes nothing to the data directory or the clock.
 func newSeed() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return binary.LittleEndian.Uint64(b[:])
+}
+
+// checkOwnMap returns an error if this program does not support the newest map, which is in the meta shard's replica.
+// The copy of the map in the data directory may be older.
+func checkOwnMap(e engine.Engine) error {
+	encoded, err := layout.ReadMap(e)
+	if err != nil {
+		return nil //nolint:nilerr // there is no replica of the meta shard here
+	}
+	_, err = placement.Decode(encoded)
+	if level, ok := errors.AsType[*placement.LevelError](err); ok {
+		return level
+	}
+	return nil // the replica reports any other error
 }

@@ -39,11 +39,11 @@ func (c backedUp) Look(context.Context) (*backup.Cluster, error) {
 }
 
 func (c backedUp) Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error) {
-	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.Backup(ctx, shards, math.MaxInt, w) })
+	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.Backups.Backup(ctx, shards, math.MaxInt, w) })
 }
 
 func (c backedUp) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
-	id, pinned, err := c.nodes[0].TakeSnapshot(ctx)
+	id, pinned, err := c.nodes[0].Backups.TakeSnapshot(ctx)
 	snapshot := &backup.Snapshot{ID: id}
 	for _, p := range pinned {
 		snapshot.Shards = append(snapshot.Shards, backup.PinnedShard{Shard: p.Shard, Index: p.Index, Address: strconv.Itoa(int(p.Node) - 1)})
@@ -53,7 +53,7 @@ func (c backedUp) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
 
 func (c backedUp) OpenSnapshot(ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, _ int) (io.ReadCloser, error) {
 	request := backup.SnapshotRequest{ID: id, Shards: shards, BytesPerSecond: math.MaxInt}
-	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.SendSnapshot(ctx, request, w) })
+	return c.pipe(address, func(n *node.Node, w io.Writer) error { return n.Backups.SendSnapshot(ctx, request, w) })
 }
 
 func (c backedUp) pipe(address string, send func(*node.Node, io.Writer) error) (io.ReadCloser, error) {
@@ -106,12 +106,12 @@ func (k *kept) Write(_ context.Context, _ string, frame backup.Frame, choice bac
 // acknowledged before it, of a cross-shard transaction everything or nothing, and no write without those before it.
 func TestBackupUnderChanges(t *testing.T) {
 	c := newCluster(t)
-	if err := c.nodes[0].Backup(t.Context(), []katakv.ShardID{1}, math.MaxInt, io.Discard); err == nil || !strings.Contains(err.Error(), "LOADING") {
+	if err := c.nodes[0].Backups.Backup(t.Context(), []katakv.ShardID{1}, math.MaxInt, io.Discard); err == nil || !strings.Contains(err.Error(), "LOADING") {
 		t.Errorf("without a cluster: got %v", err)
 	}
 	c.bootstrapWith(2)
 	for _, id := range []katakv.ShardID{katakv.MetaShard, 99} {
-		if err := c.nodes[0].Backup(t.Context(), []katakv.ShardID{id}, math.MaxInt, io.Discard); err == nil || !strings.Contains(err.Error(), "no replica of") {
+		if err := c.nodes[0].Backups.Backup(t.Context(), []katakv.ShardID{id}, math.MaxInt, io.Discard); err == nil || !strings.Contains(err.Error(), "no replica of") {
 			t.Errorf("%v, which has no keys: got %v", id, err)
 		}
 	}

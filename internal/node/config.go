@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
@@ -66,7 +67,7 @@ type Config struct {
 	ArchiveKeyFile string
 
 	// Follow is for another cluster, if the own one follows it.
-	Follow FollowAccess
+	Follow link.Access
 
 	Logger *slog.Logger
 	// Version is the version of the program, which administrators see.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/archiving"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -12,7 +13,7 @@ func (n *Node) control() {
 	ticks := clock.NewTicker(machine.ControlInterval)
 	defer ticks.Stop()
 	c := machine.Controller{Machine: n.machine}
-	moments := machine.Cuts{Machine: n.machine, Wanted: wantsCuts, Found: n.foundCut}
+	moments := machine.Cuts{Machine: n.machine, Wanted: archiving.WantsCuts, Found: n.Archive.FoundCut}
 	for {
 		select {
 		case <-n.ctx.Done():

@@ -16,7 +16,7 @@ func TestPlainDatabaseZeroHidesNoKeys(t *testing.T) {
 	c := newCluster(t)
 	c.bootstrap()
 	change := func(to placement.PlainDatabase0) error {
-		return c.nodes[0].Change(t.Context(), placement.Change{SetPlainDatabase0: &placement.SetPlainDatabase0{Database: to}})
+		return c.nodes[0].Changes.Change(t.Context(), placement.Change{SetPlainDatabase0: &placement.SetPlainDatabase0{Database: to}})
 	}
 	single := command.New("del", []byte("k"))
 	single.DB = slot.Single

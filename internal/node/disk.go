@@ -48,7 +48,7 @@ func (n *Node) watchDisk() {
 func (n *Node) judgeSpace(free, total uint64) (changed bool) {
 	low := min(lowWaterBytes, total/lowWaterFraction)
 	if free < low/criticalFraction {
-		n.fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), makeRoom))
+		n.Fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), makeRoom))
 		return false
 	}
 	// Flushes and compactions move the free space up and down: the disk has no room again just above the mark.

@@ -1,9 +1,9 @@
 // Package node runs the cores and the router: it has the goroutines, the log writers and the clocks around these pure
 // state machines. internal/node/machine decides what follows from their effects.
 //
-// A node with an empty data directory waits, and answers only administrators. It becomes a member
-// when a cluster is created (see bootstrap.go) or when it joins one (see join.go). From then on it runs one loop for
-// each core.
+// A node with an empty data directory waits, and answers only administrators. Once package membership has made it a
+// member, it runs one loop for each core. Features with their own state, such as backups and pub/sub, are components in
+// the packages below this one. components.go wires them together.
 //
 //	clients ── Execute ──> router ──> inbox ──> core loop ──> log writer ──> disk
 //	                         ^                   │  │  ^            │
@@ -20,15 +20,11 @@
 //	clock, pulse     Node      tickers                       Stop
 //	latency monitor  Node      a timer                       Stop
 //	flusher          flusher   flush requests and a ticker   Stop
-//	snapshot sender  senders   acknowledgements              end of stream, Stop
-//	snapshot stager  receiver  chunks                        end of stream, Stop
-//	transport's own  transport                               Stop
+//	those of the components: see their packages
 //
 // Strong reads of shards that this node leads need neither the router nor the cores: see router.LocalRead. They run on
 // the caller's goroutine, or on that of the transport if another node forwards them, with the read tickets that the
 // cores store.
 //
-// Locks: routerMu (the router), watchMu (the watch over other nodes), and those of the inboxes and queues. A goroutine
-// holds only one of them at a time, and does not send or wait meanwhile. watchMu is the exception: it is held until the
-// results of the watch are in the queues of the cores and the connections, so that nothing else comes in between.
+// docs/ARCHITECTURE.md lists the locks and their order.
 package node

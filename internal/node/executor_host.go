@@ -2,11 +2,14 @@ package node
 
 import (
 	"context"
-	"sync"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
@@ -20,13 +23,6 @@ var errStopped = katakv.Errorf(katakv.CodeClusterDown,
 type executorHost struct {
 	host
 	computing chan struct{} // has a token for each lane that runs commands
-}
-
-func newExecutor(n *Node, boot katakv.BootID) *executor.Executor {
-	return executor.New(executor.Config{
-		Host: executorHost{host{n}, make(chan struct{}, maxComputingLanes)}, Lock: &sync.Mutex{},
-		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.channels.Counts(),
-	})
 }
 
 // ClusterTime returns the time on which the nodes agree.
@@ -81,4 +77,30 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 	done := make(chan struct{})
 	n.executor.Submit(stage, func() { close(done) })
 	<-done
+}
+
+// recordCrossShardScripts records the scripts whose declared keys are in several shards.
+func (n *Node) recordCrossShardScripts(calls []router.Call) {
+	for i := range calls {
+		n.recordScripts(calls[i].Operation, false)
+	}
+}
+
+// recordRefusedScripts records the scripts that their shard has refused because they use undeclared keys of another.
+func (n *Node) recordRefusedScripts(calls []router.Call) {
+	for i := range calls {
+		if calls[i].Reply.LacksSlots() {
+			n.recordScripts(calls[i].Operation, true)
+		}
+	}
+}
+
+// recordScripts takes a copy of the operation, because EachScript may rebuild it.
+func (n *Node) recordScripts(op command.Operation, undeclared bool) {
+	txn.EachScript(&op, func(script *command.Operation) {
+		inOneShard := script.NumKeys() == 0 || n.Topology().InOneShard(script)
+		if source, by := scripting.ScriptOf(script); by == scripting.BySource && inOneShard == undeclared {
+			n.Activity.RecordCrossShard(clock.Wall(), n.scripts.Name(source), script, undeclared)
+		}
+	})
 }

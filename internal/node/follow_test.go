@@ -61,7 +61,7 @@ func TestCloseWithoutANode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience) // which is less than until a node is taken for dead
 	defer cancel()
 	closing := placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: true}}
-	if err := c.nodes[0].Change(ctx, closing); err != nil {
+	if err := c.nodes[0].Changes.Change(ctx, closing); err != nil {
 		t.Fatal(err)
 	}
 	c.start(2)

@@ -14,12 +14,12 @@ import (
 
 // Own returns the part of this node's gossip that the machine does not know.
 func (h host) Own() wire.Gossip {
-	archivedUntil, archiveProblem := h.archiveLag().gossip()
+	archivedUntil, archiveProblem := h.Archive.Gossip()
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.measured(), Version: h.cfg.Version,
 		DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
-		ArchiveProblem: archiveProblem, Clients: h.clientsGossip(), CertificateExpiry: h.certificateExpiry(),
-		FullDatabases: h.fullDatabases.bits(), Epoch: h.enforcement.confirmed(h.Topology().Map),
+		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
+		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map),
 	}
 }
 

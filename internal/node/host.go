@@ -5,15 +5,18 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// host is a node as its machine sees it: a [machine.Host].
+// host implements [machine.Host], and the Host interfaces of the components.
 type host struct{ *Node }
 
 // Cores returns the core loops.
@@ -38,14 +41,67 @@ func (host) Time() replica.Time {
 // Send hands a message to the transport.
 func (h host) Send(to katakv.NodeID, message wire.Message) bool { return h.transport.Send(to, message) }
 
+// Broadcast sends a message to all other nodes if the cluster has a feature level, and returns to how many.
+func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
+	t := h.Topology()
+	if t.Map == nil || t.Map.FeatureLevel < level {
+		return 0
+	}
+	for i := range t.Map.Nodes {
+		if id := t.Map.Nodes[i].ID; id != t.Self && h.transport.Send(id, m) {
+			sent++
+		}
+	}
+	return sent
+}
+
+// Peers implements [channels.Network].
+func (h host) Peers() (all, suspects []katakv.NodeID) {
+	t := h.Topology()
+	if t.Map == nil || t.Map.FeatureLevel < feature.Level12 {
+		return nil, nil
+	}
+	suspects, _ = h.machine.PeerStates()
+	return t.Map.Others(t.Self), suspects
+}
+
+// Engine returns the state engine. It is open from the first cluster map until the node's goroutines have ended.
+func (h host) Engine() engine.Engine { return h.backend.Load().engine }
+
+// Failing reports whether the node has failed.
+func (h host) Failing() bool { return h.failing.Load() }
+
+// Leading returns the shards that this node leads.
+func (h host) Leading() []wire.Leading {
+	h.routerMu.Lock()
+	defer h.routerMu.Unlock()
+	return h.router.Leading()
+}
+
+// ReportWritten makes the cores report what they write, or not any more.
+func (h host) ReportWritten(wanted bool) {
+	for _, c := range h.backend.Load().loops {
+		c.Put(machine.Event{Do: func(state *core.Core) error { state.ReportWritten(wanted); return nil }})
+	}
+}
+
+// HistoryRead lets a shard trim its change history before an index.
+func (h host) HistoryRead(shard katakv.ShardID, next katakv.Index) {
+	cores := h.Cores()
+	cores[machine.CoreOf(shard, len(cores))].Put(machine.Event{Do: func(c *core.Core) error {
+		c.HistoryRead(shard, next)
+		return nil
+	}})
+}
+
 // Chunk gives a part of a snapshot to the receiver.
 func (h host) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
-	h.receiver.chunk(h.backend.Load(), from, c)
+	h.receiver.Chunk(from, c)
 }
 
 // Acknowledged gives an acknowledgement to the sender of a snapshot.
 func (h host) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
-	h.senders.acknowledged(from, ack)
+	h.sender.Acknowledged(from, ack)
 }
 
 // Answer wakes the caller that waits for a batch.
@@ -73,16 +129,13 @@ func (h host) Promises() map[katakv.NodeID]replica.Promise { return *h.promises.
 
 // Judged logs that a node is suspected, or answers again.
 func (h host) Judged(v liveness.Verdict) {
-	h.signalMembersChanged()
+	h.Steering.SignalMembersChanged()
 	if v.Suspect {
 		h.logSilence(v.Node)
 	} else {
 		h.cfg.Logger.Info("a node answers again", "node", v.Node)
 	}
 }
-
-// Adopt adopts a cluster map in another goroutine.
-func (h host) Adopt(encoded []byte) { h.mapChanged(encoded) }
 
 // AdoptMap adopts a cluster map in another goroutine.
 func (h host) AdoptMap(m *placement.Map) { h.group.Start(func() { h.adopt(m) }) }

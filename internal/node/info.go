@@ -10,8 +10,11 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/replication"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -94,8 +97,8 @@ func (n *Node) Metrics() Metrics {
 	out.Gaps, out.Delay = n.machine.Gaps()
 	out.Refused, out.Transactions = n.machine.Refused(), n.machine.Transactions()
 	out.Databases, out.Evicted = n.limited.databases(), n.limited.evicted.Load()
-	out.Engine, out.Copied = m.engine.Metrics(), n.senders.sent()
-	out.Audits, out.ArchiveAge = n.auditor.counts(), n.archiveAge()
+	out.Engine, out.Copied = m.engine.Metrics(), n.sender.Sent()
+	out.Audits, out.ArchiveAge = n.auditor.counts(), n.Archive.Age()
 	out.Peers, out.Probes = n.transport.Stats(), n.machine.Probes()
 	for _, w := range m.writers {
 		out.Logs = append(out.Logs, *w.stats.Load())
@@ -117,7 +120,7 @@ func (n *Node) Info() []Section {
 		{"replicas", strconv.Itoa(x.Replicas)},
 		{"master_repl_offset", strconv.FormatUint(x.Applied, 10)},
 	}}
-	if f := n.Follows(); f != nil {
+	if f := n.Standby.Replicator().Status(); f != nil {
 		replication.Fields = append(followInfo(f), replication.Fields[1:]...)
 	}
 	storage := Section{Name: "Persistence", Fields: []Field{
@@ -218,4 +221,30 @@ func (n *Node) Checksums() ([]Checksum, error) {
 		rows = append(rows, Checksum{Shard: metas[i].Shard, Replica: metas[i].Replica, Digest: digest})
 	}
 	return rows, nil
+}
+
+// followInfo returns the fields with which a replica of Redis describes its master.
+func followInfo(f *link.Status) []Field {
+	other, err := placement.ParseFollowed(f.Follow)
+	if err != nil {
+		return nil // the map was checked
+	}
+	host, port, _ := net.SplitHostPort(other.Addrs[0])
+	state := "up"
+	if f.Problem != "" {
+		state = "down"
+	}
+	seconds := int64(-1)
+	if age := replication.Lag(f); age >= 0 {
+		seconds = int64(age / time.Second)
+	}
+	return []Field{
+		{"role", "slave"},
+		{"master_host", host},
+		{"master_port", port},
+		{"master_link_status", state},
+		{"master_last_io_seconds_ago", strconv.FormatInt(seconds, 10)},
+		{"master_sync_in_progress", strconv.Itoa(bit(f.Until.IsZero()))},
+		{"slave_read_only", "1"},
+	}
 }

@@ -53,7 +53,7 @@ func TestJoin(t *testing.T) {
 	// It is the same node after a restart, and whoever asks with its token again gets the same id.
 	c.nodes[early].Stop()
 	token := c.nodes[0].Topology().Map.Node(id).Token
-	again := c.nodes[1].Admin(&wire.JoinRequest{Token: token, Addresses: c.cfgs[early].Advertised}).(*wire.JoinReply)
+	again := c.nodes[1].Joiner.Admin(&wire.JoinRequest{Token: token, Addresses: c.cfgs[early].Advertised}).(*wire.JoinReply)
 	if again.Node != id || again.Error != "" {
 		t.Errorf("the same token: got %v, %q", again.Node, again.Error)
 	}
@@ -75,7 +75,7 @@ func TestJoin(t *testing.T) {
 		t.Error("a member of another cluster does not notice")
 	}
 
-	other := c.nodes[1].Admin(&wire.JoinRequest{Token: "another", Addresses: c.cfgs[early].Advertised}).(*wire.JoinReply)
+	other := c.nodes[1].Joiner.Admin(&wire.JoinRequest{Token: "another", Addresses: c.cfgs[early].Advertised}).(*wire.JoinReply)
 	if !other.Again || !strings.Contains(other.Error, "same peer address") {
 		t.Errorf("another node at its address: got %+v", other)
 	}
@@ -88,7 +88,7 @@ func TestRestartOfPreparedNode(t *testing.T) {
 	c.bootstrapNode(0, c.firstMap(founders), false)
 	c.nodes[0].Stop()
 	c.start(0)
-	if s := c.nodes[0].Admin(&wire.NodeStatusRequest{}).(*wire.NodeStatus); s.Empty || s.Active {
+	if s := c.nodes[0].Joiner.Admin(&wire.NodeStatusRequest{}).(*wire.NodeStatus); s.Empty || s.Active {
 		t.Fatalf("a founder after its restart: got empty %v, active %v, want neither", s.Empty, s.Active)
 	}
 	c.bootstrap()
@@ -119,7 +119,7 @@ func (c *cluster) addPrepared() (int, katakv.NodeID) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	reply := c.nodes[0].Admin(&wire.JoinRequest{
+	reply := c.nodes[0].Joiner.Admin(&wire.JoinRequest{
 		Token: token, Addresses: c.cfgs[i].Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 	}).(*wire.JoinReply)
 	m, err := placement.Decode(reply.Map)

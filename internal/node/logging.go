@@ -32,7 +32,7 @@ func (n *Node) namesOf(shard katakv.ShardID, replicas []uint64) []string {
 
 // logSilence logs that a node does not answer, as a warning unless it has said that it stops.
 func (n *Node) logSilence(id katakv.NodeID) {
-	address, known := n.resolve(id)
+	address, known := n.Directory.Resolve(id)
 	switch gossip := n.machine.LastGossip(id); {
 	case !known: // it was removed
 	case gossip != nil && gossip.Stopping:
@@ -79,7 +79,7 @@ func (n *Node) logReadiness() {
 
 // warnOfOutage logs what to do about shards without a leader.
 func (n *Node) warnOfOutage(err error) {
-	missing, heard := n.unheard()
+	missing, heard := n.Directory.Unheard()
 	if len(heard)+1 > len(missing) {
 		n.cfg.Logger.Warn("some keys can be neither read nor written: start the nodes that do not answer",
 			"error", err, "nodes", missing)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -96,12 +98,12 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	for i := range fx.Verdicts {
 		l.node.auditor.reportVerdict(&fx.Verdicts[i])
 	}
-	l.node.keepPins(fx.Pins)
+	l.node.Backups.KeepPins(fx.Pins)
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
-	l.node.sendReports(fx.Written)
+	l.node.Invalidations.Send(fx.Written)
 	l.node.limited.note(fx.Sizes)
-	l.node.trackEvictionHistories(fx.Sizes)
+	l.node.histories.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
 }
 
@@ -112,7 +114,7 @@ func (l *coreLoop) Write(batch *raftlog.Batch, seq uint64) { l.logs.put(l.index,
 func (l *coreLoop) Stalled(limit time.Duration) bool { return l.logs.stalled(limit) }
 
 // Stream sends a snapshot in its own goroutine.
-func (l *coreLoop) Stream(s core.SnapshotSend) { l.node.senders.start(l, s) }
+func (l *coreLoop) Stream(s core.SnapshotSend) { l.node.sender.Start(l, s) }
 
 // Audit computes a checksum in its own goroutine.
 func (l *coreLoop) Audit(a *replica.Audit) { l.node.auditor.start(l, *a) }
@@ -121,7 +123,7 @@ func (l *coreLoop) Audit(a *replica.Audit) { l.node.auditor.start(l, *a) }
 func (l *coreLoop) Do(w *machine.Work) {
 	l.node.group.Start(func() {
 		if err := w.Run(l.node.backend.Load().engine); err != nil {
-			l.node.fail(err)
+			l.node.Fail(err)
 			return
 		}
 		l.node.machine.Finished(l, w)
@@ -185,7 +187,7 @@ func (l *coreLoop) Measure(m *kv.Measure) {
 		switch {
 		case n.ctx.Err() != nil:
 		case err != nil:
-			n.fail(fmt.Errorf("count what the databases of %v hold: %w", m.Shard, err))
+			n.Fail(fmt.Errorf("count what the databases of %v hold: %w", m.Shard, err))
 		default:
 			l.Put(machine.Event{Do: func(c *core.Core) error { c.Measured(measured); return nil }})
 		}
@@ -210,4 +212,31 @@ func (n *Node) rejectStopped(requests []*replica.Request) {
 		}
 	}
 	n.coreAnswered(completions)
+}
+
+// publishKeyEvents publishes the keyspace events of shards that this node leads.
+func (n *Node) publishKeyEvents(events []keyevent.Event) {
+	if len(events) == 0 {
+		return
+	}
+	wanted := n.Topology().Map.Settings.KeyspaceEvents
+	for i := range events {
+		events[i].Publish(wanted, func(channel, data []byte) { n.PubSub.Publish(channels.Channel, channel, data) })
+	}
+}
+
+// explainPanic returns the error for the panic of a core with a ContradictionError: a replica has found proof that an
+// old copy, here or on another node, has replaced data. Any other panic goes on.
+func (n *Node) explainPanic(cause any) error {
+	contradiction, ok := cause.(*replica.ContradictionError)
+	if !ok {
+		panic(cause)
+	}
+	if contradiction.Forgotten {
+		return n.dir.Outdate(contradiction.Error(), true)
+	}
+	return fmt.Errorf("the other nodes have gone on without writes that were acknowledged and that %s still "+
+		"holds (%w): one of them must have been started from an old copy of its data directory. Keep this "+
+		"directory: nobody else may have those writes, and 'katakv recover' can go on from it. To go on "+
+		"without them, %s", n.dir.Path(), contradiction, katakv.RejoinAdvice)
 }

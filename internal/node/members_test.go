@@ -16,7 +16,7 @@ import (
 // change changes the cluster map.
 func (c *cluster) change(change placement.Change) {
 	c.t.Helper()
-	if err := c.nodes[0].Change(c.t.Context(), change); err != nil {
+	if err := c.nodes[0].Changes.Change(c.t.Context(), change); err != nil {
 		c.t.Fatalf("%v: %v", change, err)
 	}
 }
@@ -42,7 +42,7 @@ func (c *cluster) move(id katakv.ShardID) {
 		for _, taken := s.ReplicaOn(target); taken; _, taken = s.ReplicaOn(target) {
 			target++
 		}
-		return c.nodes[0].Change(c.t.Context(), placement.Change{BeginMove: &placement.BeginMove{
+		return c.nodes[0].Changes.Change(c.t.Context(), placement.Change{BeginMove: &placement.BeginMove{
 			Shard: id, Configured: s.Configured, Source: s.Leader, Target: target,
 		}})
 	})

@@ -5,47 +5,28 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/node/activity"
-	"github.com/katakv/katakv/internal/node/blocking"
-	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/tracking"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
-	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/datadir"
-)
-
-const (
-	// learnTimeout is how long awaitBriefly waits for nodes to get a map, and learnInterval how often it checks.
-	learnTimeout  = time.Second
-	learnInterval = 5 * time.Millisecond
 )
 
 // Node is one process of a cluster. Build it with Open, run it with Start, end it with Stop.
 type Node struct {
-	cfg       Config
-	dir       *datadir.Dir
-	transport *transport.Transport
-	machine   *machine.Machine
-	senders   *senders
-	auditor   *auditor
-	receiver  *receiver
-	inflight  *semaphore.Weighted
-	executor  *executor.Executor
-	activity  *activity.Hub
-	blocking  *blocking.Hub
-	backups   chan struct{} // has a token for each backup that is being sent
-	pins      pins
+	cfg     Config
+	dir     *datadir.Dir
+	machine *machine.Machine
+	components
+
+	inflight       *semaphore.Weighted
+	readingScripts chan struct{} // has a token for each running script that only reads
 
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
@@ -56,36 +37,19 @@ type Node struct {
 	failing        atomic.Bool
 	takesPart      atomic.Bool // this node takes part: its data directory is not an old copy
 	stopping       atomic.Bool // the node is handing over the shards that it leads
-	asking         atomic.Bool // a request for another node's cluster map is under way
 	// engineFailed is closed when the state engine has reported a fatal error. Goroutines that are in the engine then
 	// never return.
 	engineFailed chan struct{}
 	engineOnce   sync.Once
-	// moved has the peer addresses (NodeID to string) of nodes that have reported another one than the map has.
-	moved          sync.Map
-	traffic        traffic
-	fullDatabases  fullDatabases
-	survey         survey
-	clients        clients
-	limited        limited
-	scripts        scripts
-	tracking       *tracking.Table
-	writtenReports writtenReports
-	functions      functions
-	enforcement    enforcement
-	// archiving is the node's part in the cluster's archive.
-	archiving archiving
-	following following
-	// channels has the subscriptions of this node's clients.
-	channels            channels.Hub
-	subscriptionQueries subscriptionQueries
-	subscriberExchange  *channels.Exchange
+
+	traffic       traffic
+	fullDatabases fullDatabases
+	survey        survey
+	limited       limited
 	// newMap has a token when there is a newer map than the controller has seen.
 	newMap chan struct{}
 	// announced has a token when gossip about a new map must be sent before the next timer.
 	announced chan struct{}
-	// membersChanged is the channel of MembersChanged.
-	membersChanged chan struct{}
 	// tasks passes the Done functions of finished tasks to the controller's loop.
 	tasks chan func()
 
@@ -99,10 +63,9 @@ type Node struct {
 	router   *router.Router
 	watchMu  sync.Mutex // of the machine's watch over other nodes
 
-	// bootstrapMu is held during administrators' requests and changes of the map: they replace files in the data
-	// directory.
-	bootstrapMu sync.Mutex
-	boot        katakv.BootID
+	// dirMu is held during administrators' requests and changes of the map: they replace files in the data directory.
+	dirMu sync.Mutex
+	boot  katakv.BootID
 }
 
 // Open opens the data directory and recovers its contents. It starts nothing yet. The node owns cfg.Listener, also when
@@ -117,33 +80,20 @@ func Open(cfg Config) (*Node, error) {
 		cfg:       cfg,
 		dir:       dir,
 		inflight:  semaphore.NewWeighted(int64(cfg.InflightBytes)),
-		backups:   make(chan struct{}, maxBackups),
 		group:     group.New(),
 		failed:    make(chan error, 1),
 		newMap:    make(chan struct{}, 1),
 		announced: make(chan struct{}, 1),
 		tasks:     make(chan func()),
 
-		tracking:  tracking.New(tracking.MaxKeys),
-		scripts:   scripts{reading: make(chan struct{}, maxReadingScripts)},
-		archiving: archiving{cuts: make(chan cuts.Cut)},
-
-		membersChanged: make(chan struct{}, 1),
-
-		engineFailed: make(chan struct{}),
-		router:       router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // nextBoot has yet to count this start
+		readingScripts: make(chan struct{}, maxReadingScripts),
+		engineFailed:   make(chan struct{}),
+		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // nextBoot has yet to count this start
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())
 	n.promises.Store(&map[katakv.NodeID]replica.Promise{})
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
-	n.senders = newSenders(n)
-	n.auditor = &auditor{group: n.group, log: cfg.Logger, turn: make(chan struct{}, 1)}
-	n.receiver = newReceiver(n)
-	n.activity = newActivityHub(n)
-	n.subscriberExchange = channels.NewExchange(&n.channels, subscriberNetwork{n}, dir.Identity().Boot+1)
-	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
-	n.executor = newExecutor(n, dir.Identity().Boot+1)
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())
 	}
@@ -162,12 +112,17 @@ func (n *Node) openOrFail() error {
 	}
 }
 
-func (n *Node) open() error {
-	if err := n.readArchiveKeys(); err != nil {
-		return err
+func (n *Node) open() (err error) {
+	var archiveKeys *archive.Keys
+	if n.cfg.ArchiveKeyFile != "" {
+		if archiveKeys, err = archive.ReadKeys(n.cfg.ArchiveKeyFile); err != nil {
+			return err
+		}
 	}
-	n.transport = transport.New(n.transportConfig())
-	if err := n.finishJoin(); err != nil {
+	n.wireCommands(n.dir.Identity().Boot + 1)
+	n.wireOperations(archiveKeys)
+	n.wirePeers()
+	if err := n.Joiner.FinishJoin(); err != nil {
 		return err
 	}
 	if id := n.dir.Identity(); !id.Active() {
@@ -183,21 +138,13 @@ func (n *Node) Start() {
 	n.group.Start(n.pulse)
 	n.group.Start(n.monitorLatency)
 	n.group.Start(n.watchDisk)
-	n.group.Start(func() { n.subscriberExchange.Run(n.group.Stopped()) })
+	n.group.Start(func() { n.PubSub.Exchange.Run(n.group.Stopped()) })
 	m := n.backend.Load()
 	if m != nil {
 		n.launch(m)
 	}
-	switch {
-	case len(n.cfg.Join) == 0:
-	case m == nil && n.cfg.Formation != nil:
-		n.group.Start(n.form)
-	case m == nil:
-		n.group.Start(n.join)
-	default:
-		n.group.Start(n.checkJoined)
-	}
-	n.group.Start(n.findMissingMembers)
+	n.group.Start(func() { n.Joiner.Run(m != nil) })
+	n.group.Start(n.Directory.FindMissing)
 	n.group.Start(n.logReadiness)
 }
 

@@ -143,7 +143,7 @@ func (c *cluster) firstMap(replicas int) *placement.Map {
 func (c *cluster) bootstrapNode(i int, m *placement.Map, activate bool) {
 	c.t.Helper()
 	request := &wire.BootstrapRequest{Node: m.Nodes[i].ID, Map: m.Encode(), Activate: activate}
-	if reply := c.nodes[i].Admin(request).(*wire.BootstrapReply); reply.Error != "" {
+	if reply := c.nodes[i].Joiner.Admin(request).(*wire.BootstrapReply); reply.Error != "" {
 		c.t.Fatal(reply.Error)
 	}
 }
@@ -283,7 +283,7 @@ func TestBootstrapRefusesWhatWouldLoseVotes(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			reply := c.nodes[0].Admin(&tt.req).(*wire.BootstrapReply)
+			reply := c.nodes[0].Joiner.Admin(&tt.req).(*wire.BootstrapReply)
 			if (reply.Error == "") != tt.ok {
 				t.Errorf("got %q", reply.Error)
 			}

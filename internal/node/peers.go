@@ -1,43 +1,50 @@
 package node
 
 import (
-	"errors"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-const (
-	// announceInterval is how long a node waits before it tries again to change its addresses in the map.
-	announceInterval = time.Second
-	// adoptInterval is how long a node waits before it tries again to store a cluster map after a disk error.
-	adoptInterval = time.Second
-)
+// adoptInterval is how long a node waits before it tries again to store a cluster map after a disk error.
+const adoptInterval = time.Second
 
 // Receive handles a message from a peer. transport calls it.
 func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 	if n.backend.Load() == nil {
 		return
 	}
-	if n.receivePublished(from, message) || n.receiveEvictionHistory(from, message) {
-		return
-	}
-	if g, ok := message.(*wire.Gossip); ok {
-		if n.removed(from) {
+	switch m := message.(type) {
+	case *wire.Publication, *wire.SubscriptionsRequest, *wire.Subscriptions, *wire.SubscriberCounts,
+		*wire.SubscriberCountsAck:
+		n.PubSub.Receive(from, m)
+	case *wire.Activity:
+		n.Activity.Receive(from, m)
+	case *wire.WrittenRequest:
+		n.Invalidations.ReportTo(from, m.Now)
+	case *wire.WrittenReports:
+		n.Invalidations.Tracking().Report(from, m.Reports, clock.Boot())
+	case *wire.TracesRequest, *wire.TracesPage:
+		n.histories.receive(from, m)
+	case *wire.Gossip:
+		if n.Directory.Removed(from) {
 			n.transport.Refresh(from) // it connected just before this node had the map without it
 			return
 		}
-		n.noteAddress(from, g.Peer) // the map may have an old address until there is a majority
-		if g.Clients.SentinelUsed {
-			n.MarkSentinelUsed()
+		n.Directory.NoteAddress(from, m.Peer) // the map may have an old address until there is a majority
+		if m.Clients.SentinelUsed {
+			n.Steering.MarkSentinelUsed()
 		}
+		n.machine.Receive(from, m)
+	default:
+		n.machine.Receive(from, m)
 	}
-	n.machine.Receive(from, message)
 }
 
 // PeerUp is called by transport when a connection is established.
@@ -50,8 +57,8 @@ func (n *Node) PeerUp(node katakv.NodeID, class wire.Class) {
 // PeerDown is called by transport when an established connection has broken.
 func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassBulk {
-		n.senders.peerDown(node)
-		n.receiver.peerDown(node)
+		n.sender.PeerDown(node)
+		n.receiver.PeerDown(node)
 	}
 	n.machine.PeerDown(node, class)
 }
@@ -61,25 +68,25 @@ func (n *Node) PeerRefused(node katakv.NodeID) {
 	n.machine.Watch(func(w *liveness.Watch) { w.Refused(clock.Boot(), node) })
 }
 
-// mapChanged adopts a newer cluster map: on disk first, then everywhere in the node.
-func (n *Node) mapChanged(encoded []byte) {
+// Adopt adopts a newer cluster map: on disk first, then everywhere in the node.
+func (h host) Adopt(encoded []byte) {
 	clusterMap, err := placement.Decode(encoded)
 	if err != nil {
-		if !n.stopIfOutdated(err) {
-			n.cfg.Logger.Error("ignored a cluster map that cannot be understood", "error", err)
+		if !h.Directory.StopIfOutdated(err) {
+			h.cfg.Logger.Error("ignored a cluster map that cannot be understood", "error", err)
 		}
 		return
 	}
-	n.group.Start(func() { n.adopt(clusterMap) })
+	h.AdoptMap(clusterMap)
 }
 
 func (n *Node) adopt(clusterMap *placement.Map) {
-	n.noteFailover(clusterMap) // before the lock, whose holder may hang on the disk
-	n.bootstrapMu.Lock()
-	defer n.bootstrapMu.Unlock()
+	n.Steering.NoteFailover(clusterMap) // before the lock, whose holder may hang on the disk
+	n.dirMu.Lock()
+	defer n.dirMu.Unlock()
 	before := n.Topology()
 	if clusterMap.Continues == before.Map.Cluster {
-		n.fail(outlived(clusterMap, before.Self, n.dir.Path()))
+		n.Fail(membership.RecoveredError(clusterMap, before.Self, n.dir.Path()))
 		return
 	}
 	if clusterMap.Cluster != before.Map.Cluster || clusterMap.Epoch <= before.Map.Epoch {
@@ -93,20 +100,20 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		n.adoptLater(clusterMap)
 		return
 	}
-	if err := checkMembership(clusterMap, before.Self, n.dir.Path()); err != nil {
-		n.fail(err)
+	if err := membership.Check(clusterMap, before.Self, n.dir.Path()); err != nil {
+		n.Fail(err)
 		return
 	}
-	enforce := n.enforcement.begin(before.Map, clusterMap)
+	enforce := n.Changes.BeginEnforcing(before.Map, clusterMap)
 	n.machine.SetMap(clusterMap)
 	n.machine.Follow(before.Self, clusterMap)
 	n.group.Start(func() {
 		enforce()
 		n.announceEpoch(before.Map, clusterMap)
 	})
-	n.refreshConnections(before.Map, clusterMap)
-	n.signalMembersChanged()
-	logChanges(n.cfg.Logger, before.Map, clusterMap)
+	n.Directory.RefreshConnections(before.Map, clusterMap)
+	n.Steering.SignalMembersChanged()
+	mapchange.Log(n.cfg.Logger, before.Map, clusterMap)
 	notify(n.newMap)
 }
 
@@ -119,50 +126,13 @@ func (n *Node) adoptLater(clusterMap *placement.Map) {
 	})
 }
 
-// refreshConnections closes connections to nodes that were removed or have another address.
-func (n *Node) refreshConnections(before, now *placement.Map) {
-	for i := range before.Nodes {
-		old := &before.Nodes[i]
-		node := now.Node(old.ID)
-		if node == nil {
-			n.moved.Delete(old.ID)
-		}
-		if node == nil || node.Addresses.Peer != old.Addresses.Peer {
-			if node != nil {
-				n.moved.CompareAndDelete(old.ID, node.Addresses.Peer)
-			}
-			n.transport.Refresh(old.ID)
-		}
+// announceEpoch schedules gossip about a map that this node has just published. Earlier gossip may have read the
+// previous epoch.
+func (n *Node) announceEpoch(before, now *placement.Map) {
+	if !mapchange.ClientAwaits(before, now) {
+		n.machine.GossipSoon()
+		return
 	}
-}
-
-// announce has this node's addresses, zone and supported feature level changed in the map, until the map is right.
-func (n *Node) announce() {
-	refused := false
-	for {
-		t := n.Topology()
-		self, update := t.Map.Node(t.Self), placement.UpdateNode{
-			ID: t.Self, Zone: n.cfg.Zone, Addresses: n.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
-		}
-		if t.Map.FeatureLevel >= feature.Level12 {
-			update.Sentinel = n.cfg.Sentinel
-		}
-		var err error
-		switch {
-		case self == nil:
-			return
-		case update.Changes(*self):
-			err = n.Change(n.ctx, placement.Change{UpdateNode: &update})
-		case self.Sentinel == n.cfg.Sentinel: // otherwise the feature level has yet to rise
-			return
-		}
-		if coded, ok := errors.AsType[*katakv.Error](err); ok && coded.Code == katakv.CodeInvalid && !refused {
-			refused = true // other errors end once there is a majority
-			n.cfg.Logger.Warn("the cluster refused the new addresses of this node: clients are sent to the old ones",
-				"error", err)
-		}
-		if clock.Sleep(n.ctx, announceInterval) != nil {
-			return
-		}
-	}
+	n.machine.AnnounceEpoch(now.Epoch)
+	notify(n.announced)
 }

@@ -9,11 +9,17 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/blocking"
+	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
+
+// maxReadingScripts limits how many scripts that only read run at a time, because each may take 128 MiB. Scripts that
+// write run one after the other on each core.
+const maxReadingScripts = 8
 
 // waiter has what one call of Execute needs: its batch, the means to read locally, and the channel on which it waits.
 type waiter struct {
@@ -53,24 +59,24 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		return
 	}
 	begun := clock.Monotonic()
-	scripted, reading, err := n.prepareScripts(ctx, batch.Calls)
+	scripted, reading, err := n.scripts.Prepare(ctx, batch.Calls)
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
 		return
 	}
 	if reading {
-		n.scripts.reading <- struct{}{}
-		defer func() { <-n.scripts.reading }()
+		n.readingScripts <- struct{}{}
+		defer func() { <-n.readingScripts }()
 	}
-	if n.needsFence(&batch) {
-		n.runFenced(ctx, batch, n.dispatch)
+	if n.fence.Needed(&batch) {
+		n.fence.Run(ctx, batch, n.dispatch)
 	} else {
 		n.dispatch(ctx, batch)
 	}
 	if scripted {
 		n.publishScripts(batch.Calls)
 	}
-	n.followScripts(batch.Calls)
+	n.scripts.Observe(batch.Calls)
 	n.fullDatabases.note(batch.Calls)
 	if batch.Waits() {
 		return // waiting does not count as latency
@@ -111,7 +117,7 @@ func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
 // TryRead answers a batch if it only reads and this node can answer at once, because it leads the shards. Else it
 // returns false, and the batch is unchanged.
 func (n *Node) TryRead(batch router.Batch) bool {
-	if n.needsFence(&batch) {
+	if n.fence.Needed(&batch) {
 		return false
 	}
 	for i := range batch.Calls {
@@ -126,7 +132,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	w.batch = router.Batch{}
 	waiters.Put(w)
 	if answered {
-		n.followScripts(batch.Calls)
+		n.scripts.Observe(batch.Calls)
 		n.traffic.note(batch.Calls, clock.Wall().Sub(begun))
 	}
 	return answered
@@ -201,3 +207,22 @@ func (n *Node) Topology() *router.Topology { return n.topology.Load() }
 
 // Conflicts returns the keys for which this node's transactions over several slots have competed most.
 func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts() }
+
+// publishScripts publishes what scripts have published, now that they have taken effect. It moves the keys that
+// they have read from the replies to the calls.
+func (n *Node) publishScripts(calls []router.Call) {
+	for i := range calls {
+		calls[i].ScriptReads = scripting.ReadsOf(&calls[i].Reply)
+		if !calls[i].KeepsMessages {
+			calls[i].Reply.TakePublished(func(channel, data []byte, sharded bool) {
+				n.PubSub.Publish(channels.ChannelKind(sharded), channel, data)
+			})
+		}
+	}
+}
+
+// LeadsMeta reports whether this node leads the meta shard.
+func (n *Node) LeadsMeta() bool {
+	t := n.Topology()
+	return t.Map != nil && t.Leaders[0] == t.Self
+}

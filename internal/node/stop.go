@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -33,8 +34,8 @@ const (
 // exit.
 func (n *Node) Failed() <-chan error { return n.failed }
 
-// fail records why the node cannot continue. Writes that were not acknowledged yet never will be.
-func (n *Node) fail(err error) {
+// Fail records why the node cannot continue. Writes that were not acknowledged yet never will be.
+func (n *Node) Fail(err error) {
 	if err == nil {
 		return
 	}
@@ -47,7 +48,7 @@ func (n *Node) fail(err error) {
 	n.failing.Store(true)
 	select {
 	case n.failed <- err:
-		if _, planned := errors.AsType[*RemovedError](err); planned {
+		if _, planned := errors.AsType[*membership.RemovedError](err); planned {
 			n.cfg.Logger.Info("the node stops", "reason", err.Error())
 		} else {
 			n.cfg.Logger.Error("the node cannot go on", "error", err.Error())
@@ -56,8 +57,8 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// failDisk is fail for errors of disk writes; see markIfUntrustworthy.
-func (n *Node) failDisk(err error) { n.fail(n.markIfUntrustworthy(err)) }
+// failDisk is Fail for errors of disk writes; see markIfUntrustworthy.
+func (n *Node) failDisk(err error) { n.Fail(n.markIfUntrustworthy(err)) }
 
 // markIfUntrustworthy returns err. If a sync has failed or a file is corrupt, it first marks the data directory, which
 // then is never used again. Otherwise the next start could read data from the page cache that is on no disk, and its
@@ -119,8 +120,8 @@ func (n *Node) stopAll() {
 			<-clock.After(stopLinger)
 		}
 	}
-	n.senders.stop()
-	n.receiver.stop()
+	n.sender.Stop()
+	n.receiver.Stop()
 	n.transport.Stop()
 	n.stopGroup()
 	var err error

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,9 @@ import (
 )
 
 const (
+	// copyInterval is how often the progress of copies is sent to the other nodes.
+	copyInterval = time.Second
+
 	// sizeInterval is the shortest time between two measurements of the replicas' sizes. Sizes change with flushes, at
 	// least one a minute while there are writes.
 	sizeInterval = 15 * time.Second
@@ -146,7 +150,8 @@ func (n *Node) measure() {
 			full = bits
 			n.machine.GossipSoon()
 		}
-		now.Copies, now.CopyRate = n.copies()
+		now.Copies = n.copyLags()
+		now.CopyRate = n.sender.Progress(now.Copies)
 		if before := n.measured(); !slices.Equal(before.Usages, now.Usages) ||
 			!slices.Equal(before.Copies, now.Copies) {
 			own := now
@@ -230,11 +235,43 @@ func (n *Node) measured() *wire.Measured {
 func (n *Node) Survey() usage.Survey {
 	s := n.machine.Survey()
 	s.CopyLimit = float64(n.cfg.SnapshotBytesPerSecond)
-	if verified := n.archiving.verified.Load(); verified != nil {
+	if verified := n.Archive.LastVerified(); verified != nil {
 		s.Verified = verified.Time
 	}
-	if f := n.Follows(); f != nil {
+	if f := n.Standby.Replicator().Status(); f != nil {
 		s.FollowedUntil, s.FollowProblem, s.FollowLeftOut = f.Until, f.Problem, f.LeftOut
 	}
 	return s
+}
+
+// copyLags returns a row for each shard that this node leads and that is being copied to a new replica, with how many
+// entries that replica lacks.
+func (n *Node) copyLags() []wire.Copy {
+	t := n.Topology()
+	moves := func(s *placement.Shard) bool { return s.MoveStage() == placement.MoveCopying }
+	if !slices.ContainsFunc(t.Map.Shards, func(s placement.Shard) bool { return moves(&s) }) {
+		return nil
+	}
+	var copies []wire.Copy
+	for _, row := range n.Replicas() {
+		if s := t.Map.Shard(row.Shard); row.Leads && s != nil && moves(s) {
+			copies = append(copies, wire.Copy{Shard: row.Shard, Behind: row.Behind})
+		}
+	}
+	slices.SortFunc(copies, func(a, b wire.Copy) int { return int(a.Shard) - int(b.Shard) })
+	return copies
+}
+
+// measureLoad samples the traffic of this node's clients, and gossips it if it has changed.
+func (n *Node) measureLoad(meter *affinity.Meter) {
+	s := affinity.Sample{
+		At: clock.Monotonic(), Plain: n.Steering.Plain(), CPU: clock.CPU(), Processors: runtime.GOMAXPROCS(0),
+	}
+	reads, writes := n.Traffic()
+	for class := range reads.Counts {
+		s.Operations += reads.Counts[class] + writes.Counts[class]
+	}
+	e := n.backend.Load().engine
+	s.CacheMisses, s.WaitsForDisk = e.Metrics().CacheMisses, e.WaitsForDisk()
+	n.Steering.SetLoad(meter.Step(s))
 }

@@ -10,12 +10,22 @@ import (
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/backups"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/replication"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// redisBackend implements server.Backend, which the Redis ports use, with a node.
-type redisBackend struct{ *node.Node }
+// redisBackend implements server.Backend, which the Redis ports use, with a node and its components.
+type redisBackend struct {
+	*node.Node
+	*mapchange.Changer
+	*channels.Broker
+	*tracking.Reporter
+}
 
 func (b redisBackend) Info() []monitoring.InfoSection {
 	sections := b.Node.Info()
@@ -43,20 +53,23 @@ type plainBackend struct{ redisBackend }
 
 func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
 	b.Node.Run(ctx, batch)
-	b.CountPlain(len(batch.Calls))
+	b.Steering.CountPlain(len(batch.Calls))
 }
 
 func (b plainBackend) TryRead(batch router.Batch) bool {
 	answered := b.Node.TryRead(batch)
 	if answered {
-		b.CountPlain(len(batch.Calls))
+		b.Steering.CountPlain(len(batch.Calls))
 	}
 	return answered
 }
 
-// backend implements admin.Backend, which the HTTP port uses, with a node.
+// backend implements admin.Backend, which the HTTP port uses, with a node and its components.
 type backend struct {
 	*node.Node
+	*mapchange.Changer
+	*backups.Service
+	*replication.Standby
 	config     *Config
 	advertised placement.Addresses
 	series     metrics.Source
@@ -71,11 +84,11 @@ func (b *backend) Traffic() admin.Traffic { return b.series.Traffic() }
 // Change implements admin.Backend. A removal first waits until the node has handed off its clients.
 func (b *backend) Change(ctx context.Context, c placement.Change) error {
 	if c.RemoveNode != nil {
-		if err := b.AwaitHandOff(ctx, c.RemoveNode.ID); err != nil {
+		if err := b.Steering.AwaitHandOff(ctx, c.RemoveNode.ID); err != nil {
 			return err
 		}
 	}
-	return b.Node.Change(ctx, c)
+	return b.Changer.Change(ctx, c)
 }
 
 // NodeInfo implements admin.Backend.

@@ -23,7 +23,7 @@ type resettingNode struct {
 
 // AwaitEpoch only logs a missing confirmation: retrying a committed reset would overwrite later password changes.
 func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
-	if err := n.Node.AwaitEpoch(ctx, epoch); err != nil {
+	if err := n.Changes.AwaitEpoch(ctx, epoch); err != nil {
 		n.logger.Warn("some nodes may still require the old password", "error", err)
 	}
 	return nil

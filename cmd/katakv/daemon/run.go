@@ -19,8 +19,10 @@ import (
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
@@ -67,21 +69,26 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version,
-			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity(), ResidentBytes: residentBytes,
+			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 		})
 	}
-	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, redisBackend{n})
-	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{redisBackend{n}})
-	n.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
-	n.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
+	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}
+	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, shared)
+	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{shared})
+	n.Changes.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
+	n.Steering.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
-	b := &backend{Node: n, config: cfg, advertised: ports.advertised, series: metrics.Source{
-		Node: n, Log: out.Stderr, MemoryBytes: cfg.MemoryBytes,
-		Redis: map[string]*server.Server{"cluster": clusterServer, "plain": plainServer},
-	}}
+	b := &backend{
+		Node: n, Changer: n.Changes, Service: n.Backups, Standby: n.Standby, config: cfg, advertised: ports.advertised,
+		series: metrics.Source{
+			Node: n, Log: out.Stderr, MemoryBytes: cfg.MemoryBytes,
+			Redis: map[string]*server.Server{"cluster": clusterServer, "plain": plainServer},
+		},
+	}
 	kv := httpapi.New(httpapi.Config{
-		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.FollowAge, Activity: n.Activity(),
+		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.Standby.FollowAge, Activity: n.Activity,
+		DrainedCut: n.Backups.DrainedCut,
 	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
@@ -123,7 +130,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 // startServing starts the node, and then its client ports once it has the current users and settings.
 func startServing(ctx context.Context, n *node.Node, ports ...interface{ Start() }) {
 	n.Start()
-	n.CatchUp(ctx)
+	n.Changes.CatchUp(ctx)
 	for _, port := range ports {
 		port.Start()
 	}
@@ -132,14 +139,14 @@ func startServing(ctx context.Context, n *node.Node, ports ...interface{ Start()
 // giveUp stops the replicas of a node that cannot continue, and returns the error with which the process exits.
 func giveUp(n *node.Node, reason error) error {
 	n.GiveUp()
-	if _, planned := errors.AsType[*node.RemovedError](reason); planned {
+	if _, planned := errors.AsType[*membership.RemovedError](reason); planned {
 		return nil // success: the service manager must not start the node again
 	}
 	return fmt.Errorf("the node stopped: %w", reason)
 }
 
 // followAccess reads how to sign in to a cluster that this one follows.
-func followAccess(cfg *Config) (access node.FollowAccess, err error) {
+func followAccess(cfg *Config) (access link.Access, err error) {
 	if cfg.FollowPasswordFile != "" {
 		if access.Password, err = secure.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
 			return access, err
@@ -153,7 +160,7 @@ func followAccess(cfg *Config) (access node.FollowAccess, err error) {
 
 // nodeConfig returns the configuration of the node for the settings and the open ports.
 func nodeConfig(
-	cfg *Config, ports *openPorts, dial transport.DialFunc, follow node.FollowAccess, logger *slog.Logger,
+	cfg *Config, ports *openPorts, dial transport.DialFunc, follow link.Access, logger *slog.Logger,
 ) node.Config {
 	memory := cfg.Memory()
 	return node.Config{

@@ -27,7 +27,7 @@ type Source struct {
 func (s *Source) Metrics() []admin.Metric {
 	m := s.Node.Metrics()
 	lag := -1.0
-	if age, _ := s.Node.FollowAge(); age >= 0 {
+	if age, _ := s.Node.Standby.FollowAge(); age >= 0 {
 		lag = age.Seconds()
 	}
 	rows := []admin.Metric{
@@ -41,7 +41,7 @@ func (s *Source) Metrics() []admin.Metric {
 		gauge("katakv_archive_age_seconds",
 			"Archive lag of the shards that the node leads.", m.ArchiveAge.Seconds()),
 		counter("katakv_archive_losses_total",
-			"Times that archived objects were found missing.", s.Node.ArchiveLosses()),
+			"Times that archived objects were found missing.", s.Node.Archive.Losses()),
 		counter("katakv_request_panics_total",
 			"Requests that failed because of a bug. The log has the stack traces.", panics.Count()),
 		counter("katakv_requests_refused_total",

@@ -12,12 +12,6 @@ import (
 // minCutInterval is the least time between two cuts for a node's atomic feeds. Each cut briefly pauses writes.
 const minCutInterval = 500 * time.Millisecond
 
-// Cutter is a [Backend] that can serve atomic feeds.
-type Cutter interface {
-	// DrainedCut returns a cut with all acknowledged writes and no open transaction. The error is a *katakv.Error.
-	DrainedCut(ctx context.Context) (cuts.Cut, error)
-}
-
 // sharedCuts lets all atomic feeds of a node use the same cuts.
 type sharedCuts struct {
 	turn chan struct{} // has a token while a feed uses the other fields
@@ -30,9 +24,8 @@ type sharedCuts struct {
 var errFeedCanceled = katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
 
 // next returns a cut that was taken after the call began.
-func (s *sharedCuts) next(ctx context.Context, backend Backend) (cuts.Cut, error) {
-	cutter, ok := backend.(Cutter)
-	if !ok {
+func (s *sharedCuts) next(ctx context.Context, take func(context.Context) (cuts.Cut, error)) (cuts.Cut, error) {
+	if take == nil {
 		return cuts.Cut{}, katakv.Errorf(katakv.CodeInvalid, "this node does not serve atomic feeds")
 	}
 	called := clock.Monotonic()
@@ -49,7 +42,7 @@ func (s *sharedCuts) next(ctx context.Context, backend Backend) (cuts.Cut, error
 		return cuts.Cut{}, errFeedCanceled
 	}
 	s.began = clock.Monotonic()
-	s.cut, s.err = cutter.DrainedCut(context.WithoutCancel(ctx)) // other feeds wait for it too
+	s.cut, s.err = take(context.WithoutCancel(ctx)) // other feeds wait for it too
 	s.ended = clock.Monotonic()
 	return s.cut, s.err
 }
@@ -57,7 +50,7 @@ func (s *sharedCuts) next(ctx context.Context, backend Backend) (cuts.Cut, error
 // nextCut makes an atomic feed continue to a new cut.
 func (f *feed) nextCut() (cuts.Cut, *Problem) {
 	api := f.exchange.api
-	cut, err := api.cuts.next(f.exchange.r.Context(), api.config.Backend)
+	cut, err := api.cuts.next(f.exchange.r.Context(), api.config.DrainedCut)
 	if err != nil {
 		return cut, problemOfFeed(err)
 	}

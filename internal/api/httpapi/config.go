@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/cuts"
 )
 
 // Limits and times of requests.
@@ -65,6 +66,9 @@ type Config struct {
 	// FollowAge returns how old the state of another cluster is that this one follows, negative while it is copied;
 	// nil: there is none.
 	FollowAge func() (age time.Duration, follows bool)
+	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
+	// atomic feeds are refused.
+	DrainedCut func(context.Context) (cuts.Cut, error)
 }
 
 func (c Config) withDefaults() Config {

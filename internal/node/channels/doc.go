@@ -3,13 +3,13 @@
 //	hub.Subscribe(channels.Channel, "news", client)
 //	n := hub.Publish(channels.Channel, "news", []byte("hello"))
 //
-// Messages are not stored: a later subscriber does not get them.
+// Messages are not stored: a later subscriber does not get them. A [Broker] also sends them to the other nodes.
 //
 // PUBLISH returns the number of subscribers in the cluster, and a script cannot wait for other nodes to tell it. So
 // each node has the [Counts] of all nodes, which their [Exchange]s keep up to date.
 //
 // # Concurrency
 //
-// A [Hub] may be used from any goroutine. Publish calls [Subscriber.Push] on its own goroutine and holds the lock for
-// reading meanwhile: Push must not block and must not call the hub. [Exchange.Run] needs a goroutine of its own.
+// Any goroutine may use a [Hub] or a [Broker]. Publish calls [Subscriber.Push] and holds the lock for reading
+// meanwhile: Push must not block and must not call the hub. [Exchange.Run] needs a goroutine of its own.
 package channels

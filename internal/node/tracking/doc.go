@@ -5,9 +5,10 @@
 //	table.Report(node, reports, now)       // a leader has written keys
 //	table.Tick(now)                        // several times a second
 //
-// Package caches decides which clients must forget which keys.
+// Package caches decides which clients must forget which keys. A [Reporter] exchanges the reports between nodes.
 //
 // # Concurrency
 //
 // A [Table] may be used from any goroutine. It holds its lock while it calls a [Client], which must not block.
+// So may a [Reporter], whose lock is taken before that of the table. [Reporter.Maintain] needs its own goroutine.
 package tracking

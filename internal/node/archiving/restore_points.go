@@ -1,0 +1,149 @@
+package archiving
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/ops/archive"
+	"github.com/katakv/katakv/internal/ops/archiver"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+)
+
+const (
+	// cutTimeout is how long a moment may take to be stored. Later ones are better than one that comes late.
+	cutTimeout = 10 * time.Second
+	// idleCutInterval is how often moments are stored that differ in nothing but the time.
+	idleCutInterval = time.Minute
+	// cutsPruneInterval is how often old moments are deleted.
+	cutsPruneInterval = time.Hour
+)
+
+// cutStorer stores the restore points that this node finds while it leads the meta shard.
+type cutStorer struct {
+	service  *Service
+	archive  *archive.Archive
+	archiver *archiver.Archiver
+	writer   *archive.CutWriter
+	every    time.Duration
+
+	last    cuts.Cut           // that was stored
+	located []archive.Position // those of last
+	checked time.Time          // when the store was last known to have the earlier restore points
+	failing bool
+	// When to store, to check the store and to delete old restore points.
+	next, check, prune time.Duration
+}
+
+// run stores restore points until the context ends.
+func (s *cutStorer) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case cut := <-s.service.cuts:
+			s.take(ctx, cut)
+		}
+	}
+}
+
+// take stores a restore point, but at most one in each interval, and deletes old ones. While nothing is written, one a
+// minute is enough.
+func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
+	now := clock.Monotonic()
+	if now >= s.check {
+		s.check = now + archiver.ProbeInterval
+		s.checkStore(ctx)
+	}
+	if cut.Time.Sub(s.last.Time) < idleCutInterval && slices.Equal(cut.Shards, s.last.Shards) {
+		s.service.moments.stored(cut.Time)
+		return
+	}
+	if now < s.next || !s.service.cfg.Consistent(ctx, cut) {
+		return
+	}
+	located, ok := s.locate(ctx, cut)
+	if !ok { // a shard is between two leaders; the archive's lag shows if that lasts
+		return
+	}
+	s.next = now + s.every - cuts.Interval/2
+	err := s.store(ctx, archive.Cut{Time: cut.Time, Shards: located})
+	if err == nil {
+		s.last, s.located = cut, located
+		s.service.moments.stored(cut.Time)
+	} else if ctx.Err() == nil {
+		s.service.moments.failed(err)
+	}
+	if keep := s.service.retention(); err == nil && keep != 0 && now >= s.prune {
+		s.prune = now + cutsPruneInterval
+		err = s.archive.PruneCuts(ctx, clock.Wall().Add(-keep))
+	}
+	if err != nil && !s.failing && ctx.Err() == nil {
+		s.service.cfg.Logger.Warn("moments to which the cluster can be restored are not archived: this is tried again",
+			"error", err)
+	}
+	s.failing = err != nil
+}
+
+// checkStore checks that the store still has the restore points. After a loss or a failure, the next one is stored at
+// once, also on an idle cluster: that repairs the loss, or reports the failure.
+func (s *cutStorer) checkStore(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	began := clock.Wall()
+	err := s.writer.Check(ctx)
+	if errors.Is(err, archive.ErrLost) {
+		s.archiver.ReportLoss(fmt.Errorf("restore points: %w", err), s.checked)
+	}
+	if err != nil {
+		s.last, s.next = cuts.Cut{}, 0
+		return
+	}
+	s.checked = began
+}
+
+// locate adds their timelines to the positions of a cut. It asks the shards that have moved since the last one, and
+// returns false if one of them cannot say yet.
+func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Position, bool) {
+	located := make([]archive.Position, len(cut.Shards))
+	var queries []command.Operation
+	var asked []*archive.Position
+	for i, p := range cut.Shards {
+		located[i] = archive.Position{Shard: p.Shard, Index: p.Index, Slots: p.Slots}
+		switch {
+		case i < len(s.last.Shards) && s.last.Shards[i] == p:
+			located[i] = s.located[i]
+		case s.service.cfg.Host.Topology().Map.FeatureLevel >= feature.Level11:
+			q := cdc.Query{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
+			queries, asked = append(queries, q.Operation()), append(asked, &located[i])
+		}
+	}
+	if len(queries) == 0 {
+		return located, true
+	}
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	for i, answer := range s.service.cfg.Host.Ask(ctx, queries...) {
+		page, err := cdc.DecodePage(&answer.Reply)
+		if err != nil || !page.Kept {
+			return nil, false
+		}
+		asked[i].Timeline = page.Timeline
+	}
+	return located, true
+}
+
+func (s *cutStorer) store(ctx context.Context, cut archive.Cut) error {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	m := s.service.cfg.Host.Topology().Map
+	return s.writer.Add(ctx, cut, &archive.Surroundings{
+		Epoch: m.Epoch, FeatureLevel: m.FeatureLevel, Settings: m.Settings, Users: m.Users,
+	})
+}

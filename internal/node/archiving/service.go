@@ -1,0 +1,168 @@
+package archiving
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/archive"
+	"github.com/katakv/katakv/internal/ops/archiver"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+const (
+	// archiveInterval is how often a node looks whether the cluster has another archive.
+	archiveInterval = time.Second
+	// verifiedInterval is how often a node looks when the archive was last verified.
+	verifiedInterval = time.Minute
+)
+
+// Host is the local node.
+type Host interface {
+	Topology() *router.Topology
+	Ask(ctx context.Context, ops ...command.Operation) []router.Call
+	Engine() engine.Engine
+	LeadsMeta() bool
+	// HistoryRead lets a shard trim its change history before an index.
+	HistoryRead(shard katakv.ShardID, next katakv.Index)
+}
+
+// Config configures a [Service].
+type Config struct {
+	Host           Host
+	Logger         *slog.Logger
+	Keys           *archive.Keys // nil: nothing is encrypted
+	BytesPerSecond int           // limits base copies
+	// Consistent reports whether a restore point may be stored. On a standby, not all may.
+	Consistent func(context.Context, cuts.Cut) bool
+	// LagChanged is called when [Service.Gossip] has changed.
+	LagChanged func()
+}
+
+// Service writes a node's share of the archive.
+type Service struct {
+	cfg Config
+
+	// cuts passes on the moments that this node finds while it leads the meta shard.
+	cuts chan cuts.Cut
+	// writer writes the archive; nil: none does.
+	writer atomic.Pointer[archiver.Archiver]
+	// moments are those that this node has stored.
+	moments storedMoments
+	// lag is what the archive lacked a moment ago of the shards that this node leads; nil: there is no archive.
+	lag atomic.Pointer[archiveLag]
+	// verified is how the archive was last verified; nil: it was not, or this is not known.
+	verified atomic.Pointer[archive.Verified]
+}
+
+// New returns a service that has started nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, cuts: make(chan cuts.Cut)}
+}
+
+// WantsCuts reports whether moments are needed at which all shards can be restored together.
+func WantsCuts(m *placement.Map) bool { return m.Settings.Archive != "" && m.KeptHistoryBytes() > 0 }
+
+// FoundCut passes on a moment, unless the one before is still being stored.
+func (s *Service) FoundCut(cut cuts.Cut) {
+	select {
+	case s.cuts <- cut:
+	default:
+	}
+}
+
+// Run writes to the cluster's archive whenever there is one, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	for url := ""; ctx.Err() == nil; url = s.url() {
+		ctx, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		if url != "" {
+			running.Go(func() { s.writeTo(ctx, url) })
+		}
+		for now, began := url, clock.Wall(); now == url && ctx.Err() == nil; now = s.url() {
+			s.updateLag(url, began)
+			clock.SleepUnless(ctx.Done(), archiveInterval)
+		}
+		cancel()
+		running.Wait()
+	}
+}
+
+// url returns where the cluster's archive is, or "" if it has none.
+func (s *Service) url() string {
+	if t := s.cfg.Host.Topology(); t.Map != nil && t.Map.KeptHistoryBytes() > 0 {
+		return t.Map.Settings.Archive
+	}
+	return ""
+}
+
+// writeTo writes to an archive until the context ends.
+func (s *Service) writeTo(ctx context.Context, url string) {
+	location, err := archive.ParseLocation(url)
+	var store archive.Store
+	if err == nil {
+		store, err = location.Open()
+	}
+	if err != nil {
+		s.cfg.Logger.Error("this node cannot write the archive", "error", err)
+		return
+	}
+	a := archive.New(store, s.cfg.Host.Topology().Map.Cluster, s.cfg.Keys)
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { s.watchVerified(ctx, a) })
+	w := archiver.New(archiver.Config{
+		Archive: a, Source: source{s.cfg.Host}, Every: location.Every, Keep: s.retention,
+		BytesPerSecond: s.cfg.BytesPerSecond, Logger: s.cfg.Logger,
+	})
+	storer := &cutStorer{service: s, archive: a, archiver: w, writer: archive.NewCutWriter(a), every: location.Every}
+	running.Go(func() { storer.run(ctx) })
+	s.writer.Store(w)
+	defer s.writer.Store(nil)
+	w.Run(ctx)
+}
+
+// retention returns for how long any moment must be restorable; zero: for ever.
+func (s *Service) retention() time.Duration { return s.cfg.Host.Topology().Map.Settings.ArchiveKeep }
+
+// source is the node as the archiver sees it.
+type source struct{ Host }
+
+// Led implements [archiver.Source].
+func (h source) Led() []archiver.Shard {
+	t, e := h.Topology(), h.Engine()
+	var led []archiver.Shard
+	for i := range t.Map.Shards {
+		s := &t.Map.Shards[i]
+		if s.Slots == nil || t.Leaders[i] != t.Self {
+			continue
+		}
+		if meta, err := layout.ReadMeta(e, s.ID); err == nil { // else the replica is not here yet, or not any more
+			led = append(led, archiver.Shard{ID: s.ID, Applied: meta.Applied})
+		}
+	}
+	return led
+}
+
+// View implements [archiver.Source]. The engine stays open until the node's goroutines have ended.
+func (h source) View() engine.Snapshot { return h.Engine().NewSnapshot() }
+
+// Reader implements [archiver.Source].
+func (h source) Reader() engine.Reader { return h.Engine() }
+
+// Stored implements [archiver.Source]. With a feed, the history is kept for its readers, whose positions nobody knows.
+func (h source) Stored(shard katakv.ShardID, next katakv.Index) {
+	if h.Topology().Map.Settings.HasFeeds() {
+		return
+	}
+	h.HistoryRead(shard, next)
+}

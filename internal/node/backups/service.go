@@ -1,0 +1,203 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+const (
+	// maxBackups limits the backups and RDB exports that are read at a time. Each prevents the engine from deleting
+	// old data, and may use the whole rate.
+	maxBackups = 4
+	// viewPatience is how long a backup waits until this node has applied what the leaders of its shards have;
+	// viewInterval is how often it checks.
+	viewPatience = 5 * time.Second
+	viewInterval = 5 * time.Millisecond
+)
+
+var (
+	errBackups = katakv.Errorf(katakv.CodeTryAgain,
+		"this node is sending %d backups or exports already: try again when one is done", maxBackups)
+	errNodeStops = katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another")
+)
+
+// Host is the local node.
+type Host interface {
+	Topology() *router.Topology
+	Ask(ctx context.Context, ops ...command.Operation) []router.Call
+	Engine() engine.Engine
+}
+
+// Config configures a [Service].
+type Config struct {
+	Host           Host
+	Group          *group.Group
+	BytesPerSecond int // limits each stream
+	// Fence lets a standby take its snapshots between two cuts of its primary.
+	Fence func(context.Context) standby.FenceReader
+}
+
+// Service sends a node's data.
+type Service struct {
+	ctx context.Context // ends when the node begins to stop
+	cfg Config
+
+	streams chan struct{} // has a token for each backup that is being sent
+	pins    pins
+}
+
+// New returns a service that has started nothing.
+func New(ctx context.Context, cfg Config) *Service {
+	return &Service{ctx: ctx, cfg: cfg, streams: make(chan struct{}, maxBackups)}
+}
+
+// Backup writes shards of which this node has replicas to w, in the format of backup.Send. All are from the same
+// moment, with every write that was acknowledged before the call. It sends at most bytesPerSecond, and no faster than
+// the limit for copies of replicas. An error before the first write to w is a *katakv.Error.
+func (s *Service) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, w io.Writer) error {
+	return s.stream(ctx, bytesPerSecond, w, func(ctx context.Context, emit func([]byte) error) error {
+		view, err := s.viewOf(ctx, shards)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = view.Close() }() // a view of memory: nothing is lost
+		return backup.Send(view, shards, clock.Wall().UTC(), emit)
+	})
+}
+
+// stream calls send, which may read the engine, and writes the frames that it emits to w at a limited rate.
+func (s *Service) stream(
+	ctx context.Context, bytesPerSecond int, w io.Writer, send func(ctx context.Context, emit func([]byte) error) error,
+) error {
+	select {
+	case s.streams <- struct{}{}:
+		defer func() { <-s.streams }()
+	default:
+		return errBackups
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pieces := make(chan []byte)
+	var failure error
+	started := s.cfg.Group.Start(func() { // the engine stays open until the whole group has ended
+		defer close(pieces)
+		failure = send(ctx, s.pacedEmit(ctx, bytesPerSecond, pieces))
+	})
+	if !started {
+		return errNodeStops
+	}
+	var broken error
+	for piece := range pieces {
+		if broken != nil {
+			continue
+		}
+		if _, broken = w.Write(piece); broken != nil {
+			cancel()
+		}
+	}
+	if broken != nil {
+		return fmt.Errorf("send a backup: %w", broken)
+	}
+	return failure
+}
+
+// pacedEmit returns a function that sends frames to pieces at the limited rate.
+func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- []byte) func([]byte) error {
+	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
+	return func(frame []byte) error {
+		select {
+		case <-clock.After(limiter.Delay(clock.Monotonic(), len(frame))):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.cfg.Group.Stopped():
+			return group.ErrStopping
+		}
+		select {
+		case pieces <- frame:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.cfg.Group.Stopped():
+			return group.ErrStopping
+		}
+	}
+}
+
+// viewOf returns an engine snapshot with all writes to the shards that were acknowledged so far.
+func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snapshot, error) {
+	t := s.cfg.Host.Topology()
+	if t.Map == nil {
+		return nil, router.ErrNoCluster
+	}
+	reads := make([]command.Operation, len(shards))
+	for i, id := range shards {
+		shard := t.Map.Shard(id)
+		if shard == nil || shard.Slots == nil || !trusted(shard, t.Self) {
+			return nil, katakv.Errorf(katakv.CodeTryAgain,
+				"this node has no replica of %v that counts: look at the cluster again", id)
+		}
+		reads[i] = internode.HoldsKeys(0, shard.Slots.First) // any strong read returns the index of the shard
+	}
+	calls := s.cfg.Host.Ask(ctx, reads...)
+	for i := range calls {
+		switch {
+		case calls[i].Reply.Err != nil:
+			return nil, calls[i].Reply.Err
+		case calls[i].Served.Shard != shards[i]:
+			return nil, katakv.Errorf(katakv.CodeTryAgain, "%v was split: look at the cluster again", shards[i])
+		}
+	}
+	for began := clock.Monotonic(); ; {
+		view := s.cfg.Host.Engine().NewSnapshot()
+		behind, err := lagging(view, shards, calls)
+		if err == nil && behind == nil {
+			return view, nil
+		}
+		_ = view.Close() // a view of memory: nothing is lost
+		if err != nil {
+			return nil, katakv.Errorf(katakv.CodeTryAgain, "%v", err)
+		}
+		if clock.Monotonic()-began > viewPatience {
+			return nil, katakv.Errorf(katakv.CodeTryAgain,
+				"this node's replica of %v is behind its leader: ask that", *behind)
+		}
+		if clock.Sleep(ctx, viewInterval) != nil {
+			return nil, katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
+		}
+	}
+}
+
+// trusted reports whether the node has a replica of the shard that is not quarantined.
+func trusted(s *placement.Shard, node katakv.NodeID) bool {
+	r, ok := s.ReplicaOn(node)
+	return ok && !r.Quarantined
+}
+
+// lagging returns a shard for which the view is older than the read of it; nil: there is none.
+func lagging(view engine.Reader, shards []katakv.ShardID, reads []router.Call) (*katakv.ShardID, error) {
+	for i := range shards {
+		meta, err := layout.ReadMeta(view, shards[i])
+		if err != nil {
+			return nil, err
+		}
+		if meta.Applied < reads[i].Served.Index || meta.Slots == nil {
+			return &shards[i], nil
+		}
+	}
+	return nil, nil
+}

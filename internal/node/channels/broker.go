@@ -1,0 +1,135 @@
+package channels
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// A publication is sent to every other node at most once, without acknowledgement. It is lost where a connection is
+// broken or its queue is full. So a subscriber gets what is published after its subscription, through any node.
+
+// subscriptionsTimeout is how long Subscriptions waits for other nodes. Those that do not answer in time are left out.
+const subscriptionsTimeout = time.Second
+
+// Host is the local node.
+type Host interface {
+	Network
+	// Broadcast sends to all other nodes if the cluster has a feature level, and returns to how many.
+	Broadcast(level katakv.FeatureLevel, m wire.Message) int
+}
+
+// Broker connects the subscriptions of this node's clients with those of the other nodes.
+type Broker struct {
+	host Host
+	hub  Hub
+	// Exchange must be run by the broker's owner.
+	Exchange *Exchange
+
+	mu        sync.Mutex
+	lastQuery uint64
+	queries   map[uint64]chan *wire.Subscriptions // the calls of Subscriptions that wait for other nodes
+}
+
+// NewBroker returns a broker without subscriptions. boot counts the node's starts.
+func NewBroker(host Host, boot katakv.BootID) *Broker {
+	b := &Broker{host: host, queries: make(map[uint64]chan *wire.Subscriptions)}
+	b.Exchange = NewExchange(&b.hub, host, boot)
+	return b
+}
+
+// Channels returns the subscriptions of this node's clients.
+func (b *Broker) Channels() *Hub { return &b.hub }
+
+// Publish sends a message to the subscribers on all nodes. It returns how many subscribers of this node get it.
+func (b *Broker) Publish(kind Kind, channel, data []byte) int {
+	b.host.Broadcast(feature.Level4, &wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
+	return b.hub.Publish(kind, string(channel), data)
+}
+
+// Receive handles a pub/sub message of another node.
+func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
+	switch m := message.(type) {
+	case *wire.Publication:
+		if m.Kind <= byte(ShardChannel) {
+			b.hub.Publish(Kind(m.Kind), string(m.Channel), m.Data)
+		}
+	case *wire.SubscriptionsRequest:
+		if m.Kind < byte(KindCount) {
+			b.host.Send(from, b.answerSubscriptions(m))
+		}
+	case *wire.Subscriptions:
+		b.mu.Lock()
+		answers := b.queries[m.ID]
+		b.mu.Unlock()
+		select {
+		case answers <- m:
+		default: // the query has ended
+		}
+	case *wire.SubscriberCounts, *wire.SubscriberCountsAck:
+		b.Exchange.Receive(from, m)
+	}
+}
+
+func (b *Broker) answerSubscriptions(m *wire.SubscriptionsRequest) *wire.Subscriptions {
+	answer, bytes := &wire.Subscriptions{ID: m.ID}, 0
+	counts := b.subscriptions(Kind(m.Kind), m.Pattern, m.Names)
+	for _, name := range Sorted(counts) {
+		if bytes += len(name) + 8; bytes > wire.MaxSubscriptionBytes {
+			break
+		}
+		answer.Names, answer.Counts = append(answer.Names, []byte(name)), append(answer.Counts, uint64(counts[name]))
+	}
+	return answer
+}
+
+// subscriptions returns the subscribed names of this node's clients with the number of subscribers: those of names or,
+// if there are none, all that match the pattern.
+func (b *Broker) subscriptions(kind Kind, pattern []byte, names [][]byte) map[string]int {
+	if len(names) == 0 {
+		return b.hub.Names(kind, pattern)
+	}
+	counts := make(map[string]int, len(names))
+	for _, name := range names {
+		if count := b.hub.Count(kind, string(name)); count > 0 {
+			counts[string(name)] = count
+		}
+	}
+	return counts
+}
+
+// Subscriptions returns the subscribed names of all nodes' clients with the number of subscribers.
+func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, names [][]byte) map[string]int {
+	answers := make(chan *wire.Subscriptions, katakv.MaxNodes)
+	b.mu.Lock()
+	b.lastQuery++
+	id := b.lastQuery
+	b.queries[id] = answers
+	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		delete(b.queries, id)
+		b.mu.Unlock()
+	}()
+	query := &wire.SubscriptionsRequest{ID: id, Kind: byte(kind), Pattern: pattern, Names: names}
+	missing := b.host.Broadcast(feature.Level4, query)
+	all, late := b.subscriptions(kind, pattern, names), clock.After(subscriptionsTimeout)
+	for ; missing > 0; missing-- {
+		select {
+		case answer := <-answers:
+			for i, name := range answer.Names {
+				all[string(name)] += int(answer.Counts[i])
+			}
+		case <-late:
+			return all
+		case <-ctx.Done():
+			return all
+		}
+	}
+	return all
+}

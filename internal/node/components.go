@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"sync"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/archiving"
+	"github.com/katakv/katakv/internal/node/backups"
+	"github.com/katakv/katakv/internal/node/blocking"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/executor"
+	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/node/replication"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/scripts"
+	"github.com/katakv/katakv/internal/node/snapshots"
+	"github.com/katakv/katakv/internal/node/steering"
+	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/ops/archive"
+	"github.com/katakv/katakv/internal/raft/transport"
+)
+
+// components are the parts of a node that have their own state. The client ports use the exported ones directly.
+type components struct {
+	Activity      *activity.Hub
+	Archive       *archiving.Service
+	Backups       *backups.Service
+	Changes       *mapchange.Changer
+	Directory     *membership.Directory
+	Invalidations *tracking.Reporter
+	Joiner        *membership.Joiner
+	PubSub        *channels.Broker
+	Standby       *replication.Standby
+	Steering      *steering.Director
+
+	admission *membership.Admission
+	auditor   *auditor
+	blocking  *blocking.Hub
+	executor  *executor.Executor
+	fence     replication.Fence
+	histories *evictionHistories
+	receiver  *snapshots.Receiver
+	scripts   *scripts.Cache
+	sender    *snapshots.Sender
+	transport *transport.Transport
+}
+
+// wireCommands builds the components that execute clients' commands.
+func (n *Node) wireCommands(boot katakv.BootID) {
+	h := host{n}
+	n.Activity = activity.New(activity.Config{
+		Shards: uncounted{n}, Send: h.Send,
+		Go: func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
+	})
+	n.PubSub = channels.NewBroker(h, boot)
+	n.Invalidations = tracking.NewReporter(h)
+	n.scripts = scripts.New(n)
+	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
+	n.histories = &evictionHistories{group: n.group, peers: h}
+	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
+	n.executor = executor.New(executor.Config{
+		Host: executorHost{h, make(chan struct{}, maxComputingLanes)}, Lock: &sync.Mutex{},
+		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(),
+	})
+}
+
+// wireOperations builds the components that change the cluster and copy its data.
+func (n *Node) wireOperations(archiveKeys *archive.Keys) {
+	h, log, rate := host{n}, n.cfg.Logger, n.cfg.SnapshotBytesPerSecond
+	n.sender, n.receiver = snapshots.NewSender(h, rate, log), snapshots.NewReceiver(h, n.machine, log)
+	n.auditor = &auditor{group: n.group, log: log, turn: make(chan struct{}, 1)}
+	n.Changes = mapchange.New(n.ctx, mapchange.Config{
+		Node: n, Machine: n.machine, Logger: log, Admit: n.admitChange, Failing: h.Failing,
+		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below
+	})
+	n.Backups = backups.New(n.ctx, backups.Config{Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader})
+	n.Standby = replication.New(n.ctx, replication.Config{
+		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, RequestTimeout: n.cfg.RequestTimeout,
+		BytesPerSecond: rate, Source: n.Backups.Source,
+	})
+	n.Archive = archiving.New(archiving.Config{
+		Host: h, Logger: log, Keys: archiveKeys, BytesPerSecond: rate, Consistent: n.Standby.BetweenCuts,
+		LagChanged: n.machine.GossipSoon,
+	})
+	n.Steering = steering.New(n.ctx, steering.Config{
+		Topology: n.Topology, Machine: n.machine, Group: n.group, Logger: log, Sentinel: n.cfg.Sentinel,
+		AllKnow: n.Changes.AllKnow,
+	})
+}
+
+// wirePeers builds the components that connect the node to its cluster. It needs those of wireOperations.
+func (n *Node) wirePeers() {
+	cfg := &membership.Config{
+		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
+		Dir: n.dir, DirLock: &n.dirMu, Dial: n.cfg.Dial, Advertised: n.cfg.Advertised, Sentinel: n.cfg.Sentinel,
+		Zone: n.cfg.Zone, Version: n.cfg.Version, Join: n.cfg.Join, Formation: n.cfg.Formation,
+	}
+	n.Directory, n.Joiner, n.admission = membership.New(n.ctx, cfg)
+	n.transport = transport.New(transport.Config{
+		Listener: n.cfg.Listener, Dial: n.cfg.Dial, Logger: n.cfg.Logger, MayConnect: n.takesPart.Load,
+		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
+		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner},
+	})
+	cfg.Transport = n.transport
+}
+
+// peerHandler implements [transport.Handler].
+type peerHandler struct {
+	*Node
+	*membership.Directory
+	*membership.Joiner
+}
+
+// uncounted executes operations that must not appear in the throughput and latency of clients.
+type uncounted struct{ *Node }
+
+// Run implements [activity.Shards].
+func (u uncounted) Run(ctx context.Context, batch router.Batch) { u.execute(ctx, batch) }

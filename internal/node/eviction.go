@@ -1,0 +1,124 @@
+package node
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/traces"
+)
+
+// limited has what the leaders on this node report of databases with a limit.
+type limited struct {
+	sizes   places[atomic.Pointer[replica.DatabaseSizes]]
+	evicted atomic.Uint64
+}
+
+// DatabaseSize is how much a database with a limit holds, in the shards that a node leads.
+type DatabaseSize struct{ Bytes, Keys int64 }
+
+// note stores reports.
+func (l *limited) note(reports []replica.DatabaseSizes) {
+	for i := range reports {
+		l.evicted.Add(reports[i].Evicted)
+		l.sizes.of(reports[i].Shard).Store(&reports[i])
+	}
+}
+
+// databases returns the sizes of the databases with a limit, by internal number. Others are zero.
+func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
+	for _, of := range l.sizes.known() {
+		report := of.Load()
+		if report == nil {
+			continue
+		}
+		for _, d := range report.Databases {
+			sums[d.Database].Bytes += d.Bytes
+			sums[d.Database].Keys += d.Keys
+		}
+	}
+	return sums
+}
+
+// Only a shard's leader knows how the keys of a cache are used. A new leader fetches that history from its predecessor,
+// page by page. The history is a hint, so lost messages are not repeated.
+
+// evictionHistoryLife is how long a former leader keeps its history. The successor asks once it has counted its keys.
+const evictionHistoryLife = time.Minute
+
+// evictionHistory is the table of a shard that this node leads or recently led. The struct is immutable.
+type evictionHistory struct {
+	table   *traces.Table
+	retired bool
+}
+
+func (h *evictionHistory) inUse() bool { return h != nil && !h.retired }
+
+// evictionHistories has the histories by shard.
+type evictionHistories struct {
+	places[atomic.Pointer[evictionHistory]]
+	group *group.Group
+	peers interface {
+		Send(to katakv.NodeID, m wire.Message) bool
+		Broadcast(level katakv.FeatureLevel, m wire.Message) int
+	}
+}
+
+func (e *evictionHistories) get(shard katakv.ShardID) *evictionHistory {
+	if place := e.find(shard); place != nil {
+		return place.Load()
+	}
+	return nil
+}
+
+// track records the tables that leaders report, and starts the fetch for each new leader.
+func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
+	for _, r := range reports {
+		place := e.of(r.Shard)
+		switch h := place.Load(); {
+		case r.Traces == nil && h.inUse():
+			e.retire(place)
+		case r.Traces == nil:
+		case !h.inUse():
+			place.Store(&evictionHistory{table: r.Traces})
+			// Ask every peer, because the former leader's replica may have been moved away.
+			e.peers.Broadcast(feature.Level11, &wire.TracesRequest{Shard: r.Shard})
+		case h.table != r.Traces:
+			place.Store(&evictionHistory{table: r.Traces})
+		}
+	}
+}
+
+// retire keeps a history for evictionHistoryLife.
+func (e *evictionHistories) retire(place *atomic.Pointer[evictionHistory]) {
+	retired := &evictionHistory{table: place.Load().table, retired: true}
+	place.Store(retired)
+	e.group.Start(func() {
+		if clock.SleepUnless(e.group.Stopped(), evictionHistoryLife) {
+			place.CompareAndSwap(retired, nil)
+		}
+	})
+}
+
+// receive handles the messages of a fetch.
+func (e *evictionHistories) receive(from katakv.NodeID, message wire.Message) {
+	switch m := message.(type) {
+	case *wire.TracesRequest:
+		if h := e.get(m.Shard); h != nil {
+			page, next := h.table.Page(m.Cursor)
+			e.peers.Send(from, &wire.TracesPage{Shard: m.Shard, Next: next, Page: page})
+		}
+	case *wire.TracesPage:
+		if h := e.get(m.Shard); h.inUse() {
+			if h.table.Merge(m.Page); m.Next != 0 {
+				e.peers.Send(from, &wire.TracesRequest{Shard: m.Shard, Cursor: m.Next})
+			}
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package feeds
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/feed"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+const (
+	// feedPause is how long a stream waits for new changes once it has all.
+	feedPause = 100 * time.Millisecond
+	// feedRetry is the pause after a failure.
+	feedRetry = time.Second
+	// feedPatience is for how long a stream may fail before this node warns: longer than a shard is without a leader.
+	feedPatience = 10 * time.Second
+)
+
+// Host is the local node.
+type Host interface {
+	Topology() *router.Topology
+	AskWith(ctx context.Context, level katakv.Consistency, ops []command.Operation) []router.Call
+}
+
+// feedSettings are the settings on which the cluster's streams of changes depend.
+type feedSettings struct {
+	streams  string
+	database placement.PlainDatabase0
+	keeps    bool
+}
+
+func settingsOf(m *placement.Map) feedSettings {
+	return feedSettings{m.Settings.FeedStreams, m.Settings.PlainDatabase0, m.KeptHistoryBytes() > 0}
+}
+
+// Run fills the cluster's streams of changes, until ctx ends.
+func Run(ctx context.Context, host Host, log *slog.Logger) {
+	for ctx.Err() == nil {
+		ctx, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		settings := settingsOf(host.Topology().Map)
+		streams := kv.FeedStreams(host.Topology().Map)
+		for i := range streams {
+			running.Go(func() { fill(ctx, host, log, &streams[i], streams) })
+		}
+		clock.Poll(ctx, feedRetry, func() bool { return settingsOf(host.Topology().Map) != settings })
+		cancel()
+		running.Wait()
+	}
+}
+
+// fill fills a stream whenever this node leads its shard. While the leader changes, two nodes may do so.
+func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.FeedStream, all []cdc.FeedStream) {
+	log = log.With("stream", string(definition.Key))
+	s := feed.NewStream(definition, all)
+	var failing time.Duration // since when
+	warned := false
+	for ctx.Err() == nil {
+		t, pause := host.Topology(), feedPause
+		if _, leader := t.ShardAt(slot.In(definition.Database, definition.Key)); leader != t.Self {
+			s, failing, warned = feed.NewStream(definition, all), 0, false
+		} else if more, err := s.Step(asking{host, ctx}, t.Map, clock.Monotonic()); err != nil {
+			pause = feedRetry
+			if failing == 0 {
+				failing = clock.Monotonic()
+			}
+			lasting := errors.Is(err, &katakv.Error{Code: katakv.CodeKeyExists}) ||
+				clock.Monotonic()-failing >= feedPatience
+			if lasting && !warned && ctx.Err() == nil {
+				warned = true
+				log.Warn("a stream does not get the changes of keys: this is tried again", "error", err)
+			}
+		} else {
+			if warned {
+				log.Info("the stream gets the changes of keys again")
+			}
+			if failing, warned = 0, false; more {
+				continue
+			}
+		}
+		clock.SleepUnless(ctx.Done(), pause)
+	}
+}
+
+// asking executes the operations of a stream of changes.
+type asking struct {
+	host Host
+	ctx  context.Context
+}
+
+// Ask implements [feed.Cluster].
+func (a asking) Ask(operations []command.Operation, level katakv.Consistency) []feed.Answer {
+	calls := a.host.AskWith(a.ctx, level, operations)
+	answers := make([]feed.Answer, len(calls))
+	for i := range calls {
+		answers[i] = feed.Answer{Reply: calls[i].Reply, Index: calls[i].Served.Index}
+	}
+	return answers
+}
+
+// Check refuses streams that are described wrongly, or whose keys are in use.
+func Check(ctx context.Context, host Host, text string) error {
+	m := host.Topology().Map
+	streams, err := cdc.ParseFeedStreams(text, kv.FeedDatabase(m))
+	if err != nil {
+		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
+	}
+	if m.FeatureLevel < feature.Level9 {
+		return nil // it will be refused
+	}
+	for i := range streams {
+		if streams[i].Query.Applied && m.FeatureLevel < feature.Level11 {
+			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
+		}
+		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
+		calls := host.AskWith(ctx, katakv.Consistency{}, []command.Operation{where.Operation()})
+		if err := calls[0].Reply.Err; err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package mapchange
+
+import (
+	"log/slog"
+
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// Log logs how the nodes and slots of the cluster differ between two maps. Every node does that, so that each
+// log can be read alone. Moves of replicas are not logged, since operators need not act on them: 'katakv status' shows
+// them.
+func Log(log *slog.Logger, before, now *placement.Map) {
+	for i := range before.Nodes {
+		if id := before.Nodes[i].ID; now.Node(id) == nil {
+			log.Info("a node was removed from the cluster", "node", id)
+		}
+	}
+	for i := range now.Nodes {
+		node := &now.Nodes[i]
+		if was := before.Node(node.ID); was == nil {
+			log.Info("a node joined the cluster", "node", node.ID, "address", node.Addresses.Peer)
+		} else {
+			logState(log, was.State, node)
+		}
+		if node.State == placement.NodeDraining && before.HasReplicas(node.ID) && !now.HasReplicas(node.ID) {
+			log.Info("a node that was drained has no replicas any more: stop it, or remove it with 'katakv remove'",
+				"node", node.ID)
+		}
+	}
+	logAffinity(log, before, now)
+	if now.FeatureLevel != before.FeatureLevel {
+		log.Info("the feature level has risen: no node can return to an older program", "now", now.FeatureLevel)
+	}
+	for i := range now.Shards {
+		if s := &now.Shards[i]; s.Parent != 0 && before.Shard(s.ID) == nil {
+			log.Info("a shard was split", "shard", s.Parent, "new", s.ID, "slots", s.Slots)
+		}
+	}
+}
+
+// logAffinity logs a new Sentinel master or preferred node.
+func logAffinity(log *slog.Logger, before, now *placement.Map) {
+	if now.Affinity.Master != before.Affinity.Master {
+		log.Info("the Sentinel master has changed", "node", now.Master().ID, "before", before.Master().ID)
+	}
+	switch preferred := now.Preferred(); preferred {
+	case before.Preferred():
+	case 0:
+		log.Info("leaders return to an even spread")
+	default:
+		log.Info("leaders move to the node whose plain port receives most requests", "node", preferred)
+	}
+}
+
+// logState logs a new state of a node.
+func logState(log *slog.Logger, was placement.NodeState, node *placement.Node) {
+	if node.State == was {
+		return
+	}
+	switch node.State {
+	case placement.NodeDraining:
+		log.Info("a node is being drained: its replicas move to others", "node", node.ID)
+	case placement.NodeDead:
+		log.Warn("a node is declared dead: its replicas are rebuilt on others. If its data is lost, remove it with "+
+			"'katakv remove'; else start it", "node", node.ID)
+	default:
+		log.Info("a node gets its share of the replicas again", "node", node.ID)
+	}
+}
+
+// loggedByAll reports whether Log logs a change, on every node that gets the new map.
+func loggedByAll(c *placement.Change) bool {
+	return c.AddNode != nil || c.UpdateNode != nil || c.SetNodeState != nil || c.RemoveNode != nil ||
+		c.SplitShard != nil || c.SplitShards != nil
+}

@@ -1,0 +1,91 @@
+package mapchange
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+)
+
+// awaitClosed returns once no write of a client can take effect any more, after the map of an epoch has made the
+// cluster read-only.
+func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
+	for {
+		// Nodes that nobody hears cannot commit a write alone, and get the map as soon as they are heard again.
+		if !x.AwaitKnown(ctx, epoch, x.silentToAll) {
+			return katakv.Errorf(katakv.CodeUnknown, "the cluster is being closed for writes, but nodes %v do "+
+				"not have the new cluster map yet, and may still take some: ask for it again, and stop them if "+
+				"their disks hang", x.NodesBehind(epoch, x.silentToAll()))
+		}
+		// Each leader confirms that it leads, applies what it has accepted, and ends the transactions whose parts are
+		// logged. So nothing that a silent node has accepted as an earlier leader can be committed later.
+		if err := x.awaitLogged(ctx); err != nil {
+			return err
+		}
+		// A node that was heard again meanwhile may have been one of those leaders: it must have the map, too.
+		if x.AllKnow(epoch, x.silentToAll()) {
+			return nil
+		}
+	}
+}
+
+// silentToAll returns the nodes that neither this node hears nor any that it hears.
+func (x *Changer) silentToAll() []katakv.NodeID {
+	silent := x.Silent()
+	clusterMap := x.cfg.Node.Topology().Map
+	return slices.DeleteFunc(slices.Clone(silent), func(id katakv.NodeID) bool {
+		return clusterMap.Node(id) != nil && clusterMap.Node(id).State != placement.NodeDead &&
+			slices.ContainsFunc(clusterMap.Nodes, func(other placement.Node) bool {
+				if other.ID == x.cfg.Node.Topology().Self || slices.Contains(silent, other.ID) {
+					return false
+				}
+				gossip := x.cfg.Machine.LastGossip(other.ID)
+				return gossip == nil || !slices.Contains(gossip.Suspects, id)
+			})
+	})
+}
+
+// awaitLogged returns once leaders have applied all writes that they had accepted before.
+func (x *Changer) awaitLogged(ctx context.Context) error {
+	keys := keyInEach(x.cfg.Node.Topology())
+	writes, reads := make([]router.Call, len(keys)), make([]router.Call, len(keys))
+	for i, key := range keys {
+		// A write that changes nothing is answered when all writes before it are applied.
+		writes[i].Operation = command.New("del", key)
+		writes[i].Operation.Internal = true
+		// A read that may need any key waits for the parts of transactions.
+		s := slot.Of(key)
+		reads[i].Operation = keyspace.ListRange(slot.Range{First: s, Last: s}, []byte("*"), 2*katakv.MaxKeyBytes, 1)
+	}
+	for _, calls := range [][]router.Call{writes, reads} {
+		x.cfg.Node.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+		for i := range calls {
+			if err := calls[i].Reply.Err; err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keyInEach returns a key for each shard that holds keys. Nobody uses these keys.
+func keyInEach(t *router.Topology) (keys [][]byte) {
+	left := map[katakv.ShardID]bool{}
+	for _, id := range t.Map.DataShards() {
+		left[id] = true
+	}
+	for i := int64(0); len(left) > 0; i++ {
+		key := strconv.AppendInt([]byte("katakv:closed:"), i, 10)
+		if shard, _ := t.ShardAt(slot.Of(key)); left[shard.ID] {
+			delete(left, shard.ID)
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

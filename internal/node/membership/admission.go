@@ -1,0 +1,224 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/datadir"
+)
+
+// A node whose data directory is an old copy has forgotten votes and writes on which others rely. It must not take
+// part. Three checks find that out:
+//
+//	at the start     the node asks every other one whether that has seen a start of it that is not in its data directory
+//	at connections   a node stores the current start of another one on disk before it handles messages of that one; it
+//	                 refuses a node with an older start, which then stops
+//	later            a leader has proof that a replica here has lost entries; see replica.ContradictionError
+//
+// The first check also keeps the node from voting for one that lacks entries, while another node that has them is
+// there.
+
+// vouchTimeout is how long a start waits for nodes that do not answer. They may be down for long, and the shards may
+// need this node. The promises of its previous run keep it from voting for almost as long anyway.
+const vouchTimeout = time.Second
+
+// Admission decides which nodes may connect. It keeps the last known start of each on disk.
+type Admission struct {
+	cfg       *Config
+	directory *Directory
+
+	// writing is held while the file is replaced. It is locked before mu.
+	writing sync.Mutex
+	mu      struct {
+		sync.Mutex
+		last map[katakv.NodeID]datadir.Start // the contents of the file
+	}
+}
+
+// Load reads the known starts. Call it before the node has a cluster map.
+func (a *Admission) Load() {
+	last, err := a.cfg.Dir.Peers()
+	if err != nil {
+		a.cfg.Logger.Warn("the starts of other nodes are forgotten: should one come back with an old copy of its "+
+			"data, this node does not notice", "error", err)
+	}
+	a.mu.last = last
+}
+
+func (a *Admission) lastStart(id katakv.NodeID) datadir.Start {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.mu.last[id]
+}
+
+// checkStart returns why a node that connects is refused, or "". outdated says that its data directory is an old copy.
+// If speaks is set, the node is about to send messages, and its start is stored first.
+func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, outdated bool) {
+	next := datadir.LastStart(hello.Boot, hello.Marks)
+	if a.lastStart(hello.From) == next {
+		return "", false
+	}
+	if speaks {
+		a.writing.Lock()
+		defer a.writing.Unlock()
+	}
+	last := a.lastStart(hello.From)
+	if !last.KnownTo(hello.Boot, hello.Marks) {
+		where, _ := a.directory.Resolve(hello.From)
+		return fmt.Sprintf("node %v has seen start %d of node %v, at %s, of which this copy knows nothing",
+			a.cfg.Transport.Identity().Self, last.Boot, hello.From, where), true
+	}
+	if !speaks || last == next {
+		return "", false
+	}
+	if err := a.remember(hello.From, next); err != nil {
+		return fmt.Sprintf("this node cannot remember that it has heard node %v: %v", hello.From, err), false
+	}
+	return "", false
+}
+
+// remember stores the start of a node on disk, and removes nodes that are no longer in the cluster. The caller holds
+// writing.
+func (a *Admission) remember(id katakv.NodeID, start datadir.Start) error {
+	last := map[katakv.NodeID]datadir.Start{id: start}
+	a.mu.Lock()
+	for other, known := range a.mu.last {
+		if other != id && !a.directory.Removed(other) {
+			last[other] = known
+		}
+	}
+	a.mu.Unlock()
+	if err := a.cfg.Dir.SetPeers(a.cfg.Transport.Identity().Cluster, last); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	a.mu.last = last
+	a.mu.Unlock()
+	return nil
+}
+
+// Admit decides whether a node may connect to this one. transport calls it.
+func (a *Admission) Admit(hello *wire.Hello, speaks bool) (reason string, outdated bool) {
+	// A node that is not in the map yet is admitted, because the map here may be old.
+	if a.directory.Removed(hello.From) {
+		return fmt.Sprintf("node %v was removed from the cluster", hello.From), false
+	}
+	if reason := a.admitLevel(hello); reason != "" {
+		return reason, false
+	}
+	if speaks {
+		a.catchUp(hello)
+	}
+	if a.cfg.Host.Topology().Map == nil {
+		return "", false
+	}
+	return a.checkStart(hello, speaks)
+}
+
+// Outdated stops this node: another one has seen a later state of its data directory. transport calls it.
+func (a *Admission) Outdated(reason string) {
+	if !a.cfg.Host.Failing() {
+		a.cfg.Host.Fail(a.cfg.Dir.Outdate(a.locate(reason), true))
+	}
+}
+
+// locate adds this node's address to the reason if another node has seen it elsewhere: a second copy may run there.
+func (a *Admission) locate(reason string) string {
+	if here := a.cfg.Advertised.Peer; !strings.Contains(reason, here) {
+		return fmt.Sprintf("%s; this one is at %s", reason, here)
+	}
+	return reason
+}
+
+// AddressesToAsk returns the addresses of nodes that may know a later start of this node, or that may run as this node.
+// At the first start there are none.
+func (a *Admission) AddressesToAsk() []string {
+	if a.cfg.Transport.Identity().Boot <= 1 {
+		return nil
+	}
+	var addresses []string
+	t := a.cfg.Host.Topology()
+	for i := range t.Map.Nodes {
+		other := &t.Map.Nodes[i]
+		if other.State != placement.NodeDead && (other.ID != t.Self || other.Addresses.Peer != a.cfg.Advertised.Peer) {
+			addresses = append(addresses, other.Addresses.Peer)
+		}
+	}
+	return addresses
+}
+
+// CheckNotOldCopy asks other nodes whether this data directory is an old copy, and returns an error if it is. Nodes
+// that do not answer in time check that when they connect.
+func (a *Admission) CheckNotOldCopy(ctx context.Context, addresses []string) error {
+	ctx, cancel := context.WithTimeout(ctx, vouchTimeout)
+	defer cancel()
+	me := a.cfg.Transport.Identity()
+	answers := make(chan error, len(addresses))
+	for _, address := range addresses {
+		if !a.cfg.Group.Start(func() { answers <- a.askForLaterStart(ctx, address, me) }) {
+			answers <- nil
+		}
+	}
+	for range addresses {
+		if err := <-answers; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *Admission) askForLaterStart(ctx context.Context, address string, me transport.Identity) error {
+	other, err := a.cfg.Dial.CheckAdmission(ctx, address, me)
+	if outdated, ok := errors.AsType[*transport.OutdatedError](err); ok {
+		return a.cfg.Dir.Outdate(a.locate(outdated.Reason), false)
+	}
+	if level, ok := errors.AsType[*placement.LevelError](err); ok && level.Cluster == me.Cluster {
+		return level
+	}
+	if err == nil && other.Cluster == me.Cluster && other.Self == me.Self && other != me {
+		// The other node continues. The mark keeps this directory from being used once that node has stopped. If the
+		// mark cannot be written, this start fails all the same.
+		_ = a.cfg.Dir.Outdate(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
+		return fmt.Errorf("node %v runs already, at %s, and %s is a copy of its data directory, which must not run "+
+			"beside it at %s: delete the copy; to add a node, start it with an empty directory and --join %s",
+			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)
+	}
+	return nil
+}
+
+// A node whose program does not support the feature level of its cluster must not take part. It learns that from its
+// own disk or from another node, and stops. Its data stays as it was.
+
+// admitLevel returns why this node and another one cannot communicate, or "": the program of one of them does not
+// support the feature level.
+func (a *Admission) admitLevel(hello *wire.Hello) string {
+	level, _ := a.directory.MapVersion()
+	level = max(level, hello.FeatureLevel)
+	id, supports := hello.From, hello.MaxFeatureLevel
+	if katakv.MaxFeatureLevel < level {
+		id, supports = a.cfg.Transport.Identity().Self, katakv.MaxFeatureLevel
+	}
+	if supports >= level {
+		return ""
+	}
+	return fmt.Sprintf("node %v supports feature level %d, the cluster is at %d: start a newer katakv there",
+		id, supports, level)
+}
+
+// catchUp asks a node that has connected for its cluster map if that is newer.
+func (a *Admission) catchUp(hello *wire.Hello) {
+	if _, epoch := a.directory.MapVersion(); hello.Epoch <= epoch {
+		return
+	}
+	if address, ok := a.directory.Resolve(hello.From); ok {
+		a.directory.pullMap(address)
+	}
+}

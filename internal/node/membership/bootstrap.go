@@ -1,0 +1,180 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/datadir"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
+)
+
+// A cluster is created in two steps, so that a node whose disk was wiped can never return under its old id and vote a
+// second time:
+//
+//	prepare    every node writes its place in the map to its disk; none takes part yet
+//	activate   every node learns that all have prepared, and takes part from now on
+//
+// Each step can be repeated. If any node is active, every node had prepared. An empty node among them has lost its
+// disk, and the program that creates clusters must refuse to prepare it again (internal/ops/bootstrap does).
+
+// Admin answers an administrator's request. transport calls it.
+func (j *Joiner) Admin(request wire.Message) wire.Message {
+	switch req := request.(type) {
+	case *wire.NodeStatusRequest:
+		return j.status()
+	case *wire.BootstrapRequest:
+		reply := &wire.BootstrapReply{}
+		if err := j.bootstrap(req); err != nil {
+			reply.Error = err.Error()
+		}
+		return reply
+	case *wire.JoinRequest:
+		return j.acceptJoin(req)
+	default:
+		return &wire.AdminError{Error: fmt.Sprintf("%T is not a request that administrators make", request)}
+	}
+}
+
+func (j *Joiner) status() *wire.NodeStatus {
+	j.cfg.DirLock.Lock()
+	defer j.cfg.DirLock.Unlock()
+	id := j.cfg.Dir.Identity()
+	s := &wire.NodeStatus{
+		Cluster: id.Cluster, Node: id.Node, Empty: id.Empty(), Active: id.Active(),
+		Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, Version: j.cfg.Version,
+		FeatureLevel: katakv.MaxFeatureLevel,
+	}
+	if m, err := j.cfg.Dir.Map(); err == nil && m != nil {
+		s.Map = m.Encode()
+	}
+	return s
+}
+
+func (j *Joiner) bootstrap(req *wire.BootstrapRequest) error {
+	clusterMap, err := placement.Decode(req.Map)
+	if err != nil {
+		return fmt.Errorf("decode the cluster map: %w", err)
+	}
+	if req.Node == 0 {
+		return j.checkNewMap(clusterMap)
+	}
+	if clusterMap.Node(req.Node) == nil {
+		return fmt.Errorf("the cluster map has no node %v", req.Node)
+	}
+	j.cfg.DirLock.Lock()
+	defer j.cfg.DirLock.Unlock()
+	id := j.cfg.Dir.Identity()
+	switch {
+	case !id.Empty() && (id.Cluster != clusterMap.Cluster || id.Node != req.Node):
+		return fmt.Errorf(
+			"this node is %v of cluster %v already: give the new cluster a node with an empty data directory",
+			id.Node, id.Cluster)
+	case req.Activate && id.Empty():
+		return errors.New("this node has not prepared: its data directory is empty")
+	case req.Activate && id.Active(), !req.Activate && !id.Empty():
+		return nil
+	case req.Activate:
+		return j.activate()
+	default:
+		return j.prepare(req.Node, clusterMap)
+	}
+}
+
+// checkNewMap returns an error if this node is configured to form a different cluster.
+func (j *Joiner) checkNewMap(m *placement.Map) error {
+	if j.cfg.Formation == nil {
+		return nil
+	}
+	return bootstrap.CheckMap(m, *j.cfg.Formation)
+}
+
+// prepare writes the initial state of every replica that the map places on this node.
+func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
+	if err := j.checkNewMap(m); err != nil {
+		return err
+	}
+	return j.found(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
+}
+
+// found turns the empty data directory into that of a member; fill writes the first contents of the new state engine.
+// The identity is written last: until then the directory counts as empty, also after a crash.
+func (j *Joiner) found(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
+	id := datadir.Identity{Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true}
+	if err := j.cfg.Dir.Prepare(id); err != nil {
+		return err
+	}
+	e, err := pebble.Open(j.cfg.Dir.StatePath(), pebble.Options{Logger: j.cfg.Logger})
+	if err != nil {
+		return fmt.Errorf("create the state engine: %w", err)
+	}
+	err = fill(e)
+	if err = errors.Join(err, e.Close()); err != nil {
+		return err
+	}
+	if err := j.cfg.Dir.SetMap(m); err != nil {
+		return err
+	}
+	return j.cfg.Dir.SetIdentity(id)
+}
+
+// activate marks the prepared node as active, and starts its backend. In a new cluster, all nodes must have prepared
+// before; a node that joins a cluster need not wait for others. The caller holds DirLock.
+func (j *Joiner) activate() error {
+	id := j.cfg.Dir.Identity()
+	id.Stage = datadir.Active
+	if err := j.cfg.Dir.SetIdentity(id); err != nil {
+		return err
+	}
+	if err := j.cfg.Host.Activate(); err != nil {
+		return err
+	}
+	j.cfg.Logger.Info("this node is part of a cluster now", "cluster", id.Cluster.String(), "node", id.Node)
+	return nil
+}
+
+// formLogInterval is how often a node logs why it has no cluster yet.
+const formLogInterval = 10 * time.Second
+
+// form makes this node a member of the cluster of cfg.Formation.Peers, as [bootstrap.Former] decides.
+func (j *Joiner) form() {
+	former, err := bootstrap.NewFormer(j.cfg.Advertised.Peer, *j.cfg.Formation)
+	if err != nil {
+		j.cfg.Host.Fail(err)
+		return
+	}
+	var nextLog time.Duration
+	for {
+		own := j.status()
+		action, reason := former.Step(j.ctx, j.askPeers, own)
+		switch action {
+		case bootstrap.Done:
+			return
+		case bootstrap.Join:
+			j.join() // also returns if the first peer has prepared this node in the meantime
+		case bootstrap.Activate:
+			reason = j.bootstrap(&wire.BootstrapRequest{Node: own.Node, Map: own.Map, Activate: true})
+		}
+		if now := clock.Monotonic(); reason != nil && now >= nextLog && j.ctx.Err() == nil {
+			nextLog = now + formLogInterval
+			j.cfg.Logger.Warn("waiting to form or join a cluster", "reason", reason)
+		}
+		if clock.Sleep(j.ctx, joinInterval) != nil {
+			return
+		}
+	}
+}
+
+// askPeers is a [bootstrap.Ask] with a timeout for each round of requests.
+func (j *Joiner) askPeers(ctx context.Context, peers []string, requests []wire.Message) ([]wire.Message, []error) {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	return j.cfg.Dial.AskAll(ctx, peers, requests)
+}

@@ -1,0 +1,247 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/datadir"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
+)
+
+// A node joins a cluster in three steps. Each can be repeated:
+//
+//	token    the node makes a random token and stores it on its disk
+//	ask      a member adds it to the cluster map, once for each token, and answers with its id and the map
+//	begin    the node writes both to its disk and takes part, without replicas; placement gives it its share
+//
+// After a crash before both are written, the node asks again and gets the same answer. After a later one it takes part
+// as soon as it starts. With an emptied directory it asks with another token and becomes another node, since it has
+// forgotten how it voted.
+
+const (
+	// joinInterval is how long a node waits before it asks again to join.
+	joinInterval = 500 * time.Millisecond
+	// joinTimeout limits one request to join: the member must change the map and learn the new one.
+	joinTimeout = 15 * time.Second
+	// announceInterval is how long a node waits before it tries again to change its addresses in the map.
+	announceInterval = time.Second
+)
+
+// errOutdated says that the node has become part of a cluster while it asked to join one.
+var errOutdated = errors.New("this node belongs to a cluster by now")
+
+// Joiner makes this node a member of a cluster, and adds other nodes that ask it.
+type Joiner struct {
+	ctx       context.Context
+	cfg       *Config
+	directory *Directory
+}
+
+// Run forms or joins the configured cluster. If the node started as a member, Run checks that it is in that cluster.
+func (j *Joiner) Run(member bool) {
+	switch {
+	case len(j.cfg.Join) == 0:
+	case member:
+		j.checkJoined()
+	case j.cfg.Formation != nil:
+		j.form()
+	default:
+		j.join()
+	}
+}
+
+// join asks the addresses of cfg.Join in turn until a member has added this node, or refuses for good.
+func (j *Joiner) join() {
+	told := map[string]bool{}
+	for turn := 0; ; turn++ {
+		address := j.cfg.Join[turn%len(j.cfg.Join)]
+		if j.cfg.Formation != nil && address == j.cfg.Advertised.Peer && len(j.cfg.Join) > 1 {
+			continue // a peer list has this node, exactly once
+		}
+		again, err := j.tryToJoin(j.ctx, address)
+		switch {
+		case err == nil, errors.Is(err, errOutdated), j.ctx.Err() != nil:
+			return
+		case !again:
+			j.cfg.Host.Fail(fmt.Errorf("join the cluster of %s: %w", address, err))
+			return
+		case !told[err.Error()]:
+			told[err.Error()] = true
+			j.cfg.Logger.Warn("cannot join the cluster yet", "address", address, "error", err)
+		}
+		if clock.Sleep(j.ctx, joinInterval) != nil {
+			return
+		}
+	}
+}
+
+// tryToJoin asks one member once. With an error, again says whether another attempt may succeed.
+func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err error) {
+	token, err := j.joinToken()
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	answer, err := j.cfg.Dial.Ask(ctx, address, &wire.JoinRequest{
+		Token: token, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
+	})
+	if err != nil {
+		return !errors.Is(err, transport.ErrRefused), err
+	}
+	reply, ok := answer.(*wire.JoinReply)
+	switch {
+	case !ok:
+		return false, fmt.Errorf("it answered %T", answer)
+	case reply.Error != "":
+		return reply.Again, errors.New(reply.Error)
+	}
+	clusterMap, err := placement.Decode(reply.Map)
+	if err != nil {
+		return false, err
+	}
+	if member := clusterMap.Node(reply.Node); member == nil || member.Token != token {
+		return false, fmt.Errorf("it answered with a map in which node %v is another one", reply.Node)
+	}
+	return false, j.becomeMember(reply.Node, clusterMap)
+}
+
+func (j *Joiner) joinToken() (string, error) {
+	j.cfg.DirLock.Lock()
+	defer j.cfg.DirLock.Unlock()
+	if id := j.cfg.Dir.Identity(); !id.Empty() {
+		return "", errOutdated
+	}
+	return j.cfg.Dir.JoinToken()
+}
+
+// becomeMember makes this node a member without replicas. If the map has replicas here already, they are learners,
+// which begin empty too.
+func (j *Joiner) becomeMember(self katakv.NodeID, m *placement.Map) error {
+	j.cfg.DirLock.Lock()
+	defer j.cfg.DirLock.Unlock()
+	if id := j.cfg.Dir.Identity(); !id.Empty() {
+		return errOutdated
+	}
+	if err := j.found(self, m, func(*pebble.Engine) error { return nil }); err != nil {
+		return err
+	}
+	return j.activate()
+}
+
+// FinishJoin marks a node as active that stopped while becomeMember ran. Its token in the map says that it joined. A
+// node that was prepared for a new cluster has none, and must wait until it is activated: others may not have prepared.
+func (j *Joiner) FinishJoin() error {
+	id := j.cfg.Dir.Identity()
+	if id.Stage != datadir.Prepared {
+		return nil
+	}
+	m, err := j.cfg.Dir.Map()
+	if err != nil || m == nil {
+		return err
+	}
+	if self := m.Node(id.Node); self == nil || self.Token == "" {
+		return nil
+	}
+	id.Stage = datadir.Active
+	return j.cfg.Dir.SetIdentity(id)
+}
+
+// checkJoined stops a member if --join names a node of another cluster: directories or addresses were mixed up. It is
+// no error if no node answers there: operators use the same command line for the first start and all later ones.
+// identify also records where the members of its own cluster are.
+func (j *Joiner) checkJoined() {
+	id := j.cfg.Dir.Identity()
+	for _, address := range j.cfg.Join {
+		ctx, cancel := context.WithTimeout(j.ctx, seekTimeout)
+		status, err := j.directory.identify(ctx, address)
+		cancel()
+		if err == nil && status.Active && status.Cluster != id.Cluster {
+			j.cfg.Host.Fail(fmt.Errorf(
+				"data directory %s is that of node %v of cluster %v, and the node at %s belongs to cluster %v: join "+
+					"it with an empty directory, or leave --join out",
+				j.cfg.Dir.Path(), id.Node, id.Cluster, address, status.Cluster))
+			return
+		}
+	}
+}
+
+// acceptJoin adds a node to the cluster, and returns its id and the map. A request without a token is from a member
+// that cannot find the others: it only gets their addresses.
+func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
+	m := j.cfg.Host.Topology().Map
+	if m == nil {
+		return &wire.JoinReply{
+			Error: "that node is not part of a cluster yet",
+			Again: true,
+		}
+	}
+	if req.Token == "" {
+		return &wire.JoinReply{Map: j.directory.mapWithKnownAddresses(m).Encode()}
+	}
+	for i := range m.Nodes {
+		other := &m.Nodes[i]
+		if other.Addresses.Peer != req.Addresses.Peer || other.State == placement.NodeDead || other.Token == req.Token {
+			continue
+		}
+		return &wire.JoinReply{Again: true, Error: fmt.Sprintf(
+			"node %v of the cluster has the same peer address: if its data is lost, "+
+				"run 'katakv dead %v', or wait until it is declared dead; "+
+				"if a majority of the nodes has lost its data, use 'katakv recover'", other.ID, other.ID)}
+	}
+	ctx, cancel := context.WithTimeout(j.ctx, joinTimeout)
+	defer cancel()
+	err := j.cfg.Change(ctx, placement.Change{AddNode: &placement.AddNode{
+		Token: req.Token, Zone: req.Zone, Weight: int(req.Weight), Addresses: req.Addresses,
+		FeatureLevel: req.FeatureLevel,
+	}})
+	if err != nil {
+		coded, ok := errors.AsType[*katakv.Error](err)
+		return &wire.JoinReply{Error: err.Error(), Again: !ok || coded.Code != katakv.CodeInvalid}
+	}
+	m = j.cfg.Host.Topology().Map
+	added := m.NodeByToken(req.Token)
+	if added == nil {
+		return &wire.JoinReply{Error: "this node has not heard of the new map yet", Again: true}
+	}
+	return &wire.JoinReply{Node: added.ID, Map: m.Encode()}
+}
+
+// Announce has this node's addresses, zone and supported feature level changed in the map, until the map is right.
+func (j *Joiner) Announce() {
+	refused := false
+	for {
+		t := j.cfg.Host.Topology()
+		self, update := t.Map.Node(t.Self), placement.UpdateNode{
+			ID: t.Self, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
+		}
+		if t.Map.FeatureLevel >= feature.Level12 {
+			update.Sentinel = j.cfg.Sentinel
+		}
+		var err error
+		switch {
+		case self == nil:
+			return
+		case update.Changes(*self):
+			err = j.cfg.Change(j.ctx, placement.Change{UpdateNode: &update})
+		case self.Sentinel == j.cfg.Sentinel: // otherwise the feature level has yet to rise
+			return
+		}
+		if coded, ok := errors.AsType[*katakv.Error](err); ok && coded.Code == katakv.CodeInvalid && !refused {
+			refused = true // other errors end once there is a majority
+			j.cfg.Logger.Warn("the cluster refused the new addresses of this node: clients are sent to the old ones",
+				"error", err)
+		}
+		if clock.Sleep(j.ctx, announceInterval) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command/txn"
+)
+
+// Fence runs strong reads of several keys between two cuts, which a standby applies shard by shard: see
+// [standby.Fence].
+type Fence struct {
+	Host    Host
+	Timeout time.Duration // of a request
+}
+
+// hasFence reports whether the cluster may be applying cuts of a primary.
+func hasFence(m *placement.Map) bool {
+	return m != nil && (m.Settings.Follow != "" || m.Settings.FollowSince != 0) &&
+		m.FeatureLevel >= feature.Level11
+}
+
+// Needed reports whether a batch must be executed by Run: its commands together may read several keys. Those
+// on the whole keyspace do not count. They are not atomic on a primary either, and may take longer than a cut lasts.
+func (f *Fence) Needed(batch *router.Batch) bool {
+	if !hasFence(f.Host.Topology().Map) || batch.Read.Level != katakv.LevelStrong || batch.Meta || batch.Waits() {
+		return false
+	}
+	keys := 0
+	for i := range batch.Calls {
+		op := &batch.Calls[i].Operation
+		if keys += op.NumKeys(); keys > 1 || pipeline.MayUseOtherKeys(op) || txn.Of(op) != nil {
+			return true
+		}
+	}
+	return batch.Atomic != nil
+}
+
+// Run executes a batch with run, and again if a cut was applied meanwhile.
+func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Context, router.Batch)) {
+	calls := slices.Clone(batch.Calls)
+	var atomic router.Atomic
+	if batch.Atomic != nil {
+		atomic = *batch.Atomic
+	}
+	mayWrite := slices.ContainsFunc(calls, func(c router.Call) bool { return c.Operation.Writes() })
+	_, err := standby.ReadBetweenCuts(f.Reader(ctx), mayWrite, func() {
+		if copy(batch.Calls, calls); batch.Atomic != nil {
+			*batch.Atomic = atomic
+		}
+		run(ctx, batch)
+	})
+	if err != nil {
+		batch.Refuse(err)
+	}
+}
+
+// fenceReader is the [standby.FenceReader] of one request.
+type fenceReader struct {
+	host     Host
+	ctx      context.Context
+	deadline time.Duration
+}
+
+// Reader returns the fence for one request.
+func (f *Fence) Reader(ctx context.Context) standby.FenceReader {
+	return fenceReader{f.Host, ctx, clock.Monotonic() + f.Timeout}
+}
+
+// Fence returns the fence, which is empty in a cluster that is no standby.
+func (r fenceReader) Fence() (standby.Fence, *katakv.Error) {
+	if !hasFence(r.host.Topology().Map) {
+		return "", nil
+	}
+	calls := r.host.Ask(r.ctx, standby.ReadFence())
+	return standby.Fence(calls[0].Reply.Bulk), calls[0].Reply.Err
+}
+
+// Pause implements [standby.FenceReader].
+func (r fenceReader) Pause(d time.Duration) bool {
+	if r.ctx.Err() != nil || clock.Monotonic() > r.deadline {
+		return false
+	}
+	<-clock.After(d)
+	return true
+}

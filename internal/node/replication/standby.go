@@ -1,0 +1,171 @@
+package replication
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/ops/standby/link"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// promoteTimeout is how long a promotion may wait for the standby's own nodes, besides the pause for late writes.
+const promoteTimeout = 15 * time.Second
+
+// Host is the local node.
+type Host interface {
+	mapchange.Node
+	Ask(ctx context.Context, ops ...command.Operation) []router.Call
+	LeadsMeta() bool
+}
+
+// Config configures a [Standby].
+type Config struct {
+	Host           Host
+	Changes        *mapchange.Changer
+	Logger         *slog.Logger
+	Access         link.Access
+	RequestTimeout time.Duration
+	BytesPerSecond int // limits copying key by key
+	// Source returns this cluster as a primary, for a switchover.
+	Source func(context.Context) standby.Source
+}
+
+// Standby replicates the primary of its cluster, if there is one.
+type Standby struct {
+	ctx context.Context // ends when the node begins to stop
+	cfg Config
+
+	replicator *link.Replicator
+}
+
+// New returns the standby component of a node.
+func New(ctx context.Context, cfg Config) *Standby {
+	s := &Standby{ctx: ctx, cfg: cfg}
+	s.replicator = link.New(link.Config{
+		Node: linkNode{cfg}, Access: cfg.Access, Logger: cfg.Logger,
+		KeyCopyRate: int64(cfg.BytesPerSecond), KeyCopyPause: s.keyCopyPause(),
+	})
+	return s
+}
+
+// Replicator returns what replicates the cluster's primary, and changes the cluster's role.
+func (s *Standby) Replicator() *link.Replicator { return s.replicator }
+
+// FollowAge returns how old the state of another cluster is that this one has by following it. follows is false if it
+// follows none. The age is negative while keys are still being copied.
+func (s *Standby) FollowAge() (age time.Duration, follows bool) {
+	f := s.replicator.Status()
+	if f == nil {
+		return 0, false
+	}
+	return Lag(f), true
+}
+
+// Lag returns the replication lag. It is negative during the base copy.
+func Lag(f *link.Status) time.Duration {
+	if f.Until.IsZero() {
+		return -1
+	}
+	return max(clock.Wall().Sub(f.Until), 0)
+}
+
+// BetweenCuts reports whether a restore point of this cluster has no part of a primary's cut.
+func (s *Standby) BetweenCuts(ctx context.Context, point cuts.Cut) bool {
+	return !hasFence(s.cfg.Host.Topology().Map) ||
+		standby.WasOpenAt(point, &s.replicator.Cluster(ctx).Ask([]command.Operation{standby.ReadFenceRecord()})[0])
+}
+
+var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
+	"the cluster follows no other one, but does not take writes yet: use 'katakv set follow=none' again")
+
+// Promote completes the promotion that the map of an epoch has begun, and opens the cluster for writes. It
+// continues if the client goes away.
+func (s *Standby) Promote(epoch katakv.Epoch) error {
+	ctx, cancel := context.WithTimeout(s.ctx, promoteTimeout+s.keyCopyPause())
+	defer cancel()
+	status, err := s.replicator.ReadStatus(ctx, standby.LinkOf(s.cfg.Host.Topology().Map))
+	if err == nil && status.Patches { // standby.Promote stops a node that still replicates
+		s.cfg.Changes.AwaitBriefly(ctx, epoch)
+	} else if !s.awaitKeyCopyEnd(ctx, epoch) {
+		return errNotPromoted
+	}
+	return s.openAfterPromotion()
+}
+
+// openAfterPromotion applies the last cut and admits writes. A faulty node must not fail a disaster recovery: until it
+// has the map, it only rejects writes.
+func (s *Standby) openAfterPromotion() error {
+	opened, err := s.cfg.Changes.Commit(s.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}})
+	if err != nil {
+		return err
+	}
+	if err := s.cfg.Changes.AwaitEpoch(s.ctx, opened.Epoch); err != nil {
+		if s.cfg.Host.Topology().Map.Epoch < opened.Epoch {
+			return err
+		}
+		s.cfg.Logger.Warn("the cluster is promoted, but some nodes still reject writes: repair or stop them",
+			"nodes", s.cfg.Changes.NodesBehind(opened.Epoch, s.cfg.Changes.Silent()))
+	}
+	return nil
+}
+
+// linkNode is the node as its replicator sees it.
+type linkNode struct{ cfg Config }
+
+// Map implements [link.Node].
+func (n linkNode) Map() *placement.Map { return n.cfg.Host.Topology().Map }
+
+// LeadsMeta implements [link.Node].
+func (n linkNode) LeadsMeta() bool { return n.cfg.Host.LeadsMeta() }
+
+// Ask implements [link.Node].
+func (n linkNode) Ask(ctx context.Context, operations []command.Operation) []command.Reply {
+	replies := make([]command.Reply, len(operations))
+	for i, answer := range n.cfg.Host.Ask(ctx, operations...) {
+		replies[i] = answer.Reply
+	}
+	return replies
+}
+
+// CurrentMap implements [link.Node].
+func (n linkNode) CurrentMap(ctx context.Context) (*placement.Map, error) {
+	return mapchange.Current(ctx, n.cfg.Host)
+}
+
+// Commit implements [link.Node].
+func (n linkNode) Commit(
+	ctx context.Context, plan func(*placement.Map) (placement.Change, error),
+) (katakv.Epoch, error) {
+	result, err := mapchange.Commit(ctx, n.cfg.Host, plan)
+	if err == nil && result.Changed() {
+		n.cfg.Logger.Info("replication has changed the cluster", "change", result.Change.String())
+	}
+	return result.Epoch, err
+}
+
+// AwaitEpoch implements [link.Node].
+func (n linkNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
+	return n.cfg.Changes.AwaitEpoch(ctx, epoch)
+}
+
+// Administer implements [link.Node].
+func (n linkNode) Administer(ctx context.Context, c placement.Change) error {
+	return n.cfg.Changes.Change(ctx, c)
+}
+
+// Source implements [link.Node].
+func (n linkNode) Source(ctx context.Context) standby.Source { return n.cfg.Source(ctx) }
+
+// LastSlot implements [link.Node].
+func (n linkNode) LastSlot(s katakv.Slot) katakv.Slot {
+	shard, _ := n.cfg.Host.Topology().ShardAt(s)
+	return shard.Slots.Last
+}

@@ -1,0 +1,7 @@
+// Package snapshots streams Raft snapshots of shards between nodes, with flow control and a rate limit.
+//
+// # Concurrency
+//
+// Any goroutine may use a [Sender] or a [Receiver]. Each stream has its own goroutine, which ends with the stream or
+// with Stop. Only Stop blocks.
+package snapshots

@@ -1,0 +1,175 @@
+package snapshots
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/group"
+	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+const (
+	// maxIncoming limits the snapshots that are received at a time; each has a directory for its data.
+	maxIncoming = 8
+	// incomingTimeout is how long a receiver waits for the next chunk: longer than the sender waits for an
+	// acknowledgement.
+	incomingTimeout = 60 * time.Second
+)
+
+// incomingKey identifies a stream. The sender has chosen its number.
+type incomingKey struct {
+	from   katakv.NodeID
+	stream uint64
+}
+
+// Receiver receives snapshots from peers, each in its own goroutine.
+type Receiver struct {
+	host    Host
+	machine *machine.Machine
+	log     *slog.Logger
+	group   *group.Group
+
+	mu struct {
+		sync.Mutex
+		streams map[incomingKey]*incoming
+	}
+}
+
+// incoming is one stream from one peer. Its channel has room for the sender's whole window, so that adding a chunk
+// never blocks the connection. If a sender exceeds the window, its stream ends.
+type incoming struct {
+	key incomingKey
+	// chunks is never closed: a chunk may arrive while another goroutine ends the stream.
+	chunks chan *wire.SnapshotChunk
+	// ended is closed when no more chunks are accepted.
+	ended chan struct{}
+}
+
+func newIncoming(key incomingKey) *incoming {
+	return &incoming{key: key, chunks: make(chan *wire.SnapshotChunk, snapshotWindow+1), ended: make(chan struct{})}
+}
+
+// NewReceiver returns a receiver that gives complete snapshots to a machine's cores.
+func NewReceiver(host Host, cores *machine.Machine, log *slog.Logger) *Receiver {
+	r := &Receiver{host: host, machine: cores, log: log, group: group.New()}
+	r.mu.streams = make(map[incomingKey]*incoming)
+	return r
+}
+
+// Stop ends all streams, and waits for them.
+func (r *Receiver) Stop() { r.group.Stop() }
+
+// Chunk handles a part of a snapshot. The first one opens the stream.
+func (r *Receiver) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
+	in, err := r.stream(from, c)
+	if err != nil {
+		r.answer(incomingKey{from, c.Stream}, &wire.SnapshotAck{Done: true, Error: err.Error()})
+		return
+	}
+	if in == nil {
+		return // the stream has ended
+	}
+	select {
+	case in.chunks <- c:
+	default:
+		r.log.Warn("peer sends more of a snapshot than its window", "node", uint64(from))
+		r.end(in)
+	}
+}
+
+// stream returns the stream of a chunk, and opens it for the first chunk. It returns nil if the stream has ended.
+func (r *Receiver) stream(from katakv.NodeID, c *wire.SnapshotChunk) (*incoming, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	key := incomingKey{from, c.Stream}
+	if in := r.mu.streams[key]; in != nil || c.Sequence > 0 {
+		return in, nil
+	}
+	if len(r.mu.streams) >= maxIncoming {
+		return nil, fmt.Errorf("%d snapshots are being received: try again later", maxIncoming)
+	}
+	in := newIncoming(key)
+	if !r.group.Start(func() { r.stage(in) }) {
+		return nil, group.ErrStopping
+	}
+	r.mu.streams[key] = in
+	return in, nil
+}
+
+// end removes and ends a stream, unless that has happened already.
+func (r *Receiver) end(in *incoming) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.streams[in.key] == in {
+		r.endLocked(in)
+	}
+}
+
+func (r *Receiver) endLocked(in *incoming) {
+	delete(r.mu.streams, in.key)
+	close(in.ended)
+}
+
+// PeerDown ends the streams of a node.
+func (r *Receiver) PeerDown(node katakv.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, in := range r.mu.streams {
+		if key.from == node {
+			r.endLocked(in)
+		}
+	}
+}
+
+func (r *Receiver) answer(key incomingKey, ack *wire.SnapshotAck) {
+	ack.Stream = key.stream
+	r.host.Send(key.from, ack) // if it is lost, the sender's timeout ends the stream
+}
+
+// stage writes the records of a stream to files beside the engine's, and gives the complete snapshot to the core.
+func (r *Receiver) stage(in *incoming) {
+	var staged machine.Incoming
+	err := r.fill(in, &staged)
+	r.end(in)
+	if err != nil {
+		r.log.Warn("snapshot was not received", "node", uint64(in.key.from), "error", err)
+		r.answer(in.key, &wire.SnapshotAck{Done: true, Error: err.Error()})
+		return
+	}
+	if r.machine.Received(in.key.from, &staged) {
+		r.answer(in.key, &wire.SnapshotAck{Done: true})
+	}
+}
+
+// fill adds chunks to the snapshot until the final one.
+func (r *Receiver) fill(in *incoming, staged *machine.Incoming) error {
+	for {
+		c, err := r.next(in)
+		if err != nil {
+			staged.Abort()
+			return err
+		}
+		if err := staged.Add(r.host.Topology(), r.host.Engine(), c); err != nil || c.Final {
+			return err
+		}
+		r.answer(in.key, &wire.SnapshotAck{Sequence: staged.Next})
+	}
+}
+
+func (r *Receiver) next(in *incoming) (*wire.SnapshotChunk, error) {
+	select {
+	case c := <-in.chunks:
+		return c, nil
+	case <-in.ended:
+		return nil, fmt.Errorf("the connection broke, or the sender ignored its window")
+	case <-clock.After(incomingTimeout):
+		return nil, fmt.Errorf("no chunk within %v", incomingTimeout)
+	case <-r.group.Stopped():
+		return nil, group.ErrStopping
+	}
+}
