@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
-	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -51,10 +51,12 @@ func (n *Node) assemble() error {
 	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
-	quietUntil, err := n.nextBoot(clusterMap)
+	boot, promised, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err
 	}
+	n.boot = boot
+	quietUntil := clock.Boot() + promised // promises of earlier starts may last until then
 	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
 	n.admission.Load()
 	if err := n.openEngine(m); err != nil {
@@ -92,13 +94,6 @@ func (n *Node) assemble() error {
 	id = n.dir.Identity() // with its new start
 	n.transport.SetIdentity(transport.Identity{Self: id.Node, Cluster: id.Cluster, Boot: id.Boot, Marks: id.Marks})
 	return nil
-}
-
-// nextBoot counts this start in the data directory. It returns until when promises of earlier starts may last.
-func (n *Node) nextBoot(clusterMap *placement.Map) (quietUntil time.Duration, err error) {
-	boot, quiet, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
-	n.boot = boot
-	return clock.Boot() + quiet, err
 }
 
 func (n *Node) openEngine(m *backend) error {
@@ -149,7 +144,8 @@ func (n *Node) buildCore(
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)
-	return l.core.AddReplicas(shards, recoveredOf(cfg.Owns, logged))
+	foreign := func(r raftlog.RecoveredReplica) bool { return !cfg.Owns(r.Shard) }
+	return l.core.AddReplicas(shards, slices.DeleteFunc(slices.Clone(logged), foreign))
 }
 
 // Activate implements [membership.Host].

@@ -90,7 +90,5 @@ func (cfg *Config) setDefaults() {
 	if cfg.Dial == nil {
 		cfg.Dial = transport.DialTCP
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 }

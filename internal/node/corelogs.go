@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -84,9 +83,4 @@ func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err er
 		replicas = append(replicas, recovered.Replicas...)
 	}
 	return replicas, nil
-}
-
-// recoveredOf returns those of the recovered replicas whose shards a core owns.
-func recoveredOf(owns func(katakv.ShardID) bool, all []raftlog.RecoveredReplica) []raftlog.RecoveredReplica {
-	return slices.DeleteFunc(slices.Clone(all), func(r raftlog.RecoveredReplica) bool { return !owns(r.Shard) })
 }

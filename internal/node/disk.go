@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 // watchDisk reports a nearly full disk to the cores and the other nodes, and stops the node before the disk is full.
 func (n *Node) watchDisk() {
 	for clock.SleepUnless(n.group.Stopped(), diskInterval) {
-		free, total, err := n.dir.Space()
+		free, total, err := disk.Space(n.dir.Path())
 		if err != nil {
 			n.cfg.Logger.Warn("read free disk space", "error", err)
 		} else if n.judgeSpace(free, total) {

@@ -5,7 +5,7 @@
 // member, it runs one loop for each core. Features with their own state, such as backups and pub/sub, are components in
 // the packages below this one. components.go wires them together.
 //
-//	clients ── Execute ──> router ──> inbox ──> core loop ──> log writer ──> disk
+//	clients ──── Run ────> router ──> inbox ──> core loop ──> log writer ──> disk
 //	                         ^                   │  │  ^            │
 //	                         └── completions ────┘  │  └─ durable ──┘
 //	peers ─── transport ────────────────────────────┴──> transport ──> peers

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -83,7 +82,9 @@ func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
 		place := e.of(r.Shard)
 		switch h := place.Load(); {
 		case r.Traces == nil && h.inUse():
-			e.retire(place)
+			retired := &evictionHistory{table: h.table, retired: true}
+			place.Store(retired)
+			e.group.After(evictionHistoryLife, func() { place.CompareAndSwap(retired, nil) })
 		case r.Traces == nil:
 		case !h.inUse():
 			place.Store(&evictionHistory{table: r.Traces})
@@ -93,17 +94,6 @@ func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
 			place.Store(&evictionHistory{table: r.Traces})
 		}
 	}
-}
-
-// retire keeps a history for evictionHistoryLife.
-func (e *evictionHistories) retire(place *atomic.Pointer[evictionHistory]) {
-	retired := &evictionHistory{table: place.Load().table, retired: true}
-	place.Store(retired)
-	e.group.Start(func() {
-		if clock.SleepUnless(e.group.Stopped(), evictionHistoryLife) {
-			place.CompareAndSwap(retired, nil)
-		}
-	})
 }
 
 // receive handles the messages of a fetch.

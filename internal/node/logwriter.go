@@ -191,10 +191,7 @@ func (w *logWriter) stalled(limit time.Duration) bool {
 	return began != 0 && clock.Monotonic()-time.Duration(began) > limit+liveness.WriteAllowance(w.log.Appending())
 }
 
-func (w *logWriter) publish() {
-	s := w.log.Stats()
-	w.stats.Store(&s)
-}
+func (w *logWriter) publish() { w.stats.Store(new(w.log.Stats())) }
 
 func (w *logWriter) close() error {
 	if err := w.log.Close(); err != nil {

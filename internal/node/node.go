@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
@@ -88,10 +89,11 @@ func Open(cfg Config) (*Node, error) {
 
 		readingScripts: make(chan struct{}, maxReadingScripts),
 		engineFailed:   make(chan struct{}),
-		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // nextBoot has yet to count this start
+		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())
+	n.survey.own.Store(&wire.Measured{})
 	n.promises.Store(&map[katakv.NodeID]replica.Promise{})
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
 	if err := n.openOrFail(); err != nil {

@@ -165,7 +165,7 @@ func (c *cluster) do(i int, ops ...command.Operation) []command.Reply {
 	for j := range ops {
 		calls[j].Operation = ops[j]
 	}
-	c.nodes[i].Execute(context.Background(), router.Forward, calls)
+	c.nodes[i].Run(context.Background(), router.Batch{Mode: router.Forward, Calls: calls})
 	replies := make([]command.Reply, len(ops))
 	for j := range calls {
 		replies[j] = calls[j].Reply

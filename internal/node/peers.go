@@ -97,7 +97,7 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		n.cfg.Logger.Warn("could not write the new cluster map, and goes on with the old one: it is tried again; "+
 			"look at the disk",
 			"error", err)
-		n.adoptLater(clusterMap)
+		n.group.After(adoptInterval, func() { n.adopt(clusterMap) })
 		return
 	}
 	if err := membership.Check(clusterMap, before.Self, n.dir.Path()); err != nil {
@@ -115,15 +115,6 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	n.Steering.SignalMembersChanged()
 	mapchange.Log(n.cfg.Logger, before.Map, clusterMap)
 	notify(n.newMap)
-}
-
-// adoptLater tries again to adopt a map after adoptInterval.
-func (n *Node) adoptLater(clusterMap *placement.Map) {
-	n.group.Start(func() {
-		if clock.SleepUnless(n.group.Stopped(), adoptInterval) {
-			n.adopt(clusterMap)
-		}
-	})
 }
 
 // announceEpoch schedules gossip about a map that this node has just published. Earlier gossip may have read the

@@ -21,7 +21,7 @@ import (
 // write run one after the other on each core.
 const maxReadingScripts = 8
 
-// waiter has what one call of Execute needs: its batch, the means to read locally, and the channel on which it waits.
+// waiter has what one call of Run needs: its batch, the means to read locally, and the channel on which it waits.
 type waiter struct {
 	ctx     context.Context
 	batch   router.Batch
@@ -43,16 +43,10 @@ var (
 // Gone reports whether the caller's context has ended. It implements [router.Client] for batches without a connection.
 func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 
-// Execute runs calls and fills in their replies. It returns when every call has one, which takes at most the request
-// timeout unless an operation waits for elements or reads much. When ctx ends, writes that still wait for room or for a
-// leader are dropped. The caller must not change the operations afterwards either: one with an unknown outcome may
-// still be in a queue.
-func (n *Node) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
-	n.Run(ctx, router.Batch{Mode: mode, Calls: calls})
-}
-
-// Run is like Execute, for a batch with more options, such as the consistency of its reads and a session. The session
-// is used until Run returns.
+// Run executes a client's batch and fills in its replies. It returns when every call has one, which takes at most the
+// request timeout unless an operation waits for elements or reads much. When ctx ends, writes that still wait for room
+// or for a leader are dropped. The batch's session is used until Run returns. The caller must not change the operations
+// afterwards either: one with an unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
 		n.execute(ctx, batch)

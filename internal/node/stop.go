@@ -129,7 +129,7 @@ func (n *Node) stopAll() {
 		err = m.close(n.engineFailed)
 	}
 	if err := errors.Join(err, n.dir.Close()); err != nil {
-		n.cfg.Logger.Error("close", "error", err)
+		n.cfg.Logger.Error("cannot close the data directory: check the disk", "error", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func (n *Node) unsettled() int {
 // closeCores answers everything that waits for a core, and closes the cores' inboxes.
 func (n *Node) closeCores(m *backend) {
 	n.machine.StopProbing()
-	m.tickets.void()
+	m.tickets.closed.Store(true)
 	for _, l := range m.loops {
 		done := make(chan struct{})
 		if !l.Put(machine.Event{Do: func(c *core.Core) error {
@@ -205,15 +205,10 @@ func (n *Node) closeCores(m *backend) {
 		case <-done:
 		case <-m.halted:
 		}
-		l.reject(l.close())
-	}
-}
-
-// reject answers requests that were left in a closed inbox.
-func (l *coreLoop) reject(events []machine.Event) {
-	for i := range events {
-		if r := events[i].Request; r != nil {
-			l.node.rejectStopped([]*replica.Request{r})
+		for _, left := range l.close() {
+			if left.Request != nil {
+				n.rejectStopped([]*replica.Request{left.Request})
+			}
 		}
 	}
 }

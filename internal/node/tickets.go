@@ -21,7 +21,7 @@ type tickets struct {
 	// reading is held for reading while a goroutine reads the engine with tickets. close waits for it, so that the
 	// engine stays open meanwhile.
 	reading sync.RWMutex
-	closed  atomic.Bool
+	closed  atomic.Bool // all tickets are invalid for good
 }
 
 // Put stores the current ticket of a shard. It implements [replica.Tickets].
@@ -36,12 +36,9 @@ func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
 	return place.Load()
 }
 
-// void makes all tickets invalid for good.
-func (t *tickets) void() { t.closed.Store(true) }
-
-// close calls void, and waits for the reads that are under way.
+// close invalidates all tickets, and waits for the reads that are under way.
 func (t *tickets) close() {
-	t.void()
+	t.closed.Store(true)
 	t.reading.Lock()
 	defer t.reading.Unlock()
 }

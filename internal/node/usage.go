@@ -38,8 +38,7 @@ const (
 // survey measures the load and size of this node's replicas.
 type survey struct {
 	answered places[answered]
-	// counted has the last measurements of this node's replicas, and own what other nodes get of them; nil until there
-	// are some.
+	// counted has the last measurements of this node's replicas, or nil. own has what other nodes get of them.
 	counted atomic.Pointer[[]usage.Replica]
 	own     atomic.Pointer[wire.Measured]
 }
@@ -152,10 +151,9 @@ func (n *Node) measure() {
 		}
 		now.Copies = n.copyLags()
 		now.CopyRate = n.sender.Progress(now.Copies)
-		if before := n.measured(); !slices.Equal(before.Usages, now.Usages) ||
+		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||
 			!slices.Equal(before.Copies, now.Copies) {
-			own := now
-			n.survey.own.Store(&own)
+			n.survey.own.Store(new(now))
 			n.machine.GossipSoon()
 		}
 		select {
@@ -223,14 +221,6 @@ func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
 	return replicas, nil
 }
 
-// measured returns the measurements that other nodes get.
-func (n *Node) measured() *wire.Measured {
-	if own := n.survey.own.Load(); own != nil {
-		return own
-	}
-	return &wire.Measured{}
-}
-
 // Survey combines the measurements of all nodes from which this one has gossip.
 func (n *Node) Survey() usage.Survey {
 	s := n.machine.Survey()
@@ -264,14 +254,12 @@ func (n *Node) copyLags() []wire.Copy {
 
 // measureLoad samples the traffic of this node's clients, and gossips it if it has changed.
 func (n *Node) measureLoad(meter *affinity.Meter) {
-	s := affinity.Sample{
-		At: clock.Monotonic(), Plain: n.Steering.Plain(), CPU: clock.CPU(), Processors: runtime.GOMAXPROCS(0),
-	}
+	s := affinity.Sample{At: clock.Monotonic(), CPU: clock.CPU(), Processors: runtime.GOMAXPROCS(0)}
 	reads, writes := n.Traffic()
 	for class := range reads.Counts {
 		s.Operations += reads.Counts[class] + writes.Counts[class]
 	}
 	e := n.backend.Load().engine
 	s.CacheMisses, s.WaitsForDisk = e.Metrics().CacheMisses, e.WaitsForDisk()
-	n.Steering.SetLoad(meter.Step(s))
+	n.Steering.Measure(meter, s)
 }

@@ -3,6 +3,9 @@ package group
 import (
 	"errors"
 	"sync"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 // ErrStopping is the error for work that a stopping group has refused or interrupted.
@@ -32,6 +35,15 @@ func (g *Group) Start(f func()) bool {
 	}
 	g.wg.Go(f)
 	return true
+}
+
+// After runs f in a new goroutine after a delay, unless the group stops first.
+func (g *Group) After(delay time.Duration, f func()) {
+	g.Start(func() {
+		if clock.SleepUnless(g.stopped, delay) {
+			f()
+		}
+	})
 }
 
 // Stopped returns a channel that is closed when the goroutines should end.

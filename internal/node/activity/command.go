@@ -3,6 +3,7 @@ package activity
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -151,12 +152,8 @@ func (s *Subject) VisibleTo(v Viewer) bool {
 	if s.Channel != nil {
 		return v.MaySubscribe([]byte(*s.Channel), false)
 	}
-	for _, name := range s.Keys {
-		if !sees(v, name) {
-			return false
-		}
-	}
-	return len(s.Keys) > 0 || v.SeesAllKeys()
+	hidden := func(name string) bool { return !sees(v, name) }
+	return !slices.ContainsFunc(s.Keys, hidden) && (len(s.Keys) > 0 || v.SeesAllKeys())
 }
 
 // withEllipsis marks a name that was cut.

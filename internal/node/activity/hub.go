@@ -49,7 +49,7 @@ func New(cfg Config) *Hub {
 			return true
 		}
 	}
-	h := &Hub{cfg: cfg}
+	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
 	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
 	h.bigKeys.hub, h.bigKeys.parts = h, allParts
 	return h

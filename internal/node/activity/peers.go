@@ -134,9 +134,6 @@ func (h *Hub) send(to katakv.NodeID, id uint64, q query) bool {
 func (h *Hub) ask(ctx context.Context, to katakv.NodeID, q query, timeout time.Duration) *response {
 	id, arrived := h.queries.newID(), make(chan []byte, 1)
 	h.queries.mu.Lock()
-	if h.queries.open == nil {
-		h.queries.open = make(map[uint64]chan []byte)
-	}
 	h.queries.open[id] = arrived
 	h.queries.mu.Unlock()
 	defer func() {

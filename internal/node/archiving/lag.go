@@ -39,7 +39,13 @@ func (s *Service) updateLag(url string, began time.Time) {
 		} else if _, err := archive.OpenStore(url); err != nil {
 			lag.problem = err.Error()
 		}
-		lag.addMoments(s.moments.latest(s.cfg.Host.LeadsMeta()))
+		until, failure := s.moments.latest(s.cfg.Host.LeadsMeta())
+		if until.Before(lag.complete) { // changes after the last restore point cannot be restored
+			lag.complete = until
+		}
+		if lag.problem == "" && failure != nil {
+			lag.problem = archive.Cause(failure)
+		}
 		location, _ := archive.ParseLocation(url) // without one, there is a problem
 		lag.behind = lag.problem != "" && !passes || clock.Wall().Sub(lag.complete) > location.Lag()
 	}
@@ -47,16 +53,6 @@ func (s *Service) updateLag(url string, began time.Time) {
 	was, wasProblem := before.gossip()
 	if is, problem := lag.gossip(); is != was || problem != wasProblem {
 		s.cfg.LagChanged()
-	}
-}
-
-// addMoments takes into account until when moments are stored.
-func (l *archiveLag) addMoments(complete time.Time, problem error) {
-	if complete.Before(l.complete) {
-		l.complete = complete
-	}
-	if l.problem == "" && problem != nil {
-		l.problem = archive.Cause(problem)
 	}
 }
 

@@ -161,8 +161,7 @@ func (h source) Reader() engine.Reader { return h.Engine() }
 
 // Stored implements [archiver.Source]. With a feed, the history is kept for its readers, whose positions nobody knows.
 func (h source) Stored(shard katakv.ShardID, next katakv.Index) {
-	if h.Topology().Map.Settings.HasFeeds() {
-		return
+	if !h.Topology().Map.Settings.HasFeeds() {
+		h.HistoryRead(shard, next)
 	}
-	h.HistoryRead(shard, next)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -144,10 +145,11 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
+	usable := func(r placement.Replica) bool { return r.Node == t.Self && !r.Quarantined }
 	reads := make([]command.Operation, len(shards))
 	for i, id := range shards {
 		shard := t.Map.Shard(id)
-		if shard == nil || shard.Slots == nil || !trusted(shard, t.Self) {
+		if shard == nil || shard.Slots == nil || !slices.ContainsFunc(shard.Replicas, usable) {
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
 				"this node has no replica of %v that counts: look at the cluster again", id)
 		}
@@ -180,12 +182,6 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 			return nil, katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
 		}
 	}
-}
-
-// trusted reports whether the node has a replica of the shard that is not quarantined.
-func trusted(s *placement.Shard, node katakv.NodeID) bool {
-	r, ok := s.ReplicaOn(node)
-	return ok && !r.Quarantined
 }
 
 // lagging returns a shard for which the view is older than the read of it; nil: there is none.

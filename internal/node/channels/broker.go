@@ -3,6 +3,7 @@ package channels
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -31,14 +32,13 @@ type Broker struct {
 	// Exchange must be run by the broker's owner.
 	Exchange *Exchange
 
-	mu        sync.Mutex
-	lastQuery uint64
-	queries   map[uint64]chan *wire.Subscriptions // the calls of Subscriptions that wait for other nodes
+	lastQuery atomic.Uint64
+	queries   sync.Map // by id, the chan *wire.Subscriptions of each call of Subscriptions that waits
 }
 
 // NewBroker returns a broker without subscriptions. boot counts the node's starts.
 func NewBroker(host Host, boot katakv.BootID) *Broker {
-	b := &Broker{host: host, queries: make(map[uint64]chan *wire.Subscriptions)}
+	b := &Broker{host: host}
 	b.Exchange = NewExchange(&b.hub, host, boot)
 	return b
 }
@@ -64,9 +64,8 @@ func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
 			b.host.Send(from, b.answerSubscriptions(m))
 		}
 	case *wire.Subscriptions:
-		b.mu.Lock()
-		answers := b.queries[m.ID]
-		b.mu.Unlock()
+		waiting, _ := b.queries.Load(m.ID)
+		answers, _ := waiting.(chan *wire.Subscriptions)
 		select {
 		case answers <- m:
 		default: // the query has ended
@@ -106,16 +105,9 @@ func (b *Broker) subscriptions(kind Kind, pattern []byte, names [][]byte) map[st
 // Subscriptions returns the subscribed names of all nodes' clients with the number of subscribers.
 func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, names [][]byte) map[string]int {
 	answers := make(chan *wire.Subscriptions, katakv.MaxNodes)
-	b.mu.Lock()
-	b.lastQuery++
-	id := b.lastQuery
-	b.queries[id] = answers
-	b.mu.Unlock()
-	defer func() {
-		b.mu.Lock()
-		delete(b.queries, id)
-		b.mu.Unlock()
-	}()
+	id := b.lastQuery.Add(1)
+	b.queries.Store(id, answers)
+	defer b.queries.Delete(id)
 	query := &wire.SubscriptionsRequest{ID: id, Kind: byte(kind), Pattern: pattern, Names: names}
 	missing := b.host.Broadcast(feature.Level4, query)
 	all, late := b.subscriptions(kind, pattern, names), clock.After(subscriptionsTimeout)

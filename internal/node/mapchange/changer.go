@@ -14,7 +14,7 @@ type Config struct {
 	Node    Node
 	Machine *machine.Machine
 	Logger  *slog.Logger
-	// Admit makes the checks that need more than the cluster map. It may complete the change.
+	// Admit makes the checks that need more than the cluster map.
 	Admit func(context.Context, *placement.Change) error
 	// Promote completes the promotion of a standby, which the map of an epoch has begun.
 	Promote func(katakv.Epoch) error
@@ -46,8 +46,7 @@ func (x *Changer) Change(ctx context.Context, c placement.Change) error {
 // Commit is Change without the wait.
 func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error) {
 	result, err := Commit(ctx, x.cfg.Node, func(*placement.Map) (placement.Change, error) {
-		err := x.cfg.Admit(ctx, &c)
-		return c, err
+		return c, x.cfg.Admit(ctx, &c)
 	})
 	if err == nil && result.Changed() && !loggedByAll(&c) {
 		x.cfg.Logger.Info("the cluster was changed as asked", "change", c.String())

@@ -15,7 +15,7 @@ import (
 const (
 	// adoptTimeout is how long a reachable node may take to fetch and store a cluster map.
 	adoptTimeout = 5 * time.Second
-	// BriefWait is how long a healthy node takes at most.
+	// BriefWait is how long a healthy node takes at most to adopt a map.
 	BriefWait = time.Second
 	// ConfirmInterval is how often to check the gossip while waiting for other nodes.
 	ConfirmInterval = 5 * time.Millisecond
@@ -95,8 +95,8 @@ func ClientAwaits(before, now *placement.Map) bool {
 		!sameUsers(before, now) || slices.ContainsFunc(before.Nodes, stateChanged)
 }
 
-// CatchUp waits until a restarted node has the newest cluster map of the peers that it can reach. Call it between Start
-// and serving clients, who would otherwise get the users and settings from before the node went down. It needs no
+// CatchUp waits until a restarted node has the newest cluster map of the peers that it can reach. Call it before
+// serving clients, who would otherwise get the users and settings from before the node went down. It needs no
 // quorum, and gives up after adoptTimeout.
 func (x *Changer) CatchUp(ctx context.Context) {
 	for deadline := clock.Monotonic() + adoptTimeout; ctx.Err() == nil && !x.cfg.Failing(); {

@@ -114,8 +114,10 @@ func (a *Admission) Admit(hello *wire.Hello, speaks bool) (reason string, outdat
 	if reason := a.admitLevel(hello); reason != "" {
 		return reason, false
 	}
-	if speaks {
-		a.catchUp(hello)
+	if _, epoch := a.directory.MapVersion(); speaks && hello.Epoch > epoch {
+		if address, ok := a.directory.Resolve(hello.From); ok {
+			a.directory.pullMap(address)
+		}
 	}
 	if a.cfg.Host.Topology().Map == nil {
 		return "", false
@@ -211,14 +213,4 @@ func (a *Admission) admitLevel(hello *wire.Hello) string {
 	}
 	return fmt.Sprintf("node %v supports feature level %d, the cluster is at %d: start a newer katakv there",
 		id, supports, level)
-}
-
-// catchUp asks a node that has connected for its cluster map if that is newer.
-func (a *Admission) catchUp(hello *wire.Hello) {
-	if _, epoch := a.directory.MapVersion(); hello.Epoch <= epoch {
-		return
-	}
-	if address, ok := a.directory.Resolve(hello.From); ok {
-		a.directory.pullMap(address)
-	}
 }

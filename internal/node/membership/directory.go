@@ -242,15 +242,12 @@ func (d *Directory) pullMap(address string) {
 	if d.asking.Swap(true) {
 		return
 	}
-	started := d.cfg.Group.Start(func() {
+	d.cfg.Group.Start(func() {
 		defer d.asking.Store(false)
 		ctx, cancel := context.WithTimeout(d.ctx, seekTimeout)
 		defer cancel()
 		_, _ = d.identify(ctx, address) // the next refusal asks again
 	})
-	if !started {
-		d.asking.Store(false)
-	}
 }
 
 // RefreshConnections closes connections to nodes that were removed or have another address.

@@ -28,7 +28,7 @@ type Host interface {
 
 // Config configures a [Standby].
 type Config struct {
-	Host           Host
+	Host
 	Changes        *mapchange.Changer
 	Logger         *slog.Logger
 	Access         link.Access
@@ -50,7 +50,7 @@ type Standby struct {
 func New(ctx context.Context, cfg Config) *Standby {
 	s := &Standby{ctx: ctx, cfg: cfg}
 	s.replicator = link.New(link.Config{
-		Node: linkNode{cfg}, Access: cfg.Access, Logger: cfg.Logger,
+		Node: linkNode{cfg, cfg.Changes}, Access: cfg.Access, Logger: cfg.Logger,
 		KeyCopyRate: int64(cfg.BytesPerSecond), KeyCopyPause: s.keyCopyPause(),
 	})
 	return s
@@ -118,18 +118,18 @@ func (s *Standby) openAfterPromotion() error {
 }
 
 // linkNode is the node as its replicator sees it.
-type linkNode struct{ cfg Config }
+type linkNode struct {
+	Config
+	*mapchange.Changer
+}
 
 // Map implements [link.Node].
-func (n linkNode) Map() *placement.Map { return n.cfg.Host.Topology().Map }
-
-// LeadsMeta implements [link.Node].
-func (n linkNode) LeadsMeta() bool { return n.cfg.Host.LeadsMeta() }
+func (n linkNode) Map() *placement.Map { return n.Host.Topology().Map }
 
 // Ask implements [link.Node].
 func (n linkNode) Ask(ctx context.Context, operations []command.Operation) []command.Reply {
 	replies := make([]command.Reply, len(operations))
-	for i, answer := range n.cfg.Host.Ask(ctx, operations...) {
+	for i, answer := range n.Host.Ask(ctx, operations...) {
 		replies[i] = answer.Reply
 	}
 	return replies
@@ -137,35 +137,28 @@ func (n linkNode) Ask(ctx context.Context, operations []command.Operation) []com
 
 // CurrentMap implements [link.Node].
 func (n linkNode) CurrentMap(ctx context.Context) (*placement.Map, error) {
-	return mapchange.Current(ctx, n.cfg.Host)
+	return mapchange.Current(ctx, n.Host)
 }
 
 // Commit implements [link.Node].
 func (n linkNode) Commit(
 	ctx context.Context, plan func(*placement.Map) (placement.Change, error),
 ) (katakv.Epoch, error) {
-	result, err := mapchange.Commit(ctx, n.cfg.Host, plan)
+	result, err := mapchange.Commit(ctx, n.Host, plan)
 	if err == nil && result.Changed() {
-		n.cfg.Logger.Info("replication has changed the cluster", "change", result.Change.String())
+		n.Logger.Info("replication has changed the cluster", "change", result.Change.String())
 	}
 	return result.Epoch, err
 }
 
-// AwaitEpoch implements [link.Node].
-func (n linkNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
-	return n.cfg.Changes.AwaitEpoch(ctx, epoch)
-}
-
 // Administer implements [link.Node].
-func (n linkNode) Administer(ctx context.Context, c placement.Change) error {
-	return n.cfg.Changes.Change(ctx, c)
-}
+func (n linkNode) Administer(ctx context.Context, c placement.Change) error { return n.Change(ctx, c) }
 
 // Source implements [link.Node].
-func (n linkNode) Source(ctx context.Context) standby.Source { return n.cfg.Source(ctx) }
+func (n linkNode) Source(ctx context.Context) standby.Source { return n.Config.Source(ctx) }
 
 // LastSlot implements [link.Node].
 func (n linkNode) LastSlot(s katakv.Slot) katakv.Slot {
-	shard, _ := n.cfg.Host.Topology().ShardAt(s)
+	shard, _ := n.Host.Topology().ShardAt(s)
 	return shard.Slots.Last
 }

@@ -189,8 +189,10 @@ func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 		if err := s.push(o, chunk); err != nil {
 			return err
 		}
-		if chunk.Final {
-			return s.awaitDone(o)
+		for chunk.Final {
+			if ack, err := s.await(o); err != nil || ack.Done {
+				return err
+			}
 		}
 	}
 }
@@ -223,14 +225,5 @@ func (s *Sender) await(o *outgoing) (*wire.SnapshotAck, error) {
 		return nil, fmt.Errorf("no answer within %v", snapshotTimeout)
 	case <-s.group.Stopped():
 		return nil, group.ErrStopping
-	}
-}
-
-func (s *Sender) awaitDone(o *outgoing) error {
-	for {
-		ack, err := s.await(o)
-		if err != nil || ack.Done {
-			return err
-		}
 	}
 }

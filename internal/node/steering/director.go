@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -48,12 +49,10 @@ func New(ctx context.Context, cfg Config) *Director {
 // CountPlain records operations that have arrived at the plain port, so that leaders can follow them.
 func (d *Director) CountPlain(operations int) { d.plain.Add(uint64(operations)) }
 
-// Plain returns the sum of all calls of CountPlain.
-func (d *Director) Plain() uint64 { return d.plain.Load() }
-
-// SetLoad gossips the load of this node's clients if it has changed.
-func (d *Director) SetLoad(load wire.Load) {
-	if load != d.Gossip().Load {
+// Measure completes a sample with the count of CountPlain, and gossips the load if it has changed.
+func (d *Director) Measure(meter *affinity.Meter, s affinity.Sample) {
+	s.Plain = d.plain.Load()
+	if load := meter.Step(s); load != d.Gossip().Load {
 		d.load.Store(&load)
 		d.cfg.Machine.GossipSoon()
 	}

@@ -31,10 +31,7 @@ func (d *Director) NoteFailover(received *placement.Map) {
 	if received.Cluster != known.Cluster || next.MasterEpoch <= known.Affinity.MasterEpoch {
 		return
 	}
-	d.cfg.Group.Start(func() {
-		if !clock.SleepUnless(d.cfg.Group.Stopped(), mapchange.BriefWait) {
-			return
-		}
+	d.cfg.Group.After(mapchange.BriefWait, func() {
 		for {
 			old := d.failover.Load()
 			if old != nil && old.MasterEpoch >= next.MasterEpoch || d.failover.CompareAndSwap(old, &next) {

@@ -58,15 +58,8 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 
 // Maintain keeps the reports coming while there are clients for them, and says that this node still leads.
 func (r *Reporter) Maintain(ctx context.Context) {
-	ticks := clock.NewTicker(caches.Interval)
-	defer ticks.Stop()
 	level := r.host.Topology().Map.FeatureLevel
-	for {
-		select {
-		case <-ticks.C:
-		case <-ctx.Done():
-			return
-		}
+	for clock.Sleep(ctx, caches.Interval) == nil {
 		before := level
 		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.Level11 && level > before {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked

@@ -14,7 +14,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -200,8 +199,7 @@ func (d *Dir) readIdentity() error {
 		return fmt.Errorf("read identity: %w", err)
 	}
 	id, err := decodeIdentity(data)
-	var format formatError
-	if errors.As(err, &format) {
+	if _, ok := errors.AsType[formatError](err); ok {
 		return fmt.Errorf("data directory %s %w", d.path, err)
 	}
 	if err != nil {
@@ -381,14 +379,6 @@ func (d *Dir) Fail(reason error) error {
 		return fmt.Errorf("mark data directory as failed: %s is there, but not surely on the disk: %w", f.Name(), err)
 	}
 	return nil
-}
-
-// Space returns the free and total bytes of the file system under the directory.
-func (d *Dir) Space() (free, total uint64, err error) {
-	if free, total, err = disk.Space(d.path); err != nil {
-		return 0, 0, fmt.Errorf("read free space of %s: %w", d.path, err)
-	}
-	return free, total, nil
 }
 
 // Close releases the directory.

@@ -128,11 +128,15 @@ func (r *Rebuild) Finish() (backup string, err error) {
 		return "", errors.New("there is no recovery to finish")
 	}
 	backup = r.file(backupName(r.identity.Cluster))
-	names, err := r.obsoleteNames()
+	entries, err := os.ReadDir(r.path)
 	if err != nil {
-		return backup, err
+		return backup, fmt.Errorf("read data directory: %w", err)
 	}
-	for _, name := range names {
+	for _, e := range entries {
+		name := e.Name()
+		if !isLog(name) && name != failedName { // the others stay, or are replaced below
+			continue
+		}
 		if err := r.move(r.file(name), filepath.Join(backup, name)); err != nil {
 			return backup, err
 		}
@@ -148,22 +152,6 @@ func (r *Rebuild) Finish() (backup string, err error) {
 	id := r.identity
 	id.Stage, id.Logs = Active, false // the node creates new logs
 	return backup, r.SetIdentity(id)
-}
-
-// obsoleteNames returns the old files that nothing replaces: the failure marker, and the logs, which the node creates
-// anew when it starts.
-func (r *Rebuild) obsoleteNames() ([]string, error) {
-	entries, err := os.ReadDir(r.path)
-	if err != nil {
-		return nil, fmt.Errorf("read data directory: %w", err)
-	}
-	var names []string
-	for _, e := range entries {
-		if isLog(e.Name()) || e.Name() == failedName {
-			names = append(names, e.Name())
-		}
-	}
-	return names, nil
 }
 
 // installBuilt moves a new file to its place, and the old one to the backup. If the new file is gone, an earlier call

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -83,15 +84,9 @@ func (o Options) withDefaults() (Options, error) {
 		o.FS, o.direct = vfs.Default, true
 	}
 	o.FS = disk.New(o.FS)
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = DefaultSegmentBytes
-	}
-	if o.MaxRecordBytes == 0 {
-		o.MaxRecordBytes = DefaultMaxRecordBytes
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, DefaultSegmentBytes)
+	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, DefaultMaxRecordBytes)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.SegmentBytes < MinSegmentBytes || o.SegmentBytes > DefaultMaxRecordBytes {
 		return o, fmt.Errorf("raft log: segment size %d is not between %d and %d",
 			o.SegmentBytes, MinSegmentBytes, DefaultMaxRecordBytes)
@@ -131,7 +126,7 @@ type Log struct {
 	buf      []byte // the batch that is being encoded, with its header
 	bufFlags byte
 	err      error // the first failure; all later calls return it
-	counters counters
+	counters Stats // without the sizes
 	// appending is the size of the running Append or Tidy.
 	appending atomic.Int64
 }
@@ -180,7 +175,7 @@ func (l *Log) Probe() error {
 }
 
 // WrittenBytes returns the size of all batches that were written since the log was opened.
-func (l *Log) WrittenBytes() int64 { return l.counters.writtenBytes }
+func (l *Log) WrittenBytes() int64 { return l.counters.WrittenBytes }
 
 // Appending returns about how many bytes a running Append or Tidy is making durable, or 0 if none runs. It may be
 // called from any goroutine.
@@ -270,9 +265,9 @@ func (l *Log) write() error {
 	a.end += int64(len(l.buf))
 	l.endsWithEmptyBatch = empty
 	l.durableOldest = oldest
-	l.counters.syncs++
-	l.counters.batches++
-	l.counters.writtenBytes += int64(len(l.buf))
+	l.counters.Syncs++
+	l.counters.Batches++
+	l.counters.WrittenBytes += int64(len(l.buf))
 	if cap(l.buf) > maxIdleBufferBytes {
 		l.buf = nil
 	}
@@ -286,7 +281,7 @@ func (l *Log) encodeUpdate(u *Update) {
 	if _, destroyed := l.tombstones[key]; destroyed || u.Replica == 0 {
 		invariant.Check(false, "raft log: update of %v %v, which is no replica or was destroyed", u.Shard, u.Replica)
 	}
-	l.counters.records++
+	l.counters.Records++
 	if u.Destroyed {
 		l.buf = appendTombstone(l.buf, key)
 		l.removeReplica(key)

@@ -306,7 +306,7 @@ func (l *Log) syncSealed() error {
 		f.Close()
 		return fmt.Errorf("sync %s: %w", path, err)
 	}
-	l.counters.syncs++
+	l.counters.Syncs++
 	return f.Close()
 }
 
@@ -337,7 +337,7 @@ func (l *Log) openActive(found scan) error {
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", path, err)
 	}
-	l.counters.syncs++
+	l.counters.Syncs++
 	return nil
 }
 

@@ -2,6 +2,9 @@ package raftlog
 
 import (
 	"bytes"
+	"cmp"
+	"maps"
+	"slices"
 	"sort"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -220,13 +223,7 @@ func (p *replay) finish(l *Log) Recovered {
 
 // sortedKeys returns the keys of m by shard, then replica.
 func sortedKeys[V any](m map[ReplicaKey]V) []ReplicaKey {
-	keys := make([]ReplicaKey, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		a, b := keys[i], keys[j]
-		return a.Shard < b.Shard || a.Shard == b.Shard && a.Replica < b.Replica
+	return slices.SortedFunc(maps.Keys(m), func(a, b ReplicaKey) int {
+		return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Replica, b.Replica))
 	})
-	return keys
 }

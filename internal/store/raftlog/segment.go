@@ -112,7 +112,7 @@ func (l *Log) createSegment(id uint64, need int64, oldest uint64) (vfs.File, seg
 		f.Close()
 		return nil, segment{}, err
 	}
-	l.counters.syncs += 2
+	l.counters.Syncs += 2
 	l.opts.Logger.Debug("raft log segment created", "file", path, "bytes", size)
 	return f, segment{id: id, size: size, end: segmentHeaderBytes}, nil
 }
@@ -234,8 +234,8 @@ func (l *Log) removeSegment(s segment) error {
 	} else if err := l.opts.FS.Remove(path); err != nil {
 		return fmt.Errorf("remove %s: %w", path, err)
 	}
-	l.counters.removedSegments++
-	l.counters.syncs++
+	l.counters.RemovedSegments++
+	l.counters.Syncs++
 	l.opts.Logger.Debug("raft log segment removed", "file", path)
 	return l.syncDir(l.dir)
 }

@@ -1,11 +1,5 @@
 package raftlog
 
-// counters count events since Open.
-type counters struct {
-	batches, records, syncs, writtenBytes     int64
-	movedRecords, movedBytes, removedSegments int64
-}
-
 // Stats are sizes of a log, and counts since Open.
 type Stats struct {
 	Segments      int
@@ -32,14 +26,10 @@ type Stats struct {
 
 // Stats returns the current values. It iterates over all segments.
 func (l *Log) Stats() Stats {
-	s := Stats{
-		Segments: len(l.segments), SpareSegments: len(l.spares), Replicas: len(l.replicas),
-		Tombstones: len(l.tombstones),
-		DiskBytes:  int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes,
-		Batches:    l.counters.batches, Records: l.counters.records, Syncs: l.counters.syncs,
-		WrittenBytes: l.counters.writtenBytes, MovedRecords: l.counters.movedRecords,
-		MovedBytes: l.counters.movedBytes, RemovedSegments: l.counters.removedSegments,
-	}
+	s := l.counters
+	s.Segments, s.SpareSegments = len(l.segments), len(l.spares)
+	s.Replicas, s.Tombstones = len(l.replicas), len(l.tombstones)
+	s.DiskBytes = int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes
 	for i := range l.segments {
 		s.DiskBytes += l.segments[i].size
 		s.LiveBytes += l.segments[i].live

@@ -107,7 +107,7 @@ func (l *Log) moveOldest() error {
 	}
 	left := l.segmentOf(location{segment: uint32(source.id)}).live
 	invariant.Check(left == 0, "raft log: %d live bytes left in segment %d after moving", left, source.id)
-	l.counters.movedBytes += source.live
+	l.counters.MovedBytes += source.live
 	return nil
 }
 
@@ -267,7 +267,7 @@ func (m *mover) reserve(size int) error {
 		m.started = true
 	}
 	m.room -= size
-	m.log.counters.movedRecords++
+	m.log.counters.MovedRecords++
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // tableSuffix is the suffix of files that never change once they are written.
@@ -35,12 +37,7 @@ func Clone(from, to string) error {
 			return fmt.Errorf("clone state engine: %w", err)
 		}
 	}
-	dir, err := fs.OpenDir(to)
-	if err != nil {
-		return fmt.Errorf("clone state engine: %w", err)
-	}
-	defer dir.Close()
-	if err := dir.Sync(); err != nil {
+	if err := disk.SyncDir(to); err != nil {
 		return fmt.Errorf("clone state engine: sync %s: %w", to, err)
 	}
 	return nil
