@@ -55,7 +55,8 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 		defer a.count.Add(-1)
 		sum, err := a.checksum(&audit)
 		if err != nil {
-			a.log.Warn("an audit goes on without this replica", "shard", uint64(audit.Shard), "error", err)
+			a.log.Warn("cannot compute an audit checksum: the audit skips this replica",
+				"shard", uint64(audit.Shard), "error", err)
 			return
 		}
 		a.stats.states.Add(1)
@@ -84,7 +85,7 @@ func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	}
 	sum, at, err := snapshot.Checksum(reader, audit.Shard)
 	if err == nil && at != audit.Index {
-		err = fmt.Errorf("the state is that of index %d, not %d", at, audit.Index)
+		err = fmt.Errorf("the replica is at index %d, expected %d", at, audit.Index)
 	}
 	return sum, err
 }
@@ -98,8 +99,7 @@ func (a *auditor) reportVerdict(v *replica.Verdict) {
 	}
 	if v.Undecided {
 		a.stats.undecided.Add(1)
-		log.Error("NO MAJORITY of the replicas agrees on the state of the shard: nothing is touched; see "+
-			"docs/recovery.md",
+		log.Error("NO MAJORITY of the replicas has the same checksum; none is rebuilt: see docs/recovery.md",
 			"checksums", v.Sums)
 	}
 	if v.Complete && len(v.Differ) == 0 && !v.Undecided {

@@ -50,17 +50,15 @@ func (n *Node) logTask(e *machine.Task) {
 		switch err := call.Reply.Err; {
 		case len(e.Changes) == 0 && err == nil:
 		case len(e.Changes) == 0 && internode.IsAudit(&call.Operation):
-			n.cfg.Logger.Warn("an audit did not begin", "shard", call.Operation.Shard(), "error", err)
+			n.cfg.Logger.Warn("cannot start an audit; retrying", "shard", call.Operation.Shard(), "error", err)
 		case len(e.Changes) == 0:
-			n.cfg.Logger.Debug("ask a shard's leader how far it is", "shard", call.Operation.Shard(), "error", err)
+			n.cfg.Logger.Debug("cannot query a shard's leader", "shard", call.Operation.Shard(), "error", err)
 		case err != nil && placement.IsOvertaken(err):
-			n.cfg.Logger.Debug("a step of a change of the cluster came too late",
-				"step", e.Changes[i].String(), "error", err)
+			n.cfg.Logger.Debug("a controller step was superseded", "step", e.Changes[i].String(), "error", err)
 		case err != nil:
-			n.cfg.Logger.Warn("a step of a change of the cluster failed: it is tried again",
-				"step", e.Changes[i].String(), "error", err)
+			n.cfg.Logger.Warn("a controller step failed; retrying", "step", e.Changes[i].String(), "error", err)
 		default:
-			n.cfg.Logger.Debug("the cluster changes", "step", e.Changes[i].String())
+			n.cfg.Logger.Debug("controller step committed", "step", e.Changes[i].String())
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err er
 			return nil, fmt.Errorf("open the raft log: %w", err)
 		}
 		if recovered.TornBytes > 0 {
-			n.cfg.Logger.Info("cut an unfinished write from the end of the raft log",
+			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)
 		}
 		var w *logWriter

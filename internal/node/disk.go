@@ -37,7 +37,7 @@ func (n *Node) watchDisk() {
 	for clock.SleepUnless(n.group.Stopped(), diskInterval) {
 		free, total, err := disk.Space(n.dir.Path())
 		if err != nil {
-			n.cfg.Logger.Warn("read free disk space", "error", err)
+			n.cfg.Logger.Warn("cannot read the free disk space: check the data directory", "error", err)
 		} else if n.judgeSpace(free, total) {
 			n.machine.GossipSoon()
 		}
@@ -58,12 +58,10 @@ func (n *Node) judgeSpace(free, total uint64) (changed bool) {
 		return false
 	}
 	if full {
-		n.cfg.Logger.Error(
-			"the disk is nearly full: nodes with room take over what this one leads, and writes are refused where "+
-				"none has",
+		n.cfg.Logger.Error("the disk is nearly full: free space; shards that no other node can lead reject writes",
 			"freeBytes", free, "lowWaterBytes", low)
 	} else {
-		n.cfg.Logger.Info("the disk has room again: writes are accepted", "freeBytes", free)
+		n.cfg.Logger.Info("the disk has free space again: writes are accepted", "freeBytes", free)
 	}
 	return true
 }

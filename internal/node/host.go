@@ -133,7 +133,7 @@ func (h host) Judged(v liveness.Verdict) {
 	if v.Suspect {
 		h.logSilence(v.Node)
 	} else {
-		h.cfg.Logger.Info("a node answers again", "node", v.Node)
+		h.cfg.Logger.Info("a node is reachable again", "node", v.Node)
 	}
 }
 

@@ -68,7 +68,7 @@ func TestJoin(t *testing.T) {
 	stranger.start(0)
 	select {
 	case err := <-stranger.nodes[0].Failed():
-		if !strings.Contains(err.Error(), "leave --join out") {
+		if !strings.Contains(err.Error(), "remove --join") {
 			t.Errorf("a member of another cluster: got %v", err)
 		}
 	case <-time.After(patience):

@@ -36,10 +36,9 @@ func (n *Node) logSilence(id katakv.NodeID) {
 	switch gossip := n.machine.LastGossip(id); {
 	case !known: // it was removed
 	case gossip != nil && gossip.Stopping:
-		n.cfg.Logger.Info("a node has stopped, as it said that it would", "node", id)
+		n.cfg.Logger.Info("a node has shut down gracefully", "node", id)
 	default:
-		n.cfg.Logger.Warn("a node does not answer: what it leads gets other leaders. See whether it runs and can be "+
-			"reached",
+		n.cfg.Logger.Warn("a node is unreachable, and its shards fail over: check its process and network",
 			"node", id, "address", address)
 	}
 }
@@ -65,7 +64,7 @@ func (n *Node) logReadiness() {
 		err := health.Problem()
 		switch {
 		case err == nil && (warned || !served):
-			n.cfg.Logger.Info("every shard has a leader: the cluster serves")
+			n.cfg.Logger.Info("every shard has a leader: the cluster is available")
 			served, warned = true, false
 		case err != nil && !warned && now-since > outageTimeout:
 			n.warnOfOutage(err)
@@ -81,11 +80,9 @@ func (n *Node) logReadiness() {
 func (n *Node) warnOfOutage(err error) {
 	missing, heard := n.Directory.Unheard()
 	if len(heard)+1 > len(missing) {
-		n.cfg.Logger.Warn("some keys can be neither read nor written: start the nodes that do not answer",
-			"error", err, "nodes", missing)
+		n.cfg.Logger.Warn("some shards are unavailable: start the unreachable nodes", "error", err, "nodes", missing)
 		return
 	}
-	n.cfg.Logger.Warn("the cluster cannot serve, since most of its nodes do not answer: start them. If their "+
-		"addresses have changed, start this node again with --join HOST:PORT, the new peer address of one of them",
-		"nodes", missing)
+	n.cfg.Logger.Warn("the cluster has no quorum: start the unreachable nodes. If their addresses have changed, "+
+		"restart this node with --join HOST:PORT, the new peer address of one of them", "nodes", missing)
 }

@@ -187,7 +187,7 @@ func (l *coreLoop) Measure(m *kv.Measure) {
 		switch {
 		case n.ctx.Err() != nil:
 		case err != nil:
-			n.Fail(fmt.Errorf("count what the databases of %v hold: %w", m.Shard, err))
+			n.Fail(fmt.Errorf("measure the database sizes of %v: %w", m.Shard, err))
 		default:
 			l.Put(machine.Event{Do: func(c *core.Core) error { c.Measured(measured); return nil }})
 		}
@@ -208,7 +208,7 @@ func (n *Node) rejectStopped(requests []*replica.Request) {
 	completions := make([]replica.Completion, len(requests))
 	for i, r := range requests {
 		completions[i] = replica.Completion{
-			Request: r, Err: katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another"),
+			Request: r, Err: katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: retry on another node"),
 		}
 	}
 	n.coreAnswered(completions)
@@ -235,8 +235,8 @@ func (n *Node) explainPanic(cause any) error {
 	if contradiction.Forgotten {
 		return n.dir.Outdate(contradiction.Error(), true)
 	}
-	return fmt.Errorf("the other nodes have gone on without writes that were acknowledged and that %s still "+
-		"holds (%w): one of them must have been started from an old copy of its data directory. Keep this "+
-		"directory: nobody else may have those writes, and 'katakv recover' can go on from it. To go on "+
-		"without them, %s", n.dir.Path(), contradiction, katakv.RejoinAdvice)
+	return fmt.Errorf("the other nodes have lost acknowledged writes that %s still has (%w): one of them was started "+
+		"from an old copy of its data directory. Keep this directory: it may be the only copy of those writes, and "+
+		"'katakv recover' can restore the cluster from it. To discard them, %s",
+		n.dir.Path(), contradiction, katakv.RejoinAdvice)
 }

@@ -35,7 +35,7 @@ func TestOldCopyThatShowsLate(t *testing.T) {
 	c.write(victim, "new", 5)
 
 	c.start(witness)
-	want := []string{path + " is an old copy of this node's data directory", "node n2 has seen start 2 of node n3", "or refused as well"}
+	want := []string{path + " is an old copy of this node's data directory", "node n2 has seen start 2 of node n3", "or also rejected"}
 	select {
 	case err := <-c.nodes[victim].Failed():
 		for _, words := range want {

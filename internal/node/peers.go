@@ -73,7 +73,7 @@ func (h host) Adopt(encoded []byte) {
 	clusterMap, err := placement.Decode(encoded)
 	if err != nil {
 		if !h.Directory.StopIfOutdated(err) {
-			h.cfg.Logger.Error("ignored a cluster map that cannot be understood", "error", err)
+			h.cfg.Logger.Error("ignored a cluster map that cannot be decoded: check the nodes' versions", "error", err)
 		}
 		return
 	}
@@ -94,9 +94,7 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	}
 	if err := n.dir.SetMap(clusterMap); err != nil {
 		// A start with an older map would miss the replicas that this one no longer names.
-		n.cfg.Logger.Warn("could not write the new cluster map, and goes on with the old one: it is tried again; "+
-			"look at the disk",
-			"error", err)
+		n.cfg.Logger.Warn("could not write the new cluster map; retrying: check the disk", "error", err)
 		n.group.After(adoptInterval, func() { n.adopt(clusterMap) })
 		return
 	}

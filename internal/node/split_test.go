@@ -74,7 +74,7 @@ func TestLostStateIsRefused(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(c.cfgs[0].Dir, "state")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.open(0); err == nil || !strings.Contains(err.Error(), "no state engine") {
+	if _, err := c.open(0); err == nil || !strings.Contains(err.Error(), "is missing: the data directory is damaged") {
 		t.Errorf("got %v, want that the state is gone", err)
 	}
 }

@@ -136,7 +136,7 @@ func (n *Node) measure() {
 	for turn := 0; ; turn++ {
 		if turn%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
-				n.cfg.Logger.Warn("measure this node's replicas", "error", err)
+				n.cfg.Logger.Warn("cannot measure replica sizes; retrying", "error", err)
 			} else {
 				n.survey.counted.Store(&replicas)
 				now.Usages = meter.Step(replicas)

@@ -195,7 +195,7 @@ func TestDeletedLog(t *testing.T) {
 	if err := os.Rename(log, away); err != nil {
 		t.Fatal(err)
 	}
-	harness.WantFailure(t, 1, "log-0 is gone or empty", victim.Args()...)
+	harness.WantFailure(t, 1, "log-0 is missing or empty", victim.Args()...)
 	if err := os.Rename(away, log); err != nil {
 		t.Fatal(err)
 	}

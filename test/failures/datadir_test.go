@@ -41,21 +41,21 @@ func TestDamagedDirectories(t *testing.T) {
 				}
 			})
 		}, nil, append([]string{
-			"is an old copy of this node's data directory", "has seen start 2 of node n3", "if the latest one is still there, put that back",
+			"is an old copy of this node's data directory", "has seen start 2 of node n3", "restore the latest directory if it still exists",
 		}, rejoin...)},
 		{
 			"a copy of another node", func(t *testing.T, path string) { replaceBy(copyOfRunning(t, other))(t, path) }, nil,
-			[]string{"node n1 runs already, at " + other.Peer, "must not run beside it at " + victim.Peer, "delete the copy"},
+			[]string{"node n1 is already running at " + other.Peer, "started at " + victim.Peer, "delete the copy"},
 		},
-		{"no IDENTITY", without("IDENTITY"), nil, append([]string{"put that file back, or"}, rejoin...)},
+		{"no IDENTITY", without("IDENTITY"), nil, append([]string{"restore that file, or"}, rejoin...)},
 		{"no MAP", without("MAP"), nil, rejoin},
-		{"no log", without("log-0"), nil, append([]string{"put it back, or"}, rejoin...)},
+		{"no log", without("log-0"), nil, append([]string{"restore it, or"}, rejoin...)},
 		{"no state", without("state"), nil, rejoin},
 		{"a read-only directory", readOnly, nil, []string{"make it writable for the user who runs katakv, or choose another --data"}},
 		{
 			"another cluster's", anotherCluster,
 			[]string{"--join", other.Peer},
-			[]string{"belongs to cluster", "join it with an empty directory, or leave --join out"},
+			[]string{"belongs to cluster", "join with an empty directory, or remove --join"},
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -83,7 +83,7 @@ func TestDamagedDirectories(t *testing.T) {
 	startAgain(t, c, victim)
 	harness.ReadAll(t, victim.Plain, "later ")
 	beside := harness.ServeArgs(copyOfRunning(t, victim))
-	wantComplaint(t, beside, "node n3 runs already, at "+victim.Peer, "which must not run beside it at 127.0.0.1:", "delete the copy")
+	wantComplaint(t, beside, "node n3 is already running at "+victim.Peer, "started at 127.0.0.1:", "delete the copy")
 	wantComplaint(t, beside, "is an old copy", "node n3 ran at "+victim.Peer+" when this copy was started")
 	harness.ReadAll(t, victim.Plain, "later ")
 	terminate(t, victim)
@@ -103,7 +103,7 @@ func TestDamagedDirectories(t *testing.T) {
 	terminate(t, victim)
 	rename(t, victim.Data, victim.Data+".latest")
 	rename(t, snapshot, victim.Data)
-	void := append([]string{"is an old copy of this node's data directory", "or refused as well"}, rejoin...)
+	void := append([]string{"is an old copy of this node's data directory", "or also rejected"}, rejoin...)
 	wantComplaint(t, victim.Args(), append(void, "the leader knows that it had entry")...)
 	wantComplaint(t, victim.Args(), void...)
 	harness.ReadAll(t, other.Plain, "last ")

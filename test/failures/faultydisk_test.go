@@ -123,7 +123,7 @@ func TestFaultyDisk(t *testing.T) {
 	})
 	t.Logf("acknowledged %d writes; the disk: %+v; the node's last words: %s", len(written.acked), disk.Counters(), lastLine(faulty))
 	for range 2 {
-		harness.WantFailure(t, 1, "on a sound disk, let the node rejoin the cluster as a new one: move its data directory away", faulty.Args()...)
+		harness.WantFailure(t, 1, "on a healthy disk, let the node rejoin the cluster as a new one: move its data directory away", faulty.Args()...)
 	}
 	if err := os.Remove(filepath.Join(faulty.Data, "FAILED")); err != nil {
 		t.Fatal(err)

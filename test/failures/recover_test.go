@@ -93,7 +93,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	}
 	select {
 	case <-late.Done():
-		harness.WantTold(t, "the late node", late.LogTail(), "was recovered from its survivors")
+		harness.WantTold(t, "the late node", late.LogTail(), "was recovered from quorum loss")
 	case <-time.After(harness.Patience):
 		t.Error("a node of the lost cluster goes on")
 	}

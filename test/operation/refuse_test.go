@@ -60,7 +60,7 @@ func TestForeignDataDirectory(t *testing.T) {
 	if err := os.WriteFile(photo, []byte("sea"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	harness.WantFailure(t, 1, "it is not KataKV's", harness.ServeArgs(dir)...)
+	harness.WantFailure(t, 1, "KataKV did not create it", harness.ServeArgs(dir)...)
 	if data, err := os.ReadFile(photo); err != nil || string(data) != "sea" {
 		t.Errorf("the file there is %q now (%v)", data, err)
 	}

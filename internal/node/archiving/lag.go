@@ -14,7 +14,7 @@ import (
 const archiveTryTimeout = 8 * time.Second
 
 // archiveBegins is the problem of an archive of which a node has just heard.
-const archiveBegins = "it begins to write the archive"
+const archiveBegins = "archiving is starting"
 
 // archiveLag is what the archive lacks of the shards that a node leads.
 type archiveLag struct {

@@ -85,8 +85,7 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 		err = s.archive.PruneCuts(ctx, clock.Wall().Add(-keep))
 	}
 	if err != nil && !s.failing && ctx.Err() == nil {
-		s.service.cfg.Logger.Warn("moments to which the cluster can be restored are not archived: this is tried again",
-			"error", err)
+		s.service.cfg.Logger.Warn("cannot archive restore points; retrying: check the object store", "error", err)
 	}
 	s.failing = err != nil
 }

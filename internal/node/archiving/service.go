@@ -113,7 +113,7 @@ func (s *Service) writeTo(ctx context.Context, url string) {
 		store, err = location.Open()
 	}
 	if err != nil {
-		s.cfg.Logger.Error("this node cannot write the archive", "error", err)
+		s.cfg.Logger.Error("this node cannot write the archive: check its URL and credentials", "error", err)
 		return
 	}
 	a := archive.New(store, s.cfg.Host.Topology().Map.Cluster, s.cfg.Keys)

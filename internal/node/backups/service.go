@@ -34,7 +34,7 @@ const (
 var (
 	errBackups = katakv.Errorf(katakv.CodeTryAgain,
 		"this node is sending %d backups or exports already: try again when one is done", maxBackups)
-	errNodeStops = katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: ask another")
+	errNodeStops = katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: retry on another node")
 )
 
 // Host is the local node.
@@ -151,7 +151,7 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 		shard := t.Map.Shard(id)
 		if shard == nil || shard.Slots == nil || !slices.ContainsFunc(shard.Replicas, usable) {
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
-				"this node has no replica of %v that counts: look at the cluster again", id)
+				"this node has no replica of %v, or it is quarantined: retry with the current cluster map", id)
 		}
 		reads[i] = internode.HoldsKeys(0, shard.Slots.First) // any strong read returns the index of the shard
 	}
@@ -161,7 +161,8 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 		case calls[i].Reply.Err != nil:
 			return nil, calls[i].Reply.Err
 		case calls[i].Served.Shard != shards[i]:
-			return nil, katakv.Errorf(katakv.CodeTryAgain, "%v was split: look at the cluster again", shards[i])
+			return nil, katakv.Errorf(katakv.CodeTryAgain, "%v was split: retry with the current cluster map",
+				shards[i])
 		}
 	}
 	for began := clock.Monotonic(); ; {
@@ -176,7 +177,7 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 		}
 		if clock.Monotonic()-began > viewPatience {
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
-				"this node's replica of %v is behind its leader: ask that", *behind)
+				"this node's replica of %v is lagging: retry on its leader", *behind)
 		}
 		if clock.Sleep(ctx, viewInterval) != nil {
 			return nil, katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")

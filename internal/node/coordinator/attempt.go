@@ -317,9 +317,9 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 
 var (
 	errContended = katakv.Errorf(katakv.CodeTryAgain,
-		"other transactions have used the same keys all the time; nothing was changed: try again")
+		"the transaction kept conflicting with others; nothing was changed: try again")
 	errForgotten = katakv.Errorf(katakv.CodeUnknown,
-		"the shards were out of reach for long; the transaction may or may not take effect: read before you retry")
+		"the shards were unreachable; the transaction may or may not take effect: read before you retry")
 )
 
 // ErrLostReply is the error of a transaction that was committed, but whose replies are not known.

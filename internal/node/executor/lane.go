@@ -21,7 +21,7 @@ const (
 	keyGroups = 2
 )
 
-var errGone = katakv.Errorf(katakv.CodeClusterDown, "the client has gone; nothing was changed")
+var errGone = katakv.Errorf(katakv.CodeClusterDown, "the client has disconnected; nothing was changed")
 
 // Lane executes requests with common keys, one group at a time.
 type Lane struct {

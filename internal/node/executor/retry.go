@@ -15,7 +15,7 @@ import (
 const maxConflicts = 64
 
 var errContended = katakv.Errorf(katakv.CodeTryAgain,
-	"other clients have changed the same keys all the time; nothing was changed: try again")
+	"the command kept conflicting with other writes; nothing was changed: try again")
 
 // retry discards the attempt, and queues its remaining members for another one.
 func (l *Lane) retry() {

@@ -21,8 +21,8 @@ const (
 	swapReads = 256
 )
 
-var errSwapLarge = katakv.Errorf(katakv.CodeTooLarge, "SWAPDB copies the databases, and takes %d keys and %d MiB "+
-	"together at most; nothing was changed: let clients SELECT the other one", maxSwappedKeys, maxSwappedBytes>>20)
+var errSwapLarge = katakv.Errorf(katakv.CodeTooLarge, "SWAPDB copies the databases, and is limited to %d keys and %d "+
+	"MiB in total; nothing was changed: let clients SELECT the other one", maxSwappedKeys, maxSwappedBytes>>20)
 
 // swap holds the two databases of a SWAPDB. It needs every value whole, so it uses no workspace.
 type swap [2]databaseCopy

@@ -80,11 +80,11 @@ func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.Feed
 				clock.Monotonic()-failing >= feedPatience
 			if lasting && !warned && ctx.Err() == nil {
 				warned = true
-				log.Warn("a stream does not get the changes of keys: this is tried again", "error", err)
+				log.Warn("cannot append change events to a feed stream; retrying", "error", err)
 			}
 		} else {
 			if warned {
-				log.Info("the stream gets the changes of keys again")
+				log.Info("the feed stream receives change events again")
 			}
 			if failing, warned = 0, false; more {
 				continue

@@ -49,7 +49,7 @@ func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error
 		return c, x.cfg.Admit(ctx, &c)
 	})
 	if err == nil && result.Changed() && !loggedByAll(&c) {
-		x.cfg.Logger.Info("the cluster was changed as asked", "change", c.String())
+		x.cfg.Logger.Info("cluster change committed", "change", c.String())
 	}
 	return result, err
 }

@@ -23,13 +23,12 @@ func Log(log *slog.Logger, before, now *placement.Map) {
 			logState(log, was.State, node)
 		}
 		if node.State == placement.NodeDraining && before.HasReplicas(node.ID) && !now.HasReplicas(node.ID) {
-			log.Info("a node that was drained has no replicas any more: stop it, or remove it with 'katakv remove'",
-				"node", node.ID)
+			log.Info("a node is fully drained: stop it, or remove it with 'katakv remove'", "node", node.ID)
 		}
 	}
 	logAffinity(log, before, now)
 	if now.FeatureLevel != before.FeatureLevel {
-		log.Info("the feature level has risen: no node can return to an older program", "now", now.FeatureLevel)
+		log.Info("the feature level was raised: nodes can no longer be downgraded", "now", now.FeatureLevel)
 	}
 	for i := range now.Shards {
 		if s := &now.Shards[i]; s.Parent != 0 && before.Shard(s.ID) == nil {
@@ -46,7 +45,7 @@ func logAffinity(log *slog.Logger, before, now *placement.Map) {
 	switch preferred := now.Preferred(); preferred {
 	case before.Preferred():
 	case 0:
-		log.Info("leaders return to an even spread")
+		log.Info("leaders are rebalanced across all nodes")
 	default:
 		log.Info("leaders move to the node whose plain port receives most requests", "node", preferred)
 	}
@@ -64,7 +63,7 @@ func logState(log *slog.Logger, was placement.NodeState, node *placement.Node) {
 		log.Warn("a node is declared dead: its replicas are rebuilt on others. If its data is lost, remove it with "+
 			"'katakv remove'; else start it", "node", node.ID)
 	default:
-		log.Info("a node gets its share of the replicas again", "node", node.ID)
+		log.Info("a node is active again: replicas are rebalanced onto it", "node", node.ID)
 	}
 }
 

@@ -32,13 +32,13 @@ func TestChangesAreLogged(t *testing.T) {
 	}{
 		{placement.Change{AddNode: &placement.AddNode{Token: "t", Addresses: placement.Addresses{Peer: "kata-5:7100"}}}, `joined the cluster" node=n5 address=kata-5:7100`},
 		{placement.Change{SetNodeState: &placement.SetNodeState{ID: 5, State: placement.NodeDraining}}, `level=INFO msg="a node is being drained: its replicas move to others" node=n5`},
-		{placement.Change{SetNodeState: &placement.SetNodeState{ID: 5}}, `its share of the replicas again" node=n5`},
+		{placement.Change{SetNodeState: &placement.SetNodeState{ID: 5}}, `replicas are rebalanced onto it" node=n5`},
 		{placement.Change{SetNodeState: &placement.SetNodeState{ID: 5, State: placement.NodeDead}}, `level=WARN msg="a node is declared dead`},
 		{placement.Change{RemoveNode: &placement.RemoveNode{ID: 5}}, `removed from the cluster" node=n5`},
 		{placement.Change{SplitShard: &placement.SplitShard{Shard: 2, At: m.Shard(2).Slots.Last}}, `a shard was split" shard=s2 new=s5 slots=`},
 		{placement.Change{BeginMove: &placement.BeginMove{Shard: 1, Source: m.Shard(1).Leader, Target: free}}, ""},
 		{placement.Change{SetHold: &placement.SetHold{Hold: true}}, ""},
-		{placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: 1}}, `the feature level has risen: no node can return to an older program" now=1`},
+		{placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: 1}}, `the feature level was raised: nodes can no longer be downgraded" now=1`},
 	} {
 		next, err := m.Apply(tt.change)
 		if err != nil {

@@ -19,9 +19,9 @@ func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 	for {
 		// Nodes that nobody hears cannot commit a write alone, and get the map as soon as they are heard again.
 		if !x.AwaitKnown(ctx, epoch, x.silentToAll) {
-			return katakv.Errorf(katakv.CodeUnknown, "the cluster is being closed for writes, but nodes %v do "+
-				"not have the new cluster map yet, and may still take some: ask for it again, and stop them if "+
-				"their disks hang", x.NodesBehind(epoch, x.silentToAll()))
+			return katakv.Errorf(katakv.CodeUnknown, "read-only mode is committed, but nodes %v have not confirmed "+
+				"it and may still accept writes: retry, and stop them if their disks hang",
+				x.NodesBehind(epoch, x.silentToAll()))
 		}
 		// Each leader confirms that it leads, applies what it has accepted, and ends the transactions whose parts are
 		// logged. So nothing that a silent node has accepted as an earlier leader can be committed later.

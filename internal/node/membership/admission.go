@@ -47,8 +47,8 @@ type Admission struct {
 func (a *Admission) Load() {
 	last, err := a.cfg.Dir.Peers()
 	if err != nil {
-		a.cfg.Logger.Warn("the starts of other nodes are forgotten: should one come back with an old copy of its "+
-			"data, this node does not notice", "error", err)
+		a.cfg.Logger.Warn("cannot read the peers' start history, so stale copies of their data directories may go "+
+			"undetected: check this node's disk", "error", err)
 	}
 	a.mu.last = last
 }
@@ -73,14 +73,14 @@ func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, o
 	last := a.lastStart(hello.From)
 	if !last.KnownTo(hello.Boot, hello.Marks) {
 		where, _ := a.directory.Resolve(hello.From)
-		return fmt.Sprintf("node %v has seen start %d of node %v, at %s, of which this copy knows nothing",
+		return fmt.Sprintf("node %v has seen start %d of node %v, at %s, which is missing from this copy",
 			a.cfg.Transport.Identity().Self, last.Boot, hello.From, where), true
 	}
 	if !speaks || last == next {
 		return "", false
 	}
 	if err := a.remember(hello.From, next); err != nil {
-		return fmt.Sprintf("this node cannot remember that it has heard node %v: %v", hello.From, err), false
+		return fmt.Sprintf("cannot record the start of node %v on disk: %v", hello.From, err), false
 	}
 	return "", false
 }
@@ -189,8 +189,8 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 		// The other node continues. The mark keeps this directory from being used once that node has stopped. If the
 		// mark cannot be written, this start fails all the same.
 		_ = a.cfg.Dir.Outdate(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
-		return fmt.Errorf("node %v runs already, at %s, and %s is a copy of its data directory, which must not run "+
-			"beside it at %s: delete the copy; to add a node, start it with an empty directory and --join %s",
+		return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at %s: "+
+			"delete the copy; to add a node, start it with an empty directory and --join %s",
 			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)
 	}
 	return nil

@@ -39,7 +39,7 @@ func (j *Joiner) Admin(request wire.Message) wire.Message {
 	case *wire.JoinRequest:
 		return j.acceptJoin(req)
 	default:
-		return &wire.AdminError{Error: fmt.Sprintf("%T is not a request that administrators make", request)}
+		return &wire.AdminError{Error: fmt.Sprintf("unsupported admin request %T", request)}
 	}
 }
 

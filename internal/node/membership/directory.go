@@ -178,7 +178,7 @@ func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeSta
 	}
 	status, ok := answer.(*wire.NodeStatus)
 	if !ok {
-		return nil, fmt.Errorf("ask node at %s: it answered %T", address, answer)
+		return nil, fmt.Errorf("query node at %s: unexpected response %T", address, answer)
 	}
 	if len(status.Map) > 0 {
 		d.cfg.Host.Adopt(status.Map)
@@ -199,7 +199,7 @@ func (d *Directory) NoteAddress(id katakv.NodeID, peer string) {
 	if before, _ := d.moved.Swap(id, peer); before == any(peer) {
 		return // another goroutine has recorded it already
 	}
-	d.cfg.Logger.Info("a node has another address than before", "node", id, "address", peer, "before", here)
+	d.cfg.Logger.Info("a node's peer address has changed", "node", id, "address", peer, "before", here)
 	d.cfg.Transport.Refresh(id)
 }
 

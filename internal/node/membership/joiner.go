@@ -100,7 +100,7 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 	reply, ok := answer.(*wire.JoinReply)
 	switch {
 	case !ok:
-		return false, fmt.Errorf("it answered %T", answer)
+		return false, fmt.Errorf("unexpected response %T", answer)
 	case reply.Error != "":
 		return reply.Again, errors.New(reply.Error)
 	}
@@ -109,7 +109,7 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 		return false, err
 	}
 	if member := clusterMap.Node(reply.Node); member == nil || member.Token != token {
-		return false, fmt.Errorf("it answered with a map in which node %v is another one", reply.Node)
+		return false, fmt.Errorf("the returned cluster map assigns id %v to another node", reply.Node)
 	}
 	return false, j.becomeMember(reply.Node, clusterMap)
 }
@@ -165,9 +165,8 @@ func (j *Joiner) checkJoined() {
 		status, err := j.directory.identify(ctx, address)
 		cancel()
 		if err == nil && status.Active && status.Cluster != id.Cluster {
-			j.cfg.Host.Fail(fmt.Errorf(
-				"data directory %s is that of node %v of cluster %v, and the node at %s belongs to cluster %v: join "+
-					"it with an empty directory, or leave --join out",
+			j.cfg.Host.Fail(fmt.Errorf("data directory %s belongs to node %v of cluster %v, but the node at %s "+
+				"belongs to cluster %v: join with an empty directory, or remove --join",
 				j.cfg.Dir.Path(), id.Node, id.Cluster, address, status.Cluster))
 			return
 		}
@@ -210,7 +209,7 @@ func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	m = j.cfg.Host.Topology().Map
 	added := m.NodeByToken(req.Token)
 	if added == nil {
-		return &wire.JoinReply{Error: "this node has not heard of the new map yet", Again: true}
+		return &wire.JoinReply{Error: "the member has not received the new cluster map yet", Again: true}
 	}
 	return &wire.JoinReply{Node: added.ID, Map: m.Encode()}
 }
@@ -237,7 +236,7 @@ func (j *Joiner) Announce() {
 		}
 		if coded, ok := errors.AsType[*katakv.Error](err); ok && coded.Code == katakv.CodeInvalid && !refused {
 			refused = true // other errors end once there is a majority
-			j.cfg.Logger.Warn("the cluster refused the new addresses of this node: clients are sent to the old ones",
+			j.cfg.Logger.Warn("the cluster rejected this node's new addresses, so clients get the old ones: fix them",
 				"error", err)
 		}
 		if clock.Sleep(j.ctx, announceInterval) != nil {

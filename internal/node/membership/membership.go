@@ -64,9 +64,8 @@ type RemovedError struct {
 
 // Error also says how the computer can take part again.
 func (e *RemovedError) Error() string {
-	return fmt.Sprintf("node %v was removed from cluster %v, which holds nothing that is only here: to take part "+
-		"again, as a new node, move %s away and start with --join HOST:PORT, the peer address of a member",
-		e.Node, e.Cluster, e.Dir)
+	return fmt.Sprintf("node %v was removed from cluster %v, and its data is on other nodes: to rejoin as a new "+
+		"node, move %s away and start with --join HOST:PORT, the peer address of a member", e.Node, e.Cluster, e.Dir)
 }
 
 // Check returns a RemovedError if the node is not in the map.
@@ -80,7 +79,7 @@ func Check(m *placement.Map, self katakv.NodeID, dir string) error {
 // RecoveredError returns the error for a node whose cluster has lost most of its disks and was recovered from the
 // others as a new cluster. The node must stop: with others like it, it could form the old cluster again.
 func RecoveredError(m *placement.Map, self katakv.NodeID, dir string) error {
-	return fmt.Errorf("cluster %v was recovered from its survivors and goes on as cluster %v, without what node %v "+
-		"holds: if the recovery's plan names this node, run 'katakv recover apply' on %s; else move that away and "+
+	return fmt.Errorf("cluster %v was recovered from quorum loss as cluster %v, without the data of node %v: if the "+
+		"recovery plan names this node, run 'katakv recover apply' on %s; otherwise move that directory away and "+
 		"start with --join HOST:PORT, the peer address of a member", m.Continues, m.Cluster, self, dir)
 }

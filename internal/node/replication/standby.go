@@ -84,7 +84,7 @@ func (s *Standby) BetweenCuts(ctx context.Context, point cuts.Cut) bool {
 }
 
 var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
-	"the cluster follows no other one, but does not take writes yet: use 'katakv set follow=none' again")
+	"the promotion is incomplete, and the cluster is still read-only: run 'katakv set follow=none' again")
 
 // Promote completes the promotion that the map of an epoch has begun, and opens the cluster for writes. It
 // continues if the client goes away.

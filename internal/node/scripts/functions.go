@@ -34,7 +34,7 @@ func (c *Cache) findFunction(ctx context.Context, name string) ([]byte, *katakv.
 		return c.host.Ask(ctx, op)[0].Reply
 	})
 	if err != nil {
-		return nil, katakv.Errorf(err.Code, "read the libraries of functions: %s", err.Message)
+		return nil, katakv.Errorf(err.Code, "read function libraries: %s", err.Message)
 	}
 	if library := libraries.Function(name); library != nil {
 		return library.Call(name), nil

@@ -77,7 +77,7 @@ func (r *Receiver) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	select {
 	case in.chunks <- c:
 	default:
-		r.log.Warn("peer sends more of a snapshot than its window", "node", uint64(from))
+		r.log.Warn("aborted a snapshot: its sender exceeded the flow control window", "node", uint64(from))
 		r.end(in)
 	}
 }
@@ -137,7 +137,7 @@ func (r *Receiver) stage(in *incoming) {
 	err := r.fill(in, &staged)
 	r.end(in)
 	if err != nil {
-		r.log.Warn("snapshot was not received", "node", uint64(in.key.from), "error", err)
+		r.log.Warn("cannot receive a snapshot; the leader will retry", "node", uint64(in.key.from), "error", err)
 		r.answer(in.key, &wire.SnapshotAck{Done: true, Error: err.Error()})
 		return
 	}

@@ -100,7 +100,7 @@ func (s *Sender) Start(c machine.Core, send core.SnapshotSend) {
 		err = errors.Join(err, send.View.Close())
 		s.forget(o)
 		if err != nil {
-			s.log.Warn("snapshot was not sent",
+			s.log.Warn("cannot send a snapshot; retrying",
 				"shard", uint64(send.Shard), "to", uint64(send.To), "error", err)
 		}
 		machine.Sent(c, &send, err == nil)
@@ -204,7 +204,7 @@ func (s *Sender) push(o *outgoing, chunk *wire.SnapshotChunk) error {
 	}
 	for waited := time.Duration(0); !s.host.Send(o.to, chunk); waited += snapshotRetry {
 		if waited >= snapshotTimeout {
-			return errors.New("no room to send for too long")
+			return errors.New("timed out on a full send queue")
 		}
 		if !clock.SleepUnless(s.group.Stopped(), snapshotRetry) {
 			return group.ErrStopping

@@ -129,7 +129,7 @@ func permissionAdvice(err error) string {
 func (d *Dir) check() error {
 	err := d.readIdentity()
 	if err == nil && d.identity.Stage == recovering { // before the marker, which the recovery may not have moved yet
-		return fmt.Errorf("the recovery of data directory %s was cut short: run 'katakv recover apply' again", d.path)
+		return fmt.Errorf("recovery of data directory %s was interrupted: run 'katakv recover apply' again", d.path)
 	}
 	if failed := d.checkMarker(); failed != nil {
 		return failed
@@ -150,9 +150,8 @@ func (d *Dir) check() error {
 func (d *Dir) checkLogs() error {
 	missing, err := d.missingLog()
 	if missing != "" {
-		return fmt.Errorf(
-			"%s is gone or empty: it held writes and votes of this node, and is no log file to be cleared: "+
-				"put it back, or %s", missing, katakv.RejoinAdvice)
+		return fmt.Errorf("%s is missing or empty: it is the Raft log, with this node's writes and votes: restore "+
+			"it, or %s", missing, katakv.RejoinAdvice)
 	}
 	return err
 }
@@ -203,7 +202,7 @@ func (d *Dir) readIdentity() error {
 		return fmt.Errorf("data directory %s %w", d.path, err)
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged (%w), so nobody knows which node this is: %s",
+		return fmt.Errorf("%s is damaged (%w), so the node's identity is unknown: %s",
 			d.file(identityName), err, katakv.RejoinAdvice)
 	}
 	d.identity = id
@@ -220,8 +219,8 @@ func (d *Dir) checkMarker() error {
 	if why, old := strings.CutPrefix(reason, oldCopyPrefix); old {
 		return d.outdatedError(why)
 	}
-	return fmt.Errorf("this node stopped because its disk failed (%s), so what %s holds can no longer be "+
-		"trusted: on a sound disk, %s", reason, d.path, katakv.RejoinAdvice)
+	return fmt.Errorf("this node stopped because its disk failed (%s), so the data in %s can no longer be trusted: "+
+		"on a healthy disk, %s", reason, d.path, katakv.RejoinAdvice)
 }
 
 // marker returns whether FAILED exists, and the reason in it.
@@ -234,7 +233,7 @@ func (d *Dir) marker() (reason string, failed bool) {
 	if err != nil {
 		reason = err.Error()
 	} else if reason == "" {
-		reason = "it did not keep the reason either"
+		reason = "no reason was recorded"
 	}
 	return reason, true
 }
@@ -253,12 +252,11 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		case name == joinName, name == joinName+temporarySuffix:
 		case bootstrapStarted && slices.Contains(initialNames, name):
 		case isDataFile(name):
-			return fmt.Errorf(
-				"data directory %s holds %q and no valid %s, so nobody knows which node it was: put that "+
-					"file back, or %s", d.path, name, identityName, katakv.RejoinAdvice)
+			return fmt.Errorf("data directory %s contains %q but no valid %s, so the node's identity is unknown: "+
+				"restore that file, or %s", d.path, name, identityName, katakv.RejoinAdvice)
 		default:
-			return fmt.Errorf("data directory %s holds %q and no %s: it is not KataKV's; choose an empty one",
-				d.path, name, identityName)
+			return fmt.Errorf("data directory %s contains %q but no %s, so KataKV did not create it: choose an empty "+
+				"one", d.path, name, identityName)
 		}
 	}
 	return nil
@@ -293,7 +291,7 @@ func (d *Dir) Identity() Identity { return d.identity }
 // SetIdentity sets a later stage, a restart treats the directory as empty.
 func (d *Dir) Prepare(id Identity) error {
 	if !d.identity.Empty() {
-		return fmt.Errorf("data directory %s is that of node %v already", d.path, d.identity.Node)
+		return fmt.Errorf("data directory %s already belongs to node %v", d.path, d.identity.Node)
 	}
 	id.Stage = preparing
 	if _, err := d.writeIdentity(id); err != nil {
@@ -301,7 +299,7 @@ func (d *Dir) Prepare(id Identity) error {
 	}
 	for _, name := range initialNames {
 		if err := os.RemoveAll(d.file(name)); err != nil {
-			return fmt.Errorf("remove what an unfinished bootstrap left: %w", err)
+			return fmt.Errorf("clean up an interrupted bootstrap: %w", err)
 		}
 	}
 	return d.syncDir(d.path)
@@ -376,7 +374,7 @@ func (d *Dir) Fail(reason error) error {
 	}
 	_, err = fmt.Fprintln(f, reason)
 	if err := errors.Join(err, d.sync(f), f.Close(), d.syncDir(d.path)); err != nil {
-		return fmt.Errorf("mark data directory as failed: %s is there, but not surely on the disk: %w", f.Name(), err)
+		return fmt.Errorf("mark data directory as failed: %s may not be durable: %w", f.Name(), err)
 	}
 	return nil
 }

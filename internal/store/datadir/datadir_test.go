@@ -66,7 +66,7 @@ func TestLogWithoutSegmentsIsRefused(t *testing.T) {
 	}
 	for _, name := range []string{"0000000000000003.spare", ".DS_Store"} {
 		writeFile(t, filepath.Join(log, name), "")
-		if _, err := datadir.Open(path); err == nil || !strings.Contains(err.Error(), "log-0 is gone or empty") {
+		if _, err := datadir.Open(path); err == nil || !strings.Contains(err.Error(), "log-0 is missing or empty") {
 			t.Fatalf("with only %s: got %v, want a refusal", name, err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestOpenRefuses(t *testing.T) {
 		}, "IDENTITY is damaged"},
 		{"an identity of no node", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"), seal(`  "format": 2, "cluster": "1", "cores": 1, "stage": "active"}`))
-		}, "IDENTITY is damaged (it names no node)"},
+		}, "IDENTITY is damaged (missing node id)"},
 		{"an identity without cores", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"), seal(`  "format": 2, "cluster": "1", "node": 1, "stage": "active"}`))
 		}, "IDENTITY is damaged (it names 0 cores)"},

@@ -77,15 +77,15 @@ func (id *Identity) Active() bool { return id.Stage == Active }
 func (id *Identity) validate() error {
 	switch {
 	case id.Cluster == 0:
-		return errors.New("it names no cluster")
+		return errors.New("missing cluster id")
 	case id.Node == 0:
-		return errors.New("it names no node")
+		return errors.New("missing node id")
 	case id.Cores < 1:
-		return fmt.Errorf("it names %d cores", id.Cores)
+		return fmt.Errorf("invalid number of cores %d", id.Cores)
 	case id.Promise < 0:
-		return fmt.Errorf("it names a promise of %v", id.Promise)
+		return fmt.Errorf("invalid lease duration %v", id.Promise)
 	case id.Stage != preparing && id.Stage != Prepared && id.Stage != Active && id.Stage != recovering:
-		return fmt.Errorf("%q is no stage", id.Stage)
+		return fmt.Errorf("unknown stage %q", id.Stage)
 	default:
 		return nil
 	}

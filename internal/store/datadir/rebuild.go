@@ -44,14 +44,14 @@ func OpenStopped(path string) (*Rebuild, error) {
 func openStopped(path string, sync func(*os.File) error) (*Rebuild, error) {
 	r := &Rebuild{Dir: &Dir{path: path, sync: sync}}
 	if _, err := os.Stat(r.file(identityName)); err != nil {
-		return nil, fmt.Errorf("%s is no node's data directory: %w", path, err)
+		return nil, fmt.Errorf("%s is not a KataKV data directory: %w", path, err)
 	}
 	if err := r.lockOrFail(); err != nil {
 		return nil, err
 	}
 	err := r.readIdentity()
 	if stage := r.identity.Stage; err == nil && stage != Active && stage != recovering {
-		err = fmt.Errorf("data directory %s was never part of a cluster that worked: there is nothing to recover", path)
+		err = fmt.Errorf("data directory %s was never part of an active cluster: there is nothing to recover", path)
 	}
 	var missing string
 	if err == nil {
@@ -80,7 +80,7 @@ func (r *Rebuild) Begin() (statePath string, err error) {
 		return "", err
 	}
 	if err := os.Mkdir(r.file(rebuildName), 0o700); err != nil {
-		return "", fmt.Errorf("make room for the recovery: %w", err)
+		return "", fmt.Errorf("create the recovery directory: %w", err)
 	}
 	return filepath.Join(r.file(rebuildName), stateName), r.syncDir(r.path)
 }
@@ -90,7 +90,7 @@ func (r *Rebuild) Abandon() error { return r.dropRebuild() }
 
 func (d *Dir) dropRebuild() error {
 	if err := os.RemoveAll(d.file(rebuildName)); err != nil {
-		return fmt.Errorf("remove what an unfinished recovery left: %w", err)
+		return fmt.Errorf("clean up an interrupted recovery: %w", err)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (d *Dir) dropRebuild() error {
 func (r *Rebuild) Commit(m *placement.Map) error {
 	backup := backupName(m.Cluster)
 	if err := os.MkdirAll(r.file(backup), 0o700); err != nil {
-		return fmt.Errorf("make room for what is there: %w", err)
+		return fmt.Errorf("create the pre-recovery backup directory: %w", err)
 	}
 	old, err := os.ReadFile(r.file(identityName))
 	if err == nil {
@@ -160,8 +160,7 @@ func (r *Rebuild) installBuilt(name, backup string) error {
 	built, place := filepath.Join(r.file(rebuildName), name), r.file(name)
 	if _, err := os.Stat(built); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(backup, name)); err != nil {
-			return fmt.Errorf(
-				"the recovery has built %s, which is gone, so that what is in its place is the old one: %w", built, err)
+			return fmt.Errorf("the recovered data in %s is missing, and the old data is still in place: %w", built, err)
 		}
 		return nil
 	}

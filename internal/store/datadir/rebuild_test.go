@@ -147,7 +147,7 @@ func TestBuiltStateIsGone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.Finish(); err == nil || !strings.Contains(err.Error(), "which is gone") {
+	if _, err := r.Finish(); err == nil || !strings.Contains(err.Error(), "the old data is still in place") {
 		t.Errorf("got %v", err)
 	}
 	if err := r.Close(); err != nil {
@@ -178,7 +178,7 @@ func TestOpenDropsUndecided(t *testing.T) {
 // TestInterruptedRecoveryIsRefused starts a node in the middle of a recovery, and recovers one that never worked.
 func TestInterruptedRecoveryIsRefused(t *testing.T) {
 	path := t.TempDir()
-	if _, err := OpenStopped(path); err == nil || !strings.Contains(err.Error(), "is no node's data directory") {
+	if _, err := OpenStopped(path); err == nil || !strings.Contains(err.Error(), "is not a KataKV data directory") {
 		t.Errorf("an empty directory: got %v", err)
 	}
 	d, err := Open(path)

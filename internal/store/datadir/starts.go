@@ -111,16 +111,16 @@ const oldCopyPrefix = "old copy: "
 // which the node ends. tookPart says that other nodes may have received messages from the node since it started from
 // the old copy. Those that have will refuse the latest directory too, because it does not know of these messages.
 func (d *Dir) Outdate(reason string, tookPart bool) error {
-	way := "if the latest one is still there, put that back; else"
+	way := "restore the latest directory if it still exists; otherwise"
 	if tookPart {
-		way = "if the latest one is still there, put that back; if it is gone, or refused as well because others " +
-			"have heard from this copy,"
+		way = "restore the latest directory if it still exists; if it is lost, or also rejected because this copy " +
+			"has contacted other nodes,"
 	}
 	why := fmt.Sprintf("(%s): %s", reason, way)
 	return errors.Join(d.outdatedError(why), d.Fail(errors.New(oldCopyPrefix+why)))
 }
 
 func (d *Dir) outdatedError(why string) error {
-	return fmt.Errorf("%s is an old copy of this node's data directory, "+
-		"without votes and writes that it had promised to keep %s %s", d.path, why, katakv.RejoinAdvice)
+	return fmt.Errorf("%s is an old copy of this node's data directory, and lacks acknowledged votes and writes %s %s",
+		d.path, why, katakv.RejoinAdvice)
 }

@@ -131,7 +131,7 @@ func TestOutdatedDirectoryIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{path + " is an old copy", "(node n1 has seen more): ", "put that back; else let the node rejoin", "--join"}
+	want := []string{path + " is an old copy", "(node n1 has seen more): ", "if it still exists; otherwise let the node rejoin", "--join"}
 	first := d.Outdate("node n1 has seen more", false)
 	_ = d.Close()
 	_, again := datadir.Open(path)

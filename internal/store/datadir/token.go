@@ -19,7 +19,7 @@ const tokenBytes = 16
 // is emptied later, it belongs to a new node.
 func (d *Dir) JoinToken() (string, error) {
 	if !d.identity.Empty() {
-		return "", fmt.Errorf("data directory %s is that of node %v already", d.path, d.identity.Node)
+		return "", fmt.Errorf("data directory %s already belongs to node %v", d.path, d.identity.Node)
 	}
 	text, err := os.ReadFile(d.file(joinName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -48,7 +48,7 @@ func (l *Log) list() (ids []uint64, spares []string, err error) {
 		} else if strings.HasSuffix(name, spareSuffix) {
 			spares = append(spares, name)
 		} else {
-			l.opts.Logger.Warn("raft log ignores a file that is not its own", "dir", l.dir, "file", name)
+			l.opts.Logger.Warn("ignoring an unknown file in the raft log directory", "dir", l.dir, "file", name)
 		}
 	}
 	return ids, spares, nil

@@ -23,10 +23,10 @@ var (
 // These errors say what is wrong with a segment header or a batch.
 var (
 	errShort     = errors.New("cut short")
-	errMagic     = errors.New("no batch where one must begin")
+	errMagic     = errors.New("missing batch header")
 	errSegment   = errors.New("batch belongs to another segment")
 	errOffset    = errors.New("batch belongs to another offset")
-	errLength    = errors.New("batch length is impossible")
+	errLength    = errors.New("invalid batch length")
 	errChecksum  = errors.New("checksum does not match")
 	errHeader    = errors.New("segment header is damaged but batches follow it")
 	errMissing   = errors.New("segment is missing")

@@ -327,7 +327,7 @@ func (l *Log) openActive(found scan) error {
 	// The whole rest is zeroed, not only the torn batch, so that no old bytes there can ever be taken for a batch.
 	if tooSmall || slices.ContainsFunc(data[a.end:], func(b byte) bool { return b != 0 }) {
 		if found.tornBytes > 0 {
-			l.opts.Logger.Warn("cut a torn batch from the end of the raft log: it was never acknowledged",
+			l.opts.Logger.Warn("truncated a torn batch at the end of the raft log: it was never acknowledged",
 				"file", path, "offset", a.end, "bytes", found.tornBytes)
 		}
 		if err := writeZeroes(f, a.end, a.size); err != nil {

@@ -67,7 +67,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		reads.queue.Close()
 	}
 	if errors.Is(err, pebble.ErrDBDoesNotExist) {
-		return nil, fmt.Errorf("%s holds no state engine any more: the data directory is damaged; %s",
+		return nil, fmt.Errorf("the state engine in %s is missing: the data directory is damaged; %s",
 			dir, katakv.RejoinAdvice)
 	}
 	if err != nil {

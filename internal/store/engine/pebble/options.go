@@ -236,7 +236,7 @@ func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventLis
 		TableDeleted: func(pebble.TableDeleteInfo) { tables.TablesChanged() },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			c.writeStalls.Add(1)
-			log.Warn("commits wait for flushes or compactions", "reason", info.Reason)
+			log.Warn("write stall: waiting for flushes or compactions", "reason", info.Reason)
 		},
 		DiskSlow: func(info pebble.DiskSlowInfo) {
 			log.Warn("disk is slow", "path", info.Path, "duration", info.Duration)

@@ -91,7 +91,7 @@ func (e *Engine) sealIfFull() error {
 			return nil
 		}
 		e.counters.writeStalls.Add(1)
-		w.log.Warn("commits wait for the state engine's disk")
+		w.log.Warn("write stall: waiting for the state engine's disk")
 		w.slots <- struct{}{}
 	}
 	return e.seal(min(fill.Committed, w.tableBytes))
