@@ -10,7 +10,7 @@ func TestRefusedSettings(t *testing.T) {
 	for _, c := range []struct{ setting, says string }{
 		{"archive-keep=5", "archive-keep=DAYS"},
 		{"follow=redis://host:1", "katakv://HOST:PORT"},
-		{"follow=katakv://user:secret@host:1", "everybody can see the settings"},
+		{"follow=katakv://user:secret@host:1", "settings are visible to all users"},
 		{"moves=0", "hold=true"},
 	} {
 		if _, err := parseSetting(c.setting); err == nil || !strings.Contains(err.Error(), c.says) ||

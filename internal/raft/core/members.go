@@ -105,7 +105,7 @@ func (c *Core) makeMissing() error {
 	return nil
 }
 
-// makeEmpty creates a replica without state, unless it has to wait; see [kv.MayMake] and [Core.StartReplicas].
+// makeEmpty creates a replica without state, unless it has to wait; see [inventory.MayMake] and [Core.StartReplicas].
 func (c *Core) makeEmpty(s *placement.Shard, here placement.Replica) error {
 	metas, err := inventory.ListMetas(c.cfg.Engine)
 	if err != nil || !inventory.MayMake(metas, c.clusterMap, s) {

@@ -10,7 +10,7 @@ import (
 
 // A shard's leader decides about the shard's history of changes, by entries in the log: it begins and ends the history
 // as the cluster map says, deletes what was read, and what is too much. While there is a history, each leader starts a
-// timeline: see [kv.Timelines].
+// timeline: see [history.Timelines].
 
 // History begins, trims and ends the history of changes while the replica leads.
 type History struct {
