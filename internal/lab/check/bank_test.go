@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestBank(t *testing.T) {
 	judge := func(h check.History) error { return check.Bank(h, []string{"a", "b"}, 10) }
-	runLevelCases(t, judge, []levelCase{
+	checktest.Run(t, judge, []checktest.Case{
 		{"before and after a transfer", "1 0..1 MGET a b -> 10 nil\n1 2..3 MGET b a -> 12 -2", nil},
 		{"half a transfer", "1 0..1 MGET a b -> 10 2", []string{"12 together", "should have 10"}},
 		{"half a transfer on a replica", "1 0..1 MGET a b -> 8 nil @ 5 eventual", []string{"8 together"}},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestChanges(t *testing.T) {
@@ -12,14 +13,14 @@ func TestChanges(t *testing.T) {
 	commits := check.NewCommits(l)
 	c := check.NewChanges(commits)
 	log := entries(1, 100, 1, 1, 1, 2, 2, 2) // the one at index 4 changes nothing, the last is not committed
-	wantError(t, l.Append(m1, log))
+	checktest.WantError(t, l.Append(m1, log))
 	for _, e := range entries(4, 7, 1, 1) { // from a leader that did not commit them
 		c.Logged(1, e, true)
 	}
 	for _, e := range log {
 		c.Logged(1, e, e.Index != 4)
 	}
-	wantError(t, commits.Committed(m1, 5, 2))
+	checktest.WantError(t, commits.Committed(m1, 5, 2))
 
 	got := func(indexes ...katakv.Index) (changes []check.Change) {
 		for _, index := range indexes {
@@ -47,6 +48,6 @@ func TestChanges(t *testing.T) {
 		"beyond the end":    {5, 6, got(5, 6), []string{"has index 6", "continue at 6"}},
 		"changes that lost": {4, 6, []check.Change{{Index: 4, Hash: 11}, {Index: 5, Hash: 12}}, []string{"another change"}},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, c.Read(1, test.from, test.next, test.got), test.want...) })
+		t.Run(name, func(t *testing.T) { checktest.WantError(t, c.Read(1, test.from, test.next, test.got), test.want...) })
 	}
 }

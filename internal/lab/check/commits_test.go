@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 // twoTerms returns a shard with indexes 1 and 2 committed in term 1, and index 3 on one member only.
@@ -11,27 +12,27 @@ func twoTerms(t *testing.T) (*check.Logs, *check.Commits) {
 	t.Helper()
 	l := &check.Logs{}
 	c := check.NewCommits(l)
-	wantError(t, l.Append(m1, entries(1, 0, 1, 1, 1)))
-	wantError(t, l.Append(m2, entries(1, 0, 1, 1)))
-	wantError(t, l.Append(m3, entries(1, 0, 1)))
-	wantError(t, c.Committed(m1, 2, 1))
+	checktest.WantError(t, l.Append(m1, entries(1, 0, 1, 1, 1)))
+	checktest.WantError(t, l.Append(m2, entries(1, 0, 1, 1)))
+	checktest.WantError(t, l.Append(m3, entries(1, 0, 1)))
+	checktest.WantError(t, c.Committed(m1, 2, 1))
 	return l, c
 }
 
 func TestCommits(t *testing.T) {
 	l, c := twoTerms(t)
-	wantError(t, c.Committed(m3, 1, 1))
-	wantError(t, c.Applied(m1, 2))
-	wantError(t, c.Elected(m2, 2))
-	wantError(t, l.Append(m2, entries(3, 5, 2)))
-	wantError(t, l.Append(m3, entries(2, 0, 1)))
-	wantError(t, l.Append(m3, entries(3, 5, 2)))
-	wantError(t, c.Committed(m2, 3, 2))
-	wantError(t, c.Elected(m1, 1)) // late to learn that it won: what term 2 committed is none of its business
-	wantError(t, l.Restart(m1, at(3, 2), nil))
-	wantError(t, c.Committed(m1, 3, 2))
-	wantError(t, c.Elected(m1, 3))
-	wantError(t, c.Committed(m1, 0, 3))
+	checktest.WantError(t, c.Committed(m3, 1, 1))
+	checktest.WantError(t, c.Applied(m1, 2))
+	checktest.WantError(t, c.Elected(m2, 2))
+	checktest.WantError(t, l.Append(m2, entries(3, 5, 2)))
+	checktest.WantError(t, l.Append(m3, entries(2, 0, 1)))
+	checktest.WantError(t, l.Append(m3, entries(3, 5, 2)))
+	checktest.WantError(t, c.Committed(m2, 3, 2))
+	checktest.WantError(t, c.Elected(m1, 1)) // late to learn that it won: what term 2 committed is none of its business
+	checktest.WantError(t, l.Restart(m1, at(3, 2), nil))
+	checktest.WantError(t, c.Committed(m1, 3, 2))
+	checktest.WantError(t, c.Elected(m1, 3))
+	checktest.WantError(t, c.Committed(m1, 0, 3))
 	if c.Last(1) != 3 || c.Last(2) != 0 {
 		t.Errorf("got last %d and %d, want 3 and 0", c.Last(1), c.Last(2))
 	}
@@ -75,7 +76,7 @@ func TestCommitsThatBreak(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			l, c := twoTerms(t)
-			wantError(t, test.act(l, c), test.want...)
+			checktest.WantError(t, test.act(l, c), test.want...)
 		})
 	}
 }

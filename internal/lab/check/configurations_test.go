@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func ids(all ...katakv.ReplicaID) []katakv.ReplicaID { return all }
@@ -39,13 +40,13 @@ func TestConfigurations(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			var c check.Configurations
-			wantError(t, c.Begin(1, 5, simple))
+			checktest.WantError(t, c.Begin(1, 5, simple))
 			for i, step := range test.steps {
 				err := c.Applied(m1, katakv.Index(10*i+10), step)
 				if i < len(test.steps)-1 {
-					wantError(t, err)
+					checktest.WantError(t, err)
 				} else {
-					wantError(t, err, test.want...)
+					checktest.WantError(t, err, test.want...)
 				}
 			}
 		})
@@ -54,24 +55,24 @@ func TestConfigurations(t *testing.T) {
 
 func TestConfigurationsAtTheSameIndex(t *testing.T) {
 	var c check.Configurations
-	wantError(t, c.Begin(1, 5, check.Configuration{Voters: ids(1, 2, 3)}))
-	wantError(t, c.Applied(m1, 10, check.Configuration{Voters: ids(1, 2)}))
-	wantError(t, c.Applied(m1, 20, check.Configuration{Voters: ids(1, 2, 4)}))
-	wantError(t, c.Applied(m2, 10, check.Configuration{Voters: ids(2, 1)}))
-	wantError(t, c.Applied(m2, 20, check.Configuration{Voters: ids(1, 2, 5)}), "s1/r12", "index 20", "r5", "s1/r11", "r4")
-	wantError(t, c.Applied(m2, 15, check.Configuration{Voters: ids(1)}), "s1/r12", "index 15", "no other member")
-	wantError(t, c.Installed(m3, 15, check.Configuration{Voters: ids(1, 2)}))
-	wantError(t, c.Installed(m3, 25, check.Configuration{Voters: ids(1, 2, 4)}))
-	wantError(t, c.Installed(m3, 7, check.Configuration{Voters: ids(1, 2, 3)}))
-	wantError(t, c.Installed(m3, 15, check.Configuration{Voters: ids(1, 2, 3)}), "s1/r13", "index 15", "since index 10")
-	wantError(t, c.Begin(2, 0, check.Configuration{}), "no voters")
+	checktest.WantError(t, c.Begin(1, 5, check.Configuration{Voters: ids(1, 2, 3)}))
+	checktest.WantError(t, c.Applied(m1, 10, check.Configuration{Voters: ids(1, 2)}))
+	checktest.WantError(t, c.Applied(m1, 20, check.Configuration{Voters: ids(1, 2, 4)}))
+	checktest.WantError(t, c.Applied(m2, 10, check.Configuration{Voters: ids(2, 1)}))
+	checktest.WantError(t, c.Applied(m2, 20, check.Configuration{Voters: ids(1, 2, 5)}), "s1/r12", "index 20", "r5", "s1/r11", "r4")
+	checktest.WantError(t, c.Applied(m2, 15, check.Configuration{Voters: ids(1)}), "s1/r12", "index 15", "no other member")
+	checktest.WantError(t, c.Installed(m3, 15, check.Configuration{Voters: ids(1, 2)}))
+	checktest.WantError(t, c.Installed(m3, 25, check.Configuration{Voters: ids(1, 2, 4)}))
+	checktest.WantError(t, c.Installed(m3, 7, check.Configuration{Voters: ids(1, 2, 3)}))
+	checktest.WantError(t, c.Installed(m3, 15, check.Configuration{Voters: ids(1, 2, 3)}), "s1/r13", "index 15", "since index 10")
+	checktest.WantError(t, c.Begin(2, 0, check.Configuration{}), "no voters")
 }
 
 func TestConfigurationsAroundAnIndex(t *testing.T) {
 	var c check.Configurations
-	wantError(t, c.Begin(1, 5, check.Configuration{Voters: ids(1, 2, 3)}))
-	wantError(t, c.Applied(m1, 10, check.Configuration{Voters: ids(2, 3, 4), Outgoing: ids(1, 2, 3)}))
-	wantError(t, c.Applied(m1, 12, check.Configuration{Voters: ids(2, 3, 4)}))
+	checktest.WantError(t, c.Begin(1, 5, check.Configuration{Voters: ids(1, 2, 3)}))
+	checktest.WantError(t, c.Applied(m1, 10, check.Configuration{Voters: ids(2, 3, 4), Outgoing: ids(1, 2, 3)}))
+	checktest.WantError(t, c.Applied(m1, 12, check.Configuration{Voters: ids(2, 3, 4)}))
 	for _, test := range []struct {
 		index    katakv.Index
 		outgoing []int // how many voters go, of each

@@ -16,20 +16,20 @@ func (a *appends) addConnectionOrder(h History) {
 	for node, op := range a.ops {
 		nodes[op] = node
 	}
-	for _, pipeline := range h.pipelines() {
+	for _, pipeline := range pipelinesOf(h) {
 		for at, later := range pipeline {
 			to, relevant := nodes[later]
 			if !relevant {
 				continue
 			}
-			wrote := later.appends() && a.known[to]
+			wrote := hasAppend(later) && a.known[to]
 			for _, earlier := range pipeline[:at] {
 				from, relevant := nodes[earlier]
 				switch {
 				case earlier.Position == later.Position:
-				case wrote && earlier.appends() && earlier.Outcome == katakv.OutcomeNotApplied:
+				case wrote && hasAppend(earlier) && earlier.Outcome == katakv.OutcomeNotApplied:
 					a.found.add("a write overtook a refused one of its pipeline: %v; %v", later, earlier)
-				case relevant && (earlier.Outcome == katakv.OutcomeApplied || wrote && earlier.appends()):
+				case relevant && (earlier.Outcome == katakv.OutcomeApplied || wrote && hasAppend(earlier)):
 					a.known[from] = true
 					a.graph.add(from, dependency{to: to, kind: connectionOrder})
 				}
@@ -38,8 +38,8 @@ func (a *appends) addConnectionOrder(h History) {
 	}
 }
 
-// pipelines returns the operations that have a position, by pipeline and in the order in which they were sent.
-func (h History) pipelines() [][]*Operation {
+// pipelinesOf returns the operations that have a position, by pipeline and in the order in which they were sent.
+func pipelinesOf(h History) [][]*Operation {
 	type id struct {
 		client int
 		call   time.Duration
@@ -63,9 +63,9 @@ func (h History) pipelines() [][]*Operation {
 	return all
 }
 
-// appends reports whether the operation, or one of its steps, is an Append.
-func (op *Operation) appends() bool {
-	for step := range op.steps() {
+// hasAppend reports whether the operation, or one of its steps, is an Append.
+func hasAppend(op *Operation) bool {
+	for step := range stepsOf(op) {
 		if step.Kind == Append {
 			return true
 		}

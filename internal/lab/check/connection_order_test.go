@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 // TestConnectionOrder judges histories in which the operations of client 1 are one pipeline.
@@ -21,7 +22,7 @@ func TestConnectionOrder(t *testing.T) {
 		unknown = "1 0..0 APPEND job a; -> ?\n"
 	)
 	order := []string{"connection order", "follows it in its pipeline"}
-	runLevelCases(t, judge, []levelCase{
+	checktest.Run(t, judge, []checktest.Case{
 		{"the first write is seen alone", writes + "2 1..2 MGET job queue -> a; nil", nil},
 		{"the second write is seen alone", writes + "2 1..2 MGET job queue -> nil a;", order},
 		{"the second write is seen earlier", writes + "2 1..2 GET queue -> a;\n2 3..4 GET job -> nil", order},

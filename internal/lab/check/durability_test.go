@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 var voters = []katakv.ReplicaID{11, 12, 13}
@@ -13,33 +14,33 @@ var voters = []katakv.ReplicaID{11, 12, 13}
 func stored(t *testing.T) *check.Durability {
 	t.Helper()
 	d := &check.Durability{}
-	wantError(t, d.Synced(m1, check.Update{HardState: true, Term: 2, Vote: 11, Commit: 3, Entries: entries(1, 0, 1, 1, 2)}))
-	wantError(t, d.Synced(m2, check.Update{HardState: true, Term: 2, Vote: 11}))
-	wantError(t, d.Synced(m2, check.Update{Entries: entries(1, 0, 1, 1, 2)}))
-	wantError(t, d.Synced(m3, check.Update{HardState: true, Term: 2, Entries: entries(1, 0, 1, 1)}))
+	checktest.WantError(t, d.Synced(m1, check.Update{HardState: true, Term: 2, Vote: 11, Commit: 3, Entries: entries(1, 0, 1, 1, 2)}))
+	checktest.WantError(t, d.Synced(m2, check.Update{HardState: true, Term: 2, Vote: 11}))
+	checktest.WantError(t, d.Synced(m2, check.Update{Entries: entries(1, 0, 1, 1, 2)}))
+	checktest.WantError(t, d.Synced(m3, check.Update{HardState: true, Term: 2, Entries: entries(1, 0, 1, 1)}))
 	return d
 }
 
 func TestDurability(t *testing.T) {
 	d := stored(t)
-	wantError(t, d.VoteAsked(m1, 2))
-	wantError(t, d.VoteAsked(m1, 1))
-	wantError(t, d.VoteGranted(m2, 2, 11))
-	wantError(t, d.AppendAcknowledged(m3, 2, 2))
-	wantError(t, d.WriteAcknowledged(1, 3, voters))
-	wantError(t, d.Synced(m3, check.Update{HardState: true, Term: 2, Vote: 11})) // a vote after the term
-	wantError(t, d.Synced(m3, check.Update{Snapshot: &check.Position{Index: 9, Term: 2}, Entries: entries(10, 0, 2)}))
-	wantError(t, d.AppendAcknowledged(m3, 2, 10))
-	wantError(t, d.WriteAcknowledged(1, 3, []katakv.ReplicaID{11, 13})) // the snapshot has it
-	wantError(t, d.WriteAcknowledged(1, 9, []katakv.ReplicaID{13}))
-	wantError(t, d.Synced(m3, check.Update{Entries: entries(11, 0, 2, 2)}))
-	wantError(t, d.Synced(m3, check.Update{HardState: true, Term: 3}))
-	wantError(t, d.AppendAcknowledged(m3, 2, 12)) // said late
-	wantError(t, d.AppendAcknowledged(m3, 2, 13), "index 13 in term 2")
-	wantError(t, d.Synced(m3, check.Update{HardState: true, Term: 4, Entries: entries(11, 0, 4)})) // shorter than before
-	wantError(t, d.AppendAcknowledged(m3, 2, 12))
-	wantError(t, d.AppendAcknowledged(m3, 2, 13)) // replaced before it was written
-	wantError(t, d.AppendAcknowledged(m3, 4, 12), "index 12 in term 4")
+	checktest.WantError(t, d.VoteAsked(m1, 2))
+	checktest.WantError(t, d.VoteAsked(m1, 1))
+	checktest.WantError(t, d.VoteGranted(m2, 2, 11))
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 2))
+	checktest.WantError(t, d.WriteAcknowledged(1, 3, voters))
+	checktest.WantError(t, d.Synced(m3, check.Update{HardState: true, Term: 2, Vote: 11})) // a vote after the term
+	checktest.WantError(t, d.Synced(m3, check.Update{Snapshot: &check.Position{Index: 9, Term: 2}, Entries: entries(10, 0, 2)}))
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 10))
+	checktest.WantError(t, d.WriteAcknowledged(1, 3, []katakv.ReplicaID{11, 13})) // the snapshot has it
+	checktest.WantError(t, d.WriteAcknowledged(1, 9, []katakv.ReplicaID{13}))
+	checktest.WantError(t, d.Synced(m3, check.Update{Entries: entries(11, 0, 2, 2)}))
+	checktest.WantError(t, d.Synced(m3, check.Update{HardState: true, Term: 3}))
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 12)) // said late
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 13), "index 13 in term 2")
+	checktest.WantError(t, d.Synced(m3, check.Update{HardState: true, Term: 4, Entries: entries(11, 0, 4)})) // shorter than before
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 12))
+	checktest.WantError(t, d.AppendAcknowledged(m3, 2, 13)) // replaced before it was written
+	checktest.WantError(t, d.AppendAcknowledged(m3, 4, 12), "index 12 in term 4")
 }
 
 func TestDurabilityThatBreaks(t *testing.T) {
@@ -88,7 +89,7 @@ func TestDurabilityThatBreaks(t *testing.T) {
 		}, []string{"from index 9"}},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) { wantError(t, test.act(stored(t)), test.want...) })
+		t.Run(test.name, func(t *testing.T) { checktest.WantError(t, test.act(stored(t)), test.want...) })
 	}
 }
 
@@ -106,6 +107,6 @@ func TestDurabilityOfReplacedEnds(t *testing.T) {
 	} {
 		d := stored(t)
 		u := check.Update{Snapshot: &check.Position{}, HardState: true, Term: 3, Entries: c.found}
-		wantError(t, d.Recovered(m1, u, false), c.words...)
+		checktest.WantError(t, d.Recovered(m1, u, false), c.words...)
 	}
 }

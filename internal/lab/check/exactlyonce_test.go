@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestExactlyOnce(t *testing.T) {
@@ -47,8 +48,8 @@ func TestExactlyOnce(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			err := check.ExactlyOnce(parse(t, test.history), map[string]string{"k": test.final})
-			wantError(t, err, test.want...)
+			err := check.ExactlyOnce(checktest.Parse(t, test.history), map[string]string{"k": test.final})
+			checktest.WantError(t, err, test.want...)
 		})
 	}
 }
@@ -56,13 +57,13 @@ func TestExactlyOnce(t *testing.T) {
 func TestExactlyOnceSaysNoMoreThanNeeded(t *testing.T) {
 	h, _ := tokens(1000)
 	err := check.ExactlyOnce(h, map[string]string{"k": ""})
-	wantError(t, err, "... and 990 more")
+	checktest.WantError(t, err, "... and 990 more")
 }
 
 func TestExactlyOnceIsFast(t *testing.T) {
-	wantInProportion(t, 10_000, func(size int) {
+	checktest.WantInProportion(t, 10_000, func(size int) {
 		h, final := tokens(size)
-		wantError(t, check.ExactlyOnce(h, map[string]string{"k": final}))
+		checktest.WantError(t, check.ExactlyOnce(h, map[string]string{"k": final}))
 	})
 }
 
@@ -72,7 +73,7 @@ func TestExactlyOnceRefusesTokensThatLeaveDoubt(t *testing.T) {
 			t.Error("token \"ab\" begins with token \"a\", and nobody minded")
 		}
 	}()
-	_ = check.ExactlyOnce(parse(t, "1 0..1 APPEND k a -> 1\n 1 2..3 APPEND k ab -> 3"), map[string]string{"k": "aab"})
+	_ = check.ExactlyOnce(checktest.Parse(t, "1 0..1 APPEND k a -> 1\n 1 2..3 APPEND k ab -> 3"), map[string]string{"k": "aab"})
 }
 
 // tokens returns acknowledged appends, and what they make of the key.

@@ -13,6 +13,7 @@ type findings struct {
 
 const maxFindings = 10
 
+// Add records a violation.
 func (f *findings) add(format string, args ...any) {
 	if len(f.errs) == maxFindings {
 		f.more++
@@ -24,7 +25,7 @@ func (f *findings) add(format string, args ...any) {
 // err returns the violations as one error, nil if there are none.
 func (f *findings) err() error {
 	if f.more > 0 {
-		f.errs = append(f.errs, fmt.Errorf("... and %d more", f.more))
+		return fmt.Errorf("%w\n... and %d more", errors.Join(f.errs...), f.more)
 	}
 	return errors.Join(f.errs...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestGrowth(t *testing.T) {
@@ -33,13 +34,13 @@ func TestGrowth(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			wantError(t, check.Growth(parse(t, test.history)), test.want...)
+			checktest.WantError(t, check.Growth(checktest.Parse(t, test.history)), test.want...)
 		})
 	}
 }
 
 func TestGrowthIsFast(t *testing.T) {
-	wantInProportion(t, 20_000, func(size int) { wantError(t, check.Growth(grown(size/2))) })
+	checktest.WantInProportion(t, 20_000, func(size int) { checktest.WantError(t, check.Growth(grown(size/2))) })
 }
 
 // grown is a history of so many increments of a key, and a read after each.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func step(s check.Step, job string, call, end int, change ...func(*check.JobEvent)) check.JobEvent {
@@ -63,7 +64,7 @@ func TestJobs(t *testing.T) {
 		{"in vain before there was one", []check.JobEvent{a, step(take, "", 1, 6), step(take, "a", 7, 8)}, nil, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			wantError(t, check.Jobs(test.steps, map[string][]string{"q": test.left}), test.want...)
+			checktest.WantError(t, check.Jobs(test.steps, map[string][]string{"q": test.left}), test.want...)
 		})
 	}
 }

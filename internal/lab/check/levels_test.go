@@ -6,27 +6,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
-
-// levelCase is a history in the form of parse, and what a checker finds in it.
-type levelCase struct {
-	name, history string
-	want          []string
-}
-
-func runLevelCases(t *testing.T, judge func(check.History) error, cases []levelCase) {
-	t.Helper()
-	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) { wantError(t, judge(parse(t, c.history)), c.want...) })
-	}
-}
 
 // twoWrites replaces a by b.
 const twoWrites = "1 0..1 SET k a -> OK @ 5\n 1 10..11 SET k b -> OK @ 7\n"
 
 func TestSessions(t *testing.T) {
 	const wrote = "1 0..1 SET k a -> OK @ 5 s1\n 1 10..11 SET k b -> OK @ 7 s1\n"
-	runLevelCases(t, check.Sessions, []levelCase{
+	checktest.Run(t, check.Sessions, []checktest.Case{
 		{"reads its writes", wrote + "1 20..21 GET k -> b @ 7 session s1", nil},
 		{"reads newer ones", wrote + "2 12..13 SET k c -> OK @ 8\n 1 20..21 GET k -> c @ 8 session s1", nil},
 		{"does not", wrote + "1 20..21 GET k -> a @ 9 session s1", []string{"session 1", `key "k"`, "written at index 5", "seen or written 7"}},
@@ -51,7 +39,7 @@ func TestSessions(t *testing.T) {
 }
 
 func TestBounded(t *testing.T) {
-	runLevelCases(t, check.Bounded, []levelCase{
+	checktest.Run(t, check.Bounded, []checktest.Case{
 		{"current", twoWrites + "2 20..21 GET k -> b @ 7 bounded age0", nil},
 		{"stale within its age", twoWrites + "2 20..21 GET k -> a @ 5 bounded age10", nil},
 		{"stale beyond it", twoWrites + "2 20..21 GET k -> a @ 5 bounded age8", []string{`key "k"`, "of age 8ms", "replaced by 12ms", "SET"}},
@@ -68,13 +56,13 @@ func TestBounded(t *testing.T) {
 		{"bounded must say", twoWrites + "2 20..21 GET k -> b @ 7 bounded", []string{"is said to be"}},
 		{"list", "1 0..1 APPEND l ab -> 2 @ 3\n 1 2..3 APPEND l cd -> 4 @ 4\n 2 20..21 GET l -> ab @ 3 bounded age5", []string{"replaced by 15ms"}},
 	})
-	h := parse(t, twoWrites+"2 20..21 GET k -> b @ 7 bounded age5")
+	h := checktest.Parse(t, twoWrites+"2 20..21 GET k -> b @ 7 bounded age5")
 	h[2].Asked.Bound = 4 * time.Millisecond
-	wantError(t, check.Bounded(h), "within 4ms is said to be 5ms old")
+	checktest.WantError(t, check.Bounded(h), "within 4ms is said to be 5ms old")
 }
 
 func TestRevisions(t *testing.T) {
-	runLevelCases(t, check.Revisions, []levelCase{
+	checktest.Run(t, check.Revisions, []checktest.Case{
 		{"exact", twoWrites + "2 20..21 GET k -> a @ 6 eventual\n 2 22..23 GET k -> b @ 9 eventual", nil},
 		{"from the future", twoWrites + "2 20..21 GET k -> b @ 6 eventual", []string{"seen at index 6, though it was written at 7"}},
 		{"from the past", twoWrites + "2 20..21 GET k -> a @ 7 session", []string{"seen at index 7, though it was replaced at 7"}},
@@ -88,7 +76,7 @@ func TestRevisions(t *testing.T) {
 
 func TestEventual(t *testing.T) {
 	judge := func(h check.History) error { return check.Eventual(h, nil, nil) }
-	runLevelCases(t, judge, []levelCase{
+	checktest.Run(t, judge, []checktest.Case{
 		{"old", twoWrites + "2 20..21 GET k -> a @ 5 eventual", nil},
 		{"absent", twoWrites + "2 20..21 GET k -> nil @ 4 eventual", nil},
 		{"invented", twoWrites + "2 20..21 GET k -> c @ 7 eventual", []string{`key "k"`, "nobody had written"}},
@@ -99,18 +87,18 @@ func TestEventual(t *testing.T) {
 		{"list", "1 0..1 APPEND l ab -> 2 @ 3\n 2 2..3 GET l -> abc @ 3 eventual", []string{"nobody had written"}},
 	})
 	final := map[string]string{"k": "b"}
-	h := parse(t, twoWrites)
-	wantError(t, check.Eventual(h, parse(t, "3 50..51 GET k -> b\n 3 50..51 GET x -> nil"), final))
-	wantError(t, check.Eventual(h, parse(t, "3 50..51 GET k -> a"), final), `key "k"`, "in the end")
-	wantError(t, check.Eventual(h, parse(t, "3 50..51 GET k -> nil"), final), `key "k"`, "in the end")
-	wantError(t, check.Eventual(h, parse(t, "3 50..51 GET x -> a"), final), `key "x"`, "in the end")
+	h := checktest.Parse(t, twoWrites)
+	checktest.WantError(t, check.Eventual(h, checktest.Parse(t, "3 50..51 GET k -> b\n 3 50..51 GET x -> nil"), final))
+	checktest.WantError(t, check.Eventual(h, checktest.Parse(t, "3 50..51 GET k -> a"), final), `key "k"`, "in the end")
+	checktest.WantError(t, check.Eventual(h, checktest.Parse(t, "3 50..51 GET k -> nil"), final), `key "k"`, "in the end")
+	checktest.WantError(t, check.Eventual(h, checktest.Parse(t, "3 50..51 GET x -> a"), final), `key "x"`, "in the end")
 }
 
 // Reads that claim less are not judged as if they were strong, and those that claim to be strong are.
 func TestOnlyStrongReadsAreHeldToTheOrder(t *testing.T) {
 	judge := func(h check.History) error { return check.Linearizable(h, check.LinearizableOptions{}).Failed() }
 	for level := katakv.LevelStrong; level.Valid(); level++ {
-		h := parse(t, twoWrites+"2 20..21 GET k -> a @ 5 "+level.String())
+		h := checktest.Parse(t, twoWrites+"2 20..21 GET k -> a @ 5 "+level.String())
 		if err := judge(h); (err != nil) != (level == katakv.LevelStrong) {
 			t.Errorf("%v: got %v", level, err)
 		}

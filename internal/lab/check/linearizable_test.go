@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestLinearizable(t *testing.T) {
@@ -83,8 +84,8 @@ func TestLinearizable(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			verdict := check.Linearizable(parse(t, test.history), check.LinearizableOptions{})
-			wantError(t, verdict.Failed(), test.want...)
+			verdict := check.Linearizable(checktest.Parse(t, test.history), check.LinearizableOptions{})
+			checktest.WantError(t, verdict.Failed(), test.want...)
 		})
 	}
 }
@@ -108,14 +109,14 @@ func manyAppends(n int) string {
 }
 
 func TestLinearizableFromInitialState(t *testing.T) {
-	h := parse(t, "1 0..1 GET k -> a\n 1 2..3 INCRBY n 1 -> 8")
+	h := checktest.Parse(t, "1 0..1 GET k -> a\n 1 2..3 INCRBY n 1 -> 8")
 	initial := map[string]string{"k": "a", "n": "7"}
-	wantError(t, check.Linearizable(h, check.LinearizableOptions{Initial: initial}).Failed())
-	wantError(t, check.Linearizable(h, check.LinearizableOptions{}).Failed(), "2 of 2 groups")
+	checktest.WantError(t, check.Linearizable(h, check.LinearizableOptions{Initial: initial}).Failed())
+	checktest.WantError(t, check.Linearizable(h, check.LinearizableOptions{}).Failed(), "2 of 2 groups")
 }
 
 func TestVerdictShowsOffendingGroupsOnly(t *testing.T) {
-	h := parse(t, "1 0..1 SET good a -> OK\n 1 2..3 SET bad b -> OK\n 2 2..3 SET bad u -> ?\n 1 4..5 GET bad -> c")
+	h := checktest.Parse(t, "1 0..1 SET good a -> OK\n 1 2..3 SET bad b -> OK\n 2 2..3 SET bad u -> ?\n 1 4..5 GET bad -> c")
 	verdict := check.Linearizable(h, check.LinearizableOptions{})
 	if verdict.Operations != 3 || verdict.Indefinite != 0 {
 		t.Errorf("got %d operations, %d indefinite, want 3 and 0: nobody saw u", verdict.Operations, verdict.Indefinite)
@@ -145,8 +146,8 @@ func TestSearchOutOfTimeFails(t *testing.T) {
 		fmt.Fprintf(&text, "%d 0..1000 INCRBY k %d -> ?\n", i, 2<<i)
 	}
 	text.WriteString("0 2000..2001 GET k -> 1\n")
-	verdict := check.Linearizable(parse(t, text.String()), check.LinearizableOptions{Timeout: 1})
-	wantError(t, verdict.Failed(), `"k"`, "ran out of time")
+	verdict := check.Linearizable(checktest.Parse(t, text.String()), check.LinearizableOptions{Timeout: 1})
+	checktest.WantError(t, verdict.Failed(), `"k"`, "ran out of time")
 }
 
 // TestLinearizableAgreesWithTrial compares with a search that tries everything, over small random histories: the
@@ -240,7 +241,7 @@ func randomHistory(draw *rand.Rand, from sample) check.History {
 			deed = command + " -> ?"
 		}
 		call := draw.IntN(8)
-		op, err := parseOperation(fmt.Sprintf("%d %d..%d %s", i, call, call+draw.IntN(4), deed))
+		op, err := checktest.ParseOperation(fmt.Sprintf("%d %d..%d %s", i, call, call+draw.IntN(4), deed))
 		if err != nil {
 			panic(err)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 // entries returns entries from an index on, of the given terms; data tells them from others of the same terms.
@@ -23,12 +24,12 @@ func at(index katakv.Index, term katakv.Term) check.Position {
 
 func TestLogsThatMatch(t *testing.T) {
 	var l check.Logs
-	wantError(t, l.Append(m1, entries(1, 0, 1, 1, 2)))
-	wantError(t, l.Append(m2, entries(1, 0, 1, 1)))
-	wantError(t, l.Append(m2, entries(3, 5, 3, 3)))
-	wantError(t, l.Append(m1, entries(3, 5, 3))) // replaces the entry of term 2
-	wantError(t, l.Append(other, entries(1, 9, 1)))
-	wantError(t, l.Append(m1, nil))
+	checktest.WantError(t, l.Append(m1, entries(1, 0, 1, 1, 2)))
+	checktest.WantError(t, l.Append(m2, entries(1, 0, 1, 1)))
+	checktest.WantError(t, l.Append(m2, entries(3, 5, 3, 3)))
+	checktest.WantError(t, l.Append(m1, entries(3, 5, 3))) // replaces the entry of term 2
+	checktest.WantError(t, l.Append(other, entries(1, 9, 1)))
+	checktest.WantError(t, l.Append(m1, nil))
 
 	one, ok1 := l.Chain(m1, 3)
 	two, ok2 := l.Chain(m2, 3)
@@ -39,7 +40,7 @@ func TestLogsThatMatch(t *testing.T) {
 		t.Errorf("got last %v of m2", l.Last(m2))
 	}
 
-	wantError(t, l.Restart(m3, at(4, 3), entries(5, 5, 3)))
+	checktest.WantError(t, l.Restart(m3, at(4, 3), entries(5, 5, 3)))
 	three, ok3 := l.Chain(m3, 2)
 	if two, _ := l.Chain(m2, 2); !ok3 || three != two || !l.Holds(m3, at(2, 1)) {
 		t.Errorf("below the base: got %x, %v, want %x", three, ok3, two)
@@ -49,8 +50,8 @@ func TestLogsThatMatch(t *testing.T) {
 func TestLogsThatBeginWithAState(t *testing.T) {
 	var l check.Logs
 	l.Begin(1, at(10, 1))
-	wantError(t, l.Restart(m1, at(10, 1), entries(11, 0, 1)))
-	wantError(t, l.Restart(m2, at(11, 1), nil))
+	checktest.WantError(t, l.Restart(m1, at(10, 1), entries(11, 0, 1)))
+	checktest.WantError(t, l.Restart(m2, at(11, 1), nil))
 	if _, ok := l.Chain(m2, 9); ok {
 		t.Error("a chain before the log began")
 	}
@@ -89,8 +90,8 @@ func TestLogsThatDoNotMatch(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			var l check.Logs
-			wantError(t, l.Append(m1, entries(1, 0, 1, 2, 2)))
-			wantError(t, test.act(&l), test.want...)
+			checktest.WantError(t, l.Append(m1, entries(1, 0, 1, 2, 2)))
+			checktest.WantError(t, test.act(&l), test.want...)
 		})
 	}
 }
@@ -113,14 +114,14 @@ func BenchmarkLogsAppend(b *testing.B) {
 
 func TestLogsAreWhatIsSent(t *testing.T) {
 	var l check.Logs
-	wantError(t, l.Append(m1, entries(1, 0, 1, 1, 2)))
-	wantError(t, l.Sent(m1, 2, at(1, 1), entries(2, 0, 1, 2)))
-	wantError(t, l.Sent(m1, 2, at(0, 0), nil))
-	wantError(t, l.Sent(m1, 2, at(4, 2), entries(5, 0, 2)), "s1/r11", "after", "no log")
-	wantError(t, l.Sent(m1, 2, at(1, 1), entries(2, 8, 1)), "to send", "s1/r11", "another entry", "index 2 of term 1")
-	wantError(t, l.Sent(m1, 2, at(3, 2), entries(4, 0, 2))) // it may never come to hold it
-	wantError(t, l.Append(m2, entries(1, 0, 1, 1, 2)))
-	wantError(t, l.Append(m2, entries(4, 7, 2)), "s1/r12", "another entry", "index 4 of term 2")
-	wantError(t, l.Sent(m1, 1, at(2, 1), entries(3, 0, 2)), "index 3 of term 2", "in term 1")
-	wantError(t, l.Sent(m1, 2, at(1, 1), entries(3, 0, 2)), "index 3 of term 2 after")
+	checktest.WantError(t, l.Append(m1, entries(1, 0, 1, 1, 2)))
+	checktest.WantError(t, l.Sent(m1, 2, at(1, 1), entries(2, 0, 1, 2)))
+	checktest.WantError(t, l.Sent(m1, 2, at(0, 0), nil))
+	checktest.WantError(t, l.Sent(m1, 2, at(4, 2), entries(5, 0, 2)), "s1/r11", "after", "no log")
+	checktest.WantError(t, l.Sent(m1, 2, at(1, 1), entries(2, 8, 1)), "to send", "s1/r11", "another entry", "index 2 of term 1")
+	checktest.WantError(t, l.Sent(m1, 2, at(3, 2), entries(4, 0, 2))) // it may never come to hold it
+	checktest.WantError(t, l.Append(m2, entries(1, 0, 1, 1, 2)))
+	checktest.WantError(t, l.Append(m2, entries(4, 7, 2)), "s1/r12", "another entry", "index 4 of term 2")
+	checktest.WantError(t, l.Sent(m1, 1, at(2, 1), entries(3, 0, 2)), "index 3 of term 2", "in term 1")
+	checktest.WantError(t, l.Sent(m1, 2, at(1, 1), entries(3, 0, 2)), "index 3 of term 2 after")
 }

@@ -4,16 +4,17 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestProgress(t *testing.T) {
 	start := check.ReplicaState{Term: 3, Vote: 11, Commit: 10, Applied: 9, Last: 12}
 	begin := func(t *testing.T) *check.Progress {
 		p := &check.Progress{}
-		wantError(t, p.DurableLog(m1, 2, 0, 8))
-		wantError(t, p.DurableLog(m1, 3, 11, 8))
-		wantError(t, p.DurableState(m1, 9))
-		wantError(t, p.Observed(m1, start))
+		checktest.WantError(t, p.DurableLog(m1, 2, 0, 8))
+		checktest.WantError(t, p.DurableLog(m1, 3, 11, 8))
+		checktest.WantError(t, p.DurableState(m1, 9))
+		checktest.WantError(t, p.Observed(m1, start))
 		return p
 	}
 	with := func(change func(*check.ReplicaState)) check.ReplicaState {
@@ -87,6 +88,6 @@ func TestProgress(t *testing.T) {
 		{"durable state goes back", func(p *check.Progress) error { return p.DurableState(m1, 8) }, []string{"its applied index"}},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) { wantError(t, test.act(begin(t)), test.want...) })
+		t.Run(test.name, func(t *testing.T) { checktest.WantError(t, test.act(begin(t)), test.want...) })
 	}
 }

@@ -5,17 +5,18 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 func TestQuestions(t *testing.T) {
 	var q check.Questions
-	wantError(t, q.Asked(1*time.Second, m1, 12, 1))
-	wantError(t, q.Asked(2*time.Second, m1, 12, 5))
-	wantError(t, q.Asked(3*time.Second, m1, 13, 4)) // what leaves at once leaves in any order
-	wantError(t, q.Asked(4*time.Second, other, 12, 1))
-	wantError(t, q.Asked(5*time.Second, m3, 12, 0))
-	wantError(t, q.Asked(6*time.Second, m1, 12, 5), "s1/r11", "r12", "number 5")
-	wantError(t, q.Asked(7*time.Second, m1, 12, 4), "number 4")
+	checktest.WantError(t, q.Asked(1*time.Second, m1, 12, 1))
+	checktest.WantError(t, q.Asked(2*time.Second, m1, 12, 5))
+	checktest.WantError(t, q.Asked(3*time.Second, m1, 13, 4)) // what leaves at once leaves in any order
+	checktest.WantError(t, q.Asked(4*time.Second, other, 12, 1))
+	checktest.WantError(t, q.Asked(5*time.Second, m3, 12, 0))
+	checktest.WantError(t, q.Asked(6*time.Second, m1, 12, 5), "s1/r11", "r12", "number 5")
+	checktest.WantError(t, q.Asked(7*time.Second, m1, 12, 4), "number 4")
 	if at, last := q.Last(m1, 12, 5); !last || at != 2*time.Second {
 		t.Errorf("the last question: %v, %v", at, last)
 	}

@@ -33,11 +33,11 @@ func StrictlySerializable(h History) error {
 	}
 	a.addConnectionOrder(h)
 	for _, name := range names {
-		if len(a.found.errs) == 0 { // otherwise the dependencies would be wrong
+		if a.found.err() == nil { // otherwise the dependencies would be wrong
 			a.addDependencies(name, a.keys[name])
 		}
 	}
-	if len(a.found.errs) > 0 {
+	if a.found.err() != nil {
 		return a.found.err()
 	}
 	a.addRealTime()
@@ -94,7 +94,7 @@ func (a *appends) chooseKeys(h History) {
 	for i := range h {
 		h[i].mustBeWellFormed()
 		latest := make(map[string]*token)
-		for step := range h[i].steps() {
+		for step := range stepsOf(&h[i]) {
 			switch {
 			case step.Kind == Append:
 				key := a.keys[step.Keys[0]]
@@ -121,8 +121,8 @@ func (a *appends) chooseKeys(h History) {
 	maps.DeleteFunc(a.keys, func(key string, _ *appendedKey) bool { return other[key] })
 }
 
-// steps returns the commands of a transaction with their replies, or the operation itself.
-func (op *Operation) steps() func(yield func(*Operation) bool) {
+// stepsOf returns the commands of a transaction with their replies, or the operation itself.
+func stepsOf(op *Operation) func(yield func(*Operation) bool) {
 	return func(yield func(*Operation) bool) {
 		if op.Kind != Transaction {
 			yield(op)
@@ -168,7 +168,7 @@ func (a *appends) addOperation(op *Operation) {
 			see(w.Key, Reply{Kind: Bulk, Bulk: w.Value})
 		}
 	}
-	for step := range op.steps() {
+	for step := range stepsOf(op) {
 		switch step.Kind {
 		case Get:
 			see(step.Keys[0], step.Reply)

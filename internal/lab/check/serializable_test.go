@@ -10,11 +10,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 // TestAnomalies has a history for each anomaly, in which nothing else is wrong. Without real time, transactions overlap.
 func TestAnomalies(t *testing.T) {
-	runLevelCases(t, check.StrictlySerializable, []levelCase{
+	checktest.Run(t, check.StrictlySerializable, []checktest.Case{
 		{"one after the other", "1 0..1 MULTI APPEND x a; ; APPEND y a; -> 2 2\n2 2..3 MULTI GET x ; APPEND y b; -> a; 4\n1 4..5 MGET x y -> a; a;b;", nil},
 		{"overlapping, in either order", "1 0..9 MULTI GET x ; APPEND y a; -> nil 2\n2 0..9 MULTI APPEND x b; ; GET y -> 2 a;", nil},
 		{"G0: each appended after the other", "1 0..9 MULTI APPEND x a; ; APPEND y a; -> 2 4\n2 0..9 MULTI APPEND x b; ; APPEND y b; -> 4 2", []string{"G0:", `appends to "x"`, `appends to "y"`}},
@@ -111,7 +112,7 @@ func TestManyTransactions(t *testing.T) {
 }
 
 func TestSerializableInProportion(t *testing.T) {
-	wantInProportion(t, 2000, func(size int) {
+	checktest.WantInProportion(t, 2000, func(size int) {
 		if err := check.StrictlySerializable(appendHistory(rand.New(rand.NewPCG(1, 1)), size)); err != nil {
 			t.Error(err)
 		}

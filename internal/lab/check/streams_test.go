@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
 
 // entry returns an entry whose value is a letter.
@@ -83,7 +84,7 @@ func TestStreams(t *testing.T) {
 			if steps[0].Step != add {
 				steps = append(adds[:len(adds):len(adds)], steps...)
 			}
-			wantError(t, check.Streams(steps, nil), test.want...)
+			checktest.WantError(t, check.Streams(steps, nil), test.want...)
 		})
 	}
 }
@@ -126,7 +127,7 @@ func TestStreamGroups(t *testing.T) {
 				end.Pending[entry(id, "").ID] = consumer
 			}
 			steps := append(adds[:len(adds):len(adds)], test.steps...)
-			wantError(t, check.Streams(steps, map[string]check.StreamGroup{"g": end}), test.want...)
+			checktest.WantError(t, check.Streams(steps, map[string]check.StreamGroup{"g": end}), test.want...)
 		})
 	}
 }

@@ -1,53 +1,11 @@
 package check_test
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/checktest"
 )
-
-// parseMulti reads a transaction: `WATCH k a MULTI SET k b ; GET j` watches k, which must hold a, or nothing with `nil`.
-func parseMulti(op *check.Operation, words []string) {
-	op.Multi = &check.Multi{}
-	for ; words[0] == "WATCH"; words = words[3:] {
-		w := check.Watched{Key: words[1], Value: words[2], Present: true}
-		if w.Value == "nil" {
-			w.Value, w.Present = "", false
-		}
-		op.Multi.Watched = append(op.Multi.Watched, w)
-		op.Keys = append(op.Keys, w.Key)
-	}
-	for deed := range strings.SplitSeq(strings.Join(words[1:], " "), " ; ") {
-		words := strings.Fields(deed)
-		step := check.Operation{Kind: kinds[words[0]]}
-		if words[0] == "REFUSE" {
-			step.Kind, step.Keys = check.Refuse, words[1:]
-		} else {
-			parseArguments(&step, words[1:])
-		}
-		op.Multi.Steps = append(op.Multi.Steps, step)
-		op.Keys = append(op.Keys, step.Keys...)
-	}
-	slices.Sort(op.Keys)
-	op.Keys = slices.Compact(op.Keys)
-}
-
-// parseMultiReply reads a word for each step; `changed` means that a watched key had changed, `undone` that all was refused.
-func parseMultiReply(m *check.Multi, text string) check.Reply {
-	switch text {
-	case "changed":
-		return check.Reply{}
-	case "undone":
-		return check.Reply{Kind: check.ReplyError}
-	}
-	reply := check.Reply{Kind: check.Array}
-	for i, word := range strings.Fields(text) {
-		reply.Array = append(reply.Array, parseReply(m.Steps[i].Kind, m.Steps[i].Options, word))
-	}
-	return reply
-}
 
 // redisMulti is redis for transactions.
 func redisMulti(before map[string]string, m *check.Multi) (map[string]string, check.Reply) {
@@ -70,7 +28,7 @@ func redisMulti(before map[string]string, m *check.Multi) (map[string]string, ch
 
 func TestTransactions(t *testing.T) {
 	const wrote = "1 0..1 MSET {g}a 1 {g}b 1 -> OK\n"
-	runLevelCases(t, func(h check.History) error { return check.Linearizable(h, check.LinearizableOptions{}).Failed() }, []levelCase{
+	checktest.Run(t, func(h check.History) error { return check.Linearizable(h, check.LinearizableOptions{}).Failed() }, []checktest.Case{
 		{"money is moved", wrote + "1 2..9 MULTI INCRBY {g}a 3 ; INCRBY {g}b -3 -> 4 -2\n 2 3..4 MGET {g}a {g}b -> 4 -2", nil},
 		{"half of it is seen", wrote + "1 2..9 MULTI INCRBY {g}a 3 ; INCRBY {g}b -3 -> 4 -2\n 2 3..4 MGET {g}a {g}b -> 4 1", []string{`INCRBY "{g}a" 3; INCRBY`}},
 		{"half of it stays", wrote + "1 2..3 MULTI SET {g}a 5 ; SET {g}b 5 -> OK OK\n 2 4..5 GET {g}b -> 1", []string{`SET "{g}b" "5" -> [OK OK]`}},
@@ -94,14 +52,14 @@ func TestTransactions(t *testing.T) {
 // TestTransactionsAtLevels looks at what checkers of stale reads know of the writes of transactions.
 func TestTransactionsAtLevels(t *testing.T) {
 	const wrote = "1 0..1 MULTI SET k a ; SET k b ; DEL j -> OK OK 1 @ 5 s1\n"
-	runLevelCases(t, check.Sessions, []levelCase{
+	checktest.Run(t, check.Sessions, []checktest.Case{
 		{"its last write", wrote + "1 2..3 MGET k j -> b nil @ 5 session s1", nil},
 		{"nothing of it", "2 0..0 SET k z -> OK @ 4\n" + wrote + "1 2..3 GET k -> z @ 5 session s1", []string{"written at index 4"}},
 		{"absent", wrote + "1 2..3 GET k -> nil @ 5 session s1", []string{"absent, though"}},
 		{"absent by one of unknown outcome", wrote + "2 2..3 MULTI DEL k -> ?\n 1 2..3 GET k -> nil @ 5 session s1", nil},
 		{"undone at an older index", wrote + "1 2..3 MULTI SET k c ; REFUSE k -> undone @ 5 s1", nil},
 	})
-	runLevelCases(t, func(h check.History) error { return check.Eventual(h, nil, nil) }, []levelCase{
+	checktest.Run(t, func(h check.History) error { return check.Eventual(h, nil, nil) }, []checktest.Case{
 		{"written in it", wrote + "2 2..3 GET k -> a @ 1 eventual", nil},
 		{"counted from a number", "1 0..1 MULTI SET k 70 ; INCRBY k 7 -> OK 77\n 2 2..3 GET k -> 77 @ 1 eventual", nil},
 		{"counted from more", "1 0..1 MULTI SET k 70 ; INCRBY k 7 -> OK 77\n 2 2..3 GET k -> 78 @ 1 eventual", []string{"nobody had written"}},

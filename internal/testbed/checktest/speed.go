@@ -1,4 +1,4 @@
-package check_test
+package checktest
 
 import (
 	"math"
@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// wantInProportion fails the test if ten times the size takes more than forty times the processor time, which no machine
+// WantInProportion fails the test if ten times the size takes more than forty times the processor time, which no machine
 // that is busy with other things changes. What grows with the square takes a hundred times as much.
-func wantInProportion(t *testing.T, size int, judge func(size int)) {
+func WantInProportion(t *testing.T, size int, judge func(size int)) {
 	t.Helper()
 	used := func(size int) time.Duration {
 		least := time.Duration(math.MaxInt64)
