@@ -13,7 +13,7 @@ import (
 // Times are those of the history's clock, not of clocks in the cluster.
 func Bounded(h History) error {
 	byKey := versionsOf(h)
-	var found findings
+	var found Findings
 	for i := range h {
 		op := &h[i]
 		if op.Kind.Writes() || op.Outcome != katakv.OutcomeApplied || op.Served.Index == 0 {
@@ -22,7 +22,7 @@ func Bounded(h History) error {
 		age := op.Served.Age
 		if op.Served.Level == katakv.LevelBounded &&
 			(age == katakv.UnknownAge || op.Asked.Bound > 0 && age > op.Asked.Bound) {
-			found.add("an answer within %v is said to be %v old: %v", op.Asked.Bound, age, op)
+			found.Add("an answer within %v is said to be %v old: %v", op.Asked.Bound, age, op)
 		}
 		if age == katakv.UnknownAge {
 			continue
@@ -31,18 +31,18 @@ func Bounded(h History) error {
 			checkAge(&found, byKey[l.key], l, op.Call-age)
 		}
 	}
-	return found.err()
+	return found.Err()
 }
 
 // checkAge checks that a value was still current at a moment.
-func checkAge(found *findings, v *versions, l keyRead, moment time.Duration) {
+func checkAge(found *Findings, v *versions, l keyRead, moment time.Duration) {
 	if l.present {
 		seen, known := v.find(l)
 		if !known {
 			return
 		}
 		if next, ok := v.after(seen.index); ok && next.Return < moment {
-			found.add("key %q: seen by an answer of age %v, though it had been replaced by %v: %v; by %v",
+			found.Add("key %q: seen by an answer of age %v, though it had been replaced by %v: %v; by %v",
 				l.key, l.Served.Age, moment, l.Operation, next.Operation)
 		}
 		return
@@ -53,7 +53,7 @@ func checkAge(found *findings, v *versions, l keyRead, moment time.Duration) {
 			continue
 		}
 		if !v.mayBeAbsent(have.index, l) {
-			found.add("key %q: absent in an answer of age %v, though it had been written by %v: %v; by %v",
+			found.Add("key %q: absent in an answer of age %v, though it had been written by %v: %v; by %v",
 				l.key, l.Served.Age, moment, l.Operation, have.Operation)
 		}
 		return

@@ -10,14 +10,14 @@ import (
 // checks that replicas converge: last are reads at any level from any replica, made after all writes had ended, and
 // final are the final values of the keys; they must agree.
 func Eventual(h, last History, final map[string]string) error {
-	var found findings
+	var found Findings
 	byKey := versionsOf(h)
 	written := possibleWritesOf(h)
 	for i := range h {
 		op := &h[i]
 		for _, l := range op.keyReads(byKey) {
 			if l.present && !written[l.key].allows(l) {
-				found.add("key %q: nobody had written what was seen: %v", l.key, op)
+				found.Add("key %q: nobody had written what was seen: %v", l.key, op)
 			}
 		}
 	}
@@ -25,10 +25,10 @@ func Eventual(h, last History, final map[string]string) error {
 		op := &last[i]
 		if want, present := final[op.Keys[0]]; op.Outcome != katakv.OutcomeApplied ||
 			(op.Reply.Kind == Bulk) != present || op.Reply.Bulk != want {
-			found.add("key %q: holds %q in the end, but %v", op.Keys[0], shorten(want), op)
+			found.Add("key %q: holds %q in the end, but %v", op.Keys[0], Shorten(want), op)
 		}
 	}
-	return found.err()
+	return found.Err()
 }
 
 // SameIndexes reports whether all replies in both histories reflect each shard at one index.

@@ -24,7 +24,7 @@ func ExactlyOnce(h History, final map[string]string) error {
 	writes := map[string][]*Operation{}
 	for i := range h {
 		op := &h[i]
-		op.mustBeWellFormed()
+		op.MustBeWellFormed()
 		if !op.Kind.Writes() {
 			continue
 		}
@@ -34,7 +34,7 @@ func ExactlyOnce(h History, final map[string]string) error {
 			}
 		}
 	}
-	var found findings
+	var found Findings
 	keys := make([]string, 0, len(final))
 	for key := range final {
 		keys = append(keys, key)
@@ -47,10 +47,10 @@ func ExactlyOnce(h History, final map[string]string) error {
 		case every(ops, func(op *Operation) bool { return op.Kind == Append }):
 			checkAppends(&found, key, ops, final[key])
 		default:
-			found.add("key %q: written by other operations than APPEND, or than INCRBY 1: it cannot be judged", key)
+			found.Add("key %q: written by other operations than APPEND, or than INCRBY 1: it cannot be judged", key)
 		}
 	}
-	return found.err()
+	return found.Err()
 }
 
 func every(ops []*Operation, holds func(*Operation) bool) bool {
@@ -63,7 +63,7 @@ func (op *Operation) acknowledged() bool {
 }
 
 // checkAppends divides the final value into tokens and checks them.
-func checkAppends(found *findings, key string, ops []*Operation, final string) {
+func checkAppends(found *Findings, key string, ops []*Operation, final string) {
 	byToken := map[string]*Operation{}
 	var tokens []string
 	var lengths []int // the different lengths of tokens; there are few
@@ -82,13 +82,13 @@ func checkAppends(found *findings, key string, ops []*Operation, final string) {
 		op := firstToken(rest, lengths, byToken)
 		start := len(final) - len(rest)
 		if op == nil {
-			found.add("key %q: byte %d of the final value begins no token: %s", key, start, shorten(rest))
+			found.Add("key %q: byte %d of the final value begins no token: %s", key, start, Shorten(rest))
 			return
 		}
 		rest = rest[len(op.Values[0]):]
 		end := len(final) - len(rest)
 		if first := at[op]; first > 0 {
-			found.add("key %q: appended twice, to bytes %d and %d: %v", key, first, end, op)
+			found.Add("key %q: appended twice, to bytes %d and %d: %v", key, first, end, op)
 			continue
 		}
 		at[op] = end
@@ -98,12 +98,12 @@ func checkAppends(found *findings, key string, ops []*Operation, final string) {
 		end, present := at[op]
 		switch {
 		case op.acknowledged() && !present:
-			found.add("key %q: acknowledged, but its token is not in the final value: %v", key, op)
+			found.Add("key %q: acknowledged, but its token is not in the final value: %v", key, op)
 		case op.acknowledged() && op.Reply.Int != int64(end):
-			found.add("key %q: the token ends at byte %d of the final value, not where the reply says: %v",
+			found.Add("key %q: the token ends at byte %d of the final value, not where the reply says: %v",
 				key, end, op)
 		case present && !op.acknowledged() && op.Outcome != katakv.OutcomeUnknown:
-			found.add("key %q: refused, but its token is in the final value: %v", key, op)
+			found.Add("key %q: refused, but its token is in the final value: %v", key, op)
 		}
 	}
 	checkOrder(found, key, order)
@@ -133,7 +133,7 @@ func mustBePrefixFree(key string, tokens []string) {
 }
 
 // checkCounter checks the final count and the counts in the replies.
-func checkCounter(found *findings, key string, ops []*Operation, final string) {
+func checkCounter(found *Findings, key string, ops []*Operation, final string) {
 	var acknowledged []*Operation
 	unknown := 0
 	for _, op := range ops {
@@ -147,7 +147,7 @@ func checkCounter(found *findings, key string, ops []*Operation, final string) {
 	slices.SortStableFunc(acknowledged, func(a, b *Operation) int { return cmp.Compare(a.Reply.Int, b.Reply.Int) })
 	for i, op := range acknowledged {
 		if i > 0 && op.Reply.Int == acknowledged[i-1].Reply.Int {
-			found.add("key %q: two increments were answered alike: %v; %v", key, acknowledged[i-1], op)
+			found.Add("key %q: two increments were answered alike: %v; %v", key, acknowledged[i-1], op)
 		}
 	}
 	checkOrder(found, key, acknowledged)
@@ -155,26 +155,26 @@ func checkCounter(found *findings, key string, ops []*Operation, final string) {
 	low, high := int64(len(acknowledged)), int64(len(acknowledged)+unknown)
 	count, err := strconv.ParseInt(final, 10, 64)
 	if final != "" && err != nil {
-		found.add("key %q: the final value is no counter: %s", key, shorten(final))
+		found.Add("key %q: the final value is no counter: %s", key, Shorten(final))
 		return
 	}
 	if count < low || count > high {
-		found.add("key %q: counts %d after %d acknowledged increments and %d of unknown outcome",
+		found.Add("key %q: counts %d after %d acknowledged increments and %d of unknown outcome",
 			key, count, low, unknown)
 	}
 	if n := len(acknowledged); n > 0 && (acknowledged[n-1].Reply.Int > count || acknowledged[0].Reply.Int < 1) {
-		found.add("key %q: counts %d in the end, but was answered from %d to %d: %v", key, count,
+		found.Add("key %q: counts %d in the end, but was answered from %d to %d: %v", key, count,
 			acknowledged[0].Reply.Int, acknowledged[n-1].Reply.Int, acknowledged[n-1])
 	}
 }
 
 // checkOrder finds operations that took effect after another one although they had returned before it was called. It
 // only compares with the latest call among the earlier effects, which is enough.
-func checkOrder(found *findings, key string, order []*Operation) {
+func checkOrder(found *Findings, key string, order []*Operation) {
 	var latest *Operation
 	for _, op := range order {
 		if latest != nil && op.Return < latest.Call {
-			found.add("key %q: took effect in the wrong order: first %v; then, though it had returned before, %v",
+			found.Add("key %q: took effect in the wrong order: first %v; then, though it had returned before, %v",
 				key, latest, op)
 		}
 		if latest == nil || op.Call > latest.Call {

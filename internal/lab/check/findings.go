@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// findings collects the violations of a history, up to maxFindings: more of the same kind would say nothing new.
-type findings struct {
+// Findings collects the violations of a history, up to maxFindings: more of the same kind would say nothing new.
+type Findings struct {
 	errs []error
 	more int
 }
@@ -14,7 +14,7 @@ type findings struct {
 const maxFindings = 10
 
 // Add records a violation.
-func (f *findings) add(format string, args ...any) {
+func (f *Findings) Add(format string, args ...any) {
 	if len(f.errs) == maxFindings {
 		f.more++
 		return
@@ -22,8 +22,8 @@ func (f *findings) add(format string, args ...any) {
 	f.errs = append(f.errs, fmt.Errorf(format, args...))
 }
 
-// err returns the violations as one error, nil if there are none.
-func (f *findings) err() error {
+// Err returns the violations as one error, nil if there are none.
+func (f *Findings) Err() error {
 	if f.more > 0 {
 		return fmt.Errorf("%w\n... and %d more", errors.Join(f.errs...), f.more)
 	}

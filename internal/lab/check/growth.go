@@ -23,7 +23,7 @@ func Growth(h History) error {
 	appended, counted, other := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for i := range h {
 		op := &h[i]
-		op.mustBeWellFormed()
+		op.MustBeWellFormed()
 		switch {
 		case op.Kind == Append:
 			appended[op.Keys[0]] = true
@@ -34,17 +34,17 @@ func Growth(h History) error {
 				other[key] = true
 			}
 		}
-		if op.isRelevant() {
+		if op.IsRelevant() {
 			addMeasurements(op, byKey)
 		}
 	}
-	var found findings
+	var found Findings
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		if !other[key] && appended[key] != counted[key] {
 			checkGrowth(&found, key, byKey[key], counted[key])
 		}
 	}
-	return found.err()
+	return found.Err()
 }
 
 // measurement is what the reply to one operation says about one key.
@@ -106,7 +106,7 @@ func (op *Operation) growth() int64 {
 
 // checkGrowth goes through the measurements twice in the order of time: by calls to check the least values, by returns
 // to check the largest.
-func checkGrowth(found *findings, key string, all []measurement, counter bool) {
+func checkGrowth(found *Findings, key string, all []measurement, counter bool) {
 	byCall, byReturn := all, slices.Clone(all)
 	slices.SortStableFunc(byCall, func(a, b measurement) int { return cmp.Compare(a.Call, b.Call) })
 	slices.SortStableFunc(byReturn, func(a, b measurement) int { return cmp.Compare(a.Return, b.Return) })
@@ -123,7 +123,7 @@ func checkGrowth(found *findings, key string, all []measurement, counter bool) {
 		}
 		n, tells := op.value(counter)
 		if tells && most != nil && n < highest+op.growth() {
-			found.add("key %q: told %d, though %d had been told before it was called: %v; before: %v", key, n, highest,
+			found.Add("key %q: told %d, though %d had been told before it was called: %v; before: %v", key, n, highest,
 				op.Operation, most.Operation)
 		}
 	}
@@ -135,7 +135,7 @@ func checkGrowth(found *findings, key string, all []measurement, counter bool) {
 			possible += called[0].growth()
 		}
 		if n, tells := op.value(counter); tells && (n > possible || n < op.growth()) {
-			found.add("key %q: told %d, though all writes until it returned make %d: %v",
+			found.Add("key %q: told %d, though all writes until it returned make %d: %v",
 				key, n, possible, op.Operation)
 		}
 	}

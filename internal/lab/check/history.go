@@ -125,19 +125,19 @@ const (
 // History is what the clients of a cluster sent and received, in any order.
 type History []Operation
 
-// isRelevant reports whether the operation must be part of the linearizable order. Reads without a reply are not, and
+// IsRelevant reports whether the operation must be part of the linearizable order. Reads without a reply are not, and
 // neither are writes that were not applied: nobody may see their values. Reads below LevelStrong have checkers of their
 // own.
-func (op *Operation) isRelevant() bool {
+func (op *Operation) IsRelevant() bool {
 	if !op.Kind.Writes() && op.Served.Level != katakv.LevelStrong {
 		return false
 	}
 	return op.Outcome == katakv.OutcomeApplied || op.Outcome == katakv.OutcomeUnknown && op.Kind.Writes()
 }
 
-// mustBeWellFormed stops the process if the recorder made a mistake: checking operations that did not happen is
+// MustBeWellFormed stops the process if the recorder made a mistake: checking operations that did not happen is
 // useless.
-func (op *Operation) mustBeWellFormed() {
+func (op *Operation) MustBeWellFormed() {
 	want := 0
 	switch op.Kind {
 	case Set, SetNX, Append:
@@ -152,7 +152,7 @@ func (op *Operation) mustBeWellFormed() {
 	case op.Kind < Get || op.Kind > Transaction || (op.Kind == Transaction) != (op.Multi != nil) || len(op.Keys) == 0 ||
 		len(op.Values) != want:
 		invariant.Check(false, "recorded %d keys and %d values: %v", len(op.Keys), len(op.Values), op)
-	case op.Call > op.Return || op.isRelevant() && ended == (op.Outcome == katakv.OutcomeUnknown):
+	case op.Call > op.Return || op.IsRelevant() && ended == (op.Outcome == katakv.OutcomeUnknown):
 		invariant.Check(false, "recorded from %v to %v with outcome %d: %v", op.Call, op.Return, op.Outcome, op)
 	}
 }

@@ -64,13 +64,13 @@ type jobHistory struct {
 //   - No job is taken while the queue contains one that comes before it.
 //   - No client waits in vain while the queue contains a job.
 func Jobs(all []JobEvent, left map[string][]string) error {
-	var found findings
+	var found Findings
 	lives, lostTakes := followJobs(&found, all)
 	for _, key := range slices.Sorted(maps.Keys(left)) {
 		for _, job := range left[key] {
 			l := lives[job]
 			if l == nil {
-				found.add("job %q lies in %s, and nobody has put it anywhere", job, key)
+				found.Add("job %q lies in %s, and nobody has put it anywhere", job, key)
 				continue
 			}
 			l.remaining = append(l.remaining, key)
@@ -80,11 +80,11 @@ func Jobs(all []JobEvent, left map[string][]string) error {
 		lives[job].check(&found, job, lostTakes)
 	}
 	checkTakeOrder(&found, all, lives)
-	return found.err()
+	return found.Err()
 }
 
 // followJobs collects what is known of each job, and counts for each queue the takes that may have lost one.
-func followJobs(found *findings, all []JobEvent) (lives map[string]*jobHistory, lostTakes map[string]int) {
+func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, lostTakes map[string]int) {
 	lives, lostTakes = make(map[string]*jobHistory), make(map[string]int)
 	for i := range all {
 		if h := &all[i]; h.Step == PutJob {
@@ -102,13 +102,13 @@ func followJobs(found *findings, all []JobEvent) (lives map[string]*jobHistory, 
 		l := lives[h.Job]
 		switch {
 		case l == nil || l.put.Call > h.Return:
-			found.add("a job from nowhere: %v", h)
+			found.Add("a job from nowhere: %v", h)
 		case h.Step == FinishJob && h.Outcome == katakv.OutcomeUnknown:
 			l.maybeFinished = true
 		case h.Step == FinishJob:
 			l.finished = h
 		case l.taken != nil:
-			found.add("job %q was given twice: %v; %v", h.Job, l.taken, h)
+			found.Add("job %q was given twice: %v; %v", h.Job, l.taken, h)
 		default:
 			l.taken = h
 		}
@@ -117,25 +117,25 @@ func followJobs(found *findings, all []JobEvent) (lives map[string]*jobHistory, 
 }
 
 // check compares where a job remains at the end with what is known about it.
-func (l *jobHistory) check(found *findings, job string, lostTakes map[string]int) {
+func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int) {
 	consumed := l.finished != nil || l.taken != nil && !l.taken.ToOwnList
 	switch {
 	case len(l.remaining) > 1:
-		found.add("job %q lies in %v", job, l.remaining)
+		found.Add("job %q lies in %v", job, l.remaining)
 	case len(l.remaining) == 1 && consumed:
-		found.add("job %q is back in %s: %v", job, l.remaining[0], cmp.Or(l.finished, l.taken))
+		found.Add("job %q is back in %s: %v", job, l.remaining[0], cmp.Or(l.finished, l.taken))
 	case l.put.Outcome == katakv.OutcomeNotApplied && (l.taken != nil || len(l.remaining) > 0):
-		found.add("refused, but there: %v", l.put)
+		found.Add("refused, but there: %v", l.put)
 	case len(l.remaining) > 0 || consumed || l.maybeFinished || l.put.Outcome != katakv.OutcomeApplied:
 	case l.taken == nil && lostTakes[l.put.Queue] > 0:
 		lostTakes[l.put.Queue]-- // the reply to one of these takes contained the job, and was lost
 	default:
-		found.add("job %q is lost: %v; %v", job, l.put, l.taken)
+		found.Add("job %q is lost: %v; %v", job, l.put, l.taken)
 	}
 }
 
 // checkTakeOrder compares each take with the jobs that were in the queue during all of it.
-func checkTakeOrder(found *findings, all []JobEvent, lives map[string]*jobHistory) {
+func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistory) {
 	byQueue := make(map[string][]*jobHistory)
 	for _, job := range slices.Sorted(maps.Keys(lives)) {
 		if l := lives[job]; l.put.Outcome == katakv.OutcomeApplied {
@@ -152,11 +152,11 @@ func checkTakeOrder(found *findings, all []JobEvent, lives map[string]*jobHistor
 				continue
 			}
 			if take.Job == "" {
-				found.add("waited in vain, while there was %v: %v", other.put, take)
+				found.Add("waited in vain, while there was %v: %v", other.put, take)
 				break
 			}
 			if l := lives[take.Job]; l != nil && other.comesBefore(l) {
-				found.add("taken out of turn, before %v: %v, which had been %v", other.put, take, l.put)
+				found.Add("taken out of turn, before %v: %v, which had been %v", other.put, take, l.put)
 				break
 			}
 		}

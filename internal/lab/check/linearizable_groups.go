@@ -50,8 +50,8 @@ func groupsOf(h History, initial map[string]string) []*group {
 	var parts []*input
 	ties := newKeyUnion()
 	for i := range h {
-		h[i].mustBeWellFormed()
-		if !h[i].isRelevant() {
+		h[i].MustBeWellFormed()
+		if !h[i].IsRelevant() {
 			continue
 		}
 		for _, part := range split(&h[i]) {

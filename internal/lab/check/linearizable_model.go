@@ -105,7 +105,7 @@ func (s *state) step(in *input) (bool, any) {
 func hashOf(values []value) uint64 {
 	var sum uint64
 	for _, v := range values {
-		sum = mix(sum, maphash.String(seed, v.text))
+		sum = Mix(sum, maphash.String(seed, v.text))
 		if v.present {
 			sum++
 		}

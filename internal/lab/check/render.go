@@ -55,14 +55,14 @@ func (op *Operation) describe() string {
 	for i, key := range op.Keys {
 		fmt.Fprintf(&line, " %q", key)
 		if i < len(op.Values) {
-			fmt.Fprintf(&line, " %s", shorten(op.Values[i]))
+			fmt.Fprintf(&line, " %s", Shorten(op.Values[i]))
 		}
 	}
 	switch op.Kind {
 	case IncrBy:
 		fmt.Fprintf(&line, " %d", op.Delta)
 	case CompareAndSet:
-		fmt.Fprintf(&line, " %s", shorten(op.Values[1]))
+		fmt.Fprintf(&line, " %s", Shorten(op.Values[1]))
 	}
 	for i, name := range []string{"NX", "XX", "GET"} {
 		if op.Options&(1<<i) != 0 {
@@ -82,7 +82,7 @@ func (r Reply) String() string {
 	case Int:
 		return fmt.Sprint(r.Int)
 	case Bulk:
-		return shorten(r.Bulk)
+		return Shorten(r.Bulk)
 	case Array:
 		return fmt.Sprint(r.Array)
 	default:
@@ -99,8 +99,8 @@ func (s *state) String() string {
 	return line.String()
 }
 
-// shorten quotes a value. Of a long one it keeps the beginning and the end, where values usually differ.
-func shorten(text string) string {
+// Shorten quotes a value. Of a long one it keeps the beginning and the end, where values usually differ.
+func Shorten(text string) string {
 	const most = 64
 	if len(text) <= most {
 		return fmt.Sprintf("%q", text)

@@ -9,7 +9,7 @@ import "github.com/katakv/katakv"
 // not.
 func Revisions(h History) error {
 	byKey := versionsOf(h)
-	var found findings
+	var found Findings
 	for i := range h {
 		op := &h[i]
 		for _, l := range op.keyReads(byKey) {
@@ -18,11 +18,11 @@ func Revisions(h History) error {
 			}
 		}
 	}
-	return found.err()
+	return found.Err()
 }
 
 // checkRevision checks one key of a read that claims to reflect an index.
-func checkRevision(found *findings, v *versions, l keyRead, at katakv.Index) {
+func checkRevision(found *Findings, v *versions, l keyRead, at katakv.Index) {
 	limit := at // the last index whose writes the read must have seen
 	if l.Served.Level == katakv.LevelStrong {
 		limit--
@@ -31,7 +31,7 @@ func checkRevision(found *findings, v *versions, l keyRead, at katakv.Index) {
 		for i := len(v.all) - 1; i >= 0; i-- {
 			if have := v.all[i]; have.index <= limit {
 				if have.present && !v.mayBeAbsent(have.index, l) {
-					found.add("key %q: absent at index %d, though a write at %d left something: %v; the write: %v",
+					found.Add("key %q: absent at index %d, though a write at %d left something: %v; the write: %v",
 						l.key, at, have.index, l.Operation, have.Operation)
 				}
 				return
@@ -44,10 +44,10 @@ func checkRevision(found *findings, v *versions, l keyRead, at katakv.Index) {
 		return
 	}
 	if seen.index > at {
-		found.add("key %q: seen at index %d, though it was written at %d: %v", l.key, at, seen.index, l.Operation)
+		found.Add("key %q: seen at index %d, though it was written at %d: %v", l.key, at, seen.index, l.Operation)
 	}
 	if next, ok := v.after(seen.index); ok && next.index <= limit {
-		found.add("key %q: seen at index %d, though it was replaced at %d: %v; by %v",
+		found.Add("key %q: seen at index %d, though it was replaced at %d: %v; by %v",
 			l.key, at, next.index, l.Operation, next.Operation)
 	}
 }

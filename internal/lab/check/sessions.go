@@ -30,11 +30,11 @@ func Sessions(h History) error {
 		}
 		bySession[op.Session] = append(bySession[op.Session], op)
 	}
-	var found findings
+	var found Findings
 	for _, id := range order {
 		checkSession(&found, bySession[id], byKey)
 	}
-	return found.err()
+	return found.Err()
 }
 
 // minimum is the least index that a session must see, and the operation that requires it.
@@ -51,7 +51,7 @@ func (f *minimum) raise(index katakv.Index, by *Operation) {
 
 // session is what one session has written and seen up to some moment.
 type session struct {
-	found  *findings
+	found  *Findings
 	byKey  map[string]*versions
 	shards map[katakv.ShardID]*minimum
 	keys   map[string]*minimum
@@ -59,7 +59,7 @@ type session struct {
 
 // checkSession checks the operations of one session in the order of their calls. An earlier one counts once it has
 // returned.
-func checkSession(found *findings, ops []*Operation, byKey map[string]*versions) {
+func checkSession(found *Findings, ops []*Operation, byKey map[string]*versions) {
 	s := session{found, byKey, map[katakv.ShardID]*minimum{}, map[string]*minimum{}}
 	returned := slices.Clone(ops)
 	slices.SortStableFunc(ops, func(a, b *Operation) int { return cmp.Compare(a.Call, b.Call) })
@@ -111,10 +111,10 @@ func (s *session) check(op *Operation) {
 	case op.Served.Level > katakv.LevelSession || op.Served.Index == 0:
 		return
 	case op.Kind.Writes() && op.changed() && op.Served.Index <= least.index:
-		s.found.add("session %d: a write took effect at index %d, though %d had been seen: %v; before: %v",
+		s.found.Add("session %d: a write took effect at index %d, though %d had been seen: %v; before: %v",
 			op.Session, op.Served.Index, least.index, op, least.by)
 	case op.Served.Index < least.index:
-		s.found.add("session %d: answered at index %d, though %d had been seen: %v; before: %v",
+		s.found.Add("session %d: answered at index %d, though %d had been seen: %v; before: %v",
 			op.Session, op.Served.Index, least.index, op, least.by)
 	}
 	for _, l := range op.keyReads(s.byKey) {
@@ -131,11 +131,11 @@ func (s *session) checkKeyRead(l keyRead) {
 	seen, known := v.find(l)
 	switch {
 	case known && seen.index < least.index:
-		s.found.add("session %d, key %q: saw what was written at index %d, "+
+		s.found.Add("session %d, key %q: saw what was written at index %d, "+
 			"though it had seen or written %d: %v; before: %v",
 			l.Session, l.key, seen.index, least.index, l.Operation, least.by)
 	case !l.present && !v.mayBeAbsent(least.index, l):
-		s.found.add("session %d, key %q: absent, though it had seen or written index %d: %v; before: %v",
+		s.found.Add("session %d, key %q: absent, though it had seen or written index %d: %v; before: %v",
 			l.Session, l.key, least.index, l.Operation, least.by)
 	}
 }

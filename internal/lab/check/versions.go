@@ -40,7 +40,7 @@ func versionsOf(h History) map[string]*versions {
 	}
 	for i := range h {
 		op := &h[i]
-		op.mustBeWellFormed()
+		op.MustBeWellFormed()
 		for at, key := range op.Keys {
 			v := of(key)
 			v.appended = v.appended || op.Kind == Append

@@ -25,8 +25,8 @@ func DrawTransfer(rng *rand.Rand, accounts int, limit int64) (from, to int, amou
 }
 
 // Bank is a set of accounts between which transactions move money, and logs to which each transaction appends a token.
-// Every read of all accounts must find the same total, and the logs must end up with each acknowledged transaction once.
-// Its driver must keep a client on one connection until a request fails, because of WATCH.
+// Every read of all accounts must find the same total, and the logs must end up with each acknowledged transaction
+// once. Its driver must keep a client on one connection until a request fails, because of WATCH.
 type Bank struct {
 	Accounts, Logs []string
 	// AuditOneIn makes one transfer in so many begin with a read of all accounts.

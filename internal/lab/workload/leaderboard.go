@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 )
 
-// Leaderboard is a sorted set whose clients increment scores and read them all. In the history each player is a counter.
+// Leaderboard is a sorted set whose clients increment scores and read them all. In the history each player is a
+// counter.
 type Leaderboard struct {
 	Key     string
 	Players int

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // books has accounts, between which clients transfer money, and lists to which they append. Each is in a slot of its
@@ -90,7 +91,7 @@ func (b *books) drawSteps() []check.Operation {
 		steps[i] = check.Operation{Kind: check.Get, Keys: b.lists[at : at+1]}
 		if b.w.rng.IntN(2) == 0 {
 			b.tokens++
-			steps[i].Kind, steps[i].Values = check.Append, []string{strconv.Itoa(b.tokens) + check.TokenEnd}
+			steps[i].Kind, steps[i].Values = check.Append, []string{strconv.Itoa(b.tokens) + simcheck.TokenEnd}
 		}
 	}
 	return steps

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // TestTransactions runs clients against slots while messages get lost and nodes crash. Their transactions must take
@@ -46,5 +46,5 @@ func runBooks(seed uint64, faulty bool) error {
 	if !faulty && b.unknown > 0 {
 		return errors.New("transactions have an unknown outcome without any fault")
 	}
-	return errors.Join(check.Bank(b.history, b.accounts, 0), check.StrictlySerializable(b.history))
+	return errors.Join(simcheck.Bank(b.history, b.accounts, 0), simcheck.StrictlySerializable(b.history))
 }

@@ -21,8 +21,8 @@ var kinds = map[string]check.Kind{
 var options = map[string]check.SetOptions{"NX": check.IfAbsent, "XX": check.IfPresent, "GET": check.WithGet}
 
 // Parse reads a history, one operation a line, with times in milliseconds: `1 0..5 SET k v NX -> OK` is one of
-// client 1. What follows the arrow is a reply, `?` for an unknown outcome, or `refused`. Behind a `@` may follow what was
-// said of the answer: `@ 12 bounded age5 s3` is index 12 of shard 1, level bounded, 5 ms old, in session 3.
+// client 1. What follows the arrow is a reply, `?` for an unknown outcome, or `refused`. Behind a `@` may follow what
+// was said of the answer: `@ 12 bounded age5 s3` is index 12 of shard 1, level bounded, 5 ms old, in session 3.
 func Parse(t testing.TB, text string) check.History {
 	t.Helper()
 	var h check.History
@@ -139,7 +139,8 @@ func parseReply(kind check.Kind, options check.SetOptions, text string) check.Re
 	}
 }
 
-// parseMulti reads a transaction: `WATCH k a MULTI SET k b ; GET j` watches k, which must hold a, or nothing with `nil`.
+// parseMulti reads a transaction: `WATCH k a MULTI SET k b ; GET j` watches k, which must hold a, or nothing with
+// `nil`.
 func parseMulti(op *check.Operation, words []string) {
 	op.Multi = &check.Multi{}
 	for ; words[0] == "WATCH"; words = words[3:] {
@@ -165,7 +166,8 @@ func parseMulti(op *check.Operation, words []string) {
 	op.Keys = slices.Compact(op.Keys)
 }
 
-// parseMultiReply reads a word for each step; `changed` means that a watched key had changed, `undone` that all was refused.
+// parseMultiReply reads a word for each step; `changed` means that a watched key had changed, `undone` that all was
+// refused.
 func parseMultiReply(m *check.Multi, text string) check.Reply {
 	switch text {
 	case "changed":

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// WantInProportion fails the test if ten times the size takes more than forty times the processor time, which no machine
+// WantInProportion fails the test if ten times the size takes more than forty times the CPU time, which no machine
 // that is busy with other things changes. What grows with the square takes a hundred times as much.
 func WantInProportion(t *testing.T, size int, judge func(size int)) {
 	t.Helper()
@@ -21,7 +21,7 @@ func WantInProportion(t *testing.T, size int, judge func(size int)) {
 		return least
 	}
 	if small, large := used(size), used(10*size); large > 40*small {
-		t.Errorf("%d operations on one key took %v of processor time, and ten times as many took %v", size, small, large)
+		t.Errorf("%d operations on one key took %v of CPU time, and ten times as many took %v", size, small, large)
 	}
 }
 

@@ -3,14 +3,14 @@ package sim
 import (
 	"errors"
 
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // bounds are the memory limits of nodes.
 type bounds struct {
-	check.Bounds
-	window, sending, waiting *check.Bound
+	simcheck.Bounds
+	window, sending, waiting *simcheck.Bound
 }
 
 // Limits of the product, plus what it may hold beyond them.

@@ -7,19 +7,19 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // caching is a group of clients that keep what they read in caches of their own, as with CLIENT TRACKING, and raise the
 // counters that they read.
 type caching struct {
 	load
-	seen check.Caches
+	seen simcheck.Caches
 	db   uint8
 }
 

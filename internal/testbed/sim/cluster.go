@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // Cluster is a simulated cluster.
@@ -29,7 +29,7 @@ type Cluster struct {
 	failed   error
 	severed  *severed // nil if no node is cut off for good
 	// cuts checks the moments at which all shards can be restored together.
-	cuts check.Cuts
+	cuts simcheck.Cuts
 	// splitsEnded keeps controllers from splitting shards.
 	splitsEnded bool
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/sim"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // carryOut runs a plan and fails the test with the command that repeats it.
@@ -106,7 +106,7 @@ func TestLaggingNodeCatchesUpBySnapshot(t *testing.T) {
 	must(t, c.Run(5*time.Second))
 	clients.Stop()
 	must(t, c.RunUntil(5*time.Second, clients.Idle))
-	must(t, c.AwaitConvergence(check.NewLiveness(5*time.Second, 20*time.Second)))
+	must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, 20*time.Second)))
 	if c.Installs() == 0 {
 		t.Error("it caught up without a snapshot")
 	}

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // AwaitLeaders simulates until every shard has a leader on a running node.
@@ -55,7 +55,7 @@ func (c *Cluster) allLedBeside(other *Node) bool {
 const probeInterval = 200 * time.Millisecond
 
 // AwaitWrites simulates until every shard has accepted a write, or one has exceeded its time limit.
-func (c *Cluster) AwaitWrites(l *check.Liveness) error {
+func (c *Cluster) AwaitWrites(l *simcheck.Liveness) error {
 	var shards []katakv.ShardID
 	m := c.nodes[0].savedMap
 	for i := range m.Shards {
@@ -115,7 +115,7 @@ func (c *Cluster) convergeLimit() time.Duration {
 
 // AwaitConvergence simulates until all reachable replicas of each shard have applied the same index, and then compares
 // their contents. No client may write meanwhile.
-func (c *Cluster) AwaitConvergence(l *check.Liveness) error {
+func (c *Cluster) AwaitConvergence(l *simcheck.Liveness) error {
 	l.Quiet(c.queue.now)
 	err := c.RunUntil(c.convergeLimit()+probeInterval, func() bool {
 		together := c.converged()

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 const (
@@ -38,7 +38,7 @@ func (n *Node) takeCuts() {
 		Machine: n.machine,
 		Wanted:  func(*placement.Map) bool { return true },
 		Found: func(cut cuts.Cut) {
-			found := check.Indexes{}
+			found := simcheck.Indexes{}
 			for _, p := range cut.Shards {
 				found[p.Shard] = p.Index
 			}
@@ -52,7 +52,7 @@ func (n *Node) takeCuts() {
 // carrier is a client that writes to one shard after it has read or written in others.
 type carrier struct {
 	loadClient
-	knows check.Indexes
+	knows simcheck.Indexes
 	steps int
 }
 
@@ -61,7 +61,7 @@ func newCarriers(c *Cluster) *load {
 	l := &load{cluster: c}
 	for i := range carriers {
 		if c.opts.Cuts {
-			s := &carrier{loadClient: newLoadClient(l, firstCarrier+i, 0), knows: check.Indexes{}}
+			s := &carrier{loadClient: newLoadClient(l, firstCarrier+i, 0), knows: simcheck.Indexes{}}
 			s.usesRequestIDs = false // a repeated write may have an earlier index than its answer
 			s.repeat(func() { s.steps = carriedSteps; s.step() })
 		}

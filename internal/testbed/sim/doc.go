@@ -4,7 +4,7 @@
 //
 //	queue of events by time ──> node's machine ──effects──> disk, network, clients ──> more events
 //	                                      │
-//	                                      └──> witness: shows effects to the checkers of internal/lab/check
+//	                                      └──> witness: shows effects to the checkers of package simcheck
 //
 // The same seed gives the same run, event for event. [Draw] makes a [Plan] from a seed: the size of the cluster, its
 // thresholds, often tiny ones, the workload of its clients and the faults. [Run] executes a plan in two phases. In the

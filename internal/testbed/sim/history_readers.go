@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -19,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 const (
@@ -90,7 +90,7 @@ func (r *historyReader) look(n *Node) {
 		if s.Shard == katakv.MetaShard || s.Installing || n.replaced[s.Shard] || s.Applied == 0 {
 			continue
 		}
-		c.fail(c.witness.commits.Committed(check.Member{Shard: s.Shard, Replica: s.Replica}, s.Commit, s.Term))
+		c.fail(c.witness.commits.Committed(simcheck.Member{Shard: s.Shard, Replica: s.Replica}, s.Commit, s.Term))
 		if err := r.read(n, s.Shard); err != nil {
 			c.fail(fmt.Errorf("read the history of %v from %v: %w", s.Shard, n.id, err))
 		}
@@ -126,10 +126,10 @@ func (r *historyReader) readView(view engine.Snapshot, shard katakv.ShardID) err
 	if r.cluster.auditsEnded { // the rest
 		maxBytes = 1 << 30
 	}
-	var got []check.Change
+	var got []simcheck.Change
 	var failed error
 	next, err := history.Read(view, shard, from, maxBytes, func(index katakv.Index, payload []byte) bool {
-		got = append(got, check.Change{Index: index, Hash: entryOf(&raftpb.Entry{Data: payload}).Hash})
+		got = append(got, simcheck.Change{Index: index, Hash: entryOf(&raftpb.Entry{Data: payload}).Hash})
 		child, err := r.replay.Apply(shard, index, payload)
 		if child != 0 {
 			r.next[child] = index + 1

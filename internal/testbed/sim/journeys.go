@@ -6,9 +6,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // tracedShare is the share of clients that ask for journeys. That changes nothing else.
@@ -51,7 +51,7 @@ func (w *witness) durableOn(node katakv.NodeID, entry *journey.Step) error {
 	var errs []error
 	for _, id := range w.replicas[entry.Shard] {
 		if w.owner[id] == node {
-			err := w.durability.AppendAcknowledged(check.Member{Shard: entry.Shard, Replica: id}, entry.Term,
+			err := w.durability.AppendAcknowledged(simcheck.Member{Shard: entry.Shard, Replica: id}, entry.Term,
 				entry.Index)
 			if err == nil {
 				return nil

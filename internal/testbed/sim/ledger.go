@@ -14,11 +14,12 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // ledger has accounts, between which several clients transfer money, and lists, to which they append. They do so by
-// transactions and scripts on several keys at a time. [check.Bank] and [check.StrictlySerializable] judge it at the
-// end.
+// transactions and scripts on several keys at a time. [simcheck.Bank] and [simcheck.StrictlySerializable] judge it at
+// the end.
 type ledger struct {
 	load
 	db uint8
@@ -164,7 +165,7 @@ func (b *bookkeeper) drawSteps() []check.Operation {
 		steps[i] = check.Operation{Kind: check.Get, Keys: l.lists[at : at+1]}
 		if b.rng.IntN(2) == 0 {
 			l.tokens++
-			steps[i].Kind, steps[i].Values = check.Append, []string{strconv.Itoa(l.tokens) + check.TokenEnd}
+			steps[i].Kind, steps[i].Values = check.Append, []string{strconv.Itoa(l.tokens) + simcheck.TokenEnd}
 		}
 	}
 	return steps
@@ -286,9 +287,9 @@ func (l *ledger) check() error {
 	if err := l.cluster.awaitReads("the ledger", firstBookkeeper, read(l.accounts), read(l.lists)); err != nil {
 		return err
 	}
-	err := errors.Join(check.Bank(l.history, l.accounts, 0), check.StrictlySerializable(l.history))
+	err := errors.Join(simcheck.Bank(l.history, l.accounts, 0), simcheck.StrictlySerializable(l.history))
 	if l.debts != nil {
-		err = errors.Join(err, check.Bank(l.history, l.debts, 0))
+		err = errors.Join(err, simcheck.Bank(l.history, l.debts, 0))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/lab/check"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // Time limits of the liveness phase, which begins when the faults end.
@@ -150,7 +151,7 @@ func (r *run) execute() error {
 // checkLiveness checks that the cluster recovers once the faults have ended: every shard accepts writes, and the
 // replicas of all nodes that are not cut off become equal.
 func (r *run) checkLiveness() error {
-	l := check.NewLiveness(acceptTime, r.convergeLimit())
+	l := simcheck.NewLiveness(acceptTime, r.convergeLimit())
 	if err := r.AwaitWrites(l); err != nil {
 		return err
 	}
@@ -246,7 +247,7 @@ func (r *run) checkHistory() error {
 		check.ExactlyOnce(h, lists),
 		check.Growth(h),
 		check.Sessions(h),
-		check.Succession(h),
+		simcheck.Succession(h),
 		check.Bounded(h),
 		check.Revisions(h),
 		check.Eventual(h, last, final),

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/ops/slowness"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // SlowPart is the part of one node that is slow after all other faults have ended.
@@ -103,5 +103,5 @@ func (r *run) checkSlowNode() error {
 	if err := r.awaitAvoided(slow); err != nil {
 		return err
 	}
-	return r.AwaitWrites(check.NewLiveness(acceptTime, r.convergeLimit()))
+	return r.AwaitWrites(simcheck.NewLiveness(acceptTime, r.convergeLimit()))
 }

@@ -4,18 +4,18 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // replicaSplitOff follows a new replica that a split has created.
 func (w *witness) replicaSplitOff(meta *inventory.ShardMeta) {
-	m, at := check.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
+	m, at := simcheck.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
 	if w.hasState[m.Shard] {
-		w.report(w.durability.Synced(m, check.Update{Snapshot: &at, HardState: true, Term: at.Term}))
+		w.report(w.durability.Synced(m, simcheck.Update{Snapshot: &at, HardState: true, Term: at.Term}))
 		w.report(w.progress.DurableState(m, at.Index))
 	} else {
 		w.bootstrapped([]inventory.ShardMeta{*meta})

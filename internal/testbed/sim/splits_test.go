@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/sim"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // changeMap has the map changed through node 0.
@@ -42,7 +42,7 @@ func TestSplitReachesWhoLagsBySnapshot(t *testing.T) {
 		clients.Stop()
 		must(t, c.RunUntil(5*time.Second, clients.Idle))
 		must(t, c.AwaitMembers(10*time.Second))
-		must(t, c.AwaitConvergence(check.NewLiveness(5*time.Second, 20*time.Second)))
+		must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, 20*time.Second)))
 		if c.Installs() < 2 {
 			t.Errorf("pebble %v: it took in %d snapshots, want one of each shard", pebble, c.Installs())
 		}
@@ -74,7 +74,7 @@ func TestWhoMissedASplitVotes(t *testing.T) {
 		clients.Stop()
 		must(t, c.RunUntil(20*time.Second, clients.Idle))
 		must(t, c.AwaitMembers(10*time.Second))
-		must(t, c.AwaitConvergence(check.NewLiveness(5*time.Second, 20*time.Second)))
+		must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, 20*time.Second)))
 		c.Close()
 	}
 }
@@ -97,7 +97,7 @@ func TestSplitSurvivesPowerCuts(t *testing.T) {
 		must(t, c.RunUntil(20*time.Second, clients.Idle))
 		changeMap(t, c, placement.Change{FinishSplit: &placement.FinishSplit{Shard: 2}})
 		must(t, c.AwaitMembers(10*time.Second))
-		must(t, c.AwaitConvergence(check.NewLiveness(5*time.Second, 20*time.Second)))
+		must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, 20*time.Second)))
 		c.Close()
 	}
 }
@@ -119,5 +119,5 @@ func TestSplitIsDurableBeforeItLives(t *testing.T) {
 	must(t, c.RunUntil(5*time.Second, clients.Idle))
 	changeMap(t, c, placement.Change{FinishSplit: &placement.FinishSplit{Shard: 2}})
 	must(t, c.AwaitMembers(10*time.Second))
-	must(t, c.AwaitConvergence(check.NewLiveness(5*time.Second, 20*time.Second)))
+	must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, 20*time.Second)))
 }

@@ -8,15 +8,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // streams are clients of one stream: producers add entries, readers read on from the last id that they have seen, and
-// consumers of groups share the entries. [check.Streams] checks at the end what happened to each entry.
+// consumers of groups share the entries. [simcheck.Streams] checks at the end what happened to each entry.
 type streams struct {
 	load
 	key     []byte // nil if the plan has no stream
@@ -25,7 +25,7 @@ type streams struct {
 	quiet   bool // entries come seldom, so that a reader which misses one waits in vain
 	exact   bool // no clock is wrong
 	count   int
-	history []check.StreamEvent
+	history []simcheck.StreamEvent
 	groups  []string // those that certainly exist
 }
 
@@ -71,7 +71,7 @@ func newStreams(c *Cluster, faults []Fault) *streams {
 type streamClient struct {
 	loadClient
 	streams *streams
-	seen    []check.StreamID // a reader's last ids
+	seen    []simcheck.StreamID // a reader's last ids
 	// fromLastID means that a reader begins with the entries that are added after its first read.
 	fromLastID bool
 	group      string // a consumer's
@@ -86,14 +86,14 @@ func (s *streams) client() *streamClient {
 
 // record adds a step to the history. A refusal is an error of the cluster unless it is for the time being.
 func (w *streamClient) record(
-	step check.StreamStep, a *requestResult, entries ...check.StreamEntry,
-) *check.StreamEvent {
+	step simcheck.StreamStep, a *requestResult, entries ...simcheck.StreamEntry,
+) *simcheck.StreamEvent {
 	s := w.streams
 	if a.reply.Kind == command.ReplyError &&
 		(a.outcome == katakv.OutcomeApplied || a.reply.Err.Code == katakv.CodeNoGroup) {
 		s.cluster.fail(fmt.Errorf("client %d of the stream is answered: %w", w.number, a.reply.Err))
 	}
-	s.history = append(s.history, check.StreamEvent{
+	s.history = append(s.history, simcheck.StreamEvent{
 		Client: w.number, Step: step, Call: a.call, Return: a.end, Outcome: a.outcome, Group: w.group, Entries: entries,
 		Unread: !a.fromReplicas,
 	})
@@ -128,11 +128,11 @@ func (w *streamClient) add() {
 			replies = []command.Reply{a.reply}
 		}
 		for i, value := range values {
-			e := check.StreamEntry{Value: value}
+			e := simcheck.StreamEntry{Value: value}
 			if a.outcome == katakv.OutcomeApplied && i < len(replies) {
 				e.ID = idIn(&replies[i])
 			}
-			w.record(check.AddEntry, &a, e)
+			w.record(simcheck.AddEntry, &a, e)
 		}
 		w.next()
 	})
@@ -159,8 +159,10 @@ func (w *streamClient) drawWait(args [][]byte) (_ [][]byte, wait, patience time.
 
 // recordRead records a read that may have waited. If it returned nothing, no entry may have been there until shortly
 // before its timeout (Until), unless clocks are wrong.
-func (w *streamClient) recordRead(step check.StreamStep, a *requestResult, wait time.Duration) *check.StreamEvent {
-	var entries []check.StreamEntry
+func (w *streamClient) recordRead(
+	step simcheck.StreamStep, a *requestResult, wait time.Duration,
+) *simcheck.StreamEvent {
+	var entries []simcheck.StreamEntry
 	if len(a.reply.Array) == 2 {
 		entries = entriesIn(&a.reply.Array[1])
 	}
@@ -173,7 +175,7 @@ func (w *streamClient) recordRead(step check.StreamStep, a *requestResult, wait 
 
 // read reads on from the last id, and may trim the stream behind itself.
 func (w *streamClient) read() {
-	var last check.StreamID
+	var last simcheck.StreamID
 	if n := len(w.seen); n > 0 {
 		last = w.seen[n-1]
 	}
@@ -192,11 +194,11 @@ func (w *streamClient) read() {
 			w.next() // nobody knows behind which entry it has waited
 			return
 		}
-		h := w.recordRead(check.ReadEntries, &a, wait)
+		h := w.recordRead(simcheck.ReadEntries, &a, wait)
 		h.ID, h.Limited = last, len(h.Entries) == count
 		if after[0] == '$' && len(h.Entries) > 0 {
 			before, _ := stream.ID(h.Entries[0].ID).Prev()
-			h.ID = check.StreamID(before)
+			h.ID = simcheck.StreamID(before)
 		}
 		for _, e := range h.Entries {
 			w.seen = append(w.seen, e.ID)
@@ -205,10 +207,10 @@ func (w *streamClient) read() {
 	})
 }
 
-func (w *streamClient) trim(below check.StreamID) {
+func (w *streamClient) trim(below simcheck.StreamID) {
 	op := command.New("xtrim", w.streams.key, []byte("MINID"), stream.ID(below).AppendText(nil))
 	w.send(maxPatience, op, func(a requestResult) {
-		w.record(check.TrimEntries, &a).ID = below
+		w.record(simcheck.TrimEntries, &a).ID = below
 		w.next()
 	})
 }
@@ -224,25 +226,25 @@ func (w *streamClient) consume() {
 		args = append(args, []byte("STREAMS"), key, []byte{'0'})
 		w.send(maxPatience, command.New("xreadgroup", args...), func(a requestResult) {
 			w.unsure = w.unsure && a.outcome != katakv.OutcomeApplied
-			w.acknowledge(w.recordRead(check.ListPending, &a, 0).Entries)
+			w.acknowledge(w.recordRead(simcheck.ListPending, &a, 0).Entries)
 		})
 	case w.rng.IntN(6) == 0:
 		idle := strconv.AppendInt(nil, w.rng.Int64N(3000), 10)
 		op := command.New("xautoclaim", key, group, name, idle, []byte{'0'}, []byte("COUNT"), []byte{'9'})
 		w.send(maxPatience, op, func(a requestResult) {
-			var entries []check.StreamEntry
+			var entries []simcheck.StreamEntry
 			if len(a.reply.Array) == 3 {
 				entries = entriesIn(&a.reply.Array[1])
 			}
 			w.unsure = w.unsure || a.outcome == katakv.OutcomeUnknown
-			w.acknowledge(w.record(check.ClaimEntries, &a, entries...).Entries)
+			w.acknowledge(w.record(simcheck.ClaimEntries, &a, entries...).Entries)
 		})
 	default:
 		args, wait, patience, _ := w.drawWait(args)
 		args = append(args, []byte("STREAMS"), key, []byte{'>'})
 		w.send(patience, command.New("xreadgroup", args...), func(a requestResult) {
 			w.unsure = w.unsure || a.outcome == katakv.OutcomeUnknown
-			w.acknowledge(w.recordRead(check.DeliverEntries, &a, wait).Entries)
+			w.acknowledge(w.recordRead(simcheck.DeliverEntries, &a, wait).Entries)
 		})
 	}
 }
@@ -261,7 +263,7 @@ func (w *streamClient) createGroup() {
 }
 
 // acknowledge acknowledges entries, or leaves them to others, like a consumer that is lost.
-func (w *streamClient) acknowledge(entries []check.StreamEntry) {
+func (w *streamClient) acknowledge(entries []simcheck.StreamEntry) {
 	if len(entries) == 0 || w.rng.IntN(4) == 0 {
 		w.next()
 		return
@@ -271,21 +273,21 @@ func (w *streamClient) acknowledge(entries []check.StreamEntry) {
 		args = append(args, stream.ID(e.ID).AppendText(nil))
 	}
 	w.send(maxPatience, command.New("xack", args...), func(a requestResult) {
-		w.record(check.AckEntries, &a, entries...)
+		w.record(simcheck.AckEntries, &a, entries...)
 		w.next()
 	})
 }
 
-func idIn(r *command.Reply) check.StreamID {
+func idIn(r *command.Reply) simcheck.StreamID {
 	id, _ := stream.ParseID(r.Bulk, 0)
-	return check.StreamID(id)
+	return simcheck.StreamID(id)
 }
 
 // entriesIn returns the entries in a reply. Those that were deleted have no fields, and are left out.
-func entriesIn(r *command.Reply) (entries []check.StreamEntry) {
+func entriesIn(r *command.Reply) (entries []simcheck.StreamEntry) {
 	for i := range r.Array {
 		if e := r.Array[i].Array; len(e) == 2 && len(e[1].Array) == 2 {
-			entries = append(entries, check.StreamEntry{ID: idIn(&e[0]), Value: string(e[1].Array[1].Bulk)})
+			entries = append(entries, simcheck.StreamEntry{ID: idIn(&e[0]), Value: string(e[1].Array[1].Bulk)})
 		}
 	}
 	return entries

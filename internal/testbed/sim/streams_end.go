@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // check reads the whole stream and its groups, and checks the history.
@@ -40,11 +40,11 @@ func (s *streams) check() error {
 	if len(s.groups) == 0 && len(replies) == 3 && replies[2].Kind == command.ReplyError {
 		return nil // there is no stream
 	}
-	reader.record(check.ReadEntries, end, entriesIn(&replies[0])...)
+	reader.record(simcheck.ReadEntries, end, entriesIn(&replies[0])...)
 	if n := len(replies[0].Array); int(replies[1].Int) != n {
 		return fmt.Errorf("the stream has %d entries, and XLEN counts %d", n, replies[1].Int)
 	}
-	groups := make(map[string]check.StreamGroup)
+	groups := make(map[string]simcheck.StreamGroup)
 	for i, name := range s.groups {
 		g, err := groupIn(name, &replies[2], &replies[3+2*i], &replies[4+2*i])
 		if err != nil {
@@ -52,15 +52,15 @@ func (s *streams) check() error {
 		}
 		groups[name] = g
 	}
-	if err := check.Streams(s.history, groups); err != nil {
+	if err := simcheck.Streams(s.history, groups); err != nil {
 		return err
 	}
 	return s.checkWaits()
 }
 
 // groupIn returns what XINFO GROUPS and both forms of XPENDING say of a group, and an error if their counts differ.
-func groupIn(name string, infos, summary, pending *command.Reply) (g check.StreamGroup, err error) {
-	g.Pending = make(map[check.StreamID]int)
+func groupIn(name string, infos, summary, pending *command.Reply) (g simcheck.StreamGroup, err error) {
+	g.Pending = make(map[simcheck.StreamID]int)
 	counts := make(map[string]int)
 	for i := range pending.Array {
 		p := pending.Array[i].Array

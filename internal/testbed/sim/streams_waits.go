@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // While other entries follow, a reader that was not told of one gets it together with the next. So in the end, when all
@@ -23,8 +23,8 @@ const (
 // the last of them. The next ones are added once all have it.
 func (s *streams) checkWaits() error {
 	key := []byte("last entries")
-	var last check.StreamID
-	seen := make([]check.StreamID, waitingReaders)
+	var last simcheck.StreamID
+	seen := make([]simcheck.StreamID, waitingReaders)
 	for i := range seen {
 		s.follow(key, &seen[i])
 	}
@@ -43,7 +43,7 @@ func (s *streams) checkWaits() error {
 				})
 			})
 		}
-		behind := func(id check.StreamID) bool { return id.Compare(last) < 0 }
+		behind := func(id simcheck.StreamID) bool { return id.Compare(last) < 0 }
 		done := func() bool { return adding == 0 && !slices.ContainsFunc(seen, behind) }
 		if err := s.cluster.RunUntil(noticeTime, done); err != nil {
 			return err
@@ -57,7 +57,7 @@ func (s *streams) checkWaits() error {
 }
 
 // follow has a client read a stream from its beginning on, and store the id of the last entry that it got.
-func (s *streams) follow(key []byte, seen *check.StreamID) {
+func (s *streams) follow(key []byte, seen *simcheck.StreamID) {
 	r := s.client()
 	var read func()
 	read = func() {

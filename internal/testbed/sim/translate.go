@@ -6,26 +6,26 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
-func positionOf(meta *layout.Meta) check.Position {
-	return check.Position{Index: meta.Applied, Term: meta.AppliedTerm}
+func positionOf(meta *layout.Meta) simcheck.Position {
+	return simcheck.Position{Index: meta.Applied, Term: meta.AppliedTerm}
 }
 
-func replicaStateOf(s *core.Status) check.ReplicaState {
-	return check.ReplicaState{Term: s.Term, Vote: s.Vote, Commit: s.Commit, Applied: s.Applied, Last: s.Last}
+func replicaStateOf(s *core.Status) simcheck.ReplicaState {
+	return simcheck.ReplicaState{Term: s.Term, Vote: s.Vote, Commit: s.Commit, Applied: s.Applied, Last: s.Last}
 }
 
 var entryTable = crc64.MakeTable(crc64.ECMA)
 
-func entryOf(e *raftpb.Entry) check.Entry {
-	return check.Entry{
-		Position: check.Position{Index: katakv.Index(e.GetIndex()), Term: katakv.Term(e.GetTerm())},
+func entryOf(e *raftpb.Entry) simcheck.Entry {
+	return simcheck.Entry{
+		Position: simcheck.Position{Index: katakv.Index(e.GetIndex()), Term: katakv.Term(e.GetTerm())},
 		Hash:     crc64.Checksum(e.GetData(), entryTable) + uint64(e.GetType()),
 	}
 }
@@ -36,8 +36,8 @@ func changesData(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(data) > 0 && !history.IsControlEntry(data) && !layout.IsSplit(data)
 }
 
-func entriesOf(list []*raftpb.Entry) []check.Entry {
-	entries := make([]check.Entry, len(list))
+func entriesOf(list []*raftpb.Entry) []simcheck.Entry {
+	entries := make([]simcheck.Entry, len(list))
 	for i, e := range list {
 		entries[i] = entryOf(e)
 	}
@@ -45,7 +45,7 @@ func entriesOf(list []*raftpb.Entry) []check.Entry {
 }
 
 // configuration converts Raft's members for the checkers.
-func configuration(cs *raftpb.ConfState) check.Configuration {
+func configuration(cs *raftpb.ConfState) simcheck.Configuration {
 	ids := func(list []uint64) []katakv.ReplicaID {
 		var out []katakv.ReplicaID
 		for _, id := range list {
@@ -53,7 +53,7 @@ func configuration(cs *raftpb.ConfState) check.Configuration {
 		}
 		return out
 	}
-	return check.Configuration{
+	return simcheck.Configuration{
 		Voters: ids(cs.GetVoters()), Outgoing: ids(cs.GetVotersOutgoing()),
 		Learners: ids(append(cs.GetLearners(), cs.GetLearnersNext()...)),
 	}

@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -17,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
+	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
 // witness follows every effect of every node and passes it to the checkers of internal/lab/check. It sees the
@@ -29,23 +29,23 @@ type witness struct {
 	// hasState are the shards for which some replica has had a state.
 	hasState map[katakv.ShardID]bool
 
-	elections  check.Elections
-	logs       check.Logs
-	commits    *check.Commits
-	changes    *check.Changes
-	durability check.Durability
-	progress   check.Progress
-	states     check.States
-	snapshots  check.Snapshots
-	epochs     check.Epochs
-	configs    check.Configurations
-	corruption check.Corruption
-	ages       check.Ages
+	elections  simcheck.Elections
+	logs       simcheck.Logs
+	commits    *simcheck.Commits
+	changes    *simcheck.Changes
+	durability simcheck.Durability
+	progress   simcheck.Progress
+	states     simcheck.States
+	snapshots  simcheck.Snapshots
+	epochs     simcheck.Epochs
+	configs    simcheck.Configurations
+	corruption simcheck.Corruption
+	ages       simcheck.Ages
 	// received is when each unanswered request arrived at a core, in true time.
 	received   map[*replica.Request]time.Duration
 	blocked    blockingOrder
-	questions  check.Questions
-	routes     check.Routes
+	questions  simcheck.Questions
+	routes     simcheck.Routes
 	bounds     *bounds
 	leases     *leases
 	quiescence *quiescence
@@ -61,8 +61,8 @@ func newWitness(c *Cluster, m *placement.Map) *witness {
 		bounds:   newBounds(c), leases: newLeases(c), quiescence: newQuiescence(c),
 		audits: make(map[auditKey]map[katakv.ReplicaID]bool),
 	}
-	w.commits = check.NewCommits(&w.logs)
-	w.changes = check.NewChanges(w.commits)
+	w.commits = simcheck.NewCommits(&w.logs)
+	w.changes = simcheck.NewChanges(w.commits)
 	w.recordReplicas(m)
 	return w
 }
@@ -87,11 +87,11 @@ func (w *witness) report(err error) { w.cluster.fail(err) }
 func (w *witness) bootstrapped(metas []inventory.ShardMeta) {
 	for i := range metas {
 		meta := &metas[i]
-		m, at := check.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
+		m, at := simcheck.Member{Shard: meta.Shard, Replica: meta.Replica}, positionOf(&meta.Meta)
 		w.hasState[m.Shard] = true
 		w.logs.Begin(m.Shard, at)
 		w.report(w.configs.Begin(m.Shard, at.Index, configuration(meta.ConfState)))
-		w.report(w.durability.Synced(m, check.Update{Snapshot: &at, HardState: true, Term: at.Term}))
+		w.report(w.durability.Synced(m, simcheck.Update{Snapshot: &at, HardState: true, Term: at.Term}))
 		w.report(w.progress.DurableState(m, at.Index))
 	}
 }
@@ -102,24 +102,24 @@ func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas [
 	for shard, replicas := range w.replicas {
 		for _, r := range replicas {
 			if w.owner[r] == n.id {
-				w.progress.Stopped(check.Member{Shard: shard, Replica: r})
+				w.progress.Stopped(simcheck.Member{Shard: shard, Replica: r})
 			}
 		}
 	}
-	logged := make(map[check.Member]*raftlog.RecoveredReplica, len(recovered))
+	logged := make(map[simcheck.Member]*raftlog.RecoveredReplica, len(recovered))
 	for i := range recovered {
-		logged[check.Member{Shard: recovered[i].Shard, Replica: recovered[i].Replica}] = &recovered[i]
+		logged[simcheck.Member{Shard: recovered[i].Shard, Replica: recovered[i].Replica}] = &recovered[i]
 	}
-	found := make(map[check.Member]*layout.Meta, len(metas))
+	found := make(map[simcheck.Member]*layout.Meta, len(metas))
 	for i := range metas {
-		found[check.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}] = &metas[i].Meta
+		found[simcheck.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}] = &metas[i].Meta
 		if !w.hasState[metas[i].Shard] { // split off, and made durable before the node ended
 			w.bootstrapped(metas[i : i+1])
 		}
 	}
 	statuses := n.core.Status()
 	for i := range statuses {
-		m := check.Member{Shard: statuses[i].Shard, Replica: statuses[i].Replica}
+		m := simcheck.Member{Shard: statuses[i].Shard, Replica: statuses[i].Replica}
 		meta := found[m]
 		if meta == nil {
 			meta = &layout.Meta{} // created again, without state
@@ -136,10 +136,12 @@ func (w *witness) started(n *Node, recovered []raftlog.RecoveredReplica, metas [
 }
 
 // restarted compares a recovered replica with what the checkers know of its disk.
-func (w *witness) restarted(m check.Member, meta *layout.Meta, found *raftlog.RecoveredReplica, now *core.Status) error {
+func (w *witness) restarted(
+	m simcheck.Member, meta *layout.Meta, found *raftlog.RecoveredReplica, now *core.Status,
+) error {
 	base := positionOf(meta)
 	after, held := entriesAfter(base, found)
-	u := check.Update{Snapshot: &base, HardState: true, Term: now.Term, Vote: now.Vote, Entries: after}
+	u := simcheck.Update{Snapshot: &base, HardState: true, Term: now.Term, Vote: now.Vote, Entries: after}
 	return errors.Join(
 		w.durability.Recovered(m, u, !held),
 		w.logs.Restart(m, base, after),
@@ -148,7 +150,7 @@ func (w *witness) restarted(m check.Member, meta *layout.Meta, found *raftlog.Re
 }
 
 // entriesAfter returns the recovered entries after the state's position, and whether the log contains that position.
-func entriesAfter(base check.Position, found *raftlog.RecoveredReplica) (after []check.Entry, held bool) {
+func entriesAfter(base simcheck.Position, found *raftlog.RecoveredReplica) (after []simcheck.Entry, held bool) {
 	if found == nil {
 		return nil, false
 	}
@@ -170,8 +172,8 @@ func entriesAfter(base check.Position, found *raftlog.RecoveredReplica) (after [
 
 // checkedUpdate is a log update of one replica in the types of the checkers.
 type checkedUpdate struct {
-	check.Member
-	check.Update
+	simcheck.Member
+	simcheck.Update
 }
 
 // passed is called with the effects of a pass before they take effect. It returns the updates of the log batch, which
@@ -179,7 +181,8 @@ type checkedUpdate struct {
 func (w *witness) passed(n *Node, fx *core.Effects) []checkedUpdate {
 	w.report(w.corruption.Answered(n.id))
 	for _, r := range fx.Reconfigured {
-		w.report(w.configs.Applied(check.Member{Shard: r.Shard, Replica: r.Replica}, r.Index, configuration(r.Members)))
+		member := simcheck.Member{Shard: r.Shard, Replica: r.Replica}
+		w.report(w.configs.Applied(member, r.Index, configuration(r.Members)))
 		// A damaged replica may be removed and created again on the same node, if there is no other. All other moves
 		// add the target before they remove the source.
 		rebuilt := w.cluster.isDamaged(r.Shard)
@@ -215,7 +218,8 @@ func (w *witness) passed(n *Node, fx *core.Effects) []checkedUpdate {
 
 // appended is called with an update that is about to be written to the log.
 func (w *witness) appended(u *raftlog.Update) checkedUpdate {
-	on := checkedUpdate{check.Member{Shard: u.Shard, Replica: u.Replica}, check.Update{Entries: entriesOf(u.Entries)}}
+	member := simcheck.Member{Shard: u.Shard, Replica: u.Replica}
+	on := checkedUpdate{member, simcheck.Update{Entries: entriesOf(u.Entries)}}
 	for i, e := range u.Entries {
 		if w.cluster.opts.History {
 			w.changes.Logged(u.Shard, on.Entries[i], changesData(e))
@@ -233,14 +237,14 @@ func (w *witness) appended(u *raftlog.Update) checkedUpdate {
 		w.report(w.logs.Append(on.Member, on.Entries))
 		return on
 	}
-	on.Snapshot = &check.Position{Index: u.Snapshot.Index, Term: u.Snapshot.Term}
+	on.Snapshot = &simcheck.Position{Index: u.Snapshot.Index, Term: u.Snapshot.Term}
 	w.report(w.logs.Restart(on.Member, *on.Snapshot, on.Entries))
 	return on
 }
 
 // electionWon is called when a node has become leader of a shard.
 func (w *witness) electionWon(n *Node, l replica.Leadership) {
-	m := check.Member{Shard: l.Shard, Replica: l.Leader}
+	m := simcheck.Member{Shard: l.Shard, Replica: l.Leader}
 	w.cluster.logf("%v leads %v in term %d", n.id, l.Shard, l.Term)
 	w.report(w.elections.Won(m, l.Term))
 	w.report(w.commits.Elected(m, l.Term))
@@ -256,7 +260,7 @@ func (w *witness) leadershipClaimed(n *Node, leading []wire.Leading) {
 			here, _ := n.savedMap.Shard(l.Shard).ReplicaOn(n.id)
 			claimer = here.ID
 		}
-		w.report(w.elections.Claimed(check.Member{Shard: l.Shard, Replica: claimer}, l.Term))
+		w.report(w.elections.Claimed(simcheck.Member{Shard: l.Shard, Replica: claimer}, l.Term))
 	}
 }
 
@@ -273,7 +277,7 @@ func (w *witness) leadersPublished(n *Node) {
 
 // messageSent checks a Raft message: everything that it claims must be on the sender's disk.
 func (w *witness) messageSent(shard katakv.ShardID, msg *raftpb.Message) {
-	m := check.Member{Shard: shard, Replica: katakv.ReplicaID(msg.GetFrom())}
+	m := simcheck.Member{Shard: shard, Replica: katakv.ReplicaID(msg.GetFrom())}
 	term := katakv.Term(msg.GetTerm())
 	if w.cluster.opts.Messages {
 		w.cluster.logf("%v sends %v to %v: term %d, index %d of term %d, commit %d, %d entries, reject %v",
@@ -283,13 +287,13 @@ func (w *witness) messageSent(shard katakv.ShardID, msg *raftpb.Message) {
 	}
 	switch msg.GetType() {
 	case raftpb.MsgApp:
-		after := check.Position{Index: katakv.Index(msg.GetIndex()), Term: katakv.Term(msg.GetLogTerm())}
+		after := simcheck.Position{Index: katakv.Index(msg.GetIndex()), Term: katakv.Term(msg.GetLogTerm())}
 		w.report(w.logs.Sent(m, term, after, entriesOf(msg.GetEntries())))
 	case raftpb.MsgReadIndex:
 		w.report(w.questions.Asked(w.cluster.queue.now, m, katakv.ReplicaID(msg.GetTo()),
 			binary.BigEndian.Uint64(msg.GetContext())))
 	case raftpb.MsgReadIndexResp:
-		asker := check.Member{Shard: shard, Replica: katakv.ReplicaID(msg.GetTo())}
+		asker := simcheck.Member{Shard: shard, Replica: katakv.ReplicaID(msg.GetTo())}
 		since, last := w.questions.Last(asker, m.Replica, binary.BigEndian.Uint64(msg.GetContext()))
 		if !msg.GetReject() && last {
 			w.report(w.ages.Answered(w.cluster.queue.now, m, katakv.Index(msg.GetIndex()), w.cluster.queue.now-since))
@@ -356,7 +360,7 @@ func (w *witness) completed(n *Node, done *replica.Completion) {
 // like an acknowledged write.
 func (w *witness) readAnswered(n *Node, shard katakv.ShardID, index katakv.Index, age time.Duration) {
 	here, _ := n.savedMap.Shard(shard).ReplicaOn(n.id)
-	w.report(w.ages.Answered(w.cluster.queue.now, check.Member{Shard: shard, Replica: here.ID}, index, age))
+	w.report(w.ages.Answered(w.cluster.queue.now, simcheck.Member{Shard: shard, Replica: here.ID}, index, age))
 	w.ages.Acknowledged(w.cluster.queue.now, shard, index)
 }
 
@@ -390,7 +394,7 @@ func (w *witness) observe(n *Node) {
 		if s.Installing {
 			continue // its state and its log are changing from one position to another
 		}
-		m := check.Member{Shard: s.Shard, Replica: s.Replica}
+		m := simcheck.Member{Shard: s.Shard, Replica: s.Replica}
 		w.report(w.progress.Observed(m, replicaStateOf(s)))
 		w.report(w.commits.Committed(m, s.Commit, s.Term))
 		w.report(w.commits.Applied(m, s.Applied))
@@ -413,7 +417,7 @@ func (w *witness) synced(done []pendingBatch) {
 // flushed is called when a node has flushed its state.
 func (w *witness) flushed(metas []inventory.ShardMeta) {
 	for i := range metas {
-		m := check.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}
+		m := simcheck.Member{Shard: metas[i].Shard, Replica: metas[i].Replica}
 		w.report(w.progress.DurableState(m, metas[i].Applied))
 	}
 }
@@ -422,7 +426,7 @@ func (w *witness) flushed(metas []inventory.ShardMeta) {
 func (w *witness) snapshotTaken(n *Node, s core.SnapshotSend) {
 	sum, index, err := w.cluster.checksum(s.View, s.Shard)
 	w.report(err)
-	m := check.Member{Shard: s.Shard, Replica: katakv.ReplicaID(s.Message.GetFrom())}
+	m := simcheck.Member{Shard: s.Shard, Replica: katakv.ReplicaID(s.Message.GetFrom())}
 	w.report(w.snapshots.Taken(m, index, sum))
 	w.report(w.states.Compare(m, index, sum, "snapshot"))
 	if at := katakv.Index(s.Message.GetSnapshot().GetMetadata().GetIndex()); at != index {
@@ -432,7 +436,7 @@ func (w *witness) snapshotTaken(n *Node, s core.SnapshotSend) {
 
 // snapshotInstalled is called when an installed snapshot is durable.
 func (w *witness) snapshotInstalled(n *Node, shard katakv.ShardID, meta *layout.Meta) {
-	m := check.Member{Shard: shard, Replica: meta.Replica}
+	m := simcheck.Member{Shard: shard, Replica: meta.Replica}
 	sum, index, err := n.checksum(shard)
 	w.report(err)
 	w.report(w.snapshots.Installed(m, index, sum))
@@ -457,5 +461,5 @@ func (w *witness) mapAdopted(n *Node) {
 func (w *witness) compareState(n *Node, shard katakv.ShardID, id katakv.ReplicaID) {
 	sum, index, err := n.checksum(shard)
 	w.report(err)
-	w.report(w.states.Compare(check.Member{Shard: shard, Replica: id}, index, sum, n.id.String()))
+	w.report(w.states.Compare(simcheck.Member{Shard: shard, Replica: id}, index, sum, n.id.String()))
 }
