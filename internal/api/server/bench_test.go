@@ -14,12 +14,6 @@ import (
 // okBackend answers OK to everything, so that a benchmark shows the server's own cost.
 type okBackend struct{ fakeBackend }
 
-func (*okBackend) Execute(_ context.Context, _ router.Mode, calls []router.Call) {
-	for i := range calls {
-		calls[i].Reply = command.OKReply()
-	}
-}
-
 func (*okBackend) Run(_ context.Context, batch router.Batch) {
 	for i := range batch.Calls {
 		batch.Calls[i].Reply = command.OKReply()

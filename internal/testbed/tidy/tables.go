@@ -179,6 +179,8 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
+	"internal/api/server/pubsub": {Goroutines: true},
+
 	"internal/lab/bench": {Goroutines: true},
 	"internal/lab/chaos": {Goroutines: true},
 	// Linearizable can search groups in parallel
