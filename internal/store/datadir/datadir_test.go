@@ -88,7 +88,7 @@ func TestOpenRefuses(t *testing.T) {
 		}, "in use by another process"},
 		{"somebody else's files", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "thesis.tex"), "precious")
-		}, `holds "thesis.tex"`},
+		}, `contains "thesis.tex"`},
 		{"another format", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"), seal(`  "format": 99, "cluster": "1", "node": "a"}`))
 		}, "has format 99, this program reads 2: use the program that wrote it"},
@@ -116,18 +116,18 @@ func TestOpenRefuses(t *testing.T) {
 		}, `IDENTITY is damaged ("" is no stage)`},
 		{"a log without identity", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "log-0"), "votes")
-		}, `holds "log-0" and no valid IDENTITY`},
+		}, `contains "log-0" but no valid IDENTITY`},
 		{"a state without identity", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "state"), "values")
-		}, `holds "state" and no valid IDENTITY`},
+		}, `contains "state" but no valid IDENTITY`},
 		{"a map without identity", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "MAP"), "{}")
-		}, `holds "MAP" and no valid IDENTITY`},
+		}, `contains "MAP" but no valid IDENTITY`},
 		{"a log beside an unfinished bootstrap", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"),
 				seal(`  "format": 2, "cluster": "1", "node": 1, "cores": 1, "stage": "preparing"}`))
 			writeFile(t, filepath.Join(path, "log-0"), "votes")
-		}, `holds "log-0" and no valid IDENTITY`},
+		}, `contains "log-0" but no valid IDENTITY`},
 		{"a failed disk", func(t *testing.T, path string) {
 			d := open(t, path)
 			if err := d.Fail(errors.New("fdatasync: input/output error")); err != nil {
