@@ -23,7 +23,6 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
-	"github.com/katakv/katakv/internal/raft/transport"
 )
 
 // Config describes the node to run.
@@ -46,22 +45,8 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	if err != nil {
 		return err
 	}
-	follow, err := followAccess(cfg)
+	n, ports, err := openNode(ctx, cfg, logger)
 	if err != nil {
-		return err
-	}
-	ports, err := listen(cfg)
-	if err != nil {
-		return err
-	}
-	dial, err := ports.secure(ctx, cfg, logger)
-	if err != nil {
-		ports.close()
-		return err
-	}
-	n, err := node.Open(nodeConfig(cfg, ports, dial, follow, logger))
-	if err != nil {
-		ports.closeClientPorts()
 		return err
 	}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
@@ -158,12 +143,23 @@ func followAccess(cfg *Config) (access link.Access, err error) {
 	return access, err
 }
 
-// nodeConfig returns the configuration of the node for the settings and the open ports.
-func nodeConfig(
-	cfg *Config, ports *openPorts, dial transport.DialFunc, follow link.Access, logger *slog.Logger,
-) node.Config {
+// openNode opens the ports and the data directory.
+func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node, *openPorts, error) {
+	follow, err := followAccess(cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	ports, err := listen(cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	dial, err := ports.secure(ctx, cfg, logger)
+	if err != nil {
+		ports.close()
+		return nil, nil, err
+	}
 	memory := cfg.Memory()
-	return node.Config{
+	n, err := node.Open(node.Config{
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: dial, Advertised: ports.advertised,
 		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
@@ -171,7 +167,11 @@ func nodeConfig(
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: cfg.NewCluster, Follow: follow, Logger: logger, Version: cfg.Version,
+	})
+	if err != nil {
+		ports.closeClientPorts()
 	}
+	return n, ports, err
 }
 
 // announce writes the addresses of the node, and what it waits for.
