@@ -104,7 +104,7 @@ func TestDamagedDirectories(t *testing.T) {
 	rename(t, victim.Data, victim.Data+".latest")
 	rename(t, snapshot, victim.Data)
 	void := append([]string{"is an old copy of this node's data directory", "or also rejected"}, rejoin...)
-	wantComplaint(t, victim.Args(), append(void, "the leader knows that it had entry")...)
+	wantComplaint(t, victim.Args(), append(void, "it acknowledged entry")...)
 	wantComplaint(t, victim.Args(), void...)
 	harness.ReadAll(t, other.Plain, "last ")
 }
