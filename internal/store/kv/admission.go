@@ -2,6 +2,8 @@ package kv
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
@@ -30,12 +32,7 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 			return err
 		}
 	}
-	return t.mayGrow(op)
-}
-
-// mayGrow returns an error if a command may need more space in a database that is full.
-func (t *tx) mayGrow(op *command.Operation) *katakv.Error {
-	if t.writer != nil && t.databaseFull() && op.DenyOOM() {
+	if t.databaseFull() && op.DenyOOM() {
 		return errDatabaseFull
 	}
 	return nil
@@ -56,4 +53,53 @@ func (t *tx) databaseFull() bool {
 func (l *limited) full(database uint8) bool {
 	return l.counts(database) && l.held.known && l.held.bytes[database] > l.limits[database].MaxBytes &&
 		(l.limits[database].Eviction == placement.NoEviction || l.hands[database].barren)
+}
+
+// FeedDatabase returns the internal number of the database with the streams that the cluster fills: the one that
+// clients of the plain port get as database 0.
+func FeedDatabase(m *placement.Map) uint8 {
+	if m.Settings.PlainDatabase0 == placement.DatabaseSingle {
+		return slot.Single
+	}
+	return 0
+}
+
+// FeedStreams returns the streams that the cluster fills with changes.
+func FeedStreams(m *placement.Map) []cdc.FeedStream {
+	if m.FeatureLevel < feature.Level9 {
+		return nil
+	}
+	// The node that was asked for the setting has checked it. A later release may have allowed more.
+	streams, _ := cdc.ParseFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
+	return streams
+}
+
+// An entry is at most katakv.MaxEntryBytes long, or no follower could receive it. Commands may change much more than
+// their own size: COPY a large value, or a script one byte in each part of a long string. So a command whose changes do
+// not fit behind those of others is rolled back, and executed in a later entry. If they would not fit into any entry,
+// it is refused.
+
+const (
+	// maxChangeBytes limits what the commands of an entry change together. The rest is for the last reply that is
+	// remembered under a request id, and the entry's head.
+	maxChangeBytes = katakv.MaxEntryBytes - 192<<10
+	// smallEntryBytes is the size up to which an entry has room for any command on one string.
+	smallEntryBytes = 256 << 10
+	// largeEntryBytes is the size from which an entry takes no further command of a pipeline: larger ones would delay
+	// other clients.
+	largeEntryBytes = 16 << 20
+	// maxSweptBytes is the size up to which an entry also deletes what has expired, and forgets requests.
+	maxSweptBytes = katakv.MaxEntryBytes / 2
+)
+
+// mustFit refuses the current command if its changes do not fit into the entry. alone is the error if they would not
+// fit into any other either.
+func (t *tx) mustFit(alone *katakv.Error) {
+	switch size, before := t.writer.draft.bytes, t.writer.before.bytes; {
+	case size <= maxChangeBytes:
+	case size-before > maxChangeBytes:
+		t.refuse(alone)
+	default:
+		t.refuse(errNoRoom)
+	}
 }

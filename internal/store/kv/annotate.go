@@ -40,29 +40,29 @@ func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
 
 // wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
-func (t *tx) wantsEdits(r *layout.Record) bool {
-	return t.writer != nil && t.writer.journals() && r.HasEdits() && r.Creation.Index() != t.writer.draft.index
+func (e *Evaluator) wantsEdits(r *layout.Record) bool {
+	return e.journals() && r.HasEdits() && r.Creation.Index() != e.draft.index
 }
 
 // Journal implements [collection.Journaled].
 func (c *elements) Journal() *collection.Journal {
-	if c.journal == nil && c.tx.wantsEdits(c.load()) {
+	if c.journal == nil && c.tx.writer != nil && c.tx.writer.wantsEdits(c.load()) {
 		c.journal = &collection.Journal{}
 	}
 	return c.journal
 }
 
 // annotateEdits notes the change that has written a key's record. A nil journal stands for an unknown change.
-func (t *tx) annotateEdits(key []byte, r *layout.Record, j *collection.Journal) {
-	if !t.wantsEdits(r) {
+func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, j *collection.Journal) {
+	if !e.wantsEdits(r) {
 		return
 	}
-	e := logical.ValueEdits{Of: r.ValueID(t.database, slot.In(t.database, key)), Revision: r.Revision}
-	if e.Incomplete = true; j != nil {
-		e.Journal, *j = *j, collection.Journal{}
+	edits := logical.ValueEdits{Of: r.ValueID(database, slot.In(database, key)), Revision: r.Revision}
+	if edits.Incomplete = true; j != nil {
+		edits.Journal, *j = *j, collection.Journal{}
 	}
-	a := &t.writer.draft.annotations
-	a.Edits = append(a.Edits, e)
+	a := &e.draft.annotations
+	a.Edits = append(a.Edits, edits)
 }
 
 // finalAnnotations returns the annotations of the draft, without edits if there is no room for them.

@@ -19,11 +19,11 @@ type Answers struct {
 
 // NewAnswers returns Answers that read from r. It must hold everything that the shards have applied: use the engine
 // between Commit and the next Apply, or a snapshot from such a moment.
-func NewAnswers(r engine.Reader) Answers { return Answers{tx: tx{reader: r}} }
+func NewAnswers(r engine.Reader) Answers { return Answers{tx: tx{view: view{reader: r}}} }
 
 // From resets a to the state that [NewAnswers] returns, but reuses its buffers.
 func (a *Answers) From(r engine.Reader) {
-	a.tx, a.recent = tx{reader: r, key: a.tx.key, random: a.tx.random}, nil
+	a.tx, a.recent = tx{view: view{reader: r}, key: a.tx.key, random: a.tx.random}, nil
 }
 
 // SetRecent is for reads with a ShardState that may be older than what the reader holds: recent belongs to the state in
@@ -38,12 +38,12 @@ func (a *Answers) Seed(seed uint64) { a.tx.random = seeded(seed) }
 func (a *Answers) Done() { a.From(nil) }
 
 // While sets a function that long reads call from time to time. Once it returns false, they stop with an error.
-func (a *Answers) While(goOn func() bool) { a.tx.goOn = goOn }
+func (a *Answers) While(goOn func() bool) { a.tx.meter.goOn = goOn }
 
 // SetLatestTime sets the highest time that the shards' leaders may have reached by now. If a read meets a key that
 // expires before that, [NeedsLeader] is true of its reply, and the leader has to answer it by a later clock.
 // Without SetLatestTime, reads are answered by the time in the state.
-func (a *Answers) SetLatestTime(latest int64) { a.tx.latestTime, a.tx.presentTime = latest, latest }
+func (a *Answers) SetLatestTime(latest int64) { a.tx.clock.latest, a.tx.clock.present = latest, latest }
 
 // StateCheck reports whether the state that a read needs is still there.
 type StateCheck interface {
@@ -53,18 +53,18 @@ type StateCheck interface {
 
 // Guard makes reads of collections ask s before a command gets what was read: all parts of a collection must come from
 // one state.
-func (a *Answers) Guard(s StateCheck) { a.tx.stateCheck = s }
+func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 
 // StopLongReads limits how much of collections is read, so that other requests do not wait for long. If a command needs
 // more, [TakesTooLong] is true of its reply.
-func (a *Answers) StopLongReads() { a.tx.partsLeft = maxBriefParts }
+func (a *Answers) StopLongReads() { a.tx.meter.partsLeft = maxBriefParts }
 
 // TakesTooLong reports whether a read was stopped because it would delay others: see [Answers.StopLongReads].
 func TakesTooLong(r *command.Reply) bool { return r.Err == errTakesTooLong }
 
 // SetPresentTime sets the approximate present time, from which replies tell how long keys have to live. It does not
 // decide whether keys have expired.
-func (a *Answers) SetPresentTime(now int64) { a.tx.presentTime = now }
+func (a *Answers) SetPresentTime(now int64) { a.tx.clock.present = now }
 
 // NeedsLeader reports whether a read was not answered because the shard's clock may be behind, see
 // [Answers.SetLatestTime], or because a transaction over several slots has locked a key. The leader then evaluates the
@@ -77,13 +77,13 @@ func (a *Answers) Read(m *ShardState, op *command.Operation) command.Reply {
 	if op.Writes() {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "%s is no read", op.Spec.FullName()))
 	}
-	a.tx.shard, a.tx.failure, a.tx.needsLaterClock = m, nil, false
-	a.tx.recent = cmp.Or(a.recent, &m.recent)
+	a.tx.failure = nil
+	a.tx.bind(m, cmp.Or(a.recent, &m.recent), nil)
 	if a.tx.random == 0 {
 		a.tx.random = m.random
 	}
 	reply := a.tx.execute(op)
-	if a.tx.needsLaterClock {
+	if a.tx.clock.needsLater {
 		return command.ErrorReply(errLaterClock)
 	}
 	return reply
@@ -102,7 +102,7 @@ func (m *ShardState) Read(r engine.Reader, op *command.Operation) command.Reply 
 func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest int64, strong bool) []command.Reply {
 	replies := make([]command.Reply, len(ops))
 	a := NewAnswers(r)
-	a.tx.random, a.tx.presentTime = m.newRandom(), latest
+	a.tx.random, a.tx.clock.present = m.newRandom(), latest
 	a.StopLongReads()
 	if strong {
 		a.SetLatestTime(latest)

@@ -51,7 +51,7 @@ func (e *Evaluator) MayHaveNewEntries(key string) bool {
 		return true
 	}
 	now := e.draft.list[at].Record
-	data, present := e.tx.readBeforeDraft([]byte(key), engine.Reader.GetShared)
+	data, present := e.tx.view.readBeforeDraft([]byte(key), engine.Reader.GetShared)
 	if !present {
 		return true
 	}

@@ -52,7 +52,7 @@ func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
 func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 	view := t.shard.censusViews[t.database]
 	if view == nil || !t.coversDatabase(w) {
-		result, _ = new(census.View).Count(t.time(), func(_, _ string, visit func(*census.Record)) bool {
+		result, _ = new(census.View).Count(t.clock.time(), func(_, _ string, visit func(*census.Record)) bool {
 			var r census.Record
 			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
 				r = censusRecord(key, v)
@@ -63,7 +63,7 @@ func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 		})
 		return result, next
 	}
-	result, ok := view.Count(t.time(), t.scanForCensus)
+	result, ok := view.Count(t.clock.time(), t.scanForCensus)
 	if !ok {
 		return result, 0
 	}
@@ -97,7 +97,7 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 	}
 	var counted census.Record
 	pace := walker{tx: t}
-	t.fail(t.reader.Scan(span, func(key, data []byte) bool {
+	t.fail(t.view.reader.Scan(span, func(key, data []byte) bool {
 		name := layout.ClientKey(key)
 		r, err := layout.DecodeRecord(data)
 		if err != nil {

@@ -86,38 +86,8 @@ func (c *elements) load() *layout.Record {
 	if c.record = f.record; f.borrowed {
 		c.record.Payload = append([]byte{}, f.record.Payload...)
 	}
-	c.tx.mayReadMore(len(c.record.Payload))
+	c.tx.meter.mayReadMore(len(c.record.Payload))
 	return &c.record
-}
-
-// mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
-// it takes too long. It reports whether the command may read on.
-func (t *tx) mayReadMore(n int) bool {
-	m := &t.meter
-	if t.step(); m.skimming {
-		m.parts, m.bytes = m.parts+1, m.bytes+n
-	} else {
-		t.visited, t.parts = t.visited+n, t.parts+1
-	}
-	if t.partsLeft > 0 {
-		t.partsLeft = max(t.partsLeft-1-n/briefPartBytes, 1)
-	}
-	switch {
-	case t.refusal != nil:
-	case !t.stateIsCurrent():
-		t.refuse(errChanged)
-	case t.partsLeft == 1:
-		t.refuse(errTakesTooLong)
-	case t.visited > maxOperationReplyBytes:
-		t.refuse(errTooMuch)
-	case t.parts > maxVisitedParts:
-		t.refuse(errManyParts)
-	case m.parts > maxSkimmedParts || m.bytes > maxSkimmedBytes:
-		t.refuse(errLongScan)
-	case m.steps%visitedAtOnce == 0 && t.goOn != nil && !t.goOn():
-		t.fail(errUnwanted, "read a collection")
-	}
-	return t.refusal == nil
 }
 
 // Size implements [collection.Store].
@@ -138,7 +108,7 @@ func (c *elements) Head() []byte {
 
 // Expired implements [collection.Store].
 func (c *elements) Expired(at int64) bool {
-	expired := c.tx.timeReached(at)
+	expired := c.tx.clock.reached(at)
 	if s := c.tx.sandbox; s != nil {
 		s.host.FieldChecked(c.record.ValueID(c.tx.database, c.slot), at, expired)
 	}
@@ -159,27 +129,18 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 		return nil, false
 	}
 	t.key = append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
-	p, ok := t.drafted(t.key)
+	p, ok := t.view.drafted(t.key)
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
 	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
 	default:
-		value, found = t.readBeforeDraft(t.key, t.partGetter())
+		value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
 	}
-	if !t.mayReadMore(len(value)) {
+	if !t.meter.mayReadMore(len(value)) {
 		return nil, false
 	}
 	return value, found
-}
-
-// partGetter returns the method that reads parts from the engine. What a command only reads may well be read again;
-// what it changes has another value then.
-func (t *tx) partGetter() func(engine.Reader, []byte) ([]byte, error) {
-	if t.writer == nil {
-		return engine.Reader.GetShared
-	}
-	return engine.Reader.Get
 }
 
 // Set implements [collection.Store].
@@ -204,7 +165,7 @@ func (c *elements) Set(size int, head []byte) {
 			return
 		}
 		t.writer.deleteParts(c.slot, &r)
-		t.forgetExpiry(c.key, expireAt)
+		t.writer.records.forgetExpiry(t.database, c.key, expireAt)
 		t.writer.draft.deleteRecord(t.database, c.key)
 		return
 	}
@@ -217,12 +178,12 @@ func (c *elements) Set(size int, head []byte) {
 	}
 	t.writer.draft.setRecord(t.database, c.key, r)
 	if expireAt != 0 && beside != r.MayHaveParts() {
-		t.writer.expires(t.database, c.key, &r)
+		t.writer.records.expires(t.database, c.key, &r)
 	}
 	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
-		t.noteFields(c.key, &r)
+		t.writer.records.noteFields(t.database, c.key, &r)
 	}
-	t.annotateEdits(c.key, &r, c.journal)
+	t.writer.annotateEdits(t.database, c.key, &r, c.journal)
 	c.record = r
 }
 
@@ -239,8 +200,8 @@ func (c *elements) SetPart(name, value []byte) {
 		l.noteFew(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
 	}
 	c.changing, r.Written = true, min(r.Written+1, layout.ManyParts)
-	*t.writer.extraKeys.at(t.shard, c.slot) = extraKeysSome
-	t.step()
+	t.writer.records.addsExtraKeys(c.slot)
+	t.meter.step()
 	t.writer.draft.set(c.draftKey(name), value)
 }
 
@@ -250,7 +211,7 @@ func (c *elements) DeletePart(name []byte) {
 		return
 	}
 	c.changing = true
-	c.tx.step()
+	c.tx.meter.step()
 	c.tx.writer.draft.delete(c.draftKey(name))
 }
 
@@ -309,12 +270,9 @@ func (c *elements) Ascend(from, to []byte, visit func(name, value []byte) bool) 
 	c.walk(from, to, false, c.counted(visit))
 }
 
-// stateIsCurrent reports whether all that was read belongs to one state.
-func (t *tx) stateIsCurrent() bool { return t.stateCheck == nil || t.stateCheck.StateIsCurrent() }
-
 // Names implements [collection.Store].
 func (c *elements) Names(from, to []byte, visit func(name []byte) bool) {
-	c.walk(from, to, false, func(name, _ []byte) bool { return c.tx.mayReadMore(len(name)) && visit(name) })
+	c.walk(from, to, false, func(name, _ []byte) bool { return c.tx.meter.mayReadMore(len(name)) && visit(name) })
 }
 
 // Descend implements [collection.Store].
@@ -324,7 +282,9 @@ func (c *elements) Descend(from, to []byte, visit func(name, value []byte) bool)
 
 // counted returns visit with a check that the command may read so much.
 func (c *elements) counted(visit func(name, value []byte) bool) func(name, value []byte) bool {
-	return func(name, value []byte) bool { return c.tx.mayReadMore(len(name)+len(value)) && visit(name, value) }
+	return func(name, value []byte) bool {
+		return c.tx.meter.mayReadMore(len(name)+len(value)) && visit(name, value)
+	}
 }
 
 // walk visits the parts between two names, including writes that are not applied yet.
@@ -338,7 +298,7 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 		return
 	}
 	take := func(key, value []byte) bool { return visit(key[prefixBytes:], value) }
-	t.fail(t.merge(span, down, r.Creation.Index(), take), "read a collection")
+	t.fail(t.view.merge(span, down, r.Creation.Index(), take), "read a collection")
 }
 
 // spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede

@@ -20,7 +20,7 @@ const groupReadsAt, groupPartsAt = 8, 9
 // engine does not have yet.
 func (c *elements) Kept(g collection.Group) []byte {
 	t, r := c.tx, c.load()
-	keeper, ok := t.reader.(engine.Keeper)
+	keeper, ok := t.view.reader.(engine.Keeper)
 	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {
 		return nil
 	}
@@ -50,14 +50,14 @@ func (c *elements) pack(g collection.Group) []byte {
 		return nil
 	}
 	packed := g.Pack(func(yield func(name, value []byte) bool) {
-		err := c.tx.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
+		err := c.tx.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
 		c.tx.fail(err, "read a collection")
 	})
-	if !c.tx.mayReadMore(len(packed)) {
+	if !c.tx.meter.mayReadMore(len(packed)) {
 		return nil
 	}
 	return packed
 }
 
 // MayRead implements [collection.Store].
-func (c *elements) MayRead(bytes int) bool { return c.tx.mayReadMore(bytes) }
+func (c *elements) MayRead(bytes int) bool { return c.tx.meter.mayReadMore(bytes) }

@@ -22,7 +22,7 @@ func (t *tx) call(op *command.Operation) command.Reply {
 		changes = t.writer.draft.changes
 	}
 	defer func() {
-		if returned || !t.mayAbandon(op, changes) {
+		if returned || t.writer != nil && !t.writer.mayAbandon(op, changes) {
 			return
 		}
 		if cause := recover(); cause != nil {
@@ -35,21 +35,10 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	return reply
 }
 
-// callChecked is call for a command of a transaction or script, whose options were not checked yet.
-func (t *tx) callChecked(op *command.Operation) command.Reply {
-	if err := op.CheckOptions(); err != nil {
-		return command.ErrorReply(err)
-	}
-	return t.call(op)
-}
-
 // mayAbandon reports whether refusing a half-executed command leaves no trace of it. changes is the draft's count of
 // writes when the command began.
-func (t *tx) mayAbandon(op *command.Operation, changes int) bool {
-	e := t.writer
+func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 	switch {
-	case e == nil:
-		return true
 	case e.draft.trial != nil: // its transaction is committed, and other shards apply their parts
 		return false
 	case op.Spec.Group == "" && txn.Of(op) == nil: // commands between nodes also change locks and clocks
@@ -58,4 +47,23 @@ func (t *tx) mayAbandon(op *command.Operation, changes int) bool {
 		return e.before.changes <= changes
 	}
 	return e.draft.changes == changes
+}
+
+// refuseDamaged refuses the current command because the data of its key cannot be decoded. The node continues: if it
+// stopped, the client's retry would stop the next leader of the shard as well.
+func (t *tx) refuseDamaged(key []byte, err error) {
+	t.refuse(katakv.Errorf(katakv.CodeDamagedValue,
+		"%v holds damaged data under key %.100q (%v), and nothing was changed: katakv audit tells whether its other "+
+			"replicas hold the same. DEL deletes it on all of them", t.shard.shard, key, err))
+	if t.writer != nil {
+		t.writer.auditDamage()
+	}
+}
+
+// auditDamage makes the next entry mark an audit, once for each leader. If only this replica is damaged, the audit
+// finds that, and the replica is replaced.
+func (e *Evaluator) auditDamage() {
+	if !e.damageAudited {
+		e.draft.audit, e.draft.auditsDamage = true, true
+	}
 }

@@ -86,7 +86,7 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
 	case !beside || t.copyParts(source, s, &r, bounded):
-		t.putRecord(to, r)
+		t.writer.records.put(t.database, to, r)
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
 	default:
@@ -97,19 +97,19 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 // copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
 func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
-	if !bounded && !r.DataType().SharesParts && !t.canRead(r.Size) {
+	if !bounded && !r.DataType().SharesParts && !t.meter.canRead(r.Size) {
 		return true
 	}
 	span, size := source.Span(), 0
-	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
-	t.fail(t.merge(span, false, source.Creation.Index(), func(key, value []byte) bool {
+	t.writer.records.addsExtraKeys(s)
+	t.fail(t.view.merge(span, false, source.Creation.Index(), func(key, value []byte) bool {
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
 		copied := t.writer.draft.partKey(t.database, s, r.Creation, key[len(span.Start):])
 		t.writer.draft.set(copied, bytes.Clone(value))
 		r.Written = min(r.Written+1, layout.ManyParts)
-		return t.mayReadMore(len(key) + len(value))
+		return t.meter.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
 	return !bounded || size <= maxInlineCopyBytes
 }
@@ -120,7 +120,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 		return
 	}
 	d, s := &t.writer.draft, slot.In(t.database, key)
-	t.forgetExpiry(key, r.ExpireAt)
+	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
 	if r.IsCollection() && r.MayHaveParts() { // see partsWritten
@@ -139,8 +139,8 @@ func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, r.Revision = found{}, t.writer.revision()
-	t.annotateEdits(key, &r, nil)
-	t.putRecord(key, r)
+	t.writer.annotateEdits(t.database, key, &r, nil)
+	t.writer.records.put(t.database, key, r)
 	return r.Revision
 }
 

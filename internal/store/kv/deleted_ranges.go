@@ -36,7 +36,7 @@ func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || withi
 type deletedRanges []clearing
 
 // deletedIn returns the ranges of proposed entries, and those among drafted, that overlap a span.
-func (e *Evaluator) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
+func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {
 			if overlap(s, span) {
@@ -44,10 +44,10 @@ func (e *Evaluator) deletedIn(span engine.Span, drafted []engine.Span) (all dele
 			}
 		}
 	}
-	for _, c := range e.overlay.cleared {
+	for _, c := range v.overlay.cleared {
 		add(c)
 	}
-	add(clearing{e.draft.index, drafted})
+	add(clearing{v.draft.index, drafted})
 	return all
 }
 

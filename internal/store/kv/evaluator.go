@@ -28,13 +28,14 @@ import (
 // the earlier requests of its own entry. The evaluator must know all those entries. Create it when the leader has
 // applied an entry of its own term, and drop it when the term ends.
 type Evaluator struct {
-	shard   *ShardState
-	overlay overlay
-	draft   draft
-	tx      tx
-	// extraKeys and expiries cache what the engine holds in each slot.
-	extraKeys extraKeys
-	expiries  expiries
+	shard       *ShardState
+	overlay     overlay
+	draft       draft
+	tx          tx
+	records     recordWriter
+	requests    requestTable
+	participant participant
+	expiries    expiries
 	// limited is nil unless the shard has databases with a limit: see [Evaluator.SetLimits].
 	limited   *limited
 	allLimits *placement.DatabaseLimits
@@ -45,9 +46,8 @@ type Evaluator struct {
 	undoable     bool
 	// damageAudited is set once an audit was proposed because of damaged data. There is one such audit for each leader.
 	damageAudited bool
-	// blocked and releases are for locked keys: see locks.go.
-	blocked  bool
-	releases int
+	// blocked is for [Evaluator.Blocked].
+	blocked bool
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
 	// recalled is set if the last operation with a request id was a retry and got the stored reply.
@@ -124,7 +124,14 @@ type state struct {
 // of Applied.
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	e := &Evaluator{shard: m, MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel}
-	e.tx = tx{reader: r, shard: m, writer: e, random: m.newRandom()}
+	e.tx = tx{
+		writer: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
+		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
+	}
+	e.tx.bind(m, &m.recent, &e.draft)
+	e.records = recordWriter{view: &e.tx.view, shard: m}
+	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
+	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
 	return e
 }
 
@@ -165,7 +172,7 @@ func (e *Evaluator) latest() state {
 // change until Entry has returned. An error means that the state cannot be trusted: the node must stop.
 func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	replies := make([]command.Reply, 0, len(ops))
-	e.tx.used, e.blocked = 0, false
+	e.tx.meter.used, e.blocked = 0, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
 		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes) {
@@ -229,8 +236,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		e.evict()
 	}
 	empty := d.empty() && d.expired.empty()
-	if sweeps && !empty && e.sweepDue() {
-		e.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
+	if sweeps && !empty && e.requests.sweepDue() {
+		e.tx.begin()
+		e.requests.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
 	}
 	if e.tx.failure != nil {
 		return nil, e.tx.failure
@@ -349,7 +357,7 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 		}
 	case r.Written < layout.ManyParts:
 		span := engine.Span{Start: layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), End: end}
-		e.tx.fail(e.tx.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
+		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
 			parts = append(parts, bytes.Clone(key))
 			size += len(key)
 			return size <= maxSingleDeleteBytes

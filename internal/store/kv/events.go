@@ -33,7 +33,7 @@ func (e *Evaluator) publishesExpired() bool { return e.Events&keyevent.Expired !
 // addExpiredEvent adds the event that a record has expired, when a command replaces or deletes the record. It adds none
 // if an entry that is not applied yet has the event already.
 func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
-	if !t.expired(r) { // all fields of the hash have expired
+	if !t.clock.expired(r) { // all fields of the hash have expired
 		t.Event(keyevent.Hash, "hexpired", key)
 		t.Event(keyevent.Generic, "del", key)
 		return
@@ -58,12 +58,12 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 // addMissEvents adds events for keys that a read has not found, if clients subscribe to them. Events need an entry, so
 // a strong read that was answered without one is marked as late: the leader then executes it again with an entry.
 func (t *tx) addMissEvents(op *command.Operation) {
-	if !t.shard.TellsMisses || t.refusal != nil || t.writer == nil && t.latestTime == 0 || !op.EmitsKeyMisses() {
+	if !t.shard.TellsMisses || t.refusal != nil || t.writer == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
 		return
 	}
 	for i := range op.NumKeys() {
 		if key := op.Key(i); !t.Find(key).Found() {
-			t.needsLaterClock = t.needsLaterClock || t.writer == nil
+			t.clock.needsLater = t.clock.needsLater || t.writer == nil
 			t.Event(keyevent.Miss, "keymiss", key)
 		}
 	}

@@ -160,7 +160,7 @@ func (e *Evaluator) nextGroup(database uint8, steps *int) (group []candidate) {
 		span.Start = h.at
 	}
 	ended, read := true, 0
-	err := e.tx.reader.Scan(span, func(key, value []byte) bool {
+	err := e.tx.view.reader.Scan(span, func(key, value []byte) bool {
 		if len(group) == groupKeys || *steps <= 0 {
 			h.at, ended = bytes.Clone(key), false
 			return false

@@ -126,16 +126,6 @@ func (x *expiries) note(m *ShardState, n expiring) {
 	x.next = min(x.next, p.first)
 }
 
-// expires writes the expiry note of a record.
-func (e *Evaluator) expires(database uint8, key []byte, r *layout.Record) {
-	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
-	if r.MayHaveParts() {
-		n.Value = []byte{besideNote}
-	}
-	e.draft.put(n)
-	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(database, key), r.ExpireAt})
-}
-
 // ExpiryDue reports whether the core should make an entry to delete expired records, when now is the shard's time. The
 // entry may find none.
 func (e *Evaluator) ExpiryDue(now int64) bool { return e.expiryDue(now) && e.expiries.alone <= now }
@@ -151,7 +141,7 @@ func (e *Evaluator) expire() {
 	x.prepare(e.shard)
 	x.visited = make([]visited, 0, expireSteps/placeSteps)
 	e.tx.begin()
-	if e.tx.standby().following {
+	if e.tx.view.standby(e.shard.shard).following {
 		e.hideExpired()
 		return
 	}
@@ -232,7 +222,7 @@ func (e *Evaluator) findExpiries(left *int) {
 		*left -= placeSteps
 		from := slots.First + katakv.Slot(x.unseen)
 		x.unseen = slots.Len()
-		err := e.tx.reader.Scan(layout.SlotSpan(
+		err := e.tx.view.reader.Scan(layout.SlotSpan(
 			layout.PrefixExpiry, slot.Range{First: from, Last: slots.Last},
 		), func(at, _ []byte) bool {
 			_, expireAt, key, err := layout.SplitExpiryKey(at)
@@ -255,7 +245,7 @@ func (e *Evaluator) expireIn(at int, left *int) {
 	from, before := x.places[at].first, *left
 	next := visited{at: at}
 	var locked int64 // when the first of the records expired that are locked
-	err := t.reader.Scan(e.shard.expirySpan(at, from), func(note, value []byte) bool {
+	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(note, value []byte) bool {
 		database, expireAt, key, err := layout.SplitExpiryKey(note)
 		t.fail(err, "delete what has expired")
 		if err != nil {
@@ -304,9 +294,9 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 	if e.tx.refusal != nil { // an earlier record was damaged
 		e.tx.begin()
 	}
-	p, written := e.tx.drafted(note)
+	p, written := e.tx.view.drafted(note)
 	if !written {
-		p, written = e.tx.proposed(note)
+		p, written = e.tx.view.proposed(note)
 	}
 	if written {
 		if !p.present {

@@ -5,7 +5,6 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -21,22 +20,11 @@ const maxLooked = 1024
 // allFieldsExpired reports whether all fields of a hash have expired: then its key counts as absent, although the
 // record is still stored.
 func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
-	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !t.timeReached(at) {
+	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !t.clock.reached(at) {
 		return false
 	}
 	h := &elements{tx: t, key: key, kind: layout.KindHash, slot: s, record: *r, changing: true, looking: true}
 	return collection.OpenMap(h).Len() == 0 && !h.damaged
-}
-
-// noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
-func (t *tx) noteFields(key []byte, r *layout.Record) {
-	at := layout.NextFieldExpiry(r)
-	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
-		return
-	}
-	e := t.writer
-	e.draft.set(layout.AppendExpiryKey(nil, t.database, at, key), []byte{fieldsNote})
-	e.draft.expiring = append(e.draft.expiring, expiring{e.shard.expiryPlace(t.database, key), at})
 }
 
 // maxPurgedBytes limits the names of the fields that are deleted at a time, which may be large.
@@ -49,7 +37,7 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 	t.begin()
 	t.database = database
 	e.draft.delete(note)
-	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.expired(&f.record) {
+	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return true
 	} else if !f.present {
 		t.Delete(key)
@@ -78,7 +66,7 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 		}
 		return true
 	}
-	t.noteFields(key, &f.record)
+	t.writer.records.noteFields(t.database, key, &f.record)
 	next := layout.NextFieldExpiry(&f.record)
 	return next == 0 || next > e.draft.state.Time
 }

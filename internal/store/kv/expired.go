@@ -51,3 +51,39 @@ func (x *expired) appendTo(dst []byte) []byte {
 	x.bytes = len(dst) - from
 	return dst
 }
+
+// expiryClock decides whether keys and fields have expired for a command.
+type expiryClock struct {
+	meta  *layout.Meta
+	draft *draft // nil outside an evaluator
+	// latest is the highest time that the shard's leader may have reached by now; zero means that the command is
+	// answered by the time in the state. needsLater is set once the command has met a key that expires between the
+	// two: then only the leader can answer.
+	latest     int64
+	needsLater bool
+	// present is the approximate present time, from which commands compute TTLs; zero means the time in the state.
+	present int64
+}
+
+// time returns the shard's time, which decides whether keys have expired.
+func (c *expiryClock) time() int64 {
+	if c.draft != nil {
+		return c.draft.state.Time
+	}
+	return c.meta.Time
+}
+
+// expired reports whether a record has expired by the shard's time.
+func (c *expiryClock) expired(r *layout.Record) bool { return r.ExpireAt != 0 && c.reached(r.ExpireAt) }
+
+// reached reports whether the shard's time has reached at, when something expires.
+func (c *expiryClock) reached(at int64) bool {
+	over := at <= c.time()
+	if over && c.draft != nil && at > c.draft.before.Time {
+		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if the
+		// entry has no effects.
+		c.draft.clocked = true
+	}
+	c.needsLater = c.needsLater || !over && at <= c.latest
+	return over
+}

@@ -93,10 +93,10 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
-	if string(span.Start) >= string(span.End) || !t.mayReadMore(0) {
+	if string(span.Start) >= string(span.End) || !t.meter.mayReadMore(0) {
 		return page, 0
 	}
-	t.fail(t.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
+	t.fail(t.view.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
 		size := len(name) + len(value) + FetchPartCost
 		if r.Flags&FetchFew != 0 {
@@ -107,7 +107,7 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 			return false
 		}
 		page, cost = command.AppendBytes(command.AppendBytes(page, name), value), cost+size
-		return t.mayReadMore(len(name) + len(value))
+		return t.meter.mayReadMore(len(name) + len(value))
 	}), "fetch parts")
 	return page, cost
 }

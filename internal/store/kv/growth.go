@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
 // counter finds out what the entry that is being made changes in the sizes of databases. It looks at each write once.
@@ -82,7 +83,7 @@ func (e *Evaluator) countCleared() {
 			switch {
 			case bytes.Compare(span.Start, all.Start) <= 0 && bytes.Compare(span.End, all.End) >= 0:
 				l.growth.flushed[database] = true
-			case bytes.Compare(span.Start, all.End) < 0 && bytes.Compare(span.End, all.Start) > 0:
+			case overlap(span, all):
 				l.recount = true
 			}
 		}
@@ -93,7 +94,7 @@ func (e *Evaluator) countCleared() {
 func (e *Evaluator) countRecord(w *layout.Write) {
 	l, database := e.limited, layout.DatabaseOf(w.Key)
 	var was layout.Record
-	if old, present := e.tx.readBeforeDraft(w.Key, engine.Reader.GetShared); present {
+	if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.GetShared); present {
 		l.growth.bytes[database] -= int64(len(w.Key) + len(old))
 		l.growth.keys[database]--
 		was, _ = layout.DecodeRecord(old) // of a damaged record nothing is known
@@ -124,7 +125,7 @@ func (e *Evaluator) countPart(w *layout.Write) {
 		change = int64(len(w.Key) + len(w.Value))
 	}
 	if of.Creation.Index() != e.draft.index { // else nobody has written the part before
-		if old, present := e.tx.readBeforeDraft(w.Key, engine.Reader.Get); present {
+		if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.Get); present {
 			change -= int64(len(w.Key) + len(old))
 		}
 	}
@@ -160,11 +161,11 @@ func (e *Evaluator) countRange(w *layout.Write) {
 // engine keys that no earlier range of the entry has deleted.
 func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
+	span := engine.Span{Start: from, End: to}
 	if from != nil {
 		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
 	} else {
-		from = layout.AppendPartPrefix(nil, of.Database, of.Slot, of.Creation)
-		to = layout.AppendPartPrefix(nil, of.Database, of.Slot, of.Creation+1)
+		span = of.Span()
 	}
 	left := maxSummedParts
 	count := func(key, value []byte) bool {
@@ -172,8 +173,8 @@ func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) 
 		left--
 		return left > 0
 	}
-	e.tx.fail(e.tx.mergeProposed(engine.Span{Start: from, End: to}, of.Creation.Index(), earlier, count),
-		"count the parts of a collection")
+	proposed := parttree.NewCursor(e.overlay.ordered(), span, false)
+	e.tx.fail(e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed), "count a collection's parts")
 	e.limited.recount = e.limited.recount || left == 0
 	return sum
 }
@@ -189,7 +190,7 @@ func (e *Evaluator) endGrowth() *growth {
 	}
 	for _, key := range e.draft.expired.records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
-			if old, present := e.tx.readBeforeDraft(key, engine.Reader.Get); present {
+			if old, present := e.tx.view.readBeforeDraft(key, engine.Reader.Get); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))
 				l.growth.keys[database]--
 			}

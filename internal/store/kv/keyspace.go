@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -46,8 +45,8 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 	}
 	span, some := recordSpan(t.database, &w)
 	if some {
-		k.unapplied = t.unapplied(span)
-		t.fail(t.reader.Scan(span, k.stored), fmt.Sprintf("walk from slot %d", w.First))
+		k.unapplied = t.view.unapplied(span)
+		t.fail(t.view.reader.Scan(span, k.stored), fmt.Sprintf("walk from slot %d", w.First))
 		k.upTo(nil)
 	}
 	t.fail(k.failure, "walk through keys")
@@ -87,7 +86,7 @@ func (k *walker) stored(key, data []byte) bool {
 	if !k.upTo(key) {
 		return false
 	}
-	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.cleared(key) {
+	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.view.cleared(key) {
 		return true
 	}
 	r, err := layout.DecodeRecord(data)
@@ -102,7 +101,7 @@ func (k *walker) stored(key, data []byte) bool {
 // goesOn accounts for what was read, and reports whether the walk continues.
 func (k *walker) goesOn(size int) bool {
 	k.seen++
-	if k.seen%walkedAtOnce == 0 && k.tx.goOn != nil && !k.tx.goOn() {
+	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {
 		k.failure = errUnwanted
 		return false
 	}
@@ -129,33 +128,6 @@ func (k *walker) take(key []byte, r *layout.Record, present bool) bool {
 		k.stopped = !k.visit(layout.SlotOf(key), layout.ClientKey(key), valueOf(r))
 	}
 	return !k.stopped
-}
-
-// unapplied returns the engine keys in a span that have unapplied writes, ascending.
-func (t *tx) unapplied(span engine.Span) []string {
-	if t.writer == nil {
-		return nil
-	}
-	var keys []string
-	note := func(_ layout.Effect, key, _ []byte) {
-		if span.Contains(key) {
-			keys = append(keys, string(key))
-		}
-	}
-	for i := range t.writer.overlay.layers {
-		t.writer.overlay.layers[i].each(note)
-	}
-	for i := range t.writer.draft.list {
-		note(0, t.writer.draft.list[i].Key, nil)
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys)
-}
-
-// cleared reports whether an unapplied range deletion includes a key.
-func (t *tx) cleared(key []byte) bool {
-	return t.writer != nil && (within(t.writer.draft.cleared, key) ||
-		slices.ContainsFunc(t.writer.overlay.cleared, func(c clearing) bool { return within(c.spans, key) }))
 }
 
 // flushed are the prefixes of what is deleted when a database is flushed. Remembered requests stay.
@@ -193,4 +165,16 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	t.last = found{}
 	t.writer.draft.clearRanges(spans)
 	return int(slots.Last) + 1
+}
+
+// HoldsKeys implements [command.Tx].
+func (t *tx) HoldsKeys(s katakv.Slot) bool {
+	if !t.ownsSlot(s) {
+		return false
+	}
+	span := layout.SlotSpan(layout.PrefixRecord, slot.Range{First: s, Last: t.shard.meta.Slots.Last})
+	if t.database != 0 {
+		span = layout.DatabaseSpan(layout.PrefixRecord, t.database, s)
+	}
+	return t.view.storesAny(span)
 }

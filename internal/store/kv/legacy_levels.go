@@ -87,6 +87,6 @@ func (s *Sandbox) LegacyRestore(
 
 // LegacyDump executes a DUMP outside Run. Below feature level 11, changed keys are written whole.
 func (s *Sandbox) LegacyDump(dump *command.Operation) command.Reply {
-	s.e.tx.used = 0
+	s.e.tx.meter.used = 0
 	return s.e.tx.execute(dump)
 }

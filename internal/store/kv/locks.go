@@ -22,8 +22,13 @@ var errLocked = &katakv.Error{
 	Message: "a transaction over several slots uses the key: ask the leader, which waits for its end",
 }
 
-// locking is how the present command deals with locks.
-type locking struct {
+// lockGuard keeps commands away from locked and reserved keys.
+type lockGuard struct {
+	*verdict
+	recent       *Recent
+	draft        *draft // nil outside an evaluator, like reservations
+	reservations *reservations
+
 	// inPart is set while the commands of a part are executed. The limits of databases were looked at before its trial,
 	// and must make no difference when it is applied.
 	inPart bool
@@ -38,16 +43,16 @@ type locking struct {
 	scheduledAt int64
 }
 
-// heldLocks returns the locks that the present command must not pass. A part that is being applied meets none: its keys
+// held returns the locks that the present command must not pass. A part that is being applied meets none: its keys
 // are its own.
-func (t *tx) heldLocks() locks.Table {
+func (g *lockGuard) held() locks.Table {
 	switch {
-	case t.writer == nil:
-		return t.recent.locks
-	case t.writer.draft.trial != nil:
+	case g.draft == nil:
+		return g.recent.locks
+	case g.draft.trial != nil:
 		return nil
 	}
-	return t.writer.draft.locks
+	return g.draft.locks
 }
 
 // mayUse must be called before a key is read or written. It refuses the command if the shard does not have the key's
@@ -59,14 +64,14 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	if slot.Internal(t.database) { // scripts, which parts only read
 		return true
 	}
-	if held := t.heldLocks(); len(held) > 0 {
+	if held := t.locks.held(); len(held) > 0 {
 		if l := held.OfKey(t.database, key); l != nil {
-			t.refuseLocked(l, key)
+			t.locks.block(t.database, key, l)
 			return false
 		}
 	}
 	switch {
-	case t.reserved(key):
+	case t.locks.reserved(t.database, key, t.op):
 		return false
 	case t.locks.taking != nil:
 		t.locks.taking.Add(s, t.database, key)
@@ -76,9 +81,9 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	return true
 }
 
-func (t *tx) refuseLocked(l *locks.Lock, key []byte) {
-	t.locks.met, t.locks.key = l, UsedKey{t.database, string(key)}
-	t.refuse(errLocked)
+func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
+	g.met, g.key = l, UsedKey{database, string(key)}
+	g.refuse(errLocked)
 }
 
 // awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
@@ -91,8 +96,8 @@ func (t *tx) awaitsParts(slots slot.Range) bool {
 	if t.writer == nil {
 		return false
 	}
-	if l := t.heldLocks().InSlots(slots); l != nil {
-		t.refuseLocked(l, nil)
+	if l := t.locks.held().InSlots(slots); l != nil {
+		t.locks.block(t.database, nil, l)
 		return true
 	}
 	if t.locks.taking != nil && t.database != 0 {
@@ -156,4 +161,4 @@ func AskLeader() command.Reply { return command.ErrorReply(errLocked) }
 func (e *Evaluator) Blocked() bool { return e.blocked }
 
 // Releases counts how often transactions have released their keys.
-func (e *Evaluator) Releases() int { return e.releases }
+func (e *Evaluator) Releases() int { return e.participant.releases + e.reservations.releases }

@@ -20,7 +20,7 @@ func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int)
 // part returns a part of a long string, or nil if it does not exist.
 func (t *tx) part(s katakv.Slot, creation katakv.Revision, number int) []byte {
 	t.key = layout.AppendPartKey(t.key[:0], t.database, s, creation, uint32(number))
-	value, _ := t.raw(t.key)
+	value, _ := t.view.raw(t.key)
 	return value
 }
 
@@ -32,17 +32,6 @@ func (t *tx) oldPart(key []byte, s katakv.Slot, r *layout.Record, number int) []
 		t.refuseDamaged(key, layout.ShortPartError(number, len(part), want))
 	}
 	return part
-}
-
-// writeParts writes whole parts of a long string. value begins at the position at, the start of a part. The entry keeps
-// value, which must not change.
-func (t *tx) writeParts(s katakv.Slot, creation katakv.Revision, at int, value []byte) {
-	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
-	for len(value) > 0 {
-		n := min(layout.PartBytes, len(value))
-		t.writer.draft.set(layout.AppendPartKey(nil, t.database, s, creation, uint32(at/layout.PartBytes)), value[:n:n])
-		value, at = value[n:], at+n
-	}
 }
 
 // Write implements [command.Tx].
@@ -83,5 +72,5 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	next := layout.LongRecord(t.writer.revision(), old.Creation, size)
 	next.ExpireAt = old.ExpireAt
 	t.writer.draft.setRecord(t.database, key, next)
-	t.writeParts(s, old.Creation, first, changed)
+	t.writer.records.writeParts(t.database, s, old.Creation, first, changed)
 }

@@ -20,7 +20,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 		return command.ErrorReply(errNoMeta)
 	}
 	key := layout.MetaKey(katakv.MetaShard, layout.SubMap)
-	encoded, present := t.raw(key)
+	encoded, present := t.view.raw(key)
 	if !present {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "there is no cluster map yet"))
 	}

@@ -16,40 +16,65 @@ var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 	"the command scans more than %d elements or %d MiB: nothing was changed; remove fewer elements at a time",
 	maxSkimmedParts, maxSkimmedBytes>>20)}
 
-// meter counts the current operation's work on collections.
+// meter enforces the limits on what commands read and return.
 type meter struct {
-	steps  int // reads and writes of parts
-	budget collection.Budget
-	// skimming is set during [elements.Skim]. Reads are then counted in parts and bytes.
-	skimming     bool
-	parts, bytes int
+	*verdict
+	replySize
+	work
+	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
+	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
+	// command is for; nil means that it always does.
+	partsLeft  int
+	stateCheck StateCheck
+	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
+	goOn func() bool
+	busy *func() // [Evaluator.Busy]; nil outside an evaluator
+}
+
+// replySize counts the bytes of replies. own is what the current command has read for its reply, and used what the
+// earlier commands of the request have. A command whose own exceeds most is refused with tooMuch.
+type replySize struct {
+	own, used, most int
+	tooMuch         *katakv.Error
+}
+
+// work counts the current operation's work on collections.
+type work struct {
+	steps          int // reads and writes of parts
+	parts, visited int // reads, and their bytes
+	budget         collection.Budget
+	// skimming is set during [elements.Skim]. Reads are then counted in skimmedParts and skimmedBytes instead.
+	skimming                   bool
+	skimmedParts, skimmedBytes int
 }
 
 // removalBudget is a variable so that tests can lower it.
 var removalBudget = collection.RemovalBudget
 
-func newMeter() meter {
-	return meter{budget: collection.Budget{Left: removalBudget}}
+// begin resets what belongs to the previous operation.
+func (m *meter) begin() {
+	m.replySize = replySize{used: m.used, most: maxOperationReplyBytes, tooMuch: errTooMuch}
+	m.work = work{budget: collection.Budget{Left: removalBudget}}
 }
 
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
 const busySteps = 1 << 13
 
 // step counts a read or write of a part.
-func (t *tx) step() {
-	if t.meter.steps++; t.meter.steps%busySteps == 0 && t.writer != nil && t.writer.Busy != nil {
-		t.writer.Busy()
+func (m *meter) step() {
+	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
+		(*m.busy)()
 	}
 }
 
 // CanRead implements [collection.Meter].
-func (c *elements) CanRead(parts int) bool { return c.tx.canRead(parts) }
+func (c *elements) CanRead(parts int) bool { return c.tx.meter.canRead(parts) }
 
-func (t *tx) canRead(parts int) bool {
-	if t.parts+parts > maxVisitedParts {
-		t.refuse(errManyParts)
+func (m *meter) canRead(parts int) bool {
+	if m.parts+parts > maxVisitedParts {
+		m.refuse(errManyParts)
 	}
-	return t.refusal == nil
+	return m.refusal == nil
 }
 
 // CanReturn implements [collection.Meter].
@@ -76,4 +101,45 @@ func (c *elements) Budget() *collection.Budget {
 		return nil
 	}
 	return &c.tx.meter.budget
+}
+
+// addToReply adds n bytes to the size of the reply, and reports whether there is room for them.
+func (m *meter) addToReply(n int) bool {
+	m.own += n
+	switch {
+	case m.own > m.most:
+		m.refuse(m.tooMuch)
+	case m.used > 0 && m.used+m.own > katakv.MaxReplyBytes:
+		m.refuse(errNoRoom)
+	}
+	return m.refusal == nil
+}
+
+// mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
+// it takes too long. It reports whether the command may read on.
+func (m *meter) mayReadMore(n int) bool {
+	if m.step(); m.skimming {
+		m.skimmedParts, m.skimmedBytes = m.skimmedParts+1, m.skimmedBytes+n
+	} else {
+		m.visited, m.parts = m.visited+n, m.parts+1
+	}
+	if m.partsLeft > 0 {
+		m.partsLeft = max(m.partsLeft-1-n/briefPartBytes, 1)
+	}
+	switch {
+	case m.refusal != nil:
+	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all parts must come from one state
+		m.refuse(errChanged)
+	case m.partsLeft == 1:
+		m.refuse(errTakesTooLong)
+	case m.visited > maxOperationReplyBytes:
+		m.refuse(errTooMuch)
+	case m.parts > maxVisitedParts:
+		m.refuse(errManyParts)
+	case m.skimmedParts > maxSkimmedParts || m.skimmedBytes > maxSkimmedBytes:
+		m.refuse(errLongScan)
+	case m.steps%visitedAtOnce == 0 && m.goOn != nil && !m.goOn():
+		m.fail(errUnwanted, "read a collection")
+	}
+	return m.refusal == nil
 }

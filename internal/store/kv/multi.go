@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 )
@@ -55,14 +56,17 @@ func (t *tx) nextUnless(refusal *katakv.Error, op *command.Operation) (command.R
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
 	if reply.Err == nil {
-		reply = t.callChecked(op)
+		reply.Err = op.CheckOptions() // the server has only checked the enclosing operation
+	}
+	if reply.Err == nil {
+		reply = t.call(op)
 	}
 	t.trace(op)
 	t.addMissEvents(op)
 	if t.opened {
-		t.addToReply(bytesOf(&reply))
+		t.meter.addToReply(bytesOf(&reply))
 	} else {
-		t.addToReply(bytesBeside(&reply))
+		t.meter.addToReply(bytesBeside(&reply))
 	}
 	if t.writer != nil {
 		t.mustFit(errLargeTransaction)
@@ -77,11 +81,11 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	if t.writer != nil {
 		before = t.writer.draft.mark()
 	}
-	own, used, most, tooMuch := t.own, t.used, t.most, t.tooMuch
-	t.own, t.used, t.most, t.tooMuch = 0, 0, maxOperationReplyBytes, errTooMuch
+	outer := t.meter.replySize
+	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch}
 	reply, counts := t.runScript(do)
-	t.own, t.used, t.most, t.tooMuch = own, used, most, tooMuch
-	t.addToReply(valueBytes(&reply))
+	t.meter.replySize = outer
+	t.meter.addToReply(valueBytes(&reply))
 	t.last, t.opened = found{}, false
 	if t.writer != nil {
 		t.writer.draft.decide(before, counts)
@@ -144,4 +148,25 @@ func bytesBeside(r *command.Reply) int {
 		n += bytesBeside(&r.Array[i])
 	}
 	return n
+}
+
+// CountSubscribers implements [command.Tx].
+func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
+	switch {
+	case t.FeatureLevel() < feature.Level12 || t.writer.Subscribers == nil:
+		return 0
+	case t.locks.inPart:
+		// A part runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
+		// they get zero, so assume a subscriber.
+		return 1
+	}
+	return t.writer.Subscribers.CountSubscribers(channel, sharded, budget)
+}
+
+// FeatureLevel implements [command.Tx].
+func (t *tx) FeatureLevel() katakv.FeatureLevel {
+	if t.writer == nil {
+		return 0
+	}
+	return t.writer.FeatureLevel
 }

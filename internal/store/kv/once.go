@@ -1,12 +1,12 @@
 package kv
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -67,7 +67,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		return command.ErrorReply(errManySlots)
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}
-	known, found := t.remembered(id)
+	known, found := t.view.remembered(id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
@@ -75,14 +75,14 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		e.recalled = true
 		if op.Once.FromNode() && op.Once.MayHaveOtherAttempts() {
 			// This reply may be lost as well: remember it for longer.
-			e.forget(id, known.Until)
+			e.requests.forget(id, known.Until)
 			known.Until = d.state.Clock + op.Once.Retention.Milliseconds()
-			e.remember(id, &known)
+			e.requests.remember(id, &known)
 		}
 		return known.Reply
 	}
 	if found {
-		e.forget(id, known.Until)
+		e.requests.forget(id, known.Until)
 	}
 	own, most := op.Wait != nil || op.Once.FromNode(), int64(katakv.MaxRememberedBytes)
 	if op.Once.FromNode() {
@@ -92,7 +92,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		return command.ErrorReply(errFull)
 	}
 	if !own {
-		t.most, t.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
+		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 		t.allowRollback() // the size of some replies is known only after the writes
 	}
 	before := d.changes
@@ -112,10 +112,10 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		return reply
 	}
 	kept := reply
-	if own && !e.hasRoomFor(&reply) {
+	if own && !e.requests.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
-	e.rememberReply(id, op.Once, layout.Fingerprint(op), &kept)
+	e.requests.rememberReply(id, op.Once, layout.Fingerprint(op), &kept)
 	return reply
 }
 
@@ -127,14 +127,6 @@ func fitsRequest(reply *command.Reply) bool {
 	return reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes
 }
 
-// hasRoomFor reports whether the shard may remember a reply to a client that did not ask for it. A command is not
-// refused for want of room, since its client knows of no id, or has waited for elements.
-func (e *Evaluator) hasRoomFor(reply *command.Reply) bool {
-	size := reply.Bytes()
-	return size <= smallReplyBytes ||
-		size <= katakv.MaxRememberedReplyBytes && e.draft.state.Remembered < maxOwnReplies
-}
-
 // GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
 // The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
 // that comes later.
@@ -142,20 +134,11 @@ func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > layout.MaxMemoryBytes-vainBytes {
 		return
 	}
-	e.rememberReply(layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}, op.Once, layout.Fingerprint(op), reply)
+	e.requests.rememberReply(layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}, op.Once, layout.Fingerprint(op), reply)
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
 func (e *Evaluator) Recalled() bool { return e.recalled }
-
-func (e *Evaluator) rememberReply(id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply) {
-	d := &e.draft
-	retention := max(once.Retention.Milliseconds(), 1) // so that this entry does not forget the request at once
-	e.remember(id, &layout.Request{
-		Until: d.state.Clock + retention, Made: d.state.Clock, Index: d.index,
-		Fingerprint: fingerprint, Reply: *reply,
-	})
-}
 
 // decided reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.
@@ -174,101 +157,62 @@ func decided(reply *command.Reply, once *command.Once) bool {
 	return true
 }
 
-// remembered returns the stored request with an id, even if its retention time is over.
-func (t *tx) remembered(id layout.RequestID) (r layout.Request, found bool) {
-	data, found := t.raw(id.Key())
-	if !found {
-		return layout.Request{}, false
+// errKnownRequest refuses the second of two attempts to remember the same request. Nobody sees it: the node looks for
+// the remembered reply then.
+var errKnownRequest = katakv.Errorf(katakv.CodeReused, "this request was executed meanwhile")
+
+// Recall implements [command.Tx].
+func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
+	s := slot.In(t.database, key)
+	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
+		return command.Reply{}
 	}
-	r, err := layout.DecodeRequest(data)
-	t.fail(err, fmt.Sprintf("read request %q", id.Id))
-	return r, err == nil
-}
-
-// remember adds a request to the remembered ones.
-func (e *Evaluator) remember(id layout.RequestID, r *layout.Request) {
-	key, forget, data := id.Key(), id.ForgetKey(r.Until), layout.EncodeRequest(r)
-	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
-		"%d bytes of a reply to remember", len(data))
-	cost := len(key) + len(data) + len(forget)
-	e.draft.set(key, data)
-	e.draft.set(forget, binary.AppendUvarint(nil, uint64(cost)))
-	e.draft.state.Remembered += int64(cost)
-}
-
-// forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it
-// already.
-func (e *Evaluator) forget(id layout.RequestID, until int64) bool {
-	key := id.ForgetKey(until)
-	value, found := e.tx.raw(key)
-	if !found {
-		return false
+	known, found := t.view.remembered(layout.RequestID{Database: t.database, Slot: s, Id: id})
+	switch {
+	case !found || known.Reply.LacksSlots():
+		return command.Reply{}
+	case known.Fingerprint != fingerprint:
+		return command.ErrorReply(errOtherRequest)
 	}
-	cost, err := layout.DecodeCost(value)
-	e.tx.fail(err, fmt.Sprintf("forget request %q", id.Id))
-	e.draft.delete(id.Key())
-	e.draft.delete(key)
-	e.draft.state.Remembered -= cost
-	invariant.Check(e.draft.state.Remembered >= 0,
-		"%v remembers %d bytes of requests", e.shard.shard, e.draft.state.Remembered)
-	return true
+	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
 }
 
-// sweepDue reports whether the entry that is being made should delete forgotten requests.
-func (e *Evaluator) sweepDue() bool {
-	s := &e.draft.state
-	return s.Remembered > 0 && e.shard.meta.Slots != nil && s.Clock >= s.SweepAt
-}
-
-// sweep continues the round through the slots for so many steps.
-func (e *Evaluator) sweep(steps int) {
-	e.tx.begin()
-	s := &e.draft.state
-	for steps > 0 && e.tx.failure == nil && e.draft.bytes <= maxSweptBytes {
-		if !e.sweepFrom(&steps) {
-			continue
-		}
-		if s.SweepSlot < katakv.SlotCount {
-			s.SweepSlot = katakv.SlotCount
-			continue
-		}
-		s.SweepSlot, s.SweepAt = 0, s.Clock+sweepInterval
+// Remember implements [command.Tx]. The trial of a transaction's part only checks whether it is possible.
+func (t *tx) Remember(key []byte, r *txn.Remembered) {
+	if !t.mayWrite(key) {
 		return
 	}
+	e := t.writer
+	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), Id: r.ID}
+	known, found := t.view.remembered(id)
+	if d.trial == nil {
+		switch {
+		case found && d.state.Clock < known.Until && !known.Reply.LacksSlots(): // else the shard has tried it alone
+			t.refuse(errKnownRequest)
+		case r.Reply.Bytes() > katakv.MaxRememberedReplyBytes:
+			t.refuse(errLargeReply)
+		case d.state.Remembered >= katakv.MaxRememberedBytes:
+			t.refuse(errFull)
+		}
+		if t.refusal != nil || t.locks.inPart {
+			return
+		}
+	}
+	if found {
+		e.requests.forget(id, known.Until)
+	}
+	e.requests.rememberReply(id, &r.Once, r.Fingerprint, &r.Reply)
 }
 
-// sweepFrom deletes the forgotten requests of the next slot that remembers any. It returns true at the end of a half of
-// the round: the slots of database 0, or those of the others.
-func (e *Evaluator) sweepFrom(steps *int) (done bool) {
-	s, slots := &e.draft.state, *e.shard.meta.Slots
-	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
-	if s.SweepSlot >= katakv.SlotCount {
-		prefix, half = layout.PrefixForget-layout.Capital, katakv.SlotCount
+// Fingerprint returns a checksum of commands that take effect together, to detect that a client uses one request id for
+// different ones. For a single command it is the one that a shard remembers.
+func Fingerprint(commands []command.Operation) uint64 {
+	sum := layout.Fingerprint(&commands[0])
+	for i := range commands[1:] {
+		sum = sum*fingerprintStep + layout.Fingerprint(&commands[1+i])
 	}
-	slots.First = max(slots.First, s.SweepSlot-half)
-	if slots.First > slots.Last {
-		return true
-	}
-	done = true
-	err := e.tx.reader.Scan(layout.SlotSpan(prefix, slots), func(key, _ []byte) bool {
-		id, until, err := layout.SplitForgetKey(key)
-		e.tx.fail(err, "look for requests to forget")
-		if err != nil || *steps == 0 {
-			done, s.SweepSlot = false, half+id.Slot
-			return false
-		}
-		if until > s.Clock {
-			*steps--
-			done, s.SweepSlot = false, half+id.Slot+1
-			return false
-		}
-		id.Id = append([]byte(nil), id.Id...)
-		// Requests that unapplied entries delete are no step, or a leader far ahead of its engine would get no further.
-		if e.forget(id, until) {
-			*steps--
-		}
-		return e.tx.failure == nil
-	})
-	e.tx.fail(err, "look for requests to forget")
-	return done
+	return sum
 }
+
+// fingerprintStep makes the order of commands count.
+const fingerprintStep = 1099511628211

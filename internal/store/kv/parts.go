@@ -1,7 +1,7 @@
 package kv
 
 import (
-	"fmt"
+	"math"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -55,7 +55,7 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 
 func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	e := t.writer
-	if _, aborted := t.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
+	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
 		e.draft.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.PartAnswer{Outcome: txn.PartRefused}
 	}
@@ -63,7 +63,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		return txn.PartAnswer{Outcome: txn.PartConflict}
 	}
 	if p.Once != nil {
-		if answer, recalled := t.recallPart(p); recalled || t.refusal != nil {
+		if answer, recalled := t.writer.participant.recallPart(p); recalled || t.refusal != nil {
 			return answer
 		}
 	}
@@ -82,6 +82,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		Holder: p.Transaction, Home: p.Slot, Index: e.draft.index, Repeats: p.Repeats,
 		Slots: slot.Range{First: p.Slot, Last: p.Slot},
 	}
+	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.taking = logged.Lock
 	before, changes := e.draft.mark(), t.changes
 	replies, unchanged := t.executePart(p)
@@ -97,11 +98,11 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	}
 	if !unchanged {
 		if p.Once != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
-			t.rememberPart(p, nil)
+			t.writer.participant.rememberPart(p, nil)
 		}
 		return txn.PartAnswer{Outcome: txn.PartChanged}
 	}
-	t.logPart(p, &logged, changed)
+	t.writer.participant.logPart(t.op, p, &logged, changed)
 	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: replies}
 }
 
@@ -110,7 +111,7 @@ func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) 
 	t.locks.inPart = true
 	defer func() { t.locks.inPart = false }()
 	if p.Once != nil {
-		t.most, t.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
+		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
@@ -145,52 +146,6 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 	return revision
 }
 
-// logPart writes the part, which locks its keys. changed is about how much its commands change.
-func (t *tx) logPart(p *txn.Part, logged *locks.Prepared, changed int) {
-	d := &t.writer.draft
-	if p.Once != nil {
-		logged.Changes++ // the slots will remember the replies
-		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
-	}
-	if p.Writers > 1 {
-		logged.Changes++ // change feeds count the part, even if it changes nothing
-		d.level = max(d.level, byte(feature.Level11))
-	}
-	if changed+partsReserve > maxChangeBytes {
-		t.refuse(errLargeTransaction)
-		return
-	}
-	logged.Lock.Seal()
-	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(t.op))
-	d.locks = d.locks.With(logged.Lock)
-	d.transactions++
-	d.level = max(d.level, byte(feature.Level10))
-}
-
-// endPart executes a logged part for good, or drops it, and releases its keys.
-func (t *tx) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
-	e := t.writer
-	if commit && logged.Changes > 0 {
-		op, p, err := logged.Part()
-		if err != nil {
-			t.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
-			return
-		}
-		var replies []command.Reply
-		e.annotatePart(p, func() { replies = t.replayPart(op, p, logged) })
-		if t.refusal != nil {
-			return
-		}
-		if p.Once != nil {
-			t.rememberPart(p, replies)
-		}
-	}
-	e.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
-	e.draft.locks = e.draft.locks.Without(s, id)
-	e.draft.transactions--
-	e.releases++
-}
-
 // replayPart executes the part again as at its trial. Since then nobody has changed its keys.
 func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply {
 	e := t.writer
@@ -201,9 +156,51 @@ func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepar
 	d.trial, e.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
 	commands := *p
 	commands.Watched = nil // their revisions were right
-	replies, _ := t.executePart(&commands)
+	var replies []command.Reply
+	e.annotatePart(p, func() { replies, _ = t.executePart(&commands) })
 	d.trial, e.FeatureLevel = nil, level
 	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
 	return replies
+}
+
+// StepTransaction implements [command.Tx].
+func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
+	if !t.ownsSlot(s) {
+		return command.Reply{}
+	}
+	t.allowRollback()
+	state := t.writer.participant.step(id, s, step)
+	return state.Reply()
+}
+
+// A part is scheduled if [txn.Watched.From] of all its watched keys lies in the near future. An executor computes
+// such a part for the time of its commit, because keys expire faster than it can validate them. The part waits without
+// locks, and the leader then evaluates it in an entry with exactly that time.
+
+// maxScheduleWait is how many milliseconds early a scheduled part may arrive. An earlier one fails validation: it would
+// miss the deadline for proposing a write.
+const maxScheduleWait = 1400
+
+// awaitsSchedule reports whether a part has arrived before its time, and blocks it if so.
+func (t *tx) awaitsSchedule(p *txn.Part) bool {
+	at := int64(math.MaxInt64)
+	for i := range p.Watched {
+		at = min(at, p.Watched[i].From)
+	}
+	if at <= t.clock.time() || at > t.clock.time()+maxScheduleWait || t.writer.FeatureLevel < feature.Level12 {
+		return false
+	}
+	t.locks.block(t.database, nil, nil)
+	t.locks.scheduledAt = at
+	return true
+}
+
+// BlockedUntil returns the shard time of the scheduled part that is the reason for [Evaluator.Blocked], or zero. The
+// caller should execute the part again at exactly that time, before any entry gets a later one.
+func (e *Evaluator) BlockedUntil() int64 {
+	if !e.blocked || e.tx.locks.met != nil {
+		return 0
+	}
+	return e.tx.locks.scheduledAt
 }

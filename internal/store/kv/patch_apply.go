@@ -29,7 +29,7 @@ func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
 			t.Event(keyevent.New, "new", p.Key)
 		}
-		t.forgetFields(p.Key, &old.record)
+		t.writer.records.forgetFields(t.database, p.Key, &old.record)
 		t.Delete(p.Key)
 	default:
 		revision = t.patchValue(p)
@@ -63,24 +63,27 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		}
 		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
-		t.forgetFields(p.Key, &old.record)
+		t.writer.records.forgetFields(t.database, p.Key, &old.record)
 		if t.clear(p.Key, &old); r.Kind != layout.KindString {
 			r.Creation = t.creation()
 		}
 	}
-	t.patchParts(p, &r)
+	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: r, changing: true}
+	if c.applyChanges(p.Parts); r.IsCollection() {
+		r.Written = c.record.Written
+	}
 	if r.Revision = t.writer.revision(); r.Kind == layout.KindLong {
 		r.Payload = layout.LongRecord(r.Revision, r.Creation, r.Size).Payload
 	}
 	t.last = found{}
-	t.annotateEdits(p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
+	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
 	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() && layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
 		t.writer.draft.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}
-	t.forgetExpiry(p.Key, was.ExpireAt)
-	t.forgetFields(p.Key, &was)
-	t.putRecord(p.Key, r)
+	t.writer.records.forgetExpiry(t.database, p.Key, was.ExpireAt)
+	t.writer.records.forgetFields(t.database, p.Key, &was)
+	t.writer.records.put(t.database, p.Key, r)
 	return r.Revision
 }
 
@@ -112,11 +115,10 @@ func recordOfPatch(p *patch.Patch) layout.Record {
 	return r
 }
 
-// patchParts applies a patch's changes to the parts of the record r, and counts the writes in r.
-func (t *tx) patchParts(p *patch.Patch, r *layout.Record) {
-	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: *r, changing: true}
-	for i := range p.Parts {
-		switch change := &p.Parts[i]; change.Kind {
+// applyChanges applies a patch's changes to the parts.
+func (c *elements) applyChanges(changes []patch.PartChange) {
+	for i := range changes {
+		switch change := &changes[i]; change.Kind {
 		case patch.PartSet:
 			c.SetPart(change.Name, change.Value)
 		case patch.PartDelete:
@@ -124,9 +126,6 @@ func (t *tx) patchParts(p *patch.Patch, r *layout.Record) {
 		case patch.PartDeleteRange:
 			c.DeleteParts(change.Name, change.Value)
 		}
-	}
-	if r.IsCollection() {
-		r.Written = c.record.Written
 	}
 }
 
@@ -140,24 +139,16 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 			return 0
 		}
 		records[i] = f.record
-		t.forgetFields(r.From, &records[i])
+		t.writer.records.forgetFields(t.database, r.From, &records[i])
 		t.detach(r.From, &records[i])
 	}
 	for i, r := range renames {
-		t.forgetFields(r.To, &t.lookupEvenDamaged(r.To).record)
+		t.writer.records.forgetFields(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
 		if revision := t.attach(r.To, records[i]); i == 0 {
 			first = revision
 		}
 	}
 	return first
-}
-
-// forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
-// a shard with [Evaluator.KeepExpired] has no sweep.
-func (t *tx) forgetFields(key []byte, r *layout.Record) {
-	if at := layout.NextFieldExpiry(r); r.ExpireAt == 0 || at < r.ExpireAt {
-		t.forgetExpiry(key, at)
-	}
 }
 
 // AddPiece implements [command.Tx].
@@ -181,14 +172,14 @@ func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
 		t.writer.draft.set(append(layout.AppendPartPrefix(nil, t.database, s, r.Creation), name...), value)
 		r.Written = min(r.Written+1, layout.ManyParts)
 	})
-	*t.writer.extraKeys.at(t.shard, s) = extraKeysSome
+	t.writer.records.addsExtraKeys(s)
 	if !t.needs(&r) {
 		return
 	}
 	if p.Last {
 		r.ExpireAt = expireAt
-		t.annotateEdits(key, &r, nil)
-		t.putRecord(key, r)
+		t.writer.annotateEdits(t.database, key, &r, nil)
+		t.writer.records.put(t.database, key, r)
 		return
 	}
 	t.writer.draft.setRecord(t.database, key, r)

@@ -82,33 +82,41 @@ func (r *Recent) absentSince(s katakv.Slot) katakv.Index {
 	return r.forgotten
 }
 
+// dating determines the versions of the shard for which a dated read is valid.
+type dating struct {
+	clock  *expiryClock
+	recent *Recent
+	draft  *draft // nil outside an evaluator
+	// since is the version from which on the keys that the read has looked up are as it has found them.
+	since command.Version
+}
+
 // versionOf returns a version of the shard since which a key of a slot is as a dated read has found it.
-func (t *tx) versionOf(s katakv.Slot, f *found) command.Version {
+func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 	switch {
 	case f.present:
 		return command.Version{Index: f.record.Revision.Index()}
-	case f.stored && t.expired(&f.record):
+	case f.stored && d.clock.expired(&f.record):
 		return command.Version{Index: f.record.Revision.Index(), Time: f.record.ExpireAt}
 	case f.stored: // all its fields have expired
-		return command.Version{Index: f.record.Revision.Index(), Time: t.time()}
-	case t.writer != nil: // an entry that is not applied yet may have deleted it
-		return command.Version{Index: t.writer.draft.index}
+		return command.Version{Index: f.record.Revision.Index(), Time: d.clock.time()}
+	case d.draft != nil: // an entry that is not applied yet may have deleted it
+		return command.Version{Index: d.draft.index}
 	case f.damage != nil:
-		return command.Version{Index: t.recent.applied}
+		return command.Version{Index: d.recent.applied}
 	}
-	return command.Version{Index: t.recent.absentSince(s)}
+	return command.Version{Index: d.recent.absentSince(s)}
 }
 
 // settled returns the newest version of the shard that has taken effect as a whole, by the time at which a read is
 // answered. The writes of a part have the revisions of its trial, so the version ends before the oldest open part.
-func (t *tx) settled() command.Version {
+func (d *dating) settled() command.Version {
 	var v command.Version
 	var open locks.Table
-	if t.writer == nil {
-		v, open = command.Version{Index: t.recent.applied, Time: t.time()}, t.recent.locks
+	if d.draft == nil {
+		v, open = command.Version{Index: d.recent.applied, Time: d.clock.time()}, d.recent.locks
 	} else {
-		d := &t.writer.draft
-		v, open = command.Version{Index: d.index - 1, Time: d.before.Time}, d.before.locks
+		v, open = command.Version{Index: d.draft.index - 1, Time: d.draft.before.Time}, d.draft.before.locks
 	}
 	for _, l := range open {
 		v.Index = min(v.Index, l.Index-1)

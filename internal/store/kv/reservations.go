@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
@@ -37,7 +38,8 @@ const (
 type reservations struct {
 	byKey map[UsedKey]reservation
 	// sweepAt is when the expired ones are deleted next.
-	sweepAt int64
+	sweepAt  int64
+	releases int
 }
 
 type reservation struct {
@@ -71,35 +73,34 @@ func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 
 // BlockedByReservation reports whether a reserved key is the reason for [Evaluator.Blocked].
 func (e *Evaluator) BlockedByReservation() bool { return e.blocked && e.tx.locks.met == reservedLock }
 
-// reservationOf returns the reservation of a key or of its database.
-func (e *Evaluator) reservationOf(database uint8, key []byte) (reservation, bool) {
-	r, found := e.reservations.find(UsedKey{database, string(key)}, e.draft.state.Clock)
+// of returns the reservation of a key or of its database.
+func (all *reservations) of(database uint8, key []byte, now int64) (reservation, bool) {
+	r, found := all.find(UsedKey{database, string(key)}, now)
 	if !found && database != 0 {
-		return e.reservations.find(UsedKey{database, txn.WholeDatabase}, e.draft.state.Clock)
+		return all.find(UsedKey{database, txn.WholeDatabase}, now)
 	}
 	return r, found
 }
 
 func (e *Evaluator) isReserved(database uint8, key []byte) bool {
-	_, found := e.reservationOf(database, key)
+	_, found := e.reservations.of(database, key, e.draft.state.Clock)
 	return found
 }
 
-// reserved reports whether the current operation must not use a key because it is reserved, and refuses it if so.
-func (t *tx) reserved(key []byte) bool {
-	e := t.writer
-	if e == nil || !e.HasReservations() || e.draft.trial != nil || t.op == nil || !t.op.Writes() {
+// reserved reports whether an operation must not use a key because it is reserved, and refuses it if so.
+func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) bool {
+	if g.draft == nil || len(g.reservations.byKey) == 0 || g.draft.trial != nil || op == nil || !op.Writes() {
 		return false
 	}
-	r, found := e.reservationOf(t.database, key)
-	if !found || t.locks.passed == r.Reservation {
+	r, found := g.reservations.of(database, key, g.draft.state.Clock)
+	if !found || g.passed == r.Reservation {
 		return false
 	}
-	if txn.Passes(t.op, r.Reservation) {
-		t.locks.passed = r.Reservation
+	if txn.Passes(op, r.Reservation) {
+		g.passed = r.Reservation
 		return false
 	}
-	t.refuseLocked(reservedLock, key)
+	g.block(database, key, reservedLock)
 	return true
 }
 
@@ -111,7 +112,7 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 		r.until = now + longReservationLife
 	}
 	if held, found := all.find(id, now); found && !r.precedes(&held) {
-		t.refuseLocked(reservedLock, key)
+		t.locks.block(t.database, key, reservedLock)
 		return 0
 	}
 	revision := t.Find(key).Revision
@@ -132,7 +133,7 @@ func (t *tx) Unreserve(key []byte, holder txn.ID) {
 	}
 	if r, found := e.reservations.byKey[id]; found && r.Holder == holder {
 		delete(e.reservations.byKey, id)
-		e.releases++
+		e.reservations.releases++
 	}
 }
 

@@ -94,7 +94,7 @@ func (s *Sandbox) Begin(index katakv.Index) {
 func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katakv.Error) {
 	t, demands := &s.e.tx, s.Demands
 	t.begin()
-	s.e.draft.state.Time, t.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
+	s.e.draft.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
 	t.allowRollback()
 	do()
 	t.endSavepoint()

@@ -56,7 +56,7 @@ func (t *tx) Page(scan internode.Scan) command.Reply {
 	if s.slot > lastWanted {
 		s.slot, s.start = last+1, nil
 	}
-	t.own += s.bytes
+	t.meter.own += s.bytes
 	s.page.Next, s.page.Start, s.page.Expiry = int(s.slot), s.start, scan.Expiry
 	return s.page.Reply()
 }
@@ -83,7 +83,7 @@ func (s *scanner) seek(last katakv.Slot) {
 		span.Start = append(span.Start[:layout.SlotKeyBytes], s.start...)
 	}
 	ended := true
-	err := s.tx.reader.Scan(span, func(engineKey, data []byte) bool {
+	err := s.tx.view.reader.Scan(span, func(engineKey, data []byte) bool {
 		at, key := layout.SlotOf(engineKey), layout.ClientKey(engineKey)
 		if !bytes.HasPrefix(key, s.prefix) {
 			s.skip(at, key)
@@ -98,12 +98,12 @@ func (s *scanner) seek(last katakv.Slot) {
 			s.tx.refuseDamaged(key, err)
 			return false
 		}
-		late := s.tx.needsLaterClock // scans go by the time in the state, and are never late
+		late := s.tx.clock.needsLater // scans go by the time in the state, and are never late
 		if record.ExpiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
-			s.tx.needsLaterClock = late
+			s.tx.clock.needsLater = late
 			return true
 		}
-		s.tx.needsLaterClock = late
+		s.tx.clock.needsLater = late
 		s.take(at, key, &record)
 		ended = ended && !s.full
 		return !s.full
@@ -134,19 +134,16 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
 		return
 	}
 	s.bytes += size
-	if r.IsCollection() {
-		s.page.Records = append(s.page.Records, kata.Record{
-			Key: bytes.Clone(key), Revision: r.Revision, Type: r.ValueType(), Elements: r.Size, ExpireAt: r.ExpireAt,
-		})
-		return
+	next := kata.Record{Key: bytes.Clone(key), Revision: r.Revision, ExpireAt: r.ExpireAt}
+	switch {
+	case r.IsCollection():
+		next.Type, next.Elements = r.ValueType(), r.Size
+	case r.Kind == layout.KindLong:
+		next.Value = s.tx.readLong(key, at, r, 0, r.Size)
+	default:
+		next.Value = append([]byte{}, r.Payload...)
 	}
-	value := append([]byte{}, r.Payload...)
-	if r.Kind == layout.KindLong {
-		value = s.tx.readLong(key, at, r, 0, r.Size)
-	}
-	s.page.Records = append(s.page.Records, kata.Record{
-		Key: bytes.Clone(key), Revision: r.Revision, Value: value, ExpireAt: r.ExpireAt,
-	})
+	s.page.Records = append(s.page.Records, next)
 }
 
 // Changes implements [command.Tx].
@@ -158,15 +155,15 @@ func (t *tx) Changes(q cdc.Query) command.Reply {
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
 	}
-	page, err := history.ReadPage(t.reader, t.shard.shard, meta, &q)
+	page, err := history.ReadPage(t.view.reader, t.shard.shard, meta, &q)
 	if errors.Is(err, history.ErrNoTimeline) {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))
 	}
 	t.fail(err, "read changes")
 	if !q.Entries {
-		t.own += len(page.Changes)
-	} else if !t.addToReply(min(len(page.Changes), maxOperationReplyBytes)) {
+		t.meter.own += len(page.Changes)
+	} else if !t.meter.addToReply(min(len(page.Changes), maxOperationReplyBytes)) {
 		page.Changes = nil
 	}
 	return page.Reply(&q)

@@ -35,8 +35,8 @@ func (s *standbyRecord) encode() []byte {
 }
 
 // standby returns the shard's record, including writes that are not applied yet.
-func (t *tx) standby() (s standbyRecord) {
-	data, found := t.raw(layout.MetaKey(t.shard.shard, layout.SubStandby))
+func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
+	data, found := v.raw(layout.MetaKey(shard, layout.SubStandby))
 	if !found {
 		return s
 	}
@@ -46,7 +46,7 @@ func (t *tx) standby() (s standbyRecord) {
 	s.position = internode.StandbyPosition{Batch: r.Uvarint(most), Step: r.Uvarint(most)}
 	s.stale = katakv.Index(r.Uvarint(most))
 	if s.sweep = bytes.Clone(r.Data); r.Failed {
-		t.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
+		v.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
 	}
 	return s
 }
@@ -70,7 +70,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
-	e, s := t.writer, t.standby()
+	e, s := t.writer, t.view.standby(t.shard.shard)
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
@@ -81,6 +81,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if a.Batch > s.position.Batch {
 		s.following, s.position, s.sweep = !a.Promote, internode.StandbyPosition{Batch: a.Batch}, nil
 	}
+	applier := standbyApplier{view: &t.view, keys: t, feeds: e.Feeds, notifies: e.Events != 0}
 	for len(a.Steps) > 0 && t.refusal == nil {
 		number, step, err := a.Take()
 		if err != nil {
@@ -89,7 +90,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		if err != nil || number <= s.position.Step {
 			continue
 		}
-		if !t.applyStandbyStep(&step, &s) {
+		if !applier.applyStep(&step, &s) {
 			break
 		}
 		if s.position.Step = number; e.Full() || e.draft.bytes > largeEntryBytes {
@@ -101,36 +102,46 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 
-// applyStandbyStep applies the shard's share of a step, and reports whether it is finished.
-func (t *tx) applyStandbyStep(step *internode.StandbyStep, s *standbyRecord) (finished bool) {
-	own := *t.shard.meta.Slots
+// standbyApplier applies the steps of one batch from the primary cluster.
+type standbyApplier struct {
+	*view
+	keys interface {
+		ApplyPatch(p *patch.Patch) katakv.Revision
+		deleteIfStale(engineKey []byte, stale katakv.Index, lastDatabase uint8)
+	}
+	feeds    []cdc.FeedStream
+	notifies bool // clients may have subscribed to key events
+}
+
+// applyStep applies the shard's share of a step, and reports whether it is finished.
+func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord) (finished bool) {
+	own := *a.meta.Slots
 	slots := slot.Range{First: max(step.Slots.First, own.First), Last: min(step.Slots.Last, own.Last)}
 	switch {
 	case !slots.Valid():
 	case step.Kind == internode.StandbyPatch:
-		t.applyStandbyPatch(step.Data, slots)
+		a.applyPatch(step.Data, slots)
 	case step.Kind == internode.StandbyBeginCopy:
-		if s.stale, s.sweep = 0, nil; t.hasRecords(slots) {
-			s.stale = t.writer.draft.index
+		if s.stale, s.sweep = 0, nil; a.hasRecords(slots) {
+			s.stale = a.draft.index
 		}
 	case s.stale != 0:
-		s.sweep = t.deleteStale(slots, s, step.Data[0])
+		s.sweep = a.deleteStale(slots, s, step.Data[0])
 		return s.sweep == nil
 	}
 	return true
 }
 
-func (t *tx) hasRecords(slots slot.Range) (found bool) {
+func (a *standbyApplier) hasRecords(slots slot.Range) (found bool) {
 	for _, span := range layout.RecordSpans(slots) {
-		found = found || len(t.unapplied(span)) > 0
-		t.fail(t.reader.Scan(span, func(_, _ []byte) bool { found = true; return false }), "look for keys")
+		found = found || len(a.unapplied(span)) > 0 || a.storesAny(span)
 	}
 	return found
 }
 
 // deleteStale deletes a portion of the keys in some slots that a base copy has not written. It returns the engine key
 // from which to continue, or nil at the end. Loaded scripts, and streams that this cluster fills itself, stay.
-func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
+func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
 	keys, size := 0, 0
 	for _, span := range layout.RecordSpans(slots) {
 		if bytes.Compare(s.sweep, span.Start) > 0 {
@@ -139,16 +150,16 @@ func (t *tx) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8)
 		if next != nil || bytes.Compare(span.Start, span.End) >= 0 {
 			continue
 		}
-		t.fail(t.reader.Scan(span, func(at, value []byte) bool {
-			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && t.writer.draft.bytes > largeEntryBytes {
+		a.fail(a.reader.Scan(span, func(at, value []byte) bool {
+			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && a.draft.bytes > largeEntryBytes {
 				next = bytes.Clone(at)
 				return false
 			}
 			keys, size = keys+1, size+len(value)
 			if r, err := layout.DecodeRecord(value); err != nil || r.Revision.Index() <= s.stale {
-				t.deleteIfStale(bytes.Clone(at), s.stale, lastDatabase)
+				a.keys.deleteIfStale(bytes.Clone(at), s.stale, lastDatabase)
 			}
-			return t.refusal == nil
+			return a.refusal == nil
 		}), "delete stale keys")
 	}
 	return next
@@ -167,23 +178,23 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	}
 }
 
-// applyStandbyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
+// applyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
 // fills with its own changes stays as it is.
-func (t *tx) applyStandbyPatch(data []byte, slots slot.Range) {
+func (a *standbyApplier) applyPatch(data []byte, slots slot.Range) {
 	p, err := patch.Parse(data)
 	switch {
 	case err != nil:
-		t.refuse(katakv.Errorf(katakv.CodeInvalid, "%v", err))
+		a.refuse(katakv.Errorf(katakv.CodeInvalid, "%v", err))
 		return
 	case p.Kind == patch.KindFlush:
 		p.Slots = slots
-	case cdc.FeedStreamOf(t.writer.Feeds, p.DB, p.Key) != nil:
+	case cdc.FeedStreamOf(a.feeds, p.DB, p.Key) != nil:
 		return
-	case t.writer.Events == 0:
+	case !a.notifies:
 	case p.Kind == patch.KindDelete:
 		p.Events = []patch.Event{{Class: keyevent.Generic, Name: "del"}}
 	default:
 		p.Events = []patch.Event{{Class: keyevent.Generic, Name: "restore"}}
 	}
-	t.ApplyPatch(&p)
+	a.keys.ApplyPatch(&p)
 }

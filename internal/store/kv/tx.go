@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 
 	"github.com/katakv/katakv"
@@ -20,55 +19,29 @@ import (
 // tx executes commands on a shard, one after the other. It implements [command.Tx], through which commands read and
 // write.
 type tx struct {
-	reader  engine.Reader
 	shard   *ShardState
 	writer  *Evaluator // nil if commands may only read
 	sandbox *Sandbox   // nil in a shard
+
+	verdict
+	view   view
+	meter  meter
+	clock  expiryClock
+	locks  lockGuard
+	dating dating
 
 	database uint8
 	op       *command.Operation // the one that is being executed
 	// last caches the last record that was looked up: commands ask what a key holds, and then for its bytes.
 	last found
-	// own is how many bytes the current command has read for its reply, and used how many the earlier commands of the
-	// request have, whose replies are sent together with this one. most limits own; a command above it is refused with
-	// tooMuch.
-	own, used, most int
-	tooMuch         *katakv.Error
-	// opened is set if the command has opened a collection. Then own counts the whole reply, visited the bytes that the
-	// command has read of collections, and parts how often it has read from them.
-	opened         bool
-	visited, parts int
-	meter          meter
-	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
-	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
-	// command is for; nil means that it always does.
-	partsLeft  int
-	stateCheck StateCheck
+	// opened is set if the command has opened a collection. Then the meter counts its whole reply.
+	opened bool
 	// deleted is the key that the current command has deleted last, if deletes is set.
 	deleted []byte
 	deletes bool
 	// changes counts calls that write a key.
 	changes int
 	random  random
-	locks   locking
-	// recent is what the replica keeps in memory, for commands outside the log. since is the version from which on the
-	// keys that a dated read has looked up are as it finds them. See recent.go.
-	recent *Recent
-	since  command.Version
-	// refusal is the error with which the current command is refused, whatever reply its function returns. failure is
-	// the error that fail has recorded.
-	refusal *katakv.Error
-	failure error
-	// latestTime is the highest time that the shard's leader may have reached by now; zero means that the command is
-	// answered by the time in the state. needsLaterClock is set once the command has met a key that expires between the
-	// two: then only the leader can answer.
-	latestTime      int64
-	needsLaterClock bool
-	// presentTime is the approximate present time, from which commands tell how long keys have to live; zero means the
-	// time in the state.
-	presentTime int64
-	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
-	goOn func() bool
 
 	key []byte // buffer for engine keys
 }
@@ -106,11 +79,20 @@ var (
 	}
 )
 
+// bind connects the components of t for a shard. t must not be copied afterwards. d is nil if commands may only read.
+func (t *tx) bind(m *ShardState, recent *Recent, d *draft) {
+	t.shard, t.meter.verdict = m, &t.verdict
+	t.view.verdict, t.view.meta, t.view.draft = &t.verdict, &m.meta, d
+	t.clock.meta, t.clock.draft, t.clock.needsLater = &m.meta, d, false
+	t.locks.verdict, t.locks.recent, t.locks.draft = &t.verdict, recent, d
+	t.dating.clock, t.dating.recent, t.dating.draft = &t.clock, recent, d
+}
+
 // begin resets what belongs to the previous command.
 func (t *tx) begin() {
-	t.last, t.own, t.most, t.tooMuch, t.refusal = found{}, 0, maxOperationReplyBytes, errTooMuch, nil
-	t.opened, t.visited, t.parts, t.deletes, t.meter = false, 0, 0, false, newMeter()
-	t.since, t.locks.passed = command.Version{}, txn.Reservation{}
+	t.last, t.refusal, t.opened, t.deletes = found{}, nil, false, false
+	t.meter.begin()
+	t.dating.since, t.locks.passed = command.Version{}, txn.Reservation{}
 }
 
 // execute executes a command and ignores its request id.
@@ -128,7 +110,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
 	// more than the largest value, for which a small entry has room.
 	if e := t.writer; e != nil &&
-		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.heldLocks()) > 0 || e.HasReservations()) {
+		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
@@ -139,20 +121,20 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	t.op = nil // so that its memory can be freed before the next command
 	t.addMissEvents(op)
 	if t.opened {
-		t.addToReply(bytesOf(&reply))
+		t.meter.addToReply(bytesOf(&reply))
 	}
-	if op.Once != nil && t.tooMuch == errLargeReply && !fitsRequest(&reply) {
+	if op.Once != nil && t.meter.tooMuch == errLargeReply && !fitsRequest(&reply) {
 		t.refuse(errLargeReply)
 	}
 	if t.writer != nil && t.writer.undoable {
 		t.endSavepoint()
 	}
-	t.used += t.own
+	t.meter.used += t.meter.own
 	if t.refusal != nil {
 		return command.ErrorReply(t.refusal)
 	}
 	if op.Dated {
-		return command.DatedReply(reply, t.since, t.settled())
+		return command.DatedReply(reply, t.dating.since, t.dating.settled())
 	}
 	return reply
 }
@@ -177,83 +159,6 @@ func (t *tx) endSavepoint() {
 	e.undoable, e.before = false, savepoint{}
 }
 
-// refuse makes the current command fail with err. The first error counts.
-func (t *tx) refuse(err *katakv.Error) {
-	if t.refusal == nil {
-		t.refusal = err
-	}
-}
-
-// fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
-// counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
-// only reply with it, and go on with the next read.
-func (t *tx) fail(err error, doing string) {
-	if err != nil && t.failure == nil {
-		t.failure = fmt.Errorf("%s: %w", doing, err)
-		t.refuse(katakv.Errorf(katakv.CodeInternal, "%v", t.failure))
-	}
-}
-
-// addToReply adds n bytes to the size of the reply, and reports whether there is room for them.
-func (t *tx) addToReply(n int) bool {
-	t.own += n
-	switch {
-	case t.own > t.most:
-		t.refuse(t.tooMuch)
-	case t.used > 0 && t.used+t.own > katakv.MaxReplyBytes:
-		t.refuse(errNoRoom)
-	}
-	return t.refusal == nil
-}
-
-// raw returns the value under an engine key, including writes that are not applied yet.
-func (t *tx) raw(key []byte) (value []byte, present bool) {
-	if p, ok := t.drafted(key); ok {
-		return p.value, p.present
-	}
-	return t.readBeforeDraft(key, engine.Reader.Get)
-}
-
-// readBeforeDraft is raw without the writes of the entry that is being made. get is the method that reads the engine.
-func (t *tx) readBeforeDraft(key []byte, get func(engine.Reader, []byte) ([]byte, error)) (value []byte, present bool) {
-	if p, ok := t.proposed(key); ok {
-		return p.value, p.present
-	}
-	value, err := get(t.reader, key)
-	if errors.Is(err, engine.ErrNotFound) {
-		return nil, false
-	}
-	if err != nil {
-		t.fail(err, fmt.Sprintf("read %q", key))
-	}
-	return value, err == nil
-}
-
-// drafted returns what the entry that is being made writes under an engine key, which must not be a record's. It
-// returns false if the entry does not write the key.
-func (t *tx) drafted(key []byte) (pending, bool) {
-	if t.writer == nil {
-		return pending{}, false
-	}
-	d := &t.writer.draft
-	if at, ok := d.find(key); ok {
-		return pending{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
-	}
-	return pending{}, d.hides(key)
-}
-
-// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the entry that is
-// being made deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
-func (t *tx) proposed(key []byte) (pending, bool) {
-	if t.writer == nil {
-		return pending{}, false
-	}
-	if t.writer.draft.hides(key) {
-		return pending{}, true
-	}
-	return t.writer.overlay.find(key)
-}
-
 // lookup returns the record under a client's key. The result is valid until the next lookup or write. If the record is
 // damaged, the command is refused.
 func (t *tx) lookup(key []byte) *found {
@@ -276,7 +181,7 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	}
 	t.readRecord(s, key)
 	if t.op != nil && t.op.Dated {
-		t.since = t.since.Max(t.versionOf(s, &t.last))
+		t.dating.since = t.dating.since.Max(t.dating.versionOf(s, &t.last))
 	}
 	return &t.last
 }
@@ -298,7 +203,7 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 
 // readStored fills in t.last with the record under an engine key before the entry that is being made.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
-	data, present := t.readBeforeDraft(engineKey, engine.Reader.GetShared)
+	data, present := t.view.readBeforeDraft(engineKey, engine.Reader.GetShared)
 	if !present {
 		return
 	}
@@ -318,35 +223,12 @@ func (t *tx) Now() int64 {
 	if s := t.sandbox; s != nil {
 		s.UsedTime = true
 	}
-	return max(t.time(), t.presentTime)
+	return max(t.clock.time(), t.clock.present)
 }
-
-// time returns the shard's time, which decides whether keys have expired.
-func (t *tx) time() int64 {
-	if t.writer != nil {
-		return t.writer.draft.state.Time
-	}
-	return t.shard.meta.Time
-}
-
-// expired reports whether a record has expired by the shard's time.
-func (t *tx) expired(r *layout.Record) bool { return r.ExpireAt != 0 && t.timeReached(r.ExpireAt) }
 
 // gone reports whether a stored record counts as absent, because it or all fields of its hash have expired.
 func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
-	return t.expired(r) || t.allFieldsExpired(key, s, r)
-}
-
-// timeReached reports whether the shard's time has reached at, when something expires. The time is in the log, so all
-// replicas agree, and what a client has seen expire stays expired. For this, an entry must be made whenever a reply
-// depends on a later time than that of the entry before, even if it has no effects.
-func (t *tx) timeReached(at int64) bool {
-	over := at <= t.time()
-	if over && t.writer != nil && at > t.writer.draft.before.Time {
-		t.writer.draft.clocked = true
-	}
-	t.needsLaterClock = t.needsLaterClock || !over && at <= t.latestTime
-	return over
+	return t.clock.expired(r) || t.allFieldsExpired(key, s, r)
 }
 
 // ownsSlot reports whether the shard has the slot, and refuses the command if not.
@@ -374,7 +256,7 @@ func (t *tx) Reach() command.Reach {
 }
 
 // TimeReached implements [command.Tx].
-func (t *tx) TimeReached(at int64) bool { return t.timeReached(at) }
+func (t *tx) TimeReached(at int64) bool { return t.clock.reached(at) }
 
 // Find implements [command.Tx].
 func (t *tx) Find(key []byte) command.KeyInfo {
@@ -398,7 +280,7 @@ func valueOf(r *layout.Record) command.KeyInfo {
 // Read implements [command.Tx].
 func (t *tx) Read(key []byte, from, to int) []byte {
 	f := t.lookup(key)
-	if !t.addToReply(to - from) {
+	if !t.meter.addToReply(to - from) {
 		return nil
 	}
 	switch {
@@ -433,7 +315,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	creation, revision := e.nextRevision()
-	if t.sandbox == nil && e.extraKeys.mayBeIn(t, s) {
+	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
 	t.addNewEvent(key)
@@ -445,10 +327,10 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	r := layout.StringRecord(revision, value)
 	if len(value) > layout.PartBytes {
 		r = layout.LongRecord(revision, creation, len(value))
-		t.writeParts(s, creation, 0, value)
+		t.writer.records.writeParts(t.database, s, creation, 0, value)
 	}
 	r.ExpireAt = expireAt
-	t.putRecord(key, r)
+	t.writer.records.put(t.database, key, r)
 	return revision
 }
 
@@ -463,9 +345,9 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	r := t.lookup(key).record
 	t.last = found{}
-	t.forgetExpiry(key, r.ExpireAt)
+	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
 	r.Revision, r.ExpireAt = t.writer.revision(), expireAt
-	t.putRecord(key, r)
+	t.writer.records.put(t.database, key, r)
 }
 
 // Delete implements [command.Tx].
@@ -488,7 +370,8 @@ func (t *tx) clear(key []byte, old *found) {
 		return
 	}
 	if old.damage != nil {
-		t.clearDamaged(key)
+		t.writer.auditDamage()
+		t.writer.records.clearDamaged(t.database, key)
 		return
 	}
 	if old.stored {
@@ -496,26 +379,7 @@ func (t *tx) clear(key []byte, old *found) {
 			t.addExpiredEvent(key, &old.record)
 		}
 		t.writer.deleteParts(slot.In(t.database, key), &old.record)
-		t.forgetExpiry(key, old.record.ExpireAt)
-	}
-}
-
-// putRecord writes a record and its expiry notes.
-func (t *tx) putRecord(key []byte, r layout.Record) {
-	if t.writer.draft.setRecord(t.database, key, r); r.ExpireAt == layout.Unfinished {
-		return
-	}
-	if r.ExpireAt != 0 {
-		*t.writer.extraKeys.at(t.shard, slot.In(t.database, key)) = extraKeysSome
-		t.writer.expires(t.database, key, &r)
-	}
-	t.noteFields(key, &r)
-}
-
-// forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.
-func (t *tx) forgetExpiry(key []byte, expireAt int64) {
-	if expireAt != 0 {
-		t.writer.draft.delete(layout.AppendExpiryKey(nil, t.database, expireAt, key))
+		t.writer.records.forgetExpiry(t.database, key, old.record.ExpireAt)
 	}
 }
 

@@ -54,40 +54,33 @@ func (o *overlay) forget(l *layer) {
 // merge visits the parts in a span as they are after all writes, including those that are not applied yet. The span
 // must lie within one collection, which was created at the index created. The deletion of a whole collection needs
 // no attention: nobody reads its parts again.
-func (t *tx) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
-	if t.writer == nil {
+func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
+	if v.draft == nil {
 		if down {
-			return t.reader.ScanDown(span, visit)
+			return v.reader.ScanDown(span, visit)
 		}
-		return t.reader.Scan(span, visit)
+		return v.reader.Scan(span, visit)
 	}
-	drafted, known := t.writer.draft.ordered(), &t.writer.draft.gaps
+	drafted, known := v.draft.ordered(), &v.draft.gaps
 	rest, passed, found := known.trim(span, down), known.passed, false
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
 		return nil
 	}
-	return t.mergeAhead(rest, down, created, t.writer.draft.ranges, func(key, value []byte) bool {
-		if !found && known.passed-passed >= minGapParts && t.refusal == nil { // a refused workspace lacks parts
+	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
+		if !found && known.passed-passed >= minGapParts && v.refusal == nil { // a refused workspace lacks parts
 			known.add(span, down, key)
 		}
 		found = true
 		return visit(key, value)
-	}, parttree.NewCursor(drafted, rest, down), parttree.NewCursor(t.writer.overlay.ordered(), rest, down))
-}
-
-// mergeProposed is merge without the entry that is being made, except for the given ranges that it deletes.
-func (t *tx) mergeProposed(
-	span engine.Span, created katakv.Index, drafted []engine.Span, visit func(key, value []byte) bool,
-) error {
-	return t.mergeAhead(span, false, created, drafted, visit, parttree.NewCursor(t.writer.overlay.ordered(), span, false))
+	}, parttree.NewCursor(drafted, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
 // mergeAhead is merge with the given deleted ranges of the draft, and cursors over unapplied parts, the newest first.
-func (t *tx) mergeAhead(
+func (v *view) mergeAhead(
 	span engine.Span, down bool, created katakv.Index, drafted []engine.Span,
 	visit func(key, value []byte) bool, ahead ...*parttree.Cursor,
 ) error {
-	deleted, pieces := t.writer.deletedIn(span, drafted), []engine.Span{span}
+	deleted, pieces := v.deletedIn(span, drafted), []engine.Span{span}
 	if deleted != nil {
 		pieces = deleted.remainder(span, down)
 	}
@@ -97,15 +90,15 @@ func (t *tx) mergeAhead(
 			return p
 		}
 		// The draft replaces writes in place, so its tree only has their positions.
-		w := &t.writer.draft.list[p.At]
+		w := &v.draft.list[p.At]
 		if p.Present, p.Value = w.Effect == layout.EffectPut, w.Value; !p.Present {
-			t.writer.draft.gaps.passed++
+			v.draft.gaps.passed++
 		}
 		return p
 	}
-	if created > t.shard.meta.Applied { // the engine holds no part of the collection yet
+	if created > v.meta.Applied { // the engine holds no part of the collection yet
 		pieces = nil
 	}
 	m := parttree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
-	return m.Run(t.reader, pieces...)
+	return m.Run(v.reader, pieces...)
 }

@@ -2,18 +2,81 @@ package kv
 
 import (
 	"bytes"
+	"hash/crc32"
+	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
+
+const (
+	// A generation of recentWrites ends when it has maxGenerationWrites (2 MiB), or when it is generationMillis old and
+	// has minGenerationWrites. So a replica knows at least the writes of several [txn.WatchRenewal] intervals, up
+	// to 260,000 writes a second, and the memory of a node grows with its write rate, not with its shards.
+	maxGenerationWrites = 1 << 17
+	minGenerationWrites = 1 << 10
+	generationMillis    = 6 * int64(txn.WatchRenewal/1e6)
+)
+
+// recentWrites lists the records that the latest entries have written or deleted. An absent key has no revision, so
+// this is how WATCH learns that it has existed in the meantime. A copy stays valid, because the lists are only appended
+// to.
+type recentWrites struct {
+	// previous and current are two generations, ordered by index.
+	previous, current []recentWrite
+	// began is the shard's clock when the current generation began.
+	began int64
+	// forgotten is the index up to which writes may be missing.
+	forgotten katakv.Index
+}
+
+type recentWrite struct {
+	index katakv.Index
+	hash  uint64 // of the record's engine key
+}
+
+// writeHash returns 64 bits, so that other keys practically never abort a transaction.
+func writeHash(key []byte) uint64 {
+	return uint64(crc32.Checksum(key, layout.Castagnoli))<<32 | uint64(crc32.ChecksumIEEE(key))
+}
+
+// add records that the entry at index has written or deleted a record. clock is the shard's.
+func (w *recentWrites) add(index katakv.Index, clock int64, key []byte) {
+	n := len(w.current)
+	due := n >= maxGenerationWrites || n >= minGenerationWrites && clock-w.began >= generationMillis
+	if due && w.current[n-1].index != index { // one large entry must not displace all others
+		if len(w.previous) > 0 {
+			w.forgotten = w.previous[len(w.previous)-1].index
+		}
+		w.previous, w.current, w.began = w.current, make([]recentWrite, 0, min(n, maxGenerationWrites)), clock
+	}
+	w.current = append(w.current, recentWrite{index: index, hash: writeHash(key)})
+}
+
+// mayHaveWritten reports whether an entry after index may have written or deleted a record.
+func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
+	hash := writeHash(key)
+	for _, generation := range [...][]recentWrite{w.current, w.previous} {
+		for _, write := range slices.Backward(generation) {
+			if write.index <= index {
+				return false
+			}
+			if write.hash == hash {
+				return true
+			}
+		}
+	}
+	return index < w.forgotten
+}
 
 // AbsentSince implements [command.Tx].
 func (t *tx) AbsentSince(key []byte) katakv.Index {
 	// The record of an expired key is deleted first. Otherwise its later deletion would count as a change.
 	expired := t.lookup(key).stored
 	if t.writer == nil {
-		t.needsLaterClock = t.needsLaterClock || expired
-		return t.recent.applied
+		t.clock.needsLater = t.clock.needsLater || expired
+		return t.dating.recent.applied
 	}
 	if expired {
 		t.Delete(key)
@@ -29,7 +92,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	record := layout.AppendRecordKey(nil, t.database, key)
 	if t.writer == nil {
-		return t.recent.writes.mayHaveWritten(record, index)
+		return t.dating.recent.writes.mayHaveWritten(record, index)
 	}
 	_, drafted := t.writer.draft.find(record)
 	return drafted || t.writer.overlay.writesAfter(record, index) ||

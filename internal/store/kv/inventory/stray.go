@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/katakv/katakv"
@@ -63,28 +64,16 @@ func MayMake(metas []ShardMeta, m *placement.Map, s *placement.Shard) bool {
 
 // DeleteStrays deletes the data of slots that no replica here holds. Such data remains when an installed snapshot has
 // fewer slots than the state that it replaces.
-func DeleteStrays(e engine.Engine, slots slot.Range) error {
+func DeleteStrays(e engine.Engine, slots slot.Range) (err error) {
 	b := e.NewBatch()
-	err := deleteStrays(e, b, slots)
+	for _, span := range layout.SlotSpans(slots) { // range deletions are expensive, so empty spans get none
+		err = errors.Join(err, e.Scan(span, func(_, _ []byte) bool { b.DeleteRange(span); return false }))
+	}
 	if err == nil && !b.Empty() {
 		err = e.Commit(b)
 	}
 	if err != nil {
-		return fmt.Errorf("delete what belongs to no replica: %w", err)
-	}
-	return nil
-}
-
-// deleteStrays adds the deletion of everything in some slots to b, if there is anything.
-func deleteStrays(r engine.Reader, b engine.Batch, slots slot.Range) error {
-	for _, span := range layout.SlotSpans(slots) {
-		found := false
-		if err := r.Scan(span, func(_, _ []byte) bool { found = true; return false }); err != nil {
-			return err
-		}
-		if found {
-			b.DeleteRange(span)
-		}
+		return fmt.Errorf("delete orphaned data of slots %v: %w", slots, err)
 	}
 	return nil
 }

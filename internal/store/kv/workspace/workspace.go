@@ -105,9 +105,7 @@ const (
 	maxRetryAge = 250
 )
 
-var (
-	errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
-)
+var errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
 
 // New returns an empty workspace. seed makes the random choices of commands differ from those on others.
 func New(seed uint64, limits kv.SandboxLimits) *Workspace {

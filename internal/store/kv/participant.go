@@ -1,0 +1,266 @@
+package kv
+
+import (
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
+)
+
+// participant is a shard's side of the commit protocol: it logs and ends parts, and stores decisions.
+type participant struct {
+	*view
+	requests *requestTable
+	executor partExecutor
+	// releases counts the parts that have ended.
+	releases int
+}
+
+// partExecutor executes the commands of parts.
+type partExecutor interface {
+	// ownsSlot refuses the current operation if it returns false.
+	ownsSlot(s katakv.Slot) bool
+	replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply
+}
+
+var errNotAnchor = &katakv.Error{
+	Code: katakv.CodeInvalid, Message: "the anchor of a transaction decides it, and the other slots only follow",
+}
+
+func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+	if made, found := x.decision(id, s); found {
+		// After the retention time, the coordinator cannot ask for the decision any more.
+		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
+		if step == txn.StepForget || step == txn.StepForgetOld && old {
+			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
+			x.draft.transactions--
+			return txn.State{}
+		}
+		return txn.State{Outcome: txn.Committed, Slots: made.Slots}
+	}
+	key := locks.TransactionKey(locks.SubPart, s, id)
+	data, found := x.raw(key)
+	if !found {
+		return x.stepWithoutPart(id, s, step)
+	}
+	logged, err := locks.DecodePrepared(key, data)
+	if err != nil {
+		x.fail(err, fmt.Sprintf("read the part of transaction %v", id))
+		return txn.State{}
+	}
+	isAnchor := logged.Anchor == s
+	switch step {
+	case txn.StepCommit, txn.StepAbort:
+		if isAnchor {
+			return x.decide(id, s, &logged, step == txn.StepCommit)
+		}
+		x.refuse(errNotAnchor)
+	case txn.StepApply, txn.StepDrop:
+		if isAnchor {
+			x.refuse(errNotAnchor)
+			break
+		}
+		commit := step == txn.StepApply
+		x.endPart(s, id, &logged, commit)
+		if commit {
+			return txn.State{Outcome: txn.Committed}
+		}
+		return txn.State{Outcome: txn.Aborted}
+	}
+	return txn.State{Outcome: txn.Logged, Slots: x.slotsOf(&logged)}
+}
+
+// stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
+func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+	aborted := txn.State{Outcome: txn.Aborted}
+	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.draft.state.Clock < r.Until {
+		return aborted
+	}
+	if step != txn.StepAsk && step != txn.StepAbort {
+		return txn.State{}
+	}
+	x.refusePart(id, s)
+	return aborted
+}
+
+// decide logs the decision at the anchor, which applies or drops its part in the same entry.
+func (x *participant) decide(
+	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
+) txn.State {
+	x.endPart(s, id, logged, commit)
+	if !commit {
+		x.refusePart(id, s)
+		return txn.State{Outcome: txn.Aborted}
+	}
+	made := locks.Decision{Clock: x.draft.state.Clock, Slots: x.slotsOf(logged)}
+	x.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
+	x.draft.transactions++
+	return txn.State{Outcome: txn.Committed, Slots: made.Slots}
+}
+
+// refusePart remembers that the transaction was aborted, or that its part is not accepted any more.
+func (x *participant) refusePart(transaction txn.ID, s katakv.Slot) {
+	id := locks.AbortedID(s, transaction)
+	x.requests.discard(id)
+	if x.draft.state.Remembered >= maxOwnBytes {
+		x.refuse(errFull)
+		return
+	}
+	now := x.draft.state.Clock
+	x.requests.remember(id, &layout.Request{
+		Made: now, Until: now + txn.Retention.Milliseconds(), Index: x.draft.index,
+	})
+}
+
+// decision returns the logged decision to commit a transaction.
+func (x *participant) decision(id txn.ID, s katakv.Slot) (d locks.Decision, found bool) {
+	data, found := x.raw(locks.TransactionKey(locks.SubDecision, s, id))
+	if !found {
+		return d, false
+	}
+	d, err := locks.DecodeDecision(data)
+	x.fail(err, fmt.Sprintf("read the decision on transaction %v", id))
+	return d, true
+}
+
+// slotsOf returns the first slots of all shards of the transaction, if the part is the anchor's.
+func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
+	_, p, err := logged.Part()
+	if err != nil {
+		x.fail(err, "read the slots of a transaction")
+		return nil
+	}
+	return p.Slots
+}
+
+// logPart writes the part, which locks its keys. changed is about how much its commands change.
+func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.Prepared, changed int) {
+	d := x.draft
+	if p.Once != nil {
+		logged.Changes++ // the slots will remember the replies
+		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
+	}
+	if p.Writers > 1 {
+		logged.Changes++ // change feeds count the part, even if it changes nothing
+		d.level = max(d.level, byte(feature.Level11))
+	}
+	if changed+partsReserve > maxChangeBytes {
+		x.refuse(errLargeTransaction)
+		return
+	}
+	logged.Lock.Seal()
+	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(op))
+	d.locks = d.locks.With(logged.Lock)
+	d.transactions++
+	d.level = max(d.level, byte(feature.Level10))
+}
+
+// endPart executes a logged part for good, or drops it, and releases its keys.
+func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
+	if commit && logged.Changes > 0 {
+		op, p, err := logged.Part()
+		if err != nil {
+			x.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
+			return
+		}
+		replies := x.executor.replayPart(op, p, logged)
+		if x.refusal != nil {
+			return
+		}
+		if p.Once != nil {
+			x.rememberPart(p, replies)
+		}
+	}
+	x.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
+	x.draft.locks = x.draft.locks.Without(s, id)
+	x.draft.transactions--
+	x.releases++
+}
+
+// If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if
+// the shard was split meanwhile. The coordinator divides commands by slot for that.
+
+// slotShare is what one slot has of a part.
+type slotShare struct {
+	slot katakv.Slot
+	// commands are positions in the part's commands. There are none if the slot only has watched keys.
+	commands    []int
+	fingerprint uint64
+}
+
+// sharesOf divides a part by slots.
+func sharesOf(p *txn.Part) []slotShare {
+	var shares []slotShare
+	at := make(map[katakv.Slot]int)
+	of := func(s katakv.Slot) *slotShare {
+		if _, known := at[s]; !known {
+			at[s], shares = len(shares), append(shares, slotShare{slot: s})
+		}
+		return &shares[at[s]]
+	}
+	for i := range p.Commands {
+		op := &p.Commands[i]
+		share := of(op.Slot())
+		share.commands = append(share.commands, i)
+		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + layout.Fingerprint(op)
+	}
+	for _, w := range p.Watched {
+		of(slot.In(w.DB, w.Key))
+	}
+	return shares
+}
+
+// recallPart returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
+// had all of them in one part, since shards are never merged.
+func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
+	shares, known := sharesOf(p), 0
+	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	for _, share := range shares {
+		if !x.executor.ownsSlot(share.slot) {
+			return answer, false
+		}
+		r, found := x.remembered(layout.RequestID{Slot: share.slot, Id: p.Once.ID})
+		switch {
+		case !found || x.draft.state.Clock >= r.Until:
+			continue
+		case r.Fingerprint != share.fingerprint:
+			x.refuse(errOtherRequest)
+			return answer, false
+		case r.Reply.Kind == command.ReplyNil:
+			return txn.PartAnswer{Outcome: txn.PartChanged}, true
+		}
+		known++
+		for i := range min(len(r.Reply.Array), len(share.commands)) {
+			answer.Replies[share.commands[i]] = r.Reply.Array[i]
+		}
+	}
+	switch {
+	case known > 0 && known < len(shares):
+		x.refuse(errOtherRequest)
+	case known == 0 && x.draft.state.Remembered >= katakv.MaxRememberedBytes:
+		x.refuse(errFull)
+	}
+	return answer, known > 0 && x.refusal == nil
+}
+
+// rememberPart stores the replies to a part under the request id of its transaction. nil means that a watched key has
+// changed.
+func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
+	for _, share := range sharesOf(p) {
+		var reply command.Reply
+		if replies != nil {
+			reply.Kind = command.ReplyArray
+			for _, i := range share.commands {
+				reply.Array = append(reply.Array, replies[i])
+			}
+		}
+		id := layout.RequestID{Slot: share.slot, Id: p.Once.ID}
+		x.requests.discard(id)
+		x.requests.rememberReply(id, p.Once, share.fingerprint, &reply)
+	}
+}

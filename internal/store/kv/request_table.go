@@ -1,0 +1,128 @@
+package kv
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// requestTable stores the replies to requests with an id, and deletes them after their retention time.
+type requestTable struct {
+	*view
+	shard katakv.ShardID
+}
+
+// discard forgets what is stored under an id, if anything, so that the id can be used again.
+func (q *requestTable) discard(id layout.RequestID) {
+	if old, found := q.remembered(id); found {
+		q.forget(id, old.Until)
+	}
+}
+
+func (q *requestTable) rememberReply(id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply) {
+	d := q.draft
+	retention := max(once.Retention.Milliseconds(), 1) // so that this entry does not forget the request at once
+	q.remember(id, &layout.Request{
+		Until: d.state.Clock + retention, Made: d.state.Clock, Index: d.index,
+		Fingerprint: fingerprint, Reply: *reply,
+	})
+}
+
+// remember adds a request to the remembered ones.
+func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
+	key, forget, data := id.Key(), id.ForgetKey(r.Until), layout.EncodeRequest(r)
+	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
+		"%d bytes of a reply to remember", len(data))
+	cost := len(key) + len(data) + len(forget)
+	q.draft.set(key, data)
+	q.draft.set(forget, binary.AppendUvarint(nil, uint64(cost)))
+	q.draft.state.Remembered += int64(cost)
+}
+
+// forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it
+// already.
+func (q *requestTable) forget(id layout.RequestID, until int64) bool {
+	key := id.ForgetKey(until)
+	value, found := q.raw(key)
+	if !found {
+		return false
+	}
+	cost, err := layout.DecodeCost(value)
+	q.fail(err, fmt.Sprintf("forget request %q", id.Id))
+	q.draft.delete(id.Key())
+	q.draft.delete(key)
+	q.draft.state.Remembered -= cost
+	invariant.Check(q.draft.state.Remembered >= 0,
+		"%v remembers %d bytes of requests", q.shard, q.draft.state.Remembered)
+	return true
+}
+
+// hasRoomFor reports whether the shard may remember a reply to a client that did not ask for it. A command is not
+// refused for want of room, since its client knows of no id, or has waited for elements.
+func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
+	size := reply.Bytes()
+	return size <= smallReplyBytes ||
+		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < maxOwnReplies
+}
+
+// sweepDue reports whether the entry that is being made should delete forgotten requests.
+func (q *requestTable) sweepDue() bool {
+	s := &q.draft.state
+	return s.Remembered > 0 && q.meta.Slots != nil && s.Clock >= s.SweepAt
+}
+
+// sweep continues the round through the slots for so many steps.
+func (q *requestTable) sweep(steps int) {
+	s := &q.draft.state
+	for steps > 0 && q.failure == nil && q.draft.bytes <= maxSweptBytes {
+		if !q.sweepFrom(&steps) {
+			continue
+		}
+		if s.SweepSlot < katakv.SlotCount {
+			s.SweepSlot = katakv.SlotCount
+			continue
+		}
+		s.SweepSlot, s.SweepAt = 0, s.Clock+sweepInterval
+		return
+	}
+}
+
+// sweepFrom deletes the forgotten requests of the next slot that remembers any. It returns true at the end of a half of
+// the round: the slots of database 0, or those of the others.
+func (q *requestTable) sweepFrom(steps *int) (done bool) {
+	s, slots := &q.draft.state, *q.meta.Slots
+	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
+	if s.SweepSlot >= katakv.SlotCount {
+		prefix, half = layout.PrefixForget-layout.Capital, katakv.SlotCount
+	}
+	slots.First = max(slots.First, s.SweepSlot-half)
+	if slots.First > slots.Last {
+		return true
+	}
+	done = true
+	err := q.reader.Scan(layout.SlotSpan(prefix, slots), func(key, _ []byte) bool {
+		id, until, err := layout.SplitForgetKey(key)
+		q.fail(err, "look for requests to forget")
+		if err != nil || *steps == 0 {
+			done, s.SweepSlot = false, half+id.Slot
+			return false
+		}
+		if until > s.Clock {
+			*steps--
+			done, s.SweepSlot = false, half+id.Slot+1
+			return false
+		}
+		id.Id = append([]byte(nil), id.Id...)
+		// Requests that unapplied entries delete are no step, or a leader far ahead of its engine would get no further.
+		if q.forget(id, until) {
+			*steps--
+		}
+		return q.failure == nil
+	})
+	q.fail(err, "look for requests to forget")
+	return done
+}

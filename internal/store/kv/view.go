@@ -1,0 +1,147 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// verdict says whether the current command is refused. All components of a [tx] share one, so that commands need not
+// check for an error after each read.
+type verdict struct {
+	// refusal is the error with which the current command is refused, whatever reply its function returns. failure is
+	// the error that fail has recorded.
+	refusal *katakv.Error
+	failure error
+}
+
+// refuse makes the current command fail with err. The first error counts.
+func (v *verdict) refuse(err *katakv.Error) {
+	if v.refusal == nil {
+		v.refusal = err
+	}
+}
+
+// fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
+// counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
+// only reply with it, and go on with the next read.
+func (v *verdict) fail(err error, doing string) {
+	if err != nil && v.failure == nil {
+		v.failure = fmt.Errorf("%s: %w", doing, err)
+		v.refuse(katakv.Errorf(katakv.CodeInternal, "%v", v.failure))
+	}
+}
+
+// view reads engine keys through three layers: the draft, the proposed entries, and the engine.
+type view struct {
+	*verdict
+	draft   *draft // nil outside an evaluator, like overlay
+	overlay *overlay
+	reader  engine.Reader
+	meta    *layout.Meta // of the applied state
+}
+
+// storesAny reports whether the engine holds a key in a span.
+func (v *view) storesAny(span engine.Span) (found bool) {
+	v.fail(v.reader.Scan(span, func(_, _ []byte) bool { found = true; return false }), "look for keys")
+	return found
+}
+
+// raw returns the value under an engine key, including writes that are not applied yet.
+func (v *view) raw(key []byte) (value []byte, present bool) {
+	if p, ok := v.drafted(key); ok {
+		return p.value, p.present
+	}
+	return v.readBeforeDraft(key, engine.Reader.Get)
+}
+
+// readBeforeDraft is raw without the writes of the entry that is being made. get is the method that reads the engine.
+func (v *view) readBeforeDraft(key []byte, get func(engine.Reader, []byte) ([]byte, error)) (value []byte, present bool) {
+	if p, ok := v.proposed(key); ok {
+		return p.value, p.present
+	}
+	value, err := get(v.reader, key)
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil, false
+	}
+	if err != nil {
+		v.fail(err, fmt.Sprintf("read %q", key))
+	}
+	return value, err == nil
+}
+
+// drafted returns what the entry that is being made writes under an engine key, which must not be a record's. It
+// returns false if the entry does not write the key.
+func (v *view) drafted(key []byte) (pending, bool) {
+	if v.draft == nil {
+		return pending{}, false
+	}
+	d := v.draft
+	if at, ok := d.find(key); ok {
+		return pending{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
+	}
+	return pending{}, d.hides(key)
+}
+
+// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the entry that is
+// being made deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
+func (v *view) proposed(key []byte) (pending, bool) {
+	if v.draft == nil {
+		return pending{}, false
+	}
+	if v.draft.hides(key) {
+		return pending{}, true
+	}
+	return v.overlay.find(key)
+}
+
+// partGetter returns the method that reads parts from the engine. What a command only reads may well be read again;
+// what it changes has another value then.
+func (v *view) partGetter() func(engine.Reader, []byte) ([]byte, error) {
+	if v.draft == nil {
+		return engine.Reader.GetShared
+	}
+	return engine.Reader.Get
+}
+
+// unapplied returns the engine keys in a span that have unapplied writes, ascending.
+func (v *view) unapplied(span engine.Span) []string {
+	if v.draft == nil {
+		return nil
+	}
+	var keys []string
+	note := func(_ layout.Effect, key, _ []byte) {
+		if span.Contains(key) {
+			keys = append(keys, string(key))
+		}
+	}
+	for i := range v.overlay.layers {
+		v.overlay.layers[i].each(note)
+	}
+	for i := range v.draft.list {
+		note(0, v.draft.list[i].Key, nil)
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// cleared reports whether an unapplied range deletion includes a key.
+func (v *view) cleared(key []byte) bool {
+	return v.draft != nil && (within(v.draft.cleared, key) ||
+		slices.ContainsFunc(v.overlay.cleared, func(c clearing) bool { return within(c.spans, key) }))
+}
+
+// remembered returns the stored request with an id, even if its retention time is over.
+func (v *view) remembered(id layout.RequestID) (r layout.Request, found bool) {
+	data, found := v.raw(id.Key())
+	if !found {
+		return layout.Request{}, false
+	}
+	r, err := layout.DecodeRequest(data)
+	v.fail(err, fmt.Sprintf("read request %q", id.Id))
+	return r, err == nil
+}
