@@ -41,11 +41,10 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 // databaseFull reports whether the current command sees its database as full. The commands of a part do not: they were
 // checked before its trial, and must do the same when it is applied.
 func (t *tx) databaseFull() bool {
-	e := t.writer
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	return e.limited != nil && !t.locks.inPart && e.limited.full(t.database)
+	return t.writer.limited != nil && !t.locks.inPart && t.writer.limited.full(t.database)
 }
 
 // full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change

@@ -2,10 +2,13 @@ package kv
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Answers executes reads one after the other, of any shards. The values of all replies together take at most
@@ -115,3 +118,28 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 
 // NoRoom is the reply to an operation that was not executed because the replies before it are large.
 func NoRoom() command.Reply { return command.ErrorReply(errNoRoom) }
+
+// AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
+// wanted. The elements of collections and the parts of long strings are not among them. It reuses the memory of keys
+// between the length of the slice and its capacity.
+func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
+	if t := txn.Of(op); t != nil {
+		for _, inner := range t.Commands {
+			inner.DB = op.DB
+			keys = AppendRecordsRead(keys, &inner, wanted)
+		}
+		return keys
+	}
+	if op.OnlyOverwrites() {
+		return keys
+	}
+	for i := range op.NumKeys() {
+		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
+			n := len(keys)
+			keys = slices.Grow(keys, 1)[:n+1]
+			room := slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key))
+			keys[n] = layout.AppendRecordKeyAt(room, op.DB, s, key)
+		}
+	}
+	return keys
+}

@@ -51,7 +51,7 @@ func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
 // Census implements [command.Tx].
 func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 	view := t.shard.censusViews[t.database]
-	if view == nil || !t.coversDatabase(w) {
+	if view == nil || !t.shard.coversDatabase(t.database, w) {
 		result, _ = new(census.View).Count(t.clock.time(), func(_, _ string, visit func(*census.Record)) bool {
 			var r census.Record
 			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
@@ -70,13 +70,13 @@ func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 	return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
 }
 
-// coversDatabase reports whether a walk starts in the shard and visits all its keys of the command's database.
-func (t *tx) coversDatabase(w command.Walk) bool {
-	slots := t.shard.meta.Slots
-	if t.database == 0 {
+// coversDatabase reports whether a walk starts in the shard and visits all its keys of a database.
+func (m *ShardState) coversDatabase(database uint8, w command.Walk) bool {
+	slots := m.meta.Slots
+	if database == 0 {
 		return slots != nil && w.First == slots.First && w.Last >= slots.Last
 	}
-	return slots != nil && w.First == slot.In(t.database, nil) && w.Last >= w.First && slots.Contains(w.First)
+	return slots != nil && w.First == slot.In(database, nil) && w.Last >= w.First && slots.Contains(w.First)
 }
 
 func censusRecord(name []byte, v command.KeyInfo) census.Record {

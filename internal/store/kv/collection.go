@@ -252,17 +252,9 @@ func (c *elements) draftKey(name []byte) []byte {
 // creation returns a revision for a new collection or long string, which no other one has: the keys of its parts
 // contain it. If the entry has none left, the command is refused.
 func (t *tx) creation() katakv.Revision {
-	t.mayCreate()
+	t.writer.records.mayCreate()
 	creation, _ := t.writer.nextRevision()
 	return creation
-}
-
-// mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.
-func (t *tx) mayCreate() bool {
-	if t.writer.draft.position >= layout.MaxPosition {
-		t.refuse(errManyWrites)
-	}
-	return t.refusal == nil
 }
 
 // Ascend implements [collection.Store].

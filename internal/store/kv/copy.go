@@ -123,7 +123,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
-	if r.IsCollection() && r.MayHaveParts() { // see partsWritten
+	if r.IsCollection() && r.MayHaveParts() { // tells logical decoding of the rename
 		d.delete(d.partKey(t.database, s, r.Creation, nil))
 	}
 	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.sandbox != nil) {
@@ -155,7 +155,8 @@ func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, 
 	d, prefix, s := &t.writer.draft, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
-			if change.Key = d.partKey(t.database, s, f.record.Creation, name); change.Effect == layout.EffectDeleteRange {
+			change.Key = d.partKey(t.database, s, f.record.Creation, name)
+			if change.Effect == layout.EffectDeleteRange {
 				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
 			}
 			d.put(change)

@@ -1,9 +1,8 @@
-// Package kv holds the state of a shard: how records are stored in the engine, how commands read and change them, and
-// how the whole state is sent as a snapshot.
+// Package kv is the state machine of a shard: it executes commands, and applies the log entries with their effects.
 //
-// A [ShardState] holds what a replica stores besides its keys: the id of the shard, and the [Meta] record with the
-// index of the last applied log entry. The shard's leader executes writes with an [Evaluator], which turns them into a
-// log entry that lists their effects:
+// A [ShardState] holds what a replica stores besides its keys: the id of the shard, and the [layout.Meta] record with
+// the index of the last applied log entry. The shard's leader executes writes with an [Evaluator], which turns them
+// into a log entry that lists their effects:
 //
 //	e.Begin(index, stamp)
 //	replies, err := e.Execute(operations)   // for each request
@@ -16,7 +15,7 @@
 //	err = w.Commit()                                        // then replies may be sent
 //
 // While something needs every change of a shard, such as an archive, the Writer also keeps the entries themselves, as
-// the shard's history of changes. [ReadHistory] reads it, and a [Replay] applies it to an older copy.
+// the shard's history of changes. [history.Read] reads it, and a [Replay] applies it to an older copy.
 //
 // The package promises:
 //   - The same entries in the same order leave the same bytes in the engine on every node, however the entries were
@@ -26,7 +25,7 @@
 //   - An operation with a request id is executed once while the request is remembered; a retry gets the same reply.
 //   - The shard's clock, which decides when requests are forgotten, never goes back; only stamps in entries move it.
 //
-// Keys are laid out by slot, so a split moves no bytes; see keys.go, and docs/formats.md for every byte.
+// Keys are laid out by slot, so a split moves no bytes; see package layout, and docs/formats.md for every byte.
 //
 // Other packages do the rest: consensus (replica), when to flush and to truncate the log (core), the encoding of
 // operations (command) and of the cluster map (placement).
@@ -34,7 +33,6 @@
 // # Concurrency
 //
 // A ShardState, its Evaluator and the Writer that applies its entries belong to one goroutine, the core's.
-// [ShardState.Read], snapshots, installers and [Checksum] use only the reader or engine that they were given. They may
-// run on other goroutines, each on one at a time, but ShardState.Read must not run while entries are applied to the
-// same shard.
+// [ShardState.Read] may run on another goroutine, but not while entries are applied to the same shard. A [Sandbox] is
+// for one goroutine at a time.
 package kv

@@ -116,7 +116,7 @@ func (t *tx) needs(r *layout.Record) (ok bool) {
 type state struct {
 	layout.Stamp
 	layout.Memory
-	transactions int64 // [Meta.Transactions]
+	transactions int64 // [layout.Meta.Transactions]
 	locks        locks.Table
 }
 
@@ -270,7 +270,8 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
 		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
 	}
-	data := layout.AppendEntryHead(make([]byte, 0, len(head.Annotations)+d.bytes+d.expired.size()+entryHeadBytes), &head)
+	size := len(head.Annotations) + d.bytes + d.expired.size() + entryHeadBytes
+	data := layout.AppendEntryHead(make([]byte, 0, size), &head)
 	return d.expired.appendTo(d.appendTo(data)), nil
 }
 

@@ -80,8 +80,8 @@ func (c *expiryClock) expired(r *layout.Record) bool { return r.ExpireAt != 0 &&
 func (c *expiryClock) reached(at int64) bool {
 	over := at <= c.time()
 	if over && c.draft != nil && at > c.draft.before.Time {
-		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if the
-		// entry has no effects.
+		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if
+		// the entry has no effects.
 		c.draft.clocked = true
 	}
 	c.needsLater = c.needsLater || !over && at <= c.latest

@@ -41,6 +41,7 @@ type FetchRange struct {
 	From, To []byte
 }
 
+// EncodeFetch returns the query for some ranges of a key at a revision.
 func EncodeFetch(revision katakv.Revision, ranges []FetchRange) []byte {
 	query := binary.AppendUvarint(nil, uint64(revision))
 	for _, r := range ranges {

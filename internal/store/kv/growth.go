@@ -174,7 +174,8 @@ func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) 
 		return left > 0
 	}
 	proposed := parttree.NewCursor(e.overlay.ordered(), span, false)
-	e.tx.fail(e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed), "count a collection's parts")
+	err := e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed)
+	e.tx.fail(err, "count the parts of a collection")
 	e.limited.recount = e.limited.recount || left == 0
 	return sum
 }

@@ -43,14 +43,13 @@ type lockGuard struct {
 	scheduledAt int64
 }
 
-// held returns the locks that the present command must not pass. A part that is being applied meets none: its keys
-// are its own.
+// held returns the locks that the present command must not pass.
 func (g *lockGuard) held() locks.Table {
 	switch {
 	case g.draft == nil:
 		return g.recent.locks
 	case g.draft.trial != nil:
-		return nil
+		return nil // a part is being applied, and its keys are its own
 	}
 	return g.draft.locks
 }
@@ -132,7 +131,8 @@ type Transaction struct {
 // records.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
 	known := make(map[txn.ID]int)
-	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots), func(key, value []byte) (failure error) {
+	span := layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots)
+	err = layout.ScanAll(r, span, func(key, value []byte) (failure error) {
 		sub := key[layout.SlotKeyBytes]
 		s, id := locks.SplitTransactionKey(key)
 		t := Transaction{ID: id, Anchor: s}

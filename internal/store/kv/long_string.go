@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// A long string is stored in parts of partBytes each; the last one may be shorter. See record.go.
+// A long string is stored in parts of [layout.PartBytes] each; the last one may be shorter.
 
 // readLong returns the bytes of a long string between two positions. If a part is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {

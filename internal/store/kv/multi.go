@@ -26,7 +26,7 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	}
 	replies := make([]command.Reply, 0, len(commands))
 	for i := range commands {
-		reply, ok := t.next(&commands[i])
+		reply, ok := t.next(t.mayExecute(&commands[i]), &commands[i])
 		if !ok || t.op.Writes() && t.abortedBy(&reply) {
 			return nil
 		}
@@ -46,13 +46,9 @@ func (t *tx) abortedBy(reply *command.Reply) bool {
 	return true
 }
 
-// next executes one command of a transaction or script. It returns false if the whole transaction is refused.
-func (t *tx) next(op *command.Operation) (command.Reply, bool) {
-	return t.nextUnless(t.mayExecute(op), op)
-}
-
-// nextUnless is next for a command that is refused with an error, unless that is nil.
-func (t *tx) nextUnless(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
+// next executes one command of a transaction or script, unless it has a refusal. It returns false if the whole
+// transaction is refused.
+func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
 	if reply.Err == nil {

@@ -66,7 +66,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if !op.AnySlot && !op.OneSlot() {
 		return command.ErrorReply(errManySlots)
 	}
-	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}
+	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
 	known, found := t.view.remembered(id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
@@ -134,7 +134,8 @@ func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > layout.MaxMemoryBytes-vainBytes {
 		return
 	}
-	e.requests.rememberReply(layout.RequestID{Database: op.DB, Slot: op.Slot(), Id: op.Once.ID}, op.Once, layout.Fingerprint(op), reply)
+	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
+	e.requests.rememberReply(id, op.Once, layout.Fingerprint(op), reply)
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
@@ -167,7 +168,7 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
 		return command.Reply{}
 	}
-	known, found := t.view.remembered(layout.RequestID{Database: t.database, Slot: s, Id: id})
+	known, found := t.view.remembered(layout.RequestID{Database: t.database, Slot: s, ID: id})
 	switch {
 	case !found || known.Reply.LacksSlots():
 		return command.Reply{}
@@ -183,7 +184,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 		return
 	}
 	e := t.writer
-	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), Id: r.ID}
+	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	known, found := t.view.remembered(id)
 	if d.trial == nil {
 		switch {

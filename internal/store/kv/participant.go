@@ -224,7 +224,7 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 		if !x.executor.ownsSlot(share.slot) {
 			return answer, false
 		}
-		r, found := x.remembered(layout.RequestID{Slot: share.slot, Id: p.Once.ID})
+		r, found := x.remembered(layout.RequestID{Slot: share.slot, ID: p.Once.ID})
 		switch {
 		case !found || x.draft.state.Clock >= r.Until:
 			continue
@@ -259,7 +259,7 @@ func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
 				reply.Array = append(reply.Array, replies[i])
 			}
 		}
-		id := layout.RequestID{Slot: share.slot, Id: p.Once.ID}
+		id := layout.RequestID{Slot: share.slot, ID: p.Once.ID}
 		x.requests.discard(id)
 		x.requests.rememberReply(id, p.Once, share.fingerprint, &reply)
 	}

@@ -123,7 +123,7 @@ func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) 
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		t.database = c.DB
-		reply, ok := t.nextUnless(nil, c) // preparePart has asked whether it may be executed
+		reply, ok := t.next(nil, c) // preparePart has asked whether it may be executed
 		if !ok || t.abortedBy(&reply) {
 			return nil, true
 		}

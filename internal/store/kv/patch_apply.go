@@ -77,7 +77,8 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	}
 	t.last = found{}
 	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
-	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() && layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
+	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() &&
+		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
 		t.writer.draft.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}

@@ -20,7 +20,7 @@ type Recent struct {
 	deletions []deletion
 	forgotten katakv.Index
 	writes    recentWrites
-	// clock is [Meta.Clock] as of the entry that is being applied.
+	// clock is [layout.Meta.Clock] as of the entry that is being applied.
 	clock int64
 }
 
@@ -109,7 +109,7 @@ func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 }
 
 // settled returns the newest version of the shard that has taken effect as a whole, by the time at which a read is
-// answered. The writes of a part have the revisions of its trial, so the version ends before the oldest open part.
+// answered.
 func (d *dating) settled() command.Version {
 	var v command.Version
 	var open locks.Table
@@ -118,7 +118,7 @@ func (d *dating) settled() command.Version {
 	} else {
 		v, open = command.Version{Index: d.draft.index - 1, Time: d.draft.before.Time}, d.draft.before.locks
 	}
-	for _, l := range open {
+	for _, l := range open { // the writes of a part will have the revisions of its trial
 		v.Index = min(v.Index, l.Index-1)
 	}
 	return v

@@ -121,3 +121,11 @@ func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
 	w.draft.put(n)
 	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
 }
+
+// mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.
+func (w *recordWriter) mayCreate() bool {
+	if w.draft.position >= layout.MaxPosition {
+		w.refuse(errManyWrites)
+	}
+	return w.refusal == nil
+}

@@ -23,7 +23,9 @@ func (q *requestTable) discard(id layout.RequestID) {
 	}
 }
 
-func (q *requestTable) rememberReply(id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply) {
+func (q *requestTable) rememberReply(
+	id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply,
+) {
 	d := q.draft
 	retention := max(once.Retention.Milliseconds(), 1) // so that this entry does not forget the request at once
 	q.remember(id, &layout.Request{
@@ -52,7 +54,7 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 		return false
 	}
 	cost, err := layout.DecodeCost(value)
-	q.fail(err, fmt.Sprintf("forget request %q", id.Id))
+	q.fail(err, fmt.Sprintf("forget request %q", id.ID))
 	q.draft.delete(id.Key())
 	q.draft.delete(key)
 	q.draft.state.Remembered -= cost
@@ -116,7 +118,7 @@ func (q *requestTable) sweepFrom(steps *int) (done bool) {
 			done, s.SweepSlot = false, half+id.Slot+1
 			return false
 		}
-		id.Id = append([]byte(nil), id.Id...)
+		id.ID = append([]byte(nil), id.ID...)
 		// Requests that unapplied entries delete are no step, or a leader far ahead of its engine would get no further.
 		if q.forget(id, until) {
 			*steps--

@@ -20,7 +20,8 @@ type Sandbox struct {
 	limits SandboxLimits
 	host   SandboxHost
 	e      *Evaluator
-	// Demands are those of the runs since Begin that were not refused. UsedTime is set once a command has read the time.
+	// Demands are those of the runs since Begin that were not refused. UsedTime is set once a command has read the
+	// time.
 	Demands  Demands
 	UsedTime bool
 }
@@ -139,10 +140,10 @@ var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
 // nextOrGuess is [tx.next], except that the host of a sandbox may guess the reply to a command that lacks data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
-		return t.next(op)
+		return t.next(t.mayExecute(op), op)
 	}
 	before := t.writer.draft.mark()
-	reply, ok := t.next(op)
+	reply, ok := t.next(t.mayExecute(op), op)
 	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
 		t.refusal, t.failure = nil, nil // the host refuses the run at its end

@@ -16,7 +16,7 @@ import (
 )
 
 // ShardState is the state of one replica besides its keys, which are in the engine: the index of the last applied log
-// entry, and the rest of its [Meta]. It is plain data.
+// entry, and the rest of its [layout.Meta]. It is plain data.
 type ShardState struct {
 	shard katakv.ShardID
 	meta  layout.Meta

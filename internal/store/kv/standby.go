@@ -30,7 +30,8 @@ type standbyRecord struct {
 }
 
 func (s *standbyRecord) encode() []byte {
-	data := layout.AppendUvarints(layout.AppendFlag(nil, s.following), s.position.Batch, s.position.Step, uint64(s.stale))
+	data := layout.AppendFlag(nil, s.following)
+	data = layout.AppendUvarints(data, s.position.Batch, s.position.Step, uint64(s.stale))
 	return append(data, s.sweep...)
 }
 

@@ -311,7 +311,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	e, s := t.writer, slot.In(t.database, key)
-	if len(value) > layout.PartBytes && !t.mayCreate() {
+	if len(value) > layout.PartBytes && !t.writer.records.mayCreate() {
 		return 0
 	}
 	creation, revision := e.nextRevision()
@@ -382,9 +382,6 @@ func (t *tx) clear(key []byte, old *found) {
 		t.writer.records.forgetExpiry(t.database, key, old.record.ExpireAt)
 	}
 }
-
-// Refuse implements [command.Tx].
-func (t *tx) Refuse(err *katakv.Error) { t.refuse(err) }
 
 // BeginAudit implements [command.Tx].
 func (t *tx) BeginAudit() { t.writer.draft.audit = true }

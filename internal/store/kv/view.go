@@ -26,6 +26,9 @@ func (v *verdict) refuse(err *katakv.Error) {
 	}
 }
 
+// Refuse implements [command.Tx].
+func (v *verdict) Refuse(err *katakv.Error) { v.refuse(err) }
+
 // fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
 // counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
 // only reply with it, and go on with the next read.
@@ -60,7 +63,9 @@ func (v *view) raw(key []byte) (value []byte, present bool) {
 }
 
 // readBeforeDraft is raw without the writes of the entry that is being made. get is the method that reads the engine.
-func (v *view) readBeforeDraft(key []byte, get func(engine.Reader, []byte) ([]byte, error)) (value []byte, present bool) {
+func (v *view) readBeforeDraft(
+	key []byte, get func(engine.Reader, []byte) ([]byte, error),
+) (value []byte, present bool) {
 	if p, ok := v.proposed(key); ok {
 		return p.value, p.present
 	}
@@ -142,6 +147,6 @@ func (v *view) remembered(id layout.RequestID) (r layout.Request, found bool) {
 		return layout.Request{}, false
 	}
 	r, err := layout.DecodeRequest(data)
-	v.fail(err, fmt.Sprintf("read request %q", id.Id))
+	v.fail(err, fmt.Sprintf("read request %q", id.ID))
 	return r, err == nil
 }

@@ -45,7 +45,7 @@ type writes struct {
 	awaited Awaited
 	// events are the key events to publish once the entry is applied.
 	events []keyevent.Event
-	// transactions is by how much the entry changes [Meta.Transactions].
+	// transactions is by how much the entry changes [layout.Meta.Transactions].
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks.Table
@@ -91,8 +91,7 @@ func (w *writes) clear() {
 
 func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 
-// clearRanges deletes everything in some ranges. It drops earlier writes there from the list, so that all writes in the
-// list come after the deletion. Writes of records become deletions instead, so that WATCH sees that the keys existed.
+// clearRanges deletes everything in some ranges.
 func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
 	w.changes++
@@ -102,7 +101,10 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	if w.kept > 0 { // the list may be restored
 		w.list, w.kept = slices.Clone(w.list), 0
 	}
-	w.list = slices.DeleteFunc(w.list, func(old layout.Write) bool { return within(spans, old.Key) && !layout.IsRecordKey(old.Key) })
+	// The ranges are encoded before the list, so earlier writes in them must go. Writes of records become deletions
+	// instead, so that WATCH sees that the keys existed.
+	obsolete := func(old layout.Write) bool { return within(spans, old.Key) && !layout.IsRecordKey(old.Key) }
+	w.list = slices.DeleteFunc(w.list, obsolete)
 	for i := range w.list {
 		if key := w.list[i].Key; within(spans, key) {
 			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
@@ -216,8 +218,7 @@ func (w *writes) deleteRange(start, end []byte) {
 	w.put(layout.Write{Effect: layout.EffectDeleteRange, Key: start, Value: end})
 }
 
-// put adds a write. It replaces an earlier write of the same key if keys have been looked up. A range deletion is
-// always appended, so that it comes after the writes in its range.
+// put adds a write. It replaces an earlier write of the same key if keys have been looked up.
 func (w *writes) put(next layout.Write) {
 	w.bytes += next.Size()
 	w.changes++
@@ -225,7 +226,7 @@ func (w *writes) put(next layout.Write) {
 	if w.unapplied != nil && next.Effect == layout.EffectPut {
 		w.gaps.fill(next.Key)
 	}
-	appends := next.Effect == layout.EffectDeleteRange
+	appends := next.Effect == layout.EffectDeleteRange // it must follow the writes in its range
 	if appends && layout.IsPart(next.Key) {
 		w.noteRange(engine.Span{Start: next.Key, End: next.Value})
 	}

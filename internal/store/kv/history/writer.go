@@ -151,7 +151,8 @@ func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID)
 		index = t.End + 1
 	}
 	list := append(t.List, Timeline{ID: id, Start: index})
-	w.batch.Set(layout.MetaKey(m.Shard, layout.SubTimelines), Timelines{List: list[max(0, len(list)-maxTimelines):]}.Encode())
+	t = Timelines{List: list[max(0, len(list)-maxTimelines):]}
+	w.batch.Set(layout.MetaKey(m.Shard, layout.SubTimelines), t.Encode())
 	return nil
 }
 

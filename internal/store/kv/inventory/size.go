@@ -28,9 +28,10 @@ func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64,
 // HalfBytes returns the slot at which a split would divide a shard's records, with their parts, into halves of about
 // equal size on disk. See [placement.Halfway].
 func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
+	const part, record = layout.PrefixPart, layout.PrefixRecord
 	var failed error
 	records := func(first, last katakv.Slot) (total int64) { // zero if last is below first
-		for _, prefix := range []byte{layout.PrefixPart - layout.Capital, layout.PrefixRecord - layout.Capital, layout.PrefixPart, layout.PrefixRecord} {
+		for _, prefix := range []byte{part - layout.Capital, record - layout.Capital, part, record} {
 			if last < first || failed != nil {
 				return 0
 			}

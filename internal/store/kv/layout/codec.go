@@ -43,6 +43,7 @@ func (r *Decoder) varint(limit int64) int64 {
 	return n
 }
 
+// Take reads n bytes, which alias Data.
 func (r *Decoder) Take(n uint64) []byte {
 	if n > uint64(len(r.Data)) {
 		r.Failed, r.Data = true, nil
@@ -53,8 +54,10 @@ func (r *Decoder) Take(n uint64) []byte {
 	return b
 }
 
+// Bytes reads a length and that many bytes.
 func (r *Decoder) Bytes() []byte { return r.Take(r.Uvarint(1 << 62)) }
 
+// AppendUvarints appends each number as a uvarint.
 func AppendUvarints(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		dst = binary.AppendUvarint(dst, n)
@@ -62,6 +65,7 @@ func AppendUvarints(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
+// AppendFlag appends one byte: 1 or 0.
 func AppendFlag(dst []byte, set bool) []byte {
 	if set {
 		return append(dst, 1)
@@ -97,6 +101,8 @@ func DecodeSlots(data []byte) (*slot.Range, error) {
 	return r, nil
 }
 
+// SameSlots reports whether two ranges, which may be nil, are equal.
 func SameSlots(a, b *slot.Range) bool { return a == b || a != nil && b != nil && *a == *b }
 
+// CRCTable is for the checksums of snapshots and the fingerprints of requests.
 var CRCTable = crc64.MakeTable(crc64.ECMA)

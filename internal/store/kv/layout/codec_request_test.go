@@ -70,7 +70,7 @@ func TestForgetKey(t *testing.T) {
 		if got, until, err := SplitForgetKey(key); err != nil || until != 1<<41 || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %d, %v; want %+v", got, until, err, want)
 		}
-		for _, bad := range [][]byte{nil, key[:len(key)-len(want.Id)], append(key, make([]byte, katakv.MaxRequestIDBytes)...)} {
+		for _, bad := range [][]byte{nil, key[:len(key)-len(want.ID)], append(key, make([]byte, katakv.MaxRequestIDBytes)...)} {
 			if _, _, err := SplitForgetKey(bad); err == nil {
 				t.Errorf("%d bytes: no error", len(bad))
 			}

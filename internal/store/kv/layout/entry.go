@@ -19,7 +19,7 @@ import (
 //
 //	memory:  remembered, sweep at, sweep slot (uvarints): the new values of these fields of the Meta;
 //	         with flag 32 then the new number of records of transactions (uvarint);
-//	         with flag 64 then the length (uvarint) and bytes of the [annotations]
+//	         with flag 64 then the length (uvarint) and bytes of the annotations
 //	effect:  1 (put)           key value
 //	         2 (delete)        key
 //	         3 (delete range)  first key, end key (exclusive)
@@ -55,6 +55,7 @@ const (
 // Effect is the kind of a change to the engine.
 type Effect byte
 
+// The kinds of effects.
 const (
 	EffectPut         Effect = 1
 	EffectDelete      Effect = 2
@@ -74,12 +75,13 @@ type Entry struct {
 	Stamp  Stamp
 	Slots  *slot.Range
 	Memory Memory
-	// Transactions is the new value of [Meta.Transactions], with entryTransactions.
+	// Transactions is the new value of [Meta.Transactions], with EntryTransactions.
 	Transactions int64
-	Annotations  []byte // with entryAnnotated
+	Annotations  []byte // with EntryAnnotated
 	Data         []byte
 }
 
+// AppendEntryHead appends everything of an entry that precedes its Data.
 func AppendEntryHead(dst []byte, e *Entry) []byte {
 	dst = append(dst, EntryVersion, max(e.Level, byte(feature.Level1)), e.Flags)
 	dst = binary.AppendUvarint(dst, uint64(e.Stamp.Clock))
@@ -137,8 +139,8 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 	return e, nil
 }
 
-// AppendEffect appends an encoded effect. value is ignored for effectDelete, and is the exclusive end of the range for
-// effectDeleteRange.
+// AppendEffect appends an encoded effect. value is ignored for EffectDelete, and is the exclusive end of the range for
+// EffectDeleteRange.
 func AppendEffect(dst []byte, kind Effect, key, value []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kind)), uint64(len(key)))
 	dst = append(dst, key...)

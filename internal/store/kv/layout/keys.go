@@ -1,9 +1,12 @@
 package layout
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -21,8 +24,8 @@ import (
 //	'm' shard(u64) 0                         the replica's Meta
 //	'm' shard(u64) 1                         the cluster map, in the meta shard only
 //	'm' shard(u64) 2                         the shard's Timelines
-//	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see standby.go
-//	't' slot(u16) ...                        transactions over several slots; see part_record.go
+//	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see package kv
+//	't' slot(u16) ...                        transactions over several slots; see package locks
 //	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
 //
 // The value of an expiry note is empty for a record without parts, 1 for a record that may have parts, and 2 if only
@@ -79,7 +82,7 @@ func AppendRecordKey(dst []byte, database byte, key []byte) []byte {
 	return AppendRecordKeyAt(dst, database, slot.In(database, key), key)
 }
 
-// AppendRecordKeyAt is appendRecordKey for a key whose slot the caller already knows.
+// AppendRecordKeyAt is AppendRecordKey for a key whose slot the caller already knows.
 func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []byte {
 	dst = AppendSlotKey(dst, PrefixRecord, database, s)
 	if database != 0 {
@@ -88,6 +91,7 @@ func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []b
 	return append(dst, key...)
 }
 
+// Castagnoli is the table for the CRC-32C of keys.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // AppendExpiryKey appends the engine key of an expiry note.
@@ -120,16 +124,14 @@ func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Re
 	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
 }
 
+// MetaKey returns the engine key of one of a shard's own records, such as [SubMeta].
 func MetaKey(shard katakv.ShardID, sub byte) []byte {
-	key := make([]byte, MetaKeyBytes)
-	PutMetaKey(key, shard, sub)
-	return key
+	return AppendMetaKey(make([]byte, 0, MetaKeyBytes), shard, sub)
 }
 
-func PutMetaKey(dst []byte, shard katakv.ShardID, sub byte) {
-	dst[0] = PrefixMeta
-	binary.BigEndian.PutUint64(dst[1:], uint64(shard))
-	dst[9] = sub
+// AppendMetaKey appends a [MetaKey].
+func AppendMetaKey(dst []byte, shard katakv.ShardID, sub byte) []byte {
+	return append(binary.BigEndian.AppendUint64(append(dst, PrefixMeta), uint64(shard)), sub)
 }
 
 // PrefixOf returns the prefix that an engine key would have in database 0.
@@ -206,4 +208,91 @@ func PartPrefixBytes(key []byte) int {
 func HistoryKey(shard katakv.ShardID, first katakv.Index) []byte {
 	key := append(make([]byte, 0, HistoryKeyBytes), PrefixHistory)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, uint64(shard)), uint64(first))
+}
+
+// SlotSpan returns the span of all keys with a prefix in the slots of r. Slots end below 16384, so Last+1 never
+// overflows.
+func SlotSpan(prefix byte, r slot.Range) engine.Span {
+	start := binary.BigEndian.AppendUint16([]byte{prefix}, uint16(r.First))
+	end := binary.BigEndian.AppendUint16([]byte{prefix}, uint16(r.Last)+1)
+	return engine.Span{Start: start, End: end}
+}
+
+// DatabaseSpan returns the span of all keys with a prefix in a database other than 0. prefix is that of database 0.
+func DatabaseSpan(prefix, database byte, home katakv.Slot) engine.Span {
+	return engine.Span{
+		Start: AppendSlotKey(nil, prefix, database, home), End: AppendSlotKey(nil, prefix, database+1, home),
+	}
+}
+
+// DatabaseIn returns the span of all keys with a prefix in a database, within the slots of a shard.
+func DatabaseIn(slots slot.Range, prefix, database byte) engine.Span {
+	if database == 0 {
+		return SlotSpan(prefix, slots)
+	}
+	return DatabaseSpan(prefix, database, slot.In(database, nil))
+}
+
+// RecordSpans returns the spans of the records of all databases in some slots, ascending.
+func RecordSpans(slots slot.Range) [2]engine.Span {
+	return [2]engine.Span{SlotSpan(PrefixRecord-Capital, slots), SlotSpan(PrefixRecord, slots)}
+}
+
+func metaSpan(shard katakv.ShardID) engine.Span {
+	return engine.Span{Start: MetaKey(shard, 0), End: append(MetaKey(shard, 0xff), 0)}
+}
+
+// HistorySpan returns the span of the whole history of a shard. No index is as large as its end.
+func HistorySpan(shard katakv.ShardID) engine.Span {
+	return engine.Span{Start: HistoryKey(shard, 0), End: HistoryKey(shard, 1<<64-1)}
+}
+
+// ShardSpans returns the spans, ascending, of everything that a replica of shard stores. slots is nil for the meta
+// shard.
+func ShardSpans(shard katakv.ShardID, slots *slot.Range) []engine.Span {
+	if slots == nil {
+		return []engine.Span{metaSpan(shard)}
+	}
+	all := append(SlotSpans(*slots), HistorySpan(shard), metaSpan(shard))
+	slices.SortFunc(all, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
+	return all
+}
+
+// WithoutHistory removes the span of the history, in place.
+func WithoutHistory(spans []engine.Span) []engine.Span {
+	return slices.DeleteFunc(spans, func(s engine.Span) bool { return s.Start[0] == PrefixHistory })
+}
+
+// SlotSpans returns the spans of everything that is stored for some slots, ascending.
+func SlotSpans(slots slot.Range) []engine.Span {
+	all := make([]engine.Span, 0, len(slotPrefixes)+1)
+	for _, prefix := range slotPrefixes {
+		all = append(all, SlotSpan(prefix, slots))
+	}
+	return all
+}
+
+// DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
+// the meta shard.
+func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
+	for _, span := range ShardSpans(shard, slots) {
+		b.DeleteRange(span)
+	}
+}
+
+// DeleteSlots adds to b the deletion of everything in some slots.
+func DeleteSlots(b engine.Batch, slots slot.Range) {
+	for _, span := range SlotSpans(slots) {
+		b.DeleteRange(span)
+	}
+}
+
+// ScanAll calls visit for each key in a span, and stops at the first error.
+func ScanAll(r engine.Reader, span engine.Span, visit func(key, value []byte) error) error {
+	var failure error
+	err := r.Scan(span, func(key, value []byte) bool {
+		failure = visit(key, value)
+		return failure == nil
+	})
+	return errors.Join(err, failure)
 }

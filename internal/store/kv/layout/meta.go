@@ -127,8 +127,7 @@ func PutMetaHeader(dst []byte, m *Meta) {
 	clear(dst[33:38])
 	if m.Slots != nil {
 		dst[33] |= metaHasSlots
-		binary.BigEndian.PutUint16(dst[34:], uint16(m.Slots.First))
-		binary.BigEndian.PutUint16(dst[36:], uint16(m.Slots.Last))
+		AppendSlots(dst[:34], m.Slots)
 	}
 	binary.BigEndian.PutUint64(dst[38:], uint64(m.Remembered))
 	binary.BigEndian.PutUint64(dst[46:], uint64(m.SweepAt))
@@ -141,6 +140,7 @@ func PutMetaHeader(dst []byte, m *Meta) {
 	}
 }
 
+// AppendConf appends the Raft configuration that follows the header of a [Meta].
 func AppendConf(dst []byte, cs *raftpb.ConfState) []byte {
 	if cs == nil {
 		return dst
@@ -152,13 +152,15 @@ func AppendConf(dst []byte, cs *raftpb.ConfState) []byte {
 	return AppendFlag(dst, cs.GetAutoLeave())
 }
 
+// EncodeMeta encodes m in the oldest version that can hold it.
 func EncodeMeta(m *Meta) []byte {
 	data := make([]byte, m.HeaderBytes(), metaBytes+32)
 	PutMetaHeader(data, m)
 	return AppendConf(data, m.ConfState)
 }
 
-func DecodeMeta(data []byte) (Meta, error) {
+// DecodeMeta decodes any version, and rejects a feature level that this program does not support.
+func DecodeMeta(data []byte) (_ Meta, err error) {
 	if len(data) == 0 {
 		return Meta{}, errors.New("meta record of 0 bytes")
 	}
@@ -169,6 +171,11 @@ func DecodeMeta(data []byte) (Meta, error) {
 	if len(data) < header {
 		return Meta{}, fmt.Errorf("meta record of %d bytes, shorter than its header", len(data))
 	}
+	// Each version only appends fields, so those that an older one lacks read as zero.
+	rest := data[header:]
+	var padded [metaBytes]byte
+	copy(padded[:], data[:header])
+	data = padded[:]
 	m := Meta{
 		Replica:     katakv.ReplicaID(binary.BigEndian.Uint64(data[1:])),
 		Applied:     katakv.Index(binary.BigEndian.Uint64(data[9:])),
@@ -180,42 +187,26 @@ func DecodeMeta(data []byte) (Meta, error) {
 		return Meta{}, fmt.Errorf("meta record with flags %#x", flags)
 	}
 	if flags&metaHasSlots != 0 {
-		m.Slots = &slot.Range{
-			First: katakv.Slot(binary.BigEndian.Uint16(data[34:])),
-			Last:  katakv.Slot(binary.BigEndian.Uint16(data[36:])),
-		}
-		if !m.Slots.Valid() {
-			return Meta{}, fmt.Errorf("meta record with slots %v", *m.Slots)
+		if m.Slots, err = DecodeSlots(data[34:38]); err != nil {
+			return Meta{}, fmt.Errorf("meta record: %w", err)
 		}
 	}
-	if data[0] >= 2 {
-		m.Remembered = int64(binary.BigEndian.Uint64(data[38:]))
-		m.SweepAt = int64(binary.BigEndian.Uint64(data[46:]))
-		m.SweepSlot = katakv.Slot(binary.BigEndian.Uint16(data[54:]))
+	m.Remembered = int64(binary.BigEndian.Uint64(data[38:]))
+	m.SweepAt = int64(binary.BigEndian.Uint64(data[46:]))
+	m.SweepSlot = katakv.Slot(binary.BigEndian.Uint16(data[54:]))
+	m.Configured = katakv.Epoch(binary.BigEndian.Uint64(data[56:]))
+	m.Level, m.Time = data[64], int64(binary.BigEndian.Uint64(data[65:]))
+	m.History.From = katakv.Index(binary.BigEndian.Uint64(data[73:]))
+	m.History.Total = binary.BigEndian.Uint64(data[81:])
+	m.History.Since = katakv.Epoch(binary.BigEndian.Uint64(data[89:]))
+	if data[0] == metaHistoryVersion && !m.History.On() {
+		return Meta{}, errors.New("meta record with a history that begins nowhere")
 	}
-	if data[0] >= 3 {
-		m.Configured = katakv.Epoch(binary.BigEndian.Uint64(data[56:]))
-	}
-	if data[0] >= 4 {
-		m.Level, m.Time = data[64], int64(binary.BigEndian.Uint64(data[65:]))
-	}
-	if data[0] >= 5 {
-		m.History.From = katakv.Index(binary.BigEndian.Uint64(data[73:]))
-		m.History.Total = binary.BigEndian.Uint64(data[81:])
-		m.History.Since = katakv.Epoch(binary.BigEndian.Uint64(data[89:]))
-		if data[0] == metaHistoryVersion && !m.History.On() {
-			return Meta{}, errors.New("meta record with a history that begins nowhere")
-		}
-	}
-	if data[0] >= 6 {
-		m.Transactions = int64(binary.BigEndian.Uint64(data[97:]))
-	}
+	m.Transactions = int64(binary.BigEndian.Uint64(data[97:]))
 	if err := placement.CheckLevel(0, katakv.FeatureLevel(m.Level)); err != nil {
 		return Meta{}, err
 	}
-	rest := data[header:]
 	if flags&metaHasConf != 0 {
-		var err error
 		if m.ConfState, rest, err = decodeConf(rest); err != nil {
 			return Meta{}, err
 		}
@@ -255,7 +246,7 @@ func ReadMeta(r engine.Reader, shard katakv.ShardID) (Meta, error) {
 	return m, nil
 }
 
-// WriteMeta adds shard's Meta to b, to create a replica. Afterwards the [Writer] updates the Meta.
+// WriteMeta adds shard's Meta to b, to create a replica. Afterwards the kv.Writer updates the Meta.
 func WriteMeta(b engine.Batch, shard katakv.ShardID, m *Meta) {
 	b.Set(MetaKey(shard, SubMeta), EncodeMeta(m))
 }

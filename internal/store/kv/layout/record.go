@@ -22,7 +22,7 @@ import (
 //
 // The payload depends on the kind. Kind 0 is a string, and the payload is its value. Older releases wrote strings of
 // any length like this. Kind 1 is a long string. Its payload is the length and the revision at which it was created
-// (u64 each, big endian). The value lies in parts of partBytes, whose engine keys contain that revision, so a change of
+// (u64 each, big endian). The value lies in parts of PartBytes, whose engine keys contain that revision, so a change of
 // one byte writes one part only.
 //
 // Any other kind is the [command.Type] of a collection:
@@ -33,7 +33,7 @@ import (
 //	+---------------+---------------+---------+------+
 //
 // The data type decides what the head and the parts hold. The engine keys of the parts contain the
-// creation, too. Written counts how often a part was written since the creation, and stops at manyParts. It decides how
+// creation, too. Written counts how often a part was written since the creation, and stops at ManyParts. It decides how
 // the parts are deleted with the collection: one by one, or all in one range.
 const (
 	recordVersion     = 1
@@ -85,7 +85,7 @@ type Record struct {
 	Size     int             // length of the string, or number of elements
 	Creation katakv.Revision // of a long string or a collection, else zero
 	ExpireAt int64           // by the shard's time, ms; 0 means never
-	Written  byte            // writes of parts, up to manyParts; for a collection, whose payload here is its head
+	Written  byte            // writes of parts, up to ManyParts; for a collection, whose payload here is its head
 }
 
 // IsCollection reports whether the record is of a collection: any type but the string.
@@ -117,6 +117,7 @@ func LongRecord(revision, creation katakv.Revision, size int) Record {
 // Parts returns the number of parts of a long string.
 func (r *Record) Parts() uint32 { return uint32((r.Size + PartBytes - 1) / PartBytes) }
 
+// AppendRecord appends the encoded record.
 func AppendRecord(dst []byte, r *Record) []byte {
 	dst = append(dst, recordVersion<<4|r.Kind, 0)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.ExpireAt))
@@ -128,6 +129,7 @@ func AppendRecord(dst []byte, r *Record) []byte {
 	return append(dst, r.Payload...)
 }
 
+// DecodeRecord returns a record whose payload aliases data.
 func DecodeRecord(data []byte) (Record, error) {
 	if len(data) < RecordHeaderBytes {
 		return Record{}, fmt.Errorf("record of %d bytes, shorter than its header", len(data))
@@ -168,6 +170,7 @@ func (r *Record) IsLarge() bool {
 	return r.Written == ManyParts || r.Kind == KindLong && r.Parts() >= ManyParts
 }
 
+// HasEdits reports whether changes of the value are journaled for change data capture.
 func (r *Record) HasEdits() bool { return r.DataType().Journaled }
 
 // NextFieldExpiry returns when the next field of a hash expires; zero if none does, or if the record is no hash.
@@ -201,6 +204,7 @@ func JoinParts(from, to int, read func(number int) []byte) ([]byte, error) {
 	return value, nil
 }
 
+// ShortPartError describes a damaged part of a long string.
 func ShortPartError(number, size, want int) error {
 	return fmt.Errorf("part %d of a long string has %d bytes, not %d", number, size, want)
 }

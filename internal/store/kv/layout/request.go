@@ -35,16 +35,18 @@ const (
 type RequestID struct {
 	Database uint8
 	Slot     katakv.Slot
-	Id       []byte
+	ID       []byte
 }
 
+// Key returns the engine key of the request.
 func (r RequestID) Key() []byte {
-	return append(AppendSlotKey(nil, PrefixRequest, r.Database, r.Slot), r.Id...)
+	return append(AppendSlotKey(nil, PrefixRequest, r.Database, r.Slot), r.ID...)
 }
 
+// ForgetKey returns the engine key that schedules the request's deletion.
 func (r RequestID) ForgetKey(until int64) []byte {
 	key := binary.BigEndian.AppendUint64(AppendSlotKey(nil, PrefixForget, r.Database, r.Slot), uint64(until))
-	return append(key, r.Id...)
+	return append(key, r.ID...)
 }
 
 // SplitForgetKey decodes an 'e' key. The returned id aliases it.
@@ -57,7 +59,7 @@ func SplitForgetKey(key []byte) (r RequestID, until int64, err error) {
 	if len(key) <= head+8 || len(key) > head+8+katakv.MaxRequestIDBytes {
 		return r, 0, fmt.Errorf("key %x is not one of a request to forget", key)
 	}
-	r.Slot, r.Id = SlotOf(key), key[head+8:]
+	r.Slot, r.ID = SlotOf(key), key[head+8:]
 	return r, int64(binary.BigEndian.Uint64(key[head:])), nil
 }
 
@@ -79,6 +81,7 @@ type Request struct {
 	Reply       command.Reply // aliases the encoded form
 }
 
+// EncodeRequest encodes r in the newest version.
 func EncodeRequest(r *Request) []byte {
 	data := make([]byte, RequestHeaderBytes, RequestHeaderBytes+16)
 	data[0] = requestVersion
@@ -89,6 +92,7 @@ func EncodeRequest(r *Request) []byte {
 	return command.AppendReply(data, &r.Reply)
 }
 
+// DecodeRequest returns a request whose reply aliases data.
 func DecodeRequest(data []byte) (Request, error) {
 	if len(data) < RequestHeaderBytes {
 		return Request{}, fmt.Errorf("remembered request of %d bytes, shorter than its header", len(data))

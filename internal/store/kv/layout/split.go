@@ -46,6 +46,7 @@ func (s *Split) Entry(slots *slot.Range) []byte {
 
 var errSplit = errors.New("split that cannot be understood")
 
+// DecodeSplit decodes the Data of an entry with [EntrySplit].
 func DecodeSplit(data []byte) (*Split, error) {
 	r := Decoder{Data: data}
 	next := r.Uvarint

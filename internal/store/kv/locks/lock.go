@@ -19,7 +19,7 @@ type Lock struct {
 	Holder txn.ID
 	Home   katakv.Slot  // where the part's record is
 	Index  katakv.Index // of the entry with the part
-	// Repeats is the priority of the transaction; see mayBeAwaitedBy.
+	// Repeats is the priority of the transaction; see MayBeAwaitedBy.
 	Repeats uint64
 	// Slots is the smallest range with all locked keys.
 	Slots slot.Range
@@ -33,7 +33,7 @@ func lockHash(database uint8, key []byte) uint32 {
 	return crc32.Update(uint32(database), layout.Castagnoli, key)
 }
 
-// Add adds a key during the trial of a part. Call seal after the last one.
+// Add adds a key during the trial of a part. Call Seal after the last one.
 func (l *Lock) Add(s katakv.Slot, database uint8, key []byte) {
 	l.addSlot(s)
 	l.keys = append(l.keys, lockHash(database, key))
@@ -62,6 +62,7 @@ func (l *Lock) addSlot(s katakv.Slot) {
 	l.Slots = slot.Range{First: min(l.Slots.First, s), Last: max(l.Slots.Last, s)}
 }
 
+// Seal sorts the keys for look-ups.
 func (l *Lock) Seal() {
 	slices.Sort(l.keys)
 	l.keys = slices.Compact(l.keys)
@@ -79,12 +80,15 @@ func (l *Lock) MayBeAwaitedBy(id txn.ID, repeats uint64) bool {
 	return id.Number < l.Holder.Number
 }
 
-// Table are those of all parts that a shard has logged and not ended. A list never changes: with and without return
-// new ones. So savepoints, proposed entries and readers on other goroutines can each keep the list of their moment.
+// Table holds the locks of all parts that a shard has logged and not ended. A list never changes: With and Without
+// return new ones. So savepoints, proposed entries and readers on other goroutines can each keep the list of their
+// moment.
 type Table []*Lock
 
+// With returns a table with one more lock.
 func (all Table) With(l *Lock) Table { return append(all[:len(all):len(all)], l) }
 
+// Without returns a table without the lock of a part.
 func (all Table) Without(home katakv.Slot, id txn.ID) Table {
 	at := all.Position(home, id)
 	if at < 0 {

@@ -19,8 +19,8 @@ import (
 //	't' slot(u16) 1 node(u64) number(u64)    the decision that this transaction is committed, at its anchor
 //	't' slot(u16) 2 node(u64) number(u64)    a part that was logged and is neither applied nor dropped
 //
-// That a transaction was aborted, or that its part is refused, is kept like a remembered request: see abortedID.
-// [Meta.Transactions] counts parts and decisions.
+// That a transaction was aborted, or that its part is refused, is kept like a remembered request: see AbortedID.
+// [layout.Meta.Transactions] counts parts and decisions.
 const (
 	SubDecision = 1
 	SubPart     = 2
@@ -34,7 +34,7 @@ func TransactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
 	return appendTransactionID(append(key, sub), id)
 }
 
-// SplitTransactionKey decodes the result of transactionKey.
+// SplitTransactionKey decodes the result of TransactionKey.
 func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 	id := key[layout.SlotKeyBytes+1:]
 	return layout.SlotOf(key), txn.ID{
@@ -89,7 +89,7 @@ type Prepared struct {
 
 const (
 	partVersion = 1
-	// level12Mark is the bit of a nonzero stored count of changes that holds [trial.level12]. No count reaches it, and
+	// level12Mark is the bit of a nonzero stored count of changes that holds [Trial.Level12]. No count reaches it, and
 	// older programs only compare the count with zero.
 	level12Mark = 1 << 34
 )
@@ -163,6 +163,7 @@ type Decision struct {
 	Slots []katakv.Slot
 }
 
+// Encode returns the stored form.
 func (d *Decision) Encode() []byte {
 	data := binary.BigEndian.AppendUint64(nil, uint64(d.Clock))
 	for _, s := range d.Slots {
@@ -171,6 +172,7 @@ func (d *Decision) Encode() []byte {
 	return data
 }
 
+// DecodeDecision decodes the result of [Decision.Encode].
 func DecodeDecision(data []byte) (d Decision, err error) {
 	if len(data) < 8 || len(data)%2 != 0 {
 		return d, fmt.Errorf("decision of a transaction in %d bytes", len(data))
@@ -185,7 +187,7 @@ func DecodeDecision(data []byte) (d Decision, err error) {
 // AbortedID returns the request id under which a slot remembers that a transaction was aborted, or that its part is
 // refused.
 func AbortedID(s katakv.Slot, id txn.ID) layout.RequestID {
-	return layout.RequestID{Slot: s, Id: appendTransactionID([]byte("\x00aborted"), id)}
+	return layout.RequestID{Slot: s, ID: appendTransactionID([]byte("\x00aborted"), id)}
 }
 
 // TransactionsIn returns how many parts and decisions the engine holds for some slots.

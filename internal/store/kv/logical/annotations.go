@@ -52,7 +52,8 @@ func (a *Annotations) Encode() []byte {
 	data = layout.AppendFlag(data, a.Journaled)
 	for i := range a.Edits {
 		e := &a.Edits[i]
-		data = layout.AppendUvarints(data, uint64(e.Of.Database), uint64(e.Of.Slot), uint64(e.Of.Creation), uint64(e.Revision))
+		data = layout.AppendUvarints(data, uint64(e.Of.Database), uint64(e.Of.Slot), uint64(e.Of.Creation),
+			uint64(e.Revision))
 		data = command.AppendBytes(layout.AppendFlag(data, e.Incomplete), e.Edits)
 	}
 	return data
@@ -116,7 +117,9 @@ func (a *Annotations) byValue() editsByValue {
 }
 
 // take returns the edits that lead to a record of the entry at index. ok is false if they are not known.
-func (all editsByValue) take(index katakv.Index, database uint8, key []byte, r *layout.Record) (_ collection.Edits, ok bool) {
+func (all editsByValue) take(
+	index katakv.Index, database uint8, key []byte, r *layout.Record,
+) (_ collection.Edits, ok bool) {
 	if all == nil || !r.HasEdits() || r.Creation.Index() == index {
 		return nil, false
 	}

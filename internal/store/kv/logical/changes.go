@@ -97,7 +97,7 @@ func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
 		if err := d.describe(&c, value); err != nil {
 			return err
 		}
-	case d.expired[string(expiredKey(nil, c.Database, c.Key))]:
+	case d.expired[string(key)]:
 		c.Effect = cdc.KeyExpired
 	}
 	d.visit(&c)
@@ -106,9 +106,17 @@ func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
 
 // describe adds what the query asks for to a change that has written a record.
 func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
-	r, err := describeRecord(c, data, d.time)
-	if err != nil || c.Effect != cdc.KeySet || !d.query.Wants(c) {
+	r, err := layout.DecodeRecord(data)
+	if err != nil || r.ExpiredAt(d.time) { // counts as deleted, like the first piece of a collection being restored
 		return err
+	}
+	c.Effect, c.Type = cdc.KeySet, r.ValueType()
+	c.Revision, c.Size, c.ExpireAt = r.Revision, r.Size, r.ExpireAt
+	if r.Kind == layout.KindString {
+		c.Value, c.HasValue = r.Payload, true
+	}
+	if !d.query.Wants(c) {
+		return nil
 	}
 	if d.query.Elements {
 		d.parts.describe(c, &r)
@@ -120,7 +128,7 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	return nil
 }
 
-// expiredIn returns the keys whose expiry notes an entry deletes after their time.
+// expiredIn returns the engine keys of the records whose expiry notes an entry deletes after their time.
 func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
 	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
 		if kind != layout.EffectDelete || layout.PrefixOf(key) != layout.PrefixExpiry {
@@ -133,28 +141,10 @@ func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
 		if keys == nil {
 			keys = make(map[string]bool)
 		}
-		keys[string(expiredKey(nil, database, client))] = true
+		keys[string(layout.AppendRecordKey(nil, database, client))] = true
 		return nil
 	})
 	return keys, err
-}
-
-func expiredKey(dst []byte, database uint8, key []byte) []byte {
-	return append(append(dst, database), key...)
-}
-
-// describeRecord completes a change that has written a record. One that has expired by then is as good as deleted: it
-// is the first piece of a collection that is being restored, for example.
-func describeRecord(c *cdc.KeyChange, data []byte, now int64) (layout.Record, error) {
-	r, err := layout.DecodeRecord(data)
-	if err != nil || r.ExpiredAt(now) {
-		return r, err
-	}
-	c.Effect, c.Revision, c.Type, c.Size, c.ExpireAt = cdc.KeySet, r.Revision, r.ValueType(), r.Size, r.ExpireAt
-	if r.Kind == layout.KindString {
-		c.Value, c.HasValue = r.Payload, true
-	}
-	return r, nil
 }
 
 // dumpOf returns the value of a record as by DUMP, or nil if it is not in the record alone.
@@ -178,7 +168,8 @@ func eachFlushed(span engine.Span, last uint8, visit func(database uint8, slots 
 		return nil
 	}
 	for database := uint8(1); database <= last; database++ {
-		if home := slot.In(database, nil); span.Contains(layout.AppendSlotKey(nil, layout.PrefixRecord, database, home)) {
+		home := slot.In(database, nil)
+		if span.Contains(layout.AppendSlotKey(nil, layout.PrefixRecord, database, home)) {
 			visit(database, slot.Range{First: home, Last: home})
 		}
 	}
@@ -205,7 +196,8 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 	}
 	flushed := false
 	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
-		if flushed = flushed || layout.IsRecordKey(key) && kind == layout.EffectDeleteRange; flushed || !layout.IsRecordKey(key) {
+		flushed = flushed || layout.IsRecordKey(key) && kind == layout.EffectDeleteRange
+		if flushed || !layout.IsRecordKey(key) {
 			return nil
 		}
 		database, client, err := layout.SplitRecordKey(key)
@@ -215,4 +207,78 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 		return err
 	})
 	return err == nil && !flushed
+}
+
+// partsWritten has the parts that an entry has written or deleted, by the beginning of their keys, which names the
+// collection. That a collection was renamed shows in a deleted part without a name, which never existed.
+type partsWritten map[string]*writtenParts
+
+type writtenParts struct {
+	names, values [][]byte       // each part once; a nil value: it was deleted
+	places        map[string]int // of a name
+	ranges        bool           // others were deleted as well
+}
+
+func (w *writtenParts) add(name, value []byte) {
+	at, known := w.places[string(name)]
+	if known {
+		w.values[at] = value
+		return
+	}
+	w.places[string(name)] = len(w.names)
+	w.names, w.values = append(w.names, name), append(w.values, value)
+}
+
+// partsIn returns the parts that an entry has written. They alias its data.
+func partsIn(e *layout.Entry) (partsWritten, error) {
+	all := partsWritten{}
+	return all, e.EachEffect(func(kind layout.Effect, key, value []byte) error {
+		head := layout.PartPrefixBytes(key)
+		if !layout.IsPart(key) || len(key) < head {
+			return nil
+		}
+		w := all[string(key[:head])]
+		if w == nil {
+			w = &writtenParts{places: map[string]int{}}
+			all[string(key[:head])] = w
+		}
+		switch kind {
+		case layout.EffectPut:
+			w.add(key[head:], append([]byte{}, value...))
+		case layout.EffectDelete:
+			w.add(key[head:], nil)
+		default:
+			w.ranges = true
+		}
+		return nil
+	})
+}
+
+// describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
+// anyway. It leaves out collections that are new or packed, or have just become so large that they have parts.
+func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
+	kind := r.DataType().Elements
+	if kind == nil || r.Creation.Index() == c.Index || !kind.HasParts(r.Payload) {
+		return
+	}
+	w := p[string(layout.AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.Creation))]
+	if w == nil { // only its expiry
+		w = &writtenParts{}
+	}
+	if w.ranges || len(w.names) >= r.Size {
+		return
+	}
+	var changed []cdc.ElementChange
+	for i, name := range w.names {
+		e, counts, ok := kind.ChangedBy(name, w.values[i])
+		if !ok {
+			return
+		}
+		if counts {
+			changed = append(changed, cdc.ElementChange{
+				Name: e.Name, Value: e.Value, ExpireAt: e.ExpireAt, Deleted: e.Deleted,
+			})
+		}
+	}
+	c.Partly, c.Elements = true, changed
 }

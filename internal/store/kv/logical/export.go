@@ -47,7 +47,8 @@ func NewScriptsExport(view engine.Reader, meta *layout.Meta) *Export {
 	e := &Export{view: view, now: meta.Time, scripts: true}
 	if home := slot.In(slot.Scripts, nil); meta.Slots.Contains(home) {
 		e.spans = []engine.Span{
-			layout.DatabaseSpan(layout.PrefixRecord, slot.Scripts, home), layout.DatabaseSpan(layout.PrefixRecord, slot.Functions, home),
+			layout.DatabaseSpan(layout.PrefixRecord, slot.Scripts, home),
+			layout.DatabaseSpan(layout.PrefixRecord, slot.Functions, home),
 		}
 	}
 	return e
@@ -85,7 +86,11 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 			if r.IsCollection() {
 				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
 				if r.MayHaveParts() {
-					e.open(&out, &piece, key, &r)
+					// The parts are read after this scan has ended, so nothing may alias its buffers.
+					parts := r.ValueID(out.Database, layout.SlotOf(key)).Span()
+					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
+					e.opened = &opened{out: out, piece: piece, parts: parts, head: len(parts.Start)}
+					e.spans[0].Start = append(bytes.Clone(key), 0) // the next possible key
 					return false
 				}
 				out.Value = piece.Append(nil)
@@ -128,14 +133,6 @@ type opened struct {
 	piece patch.Piece
 	parts engine.Span // the parts that are still to be read
 	head  int         // length before the name in the engine key of a part
-}
-
-// open starts to visit a collection that has parts.
-func (e *Export) open(out *Exported, p *patch.Piece, at []byte, r *layout.Record) {
-	e.opened = &opened{out: *out, piece: *p, parts: r.ValueID(out.Database, layout.SlotOf(at)).Span()}
-	e.opened.head = len(e.opened.parts.Start)
-	e.opened.out.Key, e.opened.piece.Head = bytes.Clone(out.Key), bytes.Clone(p.Head)
-	e.spans[0].Start = append(bytes.Clone(at), 0) // the next possible key
 }
 
 // pieces visits the remaining pieces of the open collection until visit returns false.

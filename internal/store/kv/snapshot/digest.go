@@ -7,6 +7,7 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -65,7 +66,7 @@ func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, sp
 			if bytes.Equal(key, own) {
 				value = layout.EncodeMeta(meta)
 			}
-			room = appendStreamRecord(room[:0], key, value)
+			room = command.AppendBytes(command.AppendBytes(room[:0], key), value)
 			d.Sum = crc64.Update(d.Sum, layout.CRCTable, room)
 			d.Bytes += int64(len(room))
 			return true

@@ -47,8 +47,7 @@ func NewInstaller(
 	}
 	in := &Installer{shard: shard, replica: replica}
 	if slots != nil {
-		own := *slots
-		in.slots = &own
+		in.slots = new(*slots)
 	}
 	ingestion, err := e.NewIngestion(layout.ShardSpans(shard, in.slots))
 	if err != nil {
@@ -68,9 +67,8 @@ func (in *Installer) Add(data []byte) error {
 	}
 	if err := in.add(data); err != nil {
 		in.failed = fmt.Errorf("install snapshot of %v: %w", in.shard, err)
-		return in.failed
 	}
-	return nil
+	return in.failed
 }
 
 // Complete returns nil if the whole stream was received and its checksum is right, else the reason why not. Call it

@@ -6,6 +6,7 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -42,7 +43,7 @@ func NewReader(s engine.Snapshot, shard katakv.ShardID) (*Reader, error) {
 }
 
 // NewCopyReader is NewReader without the shard's history of changes. The stream is a copy to which later
-// entries of the history can be applied: see [Replay].
+// entries of the history can be applied: see kv.Replay.
 func NewCopyReader(s engine.Snapshot, shard katakv.ShardID) (*Reader, error) {
 	return newStream(s, shard, true)
 }
@@ -101,7 +102,7 @@ func (r *Reader) fill(maxBytes int) error {
 		if r.isCopy && key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubMeta {
 			value = layout.EncodeMeta(&r.meta)
 		}
-		r.pending = appendStreamRecord(r.pending, key, value)
+		r.pending = command.AppendBytes(command.AppendBytes(r.pending, key), value)
 		r.sum = crc64.Update(r.sum, layout.CRCTable, r.pending[before:])
 		if len(r.pending) < maxBytes {
 			return true
@@ -114,11 +115,4 @@ func (r *Reader) fill(maxBytes int) error {
 		r.spans = r.spans[1:]
 	}
 	return err
-}
-
-func appendStreamRecord(dst, key, value []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(key)))
-	dst = append(dst, key...)
-	dst = binary.AppendUvarint(dst, uint64(len(value)))
-	return append(dst, value...)
 }

@@ -336,7 +336,8 @@ func (w *Workspace) stop() {
 
 // merge returns an iteration over the cached parts in a span.
 func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *parttree.Merge {
-	return &parttree.Merge{Down: down, Cursors: []*parttree.Cursor{parttree.NewCursor(k.parts, span, down)}, Visit: visit}
+	cursors := []*parttree.Cursor{parttree.NewCursor(k.parts, span, down)}
+	return &parttree.Merge{Down: down, Cursors: cursors, Visit: visit}
 }
 
 // forgetRange is for a range of parts that a workspace has deleted. Replicas that lack the deletion supply no parts

@@ -96,7 +96,8 @@ func (n *keyNeed) addPart(name []byte) {
 // the walk has visited.
 func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 	r := kv.FetchRange{
-		Flags: kv.FetchNeeded, Budget: min(walkGrowth*read, kv.MaxFetchBytes), From: bytes.Clone(rest.Start[len(all.Start):]),
+		Flags: kv.FetchNeeded, Budget: min(walkGrowth*read, kv.MaxFetchBytes),
+		From: bytes.Clone(rest.Start[len(all.Start):]),
 	}
 	if !bytes.Equal(rest.End, all.End) {
 		r.To = bytes.Clone(rest.End[len(all.Start):])
@@ -246,12 +247,13 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 			return w.takeRecord(id, ranges, reply)
 		}
 	}
-	return internode.Fetch([]byte(id.Key), kv.EncodeFetch(k.revision, ranges)), func(reply *command.Reply) *katakv.Error {
-		if len(reply.Array) == 0 {
-			return w.takeChanged(k)
+	return internode.Fetch([]byte(id.Key), kv.EncodeFetch(k.revision, ranges)),
+		func(reply *command.Reply) *katakv.Error {
+			if len(reply.Array) == 0 {
+				return w.takeChanged(k)
+			}
+			return k.takeParts(ranges, reply.Array[1:])
 		}
-		return k.takeParts(ranges, reply.Array[1:])
-	}
 }
 
 // takeChanged handles a key that no longer has the state whose parts were requested. If it was about to expire, it

@@ -112,7 +112,8 @@ func (c *stagedCopy) addRequests(
 		add(c.key.DB, c.write(), func(reply *command.Reply) *katakv.Error { return c.takeWritten(w, reply) })
 	}
 	if !c.fetched && len(c.pages) < 2 {
-		query := kv.EncodeFetch(c.source.revision, []kv.FetchRange{{Flags: kv.FetchNeeded, Budget: kv.MaxFetchBytes, From: c.next}})
+		page := []kv.FetchRange{{Flags: kv.FetchNeeded, Budget: kv.MaxFetchBytes, From: c.next}}
+		query := kv.EncodeFetch(c.source.revision, page)
 		add(c.source.id.DB, internode.Fetch([]byte(c.source.id.Key), query), c.takePage)
 	}
 }
@@ -165,7 +166,8 @@ func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Err
 	}
 	w.foreign--
 	r := *c.source.record
-	r.Revision, r.Creation, r.ExpireAt, r.Written = c.revision, katakv.NewRevision(w.foreign, 0), c.expireAt, layout.ManyParts
+	r.Revision, r.Creation = c.revision, katakv.NewRevision(w.foreign, 0)
+	r.ExpireAt, r.Written = c.expireAt, layout.ManyParts
 	k := &cachedKey{id: c.key, revision: c.revision, base: c.revision}
 	k.setRecord(r)
 	w.keep(k)

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Workspace executes commands whose keys are in several shards. It runs an [Evaluator] over the records and parts that
+// Workspace executes commands whose keys are in several shards. It runs a [kv.Sandbox] over the records and parts that
 // the commands touch, which it reads from local replicas or has the caller fetch from the leaders. Nothing that it
 // reads needs to be current: the caller validates the revisions of all keys when it commits the changes.
 //
