@@ -78,7 +78,7 @@ func NeedsLeader(r *command.Reply) bool { return r.Err == errLaterClock || r.Err
 // slices belong to the caller.
 func (a *Answers) Read(m *ShardState, op *command.Operation) command.Reply {
 	if op.Writes() {
-		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "%s is no read", op.Spec.FullName()))
+		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "%s is not read-only", op.Spec.FullName()))
 	}
 	a.tx.failure = nil
 	a.tx.bind(m, cmp.Or(a.recent, &m.recent), nil)

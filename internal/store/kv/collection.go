@@ -30,13 +30,13 @@ var (
 	}
 	errTakesTooLong = &katakv.Error{
 		Code:    katakv.CodeNotLeader,
-		Message: "the command reads much: it is to be answered while others go on",
+		Message: "the read is too large for the fast path: retry it",
 	}
-	errChanged   = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the state has changed meanwhile: read it again"}
+	errChanged   = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
 	errManyParts = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the command reads more than %d elements: nothing was changed; take fewer at a time", maxVisitedParts)}
+		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedParts)}
 	errLargeChange = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the command changes more than %d MiB: nothing was changed; take fewer elements at a time",
+		"the command changes more than %d MiB: nothing was changed; modify fewer elements per command",
 		maxChangeBytes>>20)}
 	errManyWrites = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"more than %d writes at a time: nothing was changed; use several commands", layout.MaxPosition)}

@@ -53,8 +53,8 @@ func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 // stopped, the client's retry would stop the next leader of the shard as well.
 func (t *tx) refuseDamaged(key []byte, err error) {
 	t.refuse(katakv.Errorf(katakv.CodeDamagedValue,
-		"%v holds damaged data under key %.100q (%v), and nothing was changed: katakv audit tells whether its other "+
-			"replicas hold the same. DEL deletes it on all of them", t.shard.shard, key, err))
+		"%v holds damaged data under key %.100q (%v), and nothing was changed: run katakv audit to compare "+
+			"the replicas, or DEL to delete the key on all of them", t.shard.shard, key, err))
 	if t.writer != nil {
 		t.writer.auditDamage()
 	}

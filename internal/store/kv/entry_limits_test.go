@@ -90,7 +90,7 @@ func TestLargeCommandsAreRefused(t *testing.T) {
 	script := "for i = 1, 9 do redis.call('copy', KEYS[1], '{t}' .. i) end"
 	l.executeAll(t, set("{t}a", value))
 	replies, _ := l.executeAll(t, set("{t}b", "v"), transaction(0, nil, copies...), do("eval", script, "1", "{t}a"), do("exists", "{t}0", "{t}1", "{t}8", "{t}b"))
-	const want = "error too-large: the transaction changes more than 64 MiB: nothing was changed; use several"
+	const want = "error too-large: the transaction changes more than 64 MiB: nothing was changed; split it up"
 	if replies[0] != "OK" || replies[1] != want || !strings.HasPrefix(replies[2], "error too-large") || replies[3] != "1" {
 		t.Errorf("got %.500q", replies)
 	}

@@ -32,7 +32,7 @@ const (
 	FetchPartCost = 64
 )
 
-var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "these arguments are not a fetch")
+var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "malformed fetch request")
 
 // FetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
 type FetchRange struct {

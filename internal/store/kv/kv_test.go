@@ -81,7 +81,7 @@ func TestOperations(t *testing.T) {
 		{do("exists", "x", "x"), "2"},
 		{do("strlen", "p"), "4"},
 		{keyspace.CountKeys(slot.Of([]byte("t"))), "2"},
-		{set("x", "y"), "error internal: set is no read"},
+		{set("x", "y"), "error internal: set is not read-only"},
 	} {
 		if got := text(read(m, e, c.op)); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.op.Spec.FullName(), got, c.want)

@@ -19,7 +19,7 @@ import (
 // errLocked refuses a command that uses a locked key. Nothing has happened then.
 var errLocked = &katakv.Error{
 	Code:    katakv.CodeNotLeader,
-	Message: "a transaction over several slots uses the key: ask the leader, which waits for its end",
+	Message: "the key is locked by a cross-shard transaction: retry on the shard's leader",
 }
 
 // lockGuard keeps commands away from locked and reserved keys.

@@ -42,7 +42,7 @@ func (m *modelEntry) answer(op *command.Operation) string {
 		return m.execute(op)
 	}
 	if !op.OneSlot() {
-		return "error invalid: the keys of one request lie in different slots: give them one hash tag"
+		return "error invalid: the keys of the request are in different slots: use a common hash tag"
 	}
 	id := fmt.Sprintf("%d %d %s", op.DB, op.Slot(), op.Once.ID)
 	asked := shown([]command.Operation{*op})

@@ -13,7 +13,7 @@ import (
 const replyBytes = 12
 
 var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-	"the transaction changes more than %d MiB: nothing was changed; use several", maxChangeBytes>>20)}
+	"the transaction changes more than %d MiB: nothing was changed; split it up", maxChangeBytes>>20)}
 
 // Execute implements [command.Tx].
 func (t *tx) Execute(commands []command.Operation) []command.Reply {

@@ -28,18 +28,18 @@ var (
 	errOtherRequest = &katakv.Error{Code: katakv.CodeReused, Message: "this request id was used for another command: " +
 		"nothing was changed; choose a new id for each command"}
 	errManySlots = &katakv.Error{
-		Code: katakv.CodeInvalid, Message: "the keys of one request lie in different slots: give them one hash tag",
+		Code: katakv.CodeInvalid, Message: "the keys of the request are in different slots: use a common hash tag",
 	}
-	errFull = &katakv.Error{Code: katakv.CodeTryAgain, Message: "the shard remembers as many requests as it may: " +
-		"send fewer with a request id, or wait until it has forgotten some"}
+	errFull = &katakv.Error{Code: katakv.CodeTryAgain, Message: "the shard's request id table is full: " +
+		"retry after older ids have expired, or use a shorter retention"}
 	errLargeReply = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the value to be answered is over %d KiB, "+
 			"more than is remembered with a request id: nothing was changed; "+
 			"take fewer elements, or write without asking for the old value",
 		katakv.MaxRememberedReplyBytes>>10)}
 	// errLostReply is remembered in place of a reply that takes too much room.
-	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "it took effect, but the reply was lost, " +
-		"and was too large to be remembered: read before you retry"}
+	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "the write was applied, but its reply " +
+		"was lost and is too large to replay: read the key instead of retrying"}
 )
 
 const (
@@ -160,7 +160,7 @@ func decided(reply *command.Reply, once *command.Once) bool {
 
 // errKnownRequest refuses the second of two attempts to remember the same request. Nobody sees it: the node looks for
 // the remembered reply then.
-var errKnownRequest = katakv.Errorf(katakv.CodeReused, "this request was executed meanwhile")
+var errKnownRequest = katakv.Errorf(katakv.CodeReused, "another attempt has already executed this request")
 
 // Recall implements [command.Tx].
 func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {

@@ -60,7 +60,7 @@ func TestOnce(t *testing.T) {
 		{
 			"many slots", noon,
 			[]command.Operation{once("f", time.Minute, do("del", "n", "m"))},
-			"error invalid: the keys of one request lie in different slots: give them one hash tag; ",
+			"error invalid: the keys of the request are in different slots: use a common hash tag; ",
 		},
 		{"one slot", noon, []command.Operation{
 			tag(do("del", "n", "{n}"), "g"), set("n", "0"), tag(do("del", "n", "{n}"), "g"), get("n"),
@@ -171,7 +171,7 @@ func TestRepeatedPipeline(t *testing.T) {
 // TestOwnOnceWithoutRoom executes what a node has given an id although its reply is too large to be remembered, or the shard remembers much already. An attempt
 // that comes later changes nothing, and is told so.
 func TestOwnOnceWithoutRoom(t *testing.T) {
-	const lost = "error unknown: it took effect, but the reply was lost, and was too large to be remembered: read before you retry; "
+	const lost = "error unknown: the write was applied, but its reply was lost and is too large to replay: read the key instead of retrying; "
 	large := strings.Repeat("v", katakv.MaxRememberedReplyBytes+1)
 	for name, tt := range map[string]struct {
 		value      string

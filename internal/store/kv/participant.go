@@ -29,7 +29,7 @@ type partExecutor interface {
 }
 
 var errNotAnchor = &katakv.Error{
-	Code: katakv.CodeInvalid, Message: "the anchor of a transaction decides it, and the other slots only follow",
+	Code: katakv.CodeInvalid, Message: "invalid transaction step: the anchor slot decides, other slots only follow",
 }
 
 func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {

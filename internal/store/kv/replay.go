@@ -85,7 +85,7 @@ func (r *Replay) Meta(shard katakv.ShardID) *layout.Meta {
 func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte) (child katakv.ShardID, err error) {
 	m := r.shards[shard]
 	if m == nil {
-		return 0, fmt.Errorf("apply a change of %v: there is no copy of it", shard)
+		return 0, fmt.Errorf("apply a change of %v: no snapshot of it is installed", shard)
 	}
 	if index <= m.meta.Applied {
 		return 0, nil
@@ -125,7 +125,7 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 func (r *Replay) Advance(shard katakv.ShardID, index katakv.Index) error {
 	m := r.shards[shard]
 	if m == nil {
-		return fmt.Errorf("%v is not here", shard)
+		return fmt.Errorf("no snapshot of %v is installed", shard)
 	}
 	if index <= m.meta.Applied {
 		return nil

@@ -135,7 +135,7 @@ func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.
 }
 
 var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
-	"a transaction on keys in several slots cannot go through all keys: do that before")
+	"a cross-slot transaction cannot iterate over the keyspace: run that command outside the transaction")
 
 // nextOrGuess is [tx.next], except that the host of a sandbox may guess the reply to a command that lacks data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {

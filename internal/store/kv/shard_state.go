@@ -133,7 +133,7 @@ func (m *ShardState) checkSlot(s katakv.Slot) *katakv.Error {
 	if m.meta.Slots != nil && m.meta.Slots.Contains(s) {
 		return nil
 	}
-	return katakv.Errorf(katakv.CodeNotLeader, "slot %d is not in %v: refresh the map and ask again", s, m.shard)
+	return katakv.Errorf(katakv.CodeNotLeader, "slot %d is not in %v: refresh the cluster map and retry", s, m.shard)
 }
 
 // Destroy deletes the replica whose state is m, with all its data. The deletion is durable after the engine's next

@@ -47,7 +47,7 @@ func TestSplitDividesTheState(t *testing.T) {
 		t.Errorf("the parent is left with %v and %d bytes of requests of %d, the child has %d", p.Slots, p.Remembered, before.Remembered, c.Remembered)
 	}
 	got := texts(apply(t, w, child, once("b", time.Hour, set(high, "2")), get(high))) + texts(apply(t, w, m, get(low), get(high)))
-	if want := `OK; "2"; "1"; error not-leader: slot 9000 is not in s1: refresh the map and ask again; `; got != want {
+	if want := `OK; "2"; "1"; error not-leader: slot 9000 is not in s1: refresh the cluster map and retry; `; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

@@ -76,7 +76,8 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
 	if e.FeatureLevel < feature.Level11 {
-		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the shard's leader has an old cluster map"))
+		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
+			"the shard's leader has an old cluster map: retry"))
 	}
 	t.allowRollback()
 	if a.Batch > s.position.Batch {

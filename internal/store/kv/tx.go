@@ -65,17 +65,17 @@ const maxOperationReplyBytes = katakv.MaxValueBytes
 var (
 	// errTooMuch refuses an operation that reads more than one reply may hold.
 	errTooMuch = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the values read together take more than %d MiB: read fewer keys at a time", maxOperationReplyBytes>>20)}
+		"the reply would exceed %d MiB: read fewer keys at a time", maxOperationReplyBytes>>20)}
 	errNoRoom = &katakv.Error{
-		Code: katakv.CodeNoRoom, Message: "the commands before this one change or read much: send it again",
+		Code: katakv.CodeNoRoom, Message: "not executed because its batch reached the size limit: retry it",
 	}
 	errLaterClock = &katakv.Error{
 		Code:    katakv.CodeNotLeader,
-		Message: "the shard's clock may be behind the time at which a key expires: ask its leader",
+		Message: "this replica cannot determine whether the key has expired: retry on the shard's leader",
 	}
 	errNoLeader = &katakv.Error{
 		Code:    katakv.CodeInvalid,
-		Message: "the status of a shard must be asked for alone, and of its leader",
+		Message: "a shard status request cannot be batched: send it separately to the shard's leader",
 	}
 )
 

@@ -278,7 +278,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 		}
 	}
 	if _, err := layout.ReadMeta(w.engine, s.Child); err == nil {
-		return fmt.Errorf("%v is here before it was split from %v", s.Child, m.shard)
+		return fmt.Errorf("a replica of %v already exists before its split from %v", s.Child, m.shard)
 	} else if !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}

@@ -115,7 +115,7 @@ func VisitBlock(
 	key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool,
 ) error {
 	if len(key) != layout.HistoryKeyBytes || len(value) <= beforeBytes {
-		return fmt.Errorf("block %x of the history in %d bytes", key, len(value))
+		return fmt.Errorf("malformed history block %x of %d bytes", key, len(value))
 	}
 	first, before := katakv.Index(binary.BigEndian.Uint64(key[9:])), binary.BigEndian.Uint64(value)
 	r := layout.Decoder{Data: value[beforeBytes:]}

@@ -27,7 +27,7 @@ import (
 
 // ErrTrimmed is wrapped by errors about changes that the history does not have any more. A reader then begins again
 // from a copy of the shard.
-var ErrTrimmed = errors.New("the history of changes does not go back that far")
+var ErrTrimmed = errors.New("the requested changes were trimmed from the change history")
 
 // ControlEntry returns the payload of the entry that changes the history of a shard with these slots. It switches the
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
@@ -103,9 +103,9 @@ func Read(
 func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
-		return 0, fmt.Errorf("%v has no history of changes any more: %w", shard, ErrTrimmed)
+		return 0, fmt.Errorf("the change history of %v is disabled: %w", shard, ErrTrimmed)
 	case from < h.From:
-		return h.From, fmt.Errorf("%v has changes from index %d on, not from %d on: %w", shard, h.From, from,
+		return h.From, fmt.Errorf("the history of %v starts at index %d, after %d: %w", shard, h.From, from,
 			ErrTrimmed)
 	}
 	return 0, nil

@@ -162,7 +162,7 @@ func ReadTimeline(
 	id, last, ok := t.At(from)
 	switch oldest := t.List[0].Start; {
 	case from < oldest:
-		return 0, oldest, fmt.Errorf("%v remembers its timelines from index %d on, not from %d on: %w", shard, oldest,
+		return 0, oldest, fmt.Errorf("the timelines of %v start at index %d, after %d: %w", shard, oldest,
 			from, ErrTrimmed)
 	case !ok:
 		id, _, _ = t.At(from - 1)

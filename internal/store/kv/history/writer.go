@@ -74,7 +74,7 @@ func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 		timeline = katakv.TimelineID(r.Uvarint(1<<64 - 1))
 	}
 	if r.Failed || len(r.Data) > 0 {
-		return fmt.Errorf("change of the history in %d bytes", len(data))
+		return fmt.Errorf("malformed history entry of %d bytes", len(data))
 	}
 	if timeline != 0 {
 		if err := w.startTimeline(m, index, timeline); err != nil {

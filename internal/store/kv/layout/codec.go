@@ -96,7 +96,7 @@ func DecodeSlots(data []byte) (*slot.Range, error) {
 		First: katakv.Slot(binary.BigEndian.Uint16(data)), Last: katakv.Slot(binary.BigEndian.Uint16(data[2:])),
 	}
 	if !r.Valid() {
-		return nil, fmt.Errorf("snapshot of slots %v", r)
+		return nil, fmt.Errorf("invalid slot range %v", r)
 	}
 	return r, nil
 }

@@ -105,14 +105,14 @@ func AppendEntryHead(dst []byte, e *Entry) []byte {
 // newer program is refused.
 func DecodeEntry(data []byte) (e Entry, err error) {
 	if len(data) < 4 || data[0] != EntryVersion {
-		return e, fmt.Errorf("entry of version %d: a newer katakv wrote it: start that one", data[0])
+		return e, fmt.Errorf("entry of version %d: written by a newer KataKV; upgrade this node", data[0])
 	}
 	if err := placement.CheckLevel(0, katakv.FeatureLevel(data[1])); err != nil {
 		return e, err
 	}
 	e.Level, e.Flags = data[1], data[2]
 	if e.Flags&^(EntrySlots|EntryMemory|EntryAudit|EntrySplit|EntryHistory|EntryTransactions|EntryAnnotated) != 0 {
-		return e, fmt.Errorf("entry with flags %#x", e.Flags)
+		return e, fmt.Errorf("log entry has unknown flags %#x", e.Flags)
 	}
 	r := Decoder{Data: data[3:]}
 	e.Stamp.Clock = int64(r.Uvarint(MaxStamp))
@@ -161,7 +161,7 @@ func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
 	}
 	backwards := kind == EffectDeleteRange && string(key) >= string(value)
 	if r.Failed || len(key) == 0 || kind < EffectPut || kind > EffectDeleteRange || backwards {
-		return 0, nil, nil, nil, fmt.Errorf("effect of kind %d in %d bytes", kind, len(data))
+		return 0, nil, nil, nil, fmt.Errorf("malformed effect of kind %d in %d bytes", kind, len(data))
 	}
 	return kind, key, value, r.Data, nil
 }

@@ -108,7 +108,7 @@ func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, e
 		head++
 	}
 	if len(key) < head+8 {
-		return 0, 0, nil, fmt.Errorf("key %x does not say when another one expires", key)
+		return 0, 0, nil, fmt.Errorf("malformed expiry key %x", key)
 	}
 	return database, int64(binary.BigEndian.Uint64(key[head:])), key[head+8:], nil
 }

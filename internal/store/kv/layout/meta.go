@@ -166,7 +166,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	}
 	header, known := metaHeaders[data[0]]
 	if !known {
-		return Meta{}, fmt.Errorf("meta record of version %d, want %d: a newer version wrote it", data[0], metaVersion)
+		return Meta{}, fmt.Errorf("meta record has version %d, want at most %d: upgrade KataKV", data[0], metaVersion)
 	}
 	if len(data) < header {
 		return Meta{}, fmt.Errorf("meta record of %d bytes, shorter than its header", len(data))
@@ -200,7 +200,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	m.History.Total = binary.BigEndian.Uint64(data[81:])
 	m.History.Since = katakv.Epoch(binary.BigEndian.Uint64(data[89:]))
 	if data[0] == metaHistoryVersion && !m.History.On() {
-		return Meta{}, errors.New("meta record with a history that begins nowhere")
+		return Meta{}, errors.New("meta record with a change history but no start index")
 	}
 	m.Transactions = int64(binary.BigEndian.Uint64(data[97:]))
 	if err := placement.CheckLevel(0, katakv.FeatureLevel(m.Level)); err != nil {

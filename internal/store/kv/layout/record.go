@@ -139,7 +139,7 @@ func DecodeRecord(data []byte) (Record, error) {
 		Revision: katakv.Revision(binary.BigEndian.Uint64(data[10:])), Payload: data[RecordHeaderBytes:],
 	}
 	if data[0]>>4 != recordVersion || r.IsCollection() && r.DataType() == nil || data[1] != 0 {
-		return Record{}, fmt.Errorf("record of version and kind %#x, flags %#x: a newer version wrote it",
+		return Record{}, fmt.Errorf("record of version and kind %#x, flags %#x: unknown format; upgrade KataKV",
 			data[0], data[1])
 	}
 	r.Size = len(r.Payload)

@@ -57,7 +57,7 @@ func SplitForgetKey(key []byte) (r RequestID, until int64, err error) {
 		head++
 	}
 	if len(key) <= head+8 || len(key) > head+8+katakv.MaxRequestIDBytes {
-		return r, 0, fmt.Errorf("key %x is not one of a request to forget", key)
+		return r, 0, fmt.Errorf("malformed request expiry key %x", key)
 	}
 	r.Slot, r.ID = SlotOf(key), key[head+8:]
 	return r, int64(binary.BigEndian.Uint64(key[head:])), nil
@@ -98,7 +98,7 @@ func DecodeRequest(data []byte) (Request, error) {
 		return Request{}, fmt.Errorf("remembered request of %d bytes, shorter than its header", len(data))
 	}
 	if data[0] == 0 || data[0] > requestVersion {
-		return Request{}, fmt.Errorf("remembered request of version %d: a newer version wrote it", data[0])
+		return Request{}, fmt.Errorf("remembered request of version %d: unknown format; upgrade KataKV", data[0])
 	}
 	r := Request{
 		version:     data[0],

@@ -44,7 +44,7 @@ func (s *Split) Entry(slots *slot.Range) []byte {
 	return b
 }
 
-var errSplit = errors.New("split that cannot be understood")
+var errSplit = errors.New("malformed split entry")
 
 // DecodeSplit decodes the Data of an entry with [EntrySplit].
 func DecodeSplit(data []byte) (*Split, error) {

@@ -111,7 +111,7 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	return command.AppendOperation(data, op)
 }
 
-var errNoLoggedPart = errors.New("logged part of a transaction that cannot be understood: a newer version wrote it")
+var errNoLoggedPart = errors.New("unknown format of a prepared transaction: upgrade this node")
 
 // DecodePrepared decodes the record of a part. Only the operation aliases data.
 func DecodePrepared(key, data []byte) (p Prepared, err error) {
@@ -175,7 +175,7 @@ func (d *Decision) Encode() []byte {
 // DecodeDecision decodes the result of [Decision.Encode].
 func DecodeDecision(data []byte) (d Decision, err error) {
 	if len(data) < 8 || len(data)%2 != 0 {
-		return d, fmt.Errorf("decision of a transaction in %d bytes", len(data))
+		return d, fmt.Errorf("malformed transaction decision of %d bytes", len(data))
 	}
 	d.Clock = int64(binary.BigEndian.Uint64(data))
 	for data = data[8:]; len(data) > 0; data = data[2:] {

@@ -81,7 +81,7 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 		a.Edits = append(a.Edits, e)
 	}
 	if r.Failed {
-		return a, fmt.Errorf("annotations of an entry in %d bytes", len(data))
+		return a, fmt.Errorf("malformed entry annotations of %d bytes", len(data))
 	}
 	return a, nil
 }

@@ -26,7 +26,7 @@ func CopyPatches(
 	if len(cursor) > 0 {
 		d := layout.Decoder{Data: cursor}
 		if from, part = d.Bytes(), d.Data; d.Failed {
-			return nil, nil, fmt.Errorf("cursor %x of a copy", cursor)
+			return nil, nil, fmt.Errorf("malformed copy cursor %x", cursor)
 		}
 	}
 	c := patchCopier{reader: r, left: max(maxBytes, 1)}

@@ -79,7 +79,7 @@ func (in *Installer) Complete() error {
 	case in.failed != nil:
 		return in.failed
 	case !in.ended:
-		return fmt.Errorf("install snapshot of %v: the stream has no end", in.shard)
+		return fmt.Errorf("install snapshot of %v: the stream is truncated", in.shard)
 	case in.meta == nil:
 		return fmt.Errorf("install snapshot of %v: it holds no meta record", in.shard)
 	}
@@ -121,7 +121,7 @@ func (in *Installer) add(data []byte) error {
 	}
 	for len(data) > 0 {
 		if in.ended {
-			return fmt.Errorf("%d bytes behind the end of the stream", len(data))
+			return fmt.Errorf("%d unexpected bytes after the end of the stream", len(data))
 		}
 		n, err := in.take(data)
 		if err != nil {
@@ -202,7 +202,7 @@ func (in *Installer) record(key, value []byte) error {
 	switch {
 	case layout.IsRecordKey(key):
 		if db, name, err := layout.SplitRecordKey(key); err != nil || slot.In(db, name) != layout.SlotOf(key) {
-			return fmt.Errorf("key %x is stored under another slot than its own", key)
+			return fmt.Errorf("key %x is stored in the wrong slot", key)
 		}
 		if _, err := layout.DecodeRecord(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
@@ -212,7 +212,7 @@ func (in *Installer) record(key, value []byte) error {
 			return err
 		}
 	case layout.IsPart(key) && len(key) < layout.PartPrefixBytes(key):
-		return fmt.Errorf("key %x is not one of a part", key)
+		return fmt.Errorf("malformed part key %x", key)
 	case layout.PrefixOf(key) == layout.PrefixRequest:
 		if _, err := layout.DecodeRequest(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)
@@ -234,7 +234,7 @@ func (in *Installer) record(key, value []byte) error {
 			return err
 		}
 		if !layout.SameSlots(meta.Slots, in.slots) {
-			return fmt.Errorf("the snapshot is of other slots")
+			return fmt.Errorf("the snapshot's slot range does not match the replica's")
 		}
 		meta.Replica = in.replica
 		in.meta = &meta
