@@ -27,6 +27,8 @@
 //
 // Keys are laid out by slot, so a split moves no bytes; see package layout, and docs/formats.md for every byte.
 //
+// The subpackages are tested here, on the state that real commands produce.
+//
 // Other packages do the rest: consensus (replica), when to flush and to truncate the log (core), the encoding of
 // operations (command) and of the cluster map (placement).
 //

@@ -46,7 +46,7 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 	return previous
 }
 
-// patchValue applies a PatchReplace or PatchUpdate.
+// patchValue applies a [patch.KindReplace] or [patch.KindUpdate].
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
 	if r.IsCollection() && !t.needs(&r) {
@@ -130,7 +130,7 @@ func (c *elements) applyChanges(changes []patch.PartChange) {
 	}
 }
 
-// renameAll applies a PatchRename, and returns the new revision of the first target.
+// renameAll applies a [patch.KindRename], and returns the new revision of the first target.
 func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	records := make([]layout.Record, len(renames))
 	for i, r := range renames {

@@ -20,7 +20,7 @@ type writes struct {
 	cleared []engine.Span
 	list    []layout.Write
 	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
-	// last of them. See deleted_ranges.go.
+	// last of them. See [writes.noteRange].
 	ranges      []engine.Span
 	afterRanges int
 	// deletedParts counts the deletions of single parts.

@@ -14,7 +14,7 @@ import (
 
 // CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
 // their parts. That includes expired records, unfinished collections, staging keys and the internal databases. A large
-// value becomes a PatchReplace followed by PatchUpdates, and is incomplete until the last one is applied.
+// value becomes a replacement followed by updates, and is incomplete until the last one is applied.
 //
 // Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
 func CopyPatches(
