@@ -74,8 +74,13 @@ func (r *Record) ValueType() command.Type { return max(command.Type(r.Kind), com
 // DataType returns the definition of that type.
 func (r *Record) DataType() *command.DataType { return r.ValueType().DataType() }
 
-// KindOf returns the kind of the records of a collection type.
-func KindOf(t command.Type) byte { return byte(t) }
+// KindOf returns the kind of a type's records. For strings that is [KindString], whatever their length.
+func KindOf(t command.Type) byte {
+	if t == command.TypeString { // its number is that of KindLong
+		return KindString
+	}
+	return byte(t)
+}
 
 // Record is a decoded record. Its payload aliases the encoded form.
 type Record struct {
