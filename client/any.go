@@ -5,8 +5,6 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
-	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
 // connectionCommands are refused by Do because they change or report the state of one connection, and calls share
@@ -34,27 +32,24 @@ func anyCall(args []any) (*call, error) {
 	if len(k.args) == 0 {
 		return nil, &ArgumentError{Index: -1}
 	}
-	spec, err := command.Resolve(k.args)
-	if err != nil {
-		k.writes = false // the server refuses it as well, unless its release knows more
-		if _, known := command.Lookup(k.args[0]); !known {
-			k.writes = true
-		}
+	info, known := lookupCommand(k.args)
+	if info == nil {
+		k.writes = !known // the server refuses it as well, unless its release knows more
 		return k, nil
 	}
-	name := spec.FullName()
+	name := info.name
 	if hint, refuse := connectionCommands[name]; refuse {
 		if hint != "" {
 			hint = ": " + hint
 		}
 		return nil, fmt.Errorf("%s is about one connection, and calls share them%s", k.name(), hint)
 	}
-	k.writes = spec.Flags.Has(command.SpecWrite)
+	k.writes = info.writes
 	k.hasOnce = name == "kata|once"
-	k.wait = command.WaitOf(k.args)
-	k.onDatabase = spec.Target == command.TargetDatabase
-	if keys := spec.Keys(k.args); spec.RunsOnShards() && len(keys) > 0 {
-		k.onKeys, k.key, k.slot = true, keys[0], int(slot.Of(keys[0]))
+	k.wait = blockingOf(k.args)
+	k.onDatabase = info.onDatabase
+	if key, ok := routingKey(k.args); ok {
+		k.onKeys, k.key, k.slot = true, key, int(slot.Of(key))
 	}
 	return k, nil
 }

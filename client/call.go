@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // noSlot is the slot of a command without keys, which any node can execute.
@@ -33,8 +33,8 @@ type call struct {
 	// database is the number to send with KATA IN; "" uses the default of the port.
 	database string
 
-	wait     *command.Wait // how a blocking command waits for elements; nil for others
-	blockFor time.Duration // how long it waits in the present round
+	wait     *syntax.Blocking // how a blocking command waits for elements; nil for others
+	blockFor time.Duration    // how long it waits in the present round
 
 	id       string // the request id, "" if the command has none
 	redirect string // the address that the last MOVED named

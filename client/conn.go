@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -167,7 +166,7 @@ func (c *Conn) Send(args ...any) error {
 
 // SendBytes is [Conn.Send] for arguments that are already bytes. It allocates nothing once the buffer has grown.
 func (c *Conn) SendBytes(args ...[]byte) error {
-	if w := command.WaitOf(args); w != nil {
+	if w := blockingOf(args); w != nil {
 		c.allowBlocking(w.Timeout)
 	}
 	return c.send(args)

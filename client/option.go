@@ -1,14 +1,12 @@
 package client
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -83,7 +81,11 @@ func ExpireIn(d time.Duration) Option {
 // ExpireAt makes keys that are set expire at a time, by the cluster's clock. The zero time means never, as in a
 // [Record].
 func ExpireAt(at time.Time) Option {
-	return func(s *settings) { s.expiry = string(bytes.Join(kata.Expiry{At: at}.Words(), []byte(" "))) }
+	return func(s *settings) {
+		if s.expiry = ""; !at.IsZero() {
+			s.expiry = "PXAT " + strconv.FormatInt(at.UnixMilli(), 10)
+		}
+	}
 }
 
 // KeepExpiry makes keys that are set keep the expiry that they had.

@@ -4,13 +4,11 @@ import (
 	"context"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -71,8 +69,7 @@ func (b *nodeBatch) canShare() bool {
 		return false
 	}
 	for _, k := range b.calls {
-		spec, err := command.Resolve(k.args)
-		if err != nil || !strings.HasPrefix(spec.Complexity, "O(1)") || k.blockFor > 0 {
+		if info, _ := lookupCommand(k.args); info == nil || !info.constantTime || k.blockFor > 0 {
 			return false
 		}
 	}

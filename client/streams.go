@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -171,7 +170,7 @@ func inMilliseconds(d time.Duration) string {
 
 // waitForEntries completes an operation that has the option BLOCK.
 func waitForEntries(o operation[[]StreamEntry], timeout time.Duration) operation[[]StreamEntry] {
-	if o.call.wait = command.WaitOf(o.call.args); timeout < 0 {
+	if o.call.wait = blockingOf(o.call.args); timeout < 0 {
 		o.call.fail(errNegative, nil)
 	}
 	return o

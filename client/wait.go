@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/datatype/stream"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -61,14 +59,15 @@ func roundID(id string, round int) string {
 // learnLastIDs puts ids in place of the $ of XREAD, so that no round misses what has come since the first began. It
 // returns false if the call has ended with an error.
 func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
-	op, err := command.Parse(k.args)
-	if err != nil {
-		return true // the server refuses it as well
-	}
-	question := stream.AskLastIDs(&op)
-	ids := command.Reply{Kind: command.ReplyArray}
-	for i := range question.NumKeys() {
-		key := question.Key(i)
+	k.args = slices.Clone(k.args)
+	_, args := innerCommand(k.args)
+	o, _ := syntax.ParseXRead(args) // blockingOf has accepted them
+	ids := o.IDs(args)
+	for i := range ids {
+		if !syntax.IsLastID(ids[i]) {
+			continue
+		}
+		key := args[o.KeysAt+i]
 		last := newCall(false, key, append([][]byte{[]byte("XREVRANGE"), key}, text("+", "-", "COUNT", "1")...)...)
 		if c.With(Strong()).runAll(ctx, []*call{last}); last.err != nil {
 			k.done, k.err = true, last.err
@@ -78,10 +77,8 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 		if entries := last.value.Elems; len(entries) > 0 && len(entries[0].Elems) > 0 {
 			id = entries[0].Elems[0].Text()
 		}
-		ids.Array = append(ids.Array, command.BulkReply([]byte(id)))
+		ids[i] = []byte(id)
 	}
-	prefix := k.args[:len(k.args)-len(op.Args)]
-	k.args = slices.Concat(prefix, stream.WithLastIDs(&op, &ids).Args)
 	return true
 }
 
@@ -89,7 +86,7 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 func blockingOperation[T any](
 	decode func(Value) (T, error), key string, timeout time.Duration, args ...[]byte,
 ) operation[T] {
-	wait := &command.Wait{Blocking: syntax.Blocking{Timeout: timeout, TimeoutAt: len(args)}}
+	wait := &syntax.Blocking{Timeout: timeout, TimeoutAt: len(args)}
 	text := []byte("0")
 	if timeout != 0 {
 		text = wait.AppendTimeout(nil, timeout)

@@ -9,18 +9,27 @@ import (
 )
 
 // Categories are Redis's command categories, in its order. Some have no commands here.
-var Categories = []string{
+// Those of further data types follow.
+var Categories = withDataTypes(
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub",
 	"admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+)
+
+func withDataTypes(names ...string) []string {
+	for d := range command.DataTypes {
+		for _, f := range d.Commands {
+			if name, ok := strings.CutPrefix(f.Category, "@"); ok && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // byCategory holds the commands and subcommands of each category.
 var byCategory = func() map[string][]*command.Spec {
 	m := make(map[string][]*command.Spec, len(Categories))
-	for _, name := range Categories {
-		m[name] = nil
-	}
 	for _, s := range command.All() {
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
 			for _, category := range s.Categories() {

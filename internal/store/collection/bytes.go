@@ -12,9 +12,9 @@ func Bytes(store Store, samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples
 	}
-	// A sorted set has two parts for each element; the names of the second ones begin with orderFirst. In a map, the
+	// A sorted set has two parts for each element; the names of the second ones begin with OrderFirst. In a map, the
 	// parts there are expiry times.
-	middle := []byte{orderFirst}
+	middle := []byte{OrderFirst}
 	bytes := len(store.Head()) + sampledBytes(store, nil, middle, samples)
 	return bytes + sampledBytes(store, middle, nil, samples)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
+	"github.com/katakv/katakv/internal/store/datatype/list"
+	"github.com/katakv/katakv/internal/store/datatype/zset"
 )
 
 // TestBytesAreNearToWhatIsStored compares with all that the head and the parts have.
@@ -23,14 +25,14 @@ func TestBytesAreNearToWhatIsStored(t *testing.T) {
 			m.Save()
 		},
 		"list": func(s collection.Store, elements int) {
-			l := collection.OpenList(s)
+			l := list.Open(s)
 			for i := range elements {
-				l.Push(collection.Right, element(i))
+				l.Push(list.Right, element(i))
 			}
 			l.Save()
 		},
 		"sorted set": func(s collection.Store, elements int) {
-			z := collection.OpenSortedSet(s)
+			z := zset.Open(s)
 			for i := range elements {
 				z.Set(element(i), float64(i))
 			}

@@ -25,14 +25,14 @@ func (MapParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&fla
 
 // ChangedBy implements [ElementParts].
 func (p MapParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
-	if len(part) > 0 && part[0]&orderFirst != 0 { // of times or of a sequence
+	if len(part) > 0 && part[0]&OrderFirst != 0 { // of times or of a sequence
 		return e, false, true
 	}
-	if len(part) < hashBytes {
+	if len(part) < HashBytes {
 		return e, true, false
 	}
-	isLong := len(part) > hashBytes+maxShortName
-	if e.Name, e.Deleted = part[hashBytes:], value == nil; e.Deleted {
+	isLong := len(part) > HashBytes+MaxShortName
+	if e.Name, e.Deleted = part[HashBytes:], value == nil; e.Deleted {
 		return e, true, !isLong
 	}
 	at, ok := 0, true
@@ -40,7 +40,7 @@ func (p MapParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
 		e.ExpireAt, at, ok = readTime(value, 0)
 	}
 	if ok && isLong {
-		e.Name, at, ok = readText(value, at)
+		e.Name, at, ok = ReadText(value, at)
 	}
 	if ok {
 		e.Value = value[at:]

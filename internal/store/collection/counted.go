@@ -24,7 +24,7 @@ import (
 // part: the caller stores its data ([Counted.AppendState]). If there are no levels, the root's children are the
 // elements.
 //
-// A node is split when its weight exceeds maxNodeWeight, and removed when it is empty.
+// A node is split when its weight exceeds MaxNodeWeight, and removed when it is empty.
 //
 // Invariant: each level has a node with an empty key, and the key of each node is also a key on the level below.
 type Counted struct {
@@ -32,30 +32,30 @@ type Counted struct {
 	firstByte byte
 	// levels is the number of levels, and weight that of the root.
 	levels, weight int
-	maxWeight      int // of a node: maxNodeWeight, except in tests
+	maxWeight      int // of a node: MaxNodeWeight, except in tests
 	// path has the nodes that cover the last changed key, from level 1 up, as they are stored.
 	path []node
 	// end is the key of the node behind path[0], nil if there is none, once endKnown. It is looked up when several
 	// changes in a row are found to have the same path, as repeated says.
 	end                []byte
 	endKnown, repeated bool
-	// ends is nil if the caller does not know them.
-	ends ends
+	// Ends is nil if the caller does not know them.
+	Ends ends
 }
 
 // ends tells between which keys all elements lie.
 type ends interface {
-	firstKey() []byte
-	behindLastKey() []byte
+	FirstKey() []byte
+	BehindLastKey() []byte
 }
 
 const (
 	// MaxLevels is more than the number of levels can be: each level has at most a hundredth of the nodes of the one
 	// below.
 	MaxLevels = 8
-	// maxNodeWeight bounds how many children are visited on each level to find a rank. A larger value makes that
+	// MaxNodeWeight bounds how many children are visited on each level to find a rank. A larger value makes that
 	// slower; a smaller one makes more levels, and each level costs every change a write.
-	maxNodeWeight = 256
+	MaxNodeWeight = 256
 	// weightBytes is how many bytes weigh as much as another element, because a visit reads long elements whole.
 	weightBytes = 256
 )
@@ -69,7 +69,7 @@ type node struct {
 // NewCounted returns the sequence that is stored in the parts whose names begin with first or one of the MaxLevels
 // bytes after it. state is what AppendState returned after the last change; nil if there are no elements.
 func NewCounted(store Store, first byte, state []byte) *Counted {
-	c := &Counted{store: store, firstByte: first, maxWeight: maxNodeWeight}
+	c := &Counted{store: store, firstByte: first, maxWeight: MaxNodeWeight}
 	if state == nil {
 		return c
 	}
@@ -85,8 +85,8 @@ func NewCounted(store Store, first byte, state []byte) *Counted {
 	return c
 }
 
-// reportMissing reports that there are fewer parts than there should be.
-func (c *Counted) reportMissing() { c.store.Damaged("parts of it are missing") }
+// ReportMissing reports that there are fewer parts than there should be.
+func (c *Counted) ReportMissing() { c.store.Damaged("parts of it are missing") }
 
 // AppendState appends the data of the root, which NewCounted needs: a few bytes.
 func (c *Counted) AppendState(dst []byte) []byte {
@@ -119,8 +119,8 @@ func (c *Counted) upperBound(level int, to []byte) []byte {
 	return c.partName(level, to)
 }
 
-// successor returns the smallest key above key.
-func successor(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1), key...), 0) }
+// Successor returns the smallest key above key.
+func Successor(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1), key...), 0) }
 
 // readNode decodes the value of a node's part, or reports damage.
 func (c *Counted) readNode(value []byte) node {

@@ -91,7 +91,7 @@ func (c *Counted) covers(key []byte) bool {
 	}
 	if !c.endKnown {
 		c.end, c.endKnown = nil, true
-		c.store.Names(c.partName(1, successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
+		c.store.Names(c.partName(1, Successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
 			c.end = slices.Clone(name[1:])
 			return false
 		})
@@ -103,7 +103,7 @@ func (c *Counted) searchPath(key []byte) {
 	known := len(c.path) == c.levels
 	c.repeated, c.endKnown = false, false
 	c.path = slices.Grow(c.path[:0], c.levels)[:c.levels]
-	after := successor(key)
+	after := Successor(key)
 	for i := range c.path {
 		n := &c.path[i]
 		before := n.from
@@ -116,7 +116,7 @@ func (c *Counted) searchPath(key []byte) {
 			return false
 		})
 		if !found {
-			c.reportMissing()
+			c.ReportMissing()
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (c *Counted) removeEmptyNodes(level int) {
 	parent.weight--
 	removed := from
 	if bytes.Equal(from, parent.from) && parent.weight > 0 {
-		c.ascend(level, successor(from), nil, func(name, _ []byte) bool {
+		c.ascend(level, Successor(from), nil, func(name, _ []byte) bool {
 			removed = slices.Clone(name)
 			return false
 		})

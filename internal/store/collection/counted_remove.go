@@ -108,7 +108,7 @@ func (c *Counted) readLeaves() (leaves []leaf) {
 		})
 	})
 	if len(leaves) == 0 {
-		c.reportMissing()
+		c.ReportMissing()
 	}
 	if !c.store.CanRead(0) {
 		return nil
@@ -154,14 +154,14 @@ func (c *Counted) writeLeaves(leaves []leaf) {
 	c.shrink()
 }
 
-// collect adds the elements whose keys lie in [from, to) to a batch. It gives up and returns false once the batch
+// Collect adds the elements whose keys lie in [from, to) to a batch. It gives up and returns false once the batch
 // costs more than limit.
-func (c *Counted) collect(b *batch, from, to []byte, limit int) bool {
+func (c *Counted) Collect(b *Batch, from, to []byte, limit int) bool {
 	c.store.Skim(func() {
 		c.ascend(0, from, to, func(key, value []byte) bool {
-			b.add(key, value)
-			return b.cost() <= limit
+			b.Add(key, value)
+			return b.Cost() <= limit
 		})
 	})
-	return b.cost() <= limit && c.store.CanRead(0)
+	return b.Cost() <= limit && c.store.CanRead(0)
 }

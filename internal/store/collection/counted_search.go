@@ -162,7 +162,7 @@ func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGr
 	}
 	// Beyond the ends of a queue lie many deleted elements, which the engine skips slowly. A read that would not pass
 	// them must not do so for the sake of a group.
-	if c.ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
+	if c.Ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
 		return at, nil
 	}
 	return at, c.keptElements(at, rangeReads)
@@ -170,11 +170,11 @@ func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGr
 
 // keptElements returns the elements that a node on level 1 covers, or nil if the store does not keep them.
 func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
-	if c.ends != nil && len(leaf.from) == 0 {
-		leaf.from = c.ends.firstKey()
+	if c.Ends != nil && len(leaf.from) == 0 {
+		leaf.from = c.Ends.FirstKey()
 	}
-	if c.ends != nil && leaf.to == nil {
-		leaf.to = c.ends.behindLastKey()
+	if c.Ends != nil && leaf.to == nil {
+		leaf.to = c.Ends.BehindLastKey()
 	}
 	return c.store.Kept(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
+	"github.com/katakv/katakv/internal/store/datatype/list"
+	"github.com/katakv/katakv/internal/store/datatype/zset"
 )
 
 // damages are ways in which something that was stored comes to be another thing.
@@ -86,9 +88,9 @@ var uses = map[string]struct {
 	},
 	"list": {
 		func(_ *rand.Rand, s *collectiontest.Store, n int) {
-			l := collection.OpenList(s)
+			l := list.Open(s)
 			for i := range n {
-				l.Push(collection.Right, element(i))
+				l.Push(list.Right, element(i))
 			}
 			l.Save()
 		},
@@ -96,7 +98,7 @@ var uses = map[string]struct {
 	},
 	"sorted set": {
 		func(rng *rand.Rand, s *collectiontest.Store, n int) {
-			z := collection.OpenSortedSet(s)
+			z := zset.Open(s)
 			for i := range n {
 				z.Set(element(i), float64(rng.IntN(100)))
 			}
@@ -145,7 +147,7 @@ func useMap(rng *rand.Rand, m *collection.Map, n int) {
 }
 
 func useList(rng *rand.Rand, s *collectiontest.Store, n int) {
-	l := collection.OpenList(s)
+	l := list.Open(s)
 	for _, step := range rng.Perm(8) {
 		i := rng.IntN(n)
 		switch step {
@@ -156,15 +158,15 @@ func useList(rng *rand.Rand, s *collectiontest.Store, n int) {
 				l.Set(i, []byte("other"))
 			}
 		case 2:
-			l.Push(collection.End(i%2 == 0), element(i))
+			l.Push(list.End(i%2 == 0), element(i))
 		case 3:
-			l.Pop(collection.End(i%2 == 0), 1+i/2)
+			l.Pop(list.End(i%2 == 0), 1+i/2)
 		case 4:
 			if i < l.Len() {
 				l.Insert(i, element(i))
 			}
 		case 5:
-			l.Remove(collection.Right, element(i), 1)
+			l.Remove(list.Right, element(i), 1)
 		case 6:
 			l.Elements(i, n)
 		case 7:
@@ -177,7 +179,7 @@ func useList(rng *rand.Rand, s *collectiontest.Store, n int) {
 }
 
 func useSortedSet(rng *rand.Rand, s *collectiontest.Store, n int) {
-	z := collection.OpenSortedSet(s)
+	z := zset.Open(s)
 	for _, step := range rng.Perm(7) {
 		i := rng.IntN(n)
 		switch step {
@@ -188,13 +190,13 @@ func useSortedSet(rng *rand.Rand, s *collectiontest.Store, n int) {
 		case 2:
 			z.Remove(element(i))
 		case 3:
-			z.Rank(collection.BeforeScore(float64(i)))
+			z.Rank(zset.BeforeScore(float64(i)))
 		case 4:
 			z.At(i)
 		case 5:
-			z.Visit(collection.Range{Limit: n}, func(collection.Scored) bool { return true })
+			z.Visit(zset.Range{Limit: n}, func(zset.Scored) bool { return true })
 		case 6:
-			z.Scan(rng.Uint64()>>33, 10, func(collection.Scored) {})
+			z.Scan(rng.Uint64()>>33, 10, func(zset.Scored) {})
 		}
 	}
 	z.Save()

@@ -52,7 +52,7 @@ type packedGroup []byte
 
 // packElements is [Group.Pack] for elements.
 func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
-	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*maxNodeWeight)
+	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*MaxNodeWeight)
 	for name, value := range parts {
 		if len(packed)+len(name)+len(value) > maxGroupBytes {
 			return nil

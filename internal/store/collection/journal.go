@@ -1,9 +1,6 @@
 package collection
 
-import (
-	"encoding/binary"
-	"strconv"
-)
+import "encoding/binary"
 
 // Edits are Redis commands that repeat changes of a list or stream on a copy of it. The changed parts alone do not say
 // that: they lack the indexes of elements, and what a rewritten block held before. Each command is encoded, without
@@ -22,7 +19,7 @@ func (e Edits) Commands(key []byte) (commands [][][]byte, ok bool) {
 		words, keyAt := make([][]byte, 0, count+1), 1
 		for range count {
 			var word []byte
-			if word, at, ok = readText(e, at); !ok {
+			if word, at, ok = ReadText(e, at); !ok {
 				return nil, false
 			}
 			if words = append(words, word); string(words[0]) == "XGROUP" {
@@ -77,48 +74,3 @@ func (j *Journal) Abandon() {
 		j.Incomplete = true
 	}
 }
-
-func (j *Journal) pushed(at End, elements [][]byte) {
-	if at == Left {
-		j.Record("LPUSH", elements...)
-	} else {
-		j.Record("RPUSH", elements...)
-	}
-}
-
-// popped uses LTRIM, which has a short reply, and needs no Redis 6.2 for several elements.
-func (j *Journal) popped(at End, n int) {
-	switch {
-	case j == nil:
-	case at == Left:
-		j.Record("LTRIM", decimal(n), decimal(-1))
-	default:
-		j.Record("LTRIM", decimal(0), decimal(-n-1))
-	}
-}
-
-func (j *Journal) replaced(index int, element []byte) {
-	if j != nil {
-		j.Record("LSET", decimal(index), element)
-	}
-}
-
-func (j *Journal) inserted(side End, pivot, element []byte) {
-	if side == Left {
-		j.Record("LINSERT", []byte("BEFORE"), pivot, element)
-	} else {
-		j.Record("LINSERT", []byte("AFTER"), pivot, element)
-	}
-}
-
-func (j *Journal) removed(from End, element []byte, n int) {
-	switch {
-	case j == nil, n == 0:
-	case from == Left:
-		j.Record("LREM", decimal(n), element)
-	default:
-		j.Record("LREM", decimal(-n), element)
-	}
-}
-
-func decimal(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }

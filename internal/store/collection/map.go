@@ -47,7 +47,7 @@ func OpenMap(s Store) *Map { return openMap(s, false) }
 func OpenSet(s Store) *Map { return openMap(s, true) }
 
 func openMap(s Store, isSet bool) *Map {
-	m := &Map{store: s, isSet: isSet, size: s.Size(), head: headOf(s)}
+	m := &Map{store: s, isSet: isSet, size: s.Size(), head: HeadOf(s)}
 	if len(m.head) > 0 && !m.headValid() {
 		s.Damaged("its head says nothing of elements")
 		m.head = nil
@@ -166,7 +166,7 @@ func (m *Map) Delete(name []byte) bool {
 	if !found {
 		return false
 	}
-	m.deletePart(partName(name), old.expireAt)
+	m.deletePart(PartName(name), old.expireAt)
 	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 { // seldom: large values may prevent packing
 		m.pack()
 	}

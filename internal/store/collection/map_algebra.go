@@ -21,7 +21,7 @@ func (m *Map) Names() [][]byte {
 	if !m.CanRead(m.size) {
 		return nil
 	}
-	names := make([][]byte, 0, min(m.size, maxExpected))
+	names := make([][]byte, 0, min(m.size, MaxExpected))
 	m.All(func(name, _ []byte) bool {
 		names = append(names, bytes.Clone(name))
 		return true
@@ -36,7 +36,7 @@ func (m *Map) filter(names [][]byte, present bool) [][]byte {
 		if !m.CanRead(m.size) {
 			return nil
 		}
-		all := make(map[string]bool, min(m.size, maxExpected))
+		all := make(map[string]bool, min(m.size, MaxExpected))
 		m.All(func(name, _ []byte) bool {
 			all[string(name)] = true
 			return true

@@ -86,10 +86,10 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 // Pop removes n random members from a set, or all if there are fewer, and returns them. Within the budget it draws
 // the same members as DrawDistinct. Call Save afterwards.
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
-	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*partCost > m.store.Budget().available() {
+	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*PartCost > m.store.Budget().Available() {
 		return m.popRun(n, random)
 	}
-	if m.inParts() && n >= m.size/drawCost && n*partCost > smallRemoval {
+	if m.inParts() && n >= m.size/drawCost && n*PartCost > SmallRemoval {
 		return m.popMany(n, random)
 	}
 	drawn := m.DrawDistinct(n, random)
@@ -109,36 +109,36 @@ func (m *Map) Pop(n int, random func() uint64) [][]byte {
 
 // popMany is Pop in one scan. It writes either a deletion for each member or the remaining ones, whichever are fewer.
 func (m *Map) popMany(n int, random func() uint64) [][]byte {
-	var popped, kept batch
+	var popped, kept Batch
 	left, rewrite, keptBytes := m.size, m.size-n < n, 0
 	m.store.Skim(func() {
 		m.All(func(name, _ []byte) bool {
-			if popped.len() < n && random()%uint64(left) < uint64(n-popped.len()) {
-				popped.add(nil, name)
+			if popped.Len() < n && random()%uint64(left) < uint64(n-popped.Len()) {
+				popped.Add(nil, name)
 			} else if rewrite {
-				kept.add(nil, name)
-				if keptBytes += len(name); len(name) > maxShortName { // its part holds the name twice
-					keptBytes += maxShortName
+				kept.Add(nil, name)
+				if keptBytes += len(name); len(name) > MaxShortName { // its part holds the name twice
+					keptBytes += MaxShortName
 				}
 			}
 			left--
-			rewrite = rewrite && cheaperToRewrite(kept.len(), keptBytes, n, n*maxShortName)
-			return m.store.CanReturn(popped.len(), len(popped.data)) && (rewrite || popped.len() < n)
+			rewrite = rewrite && CheaperToRewrite(kept.Len(), keptBytes, n, n*MaxShortName)
+			return m.store.CanReturn(popped.Len(), len(popped.Data)) && (rewrite || popped.Len() < n)
 		})
 	})
 	if !m.store.CanRead(0) {
 		return nil
 	}
-	names := popped.values()
+	names := popped.Values()
 	if rewrite {
 		m.store.ClearParts()
 		m.size, m.changed = 0, true
-		m.Fill(kept.values())
+		m.Fill(kept.Values())
 		return names
 	}
 	var part []byte
 	for _, name := range names {
-		part = appendPartName(part[:0], name)
+		part = AppendPartName(part[:0], name)
 		m.deletePart(part, 0)
 	}
 	return names
@@ -147,25 +147,25 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 // popRun is Pop of members that follow each other from a random hash on, so that they can be deleted as a range. The
 // order of hashes is unrelated to the members' meaning.
 func (m *Map) popRun(n int, random func() uint64) [][]byte {
-	var popped batch
-	start := hashBound(uint32(random() % hashes))
-	for _, span := range [][2][]byte{{start, hashBound(hashes)}, {hashBound(0), start}} {
-		if popped.len() == n {
+	var popped Batch
+	start := HashBound(uint32(random() % Hashes))
+	for _, span := range [][2][]byte{{start, HashBound(Hashes)}, {HashBound(0), start}} {
+		if popped.Len() == n {
 			break
 		}
 		end := span[1]
 		m.store.Skim(func() {
 			m.store.Ascend(span[0], span[1], func(part, data []byte) bool {
-				if popped.len() == n {
+				if popped.Len() == n {
 					end = bytes.Clone(part)
 					return false
 				}
-				popped.add(nil, m.readPart(part, data).Name)
-				return m.store.CanReturn(popped.len(), len(popped.data))
+				popped.Add(nil, m.readPart(part, data).Name)
+				return m.store.CanReturn(popped.Len(), len(popped.Data))
 			})
 		})
 		m.store.DeleteParts(span[0], end)
 	}
-	m.size, m.changed = m.size-popped.len(), true
-	return popped.values()
+	m.size, m.changed = m.size-popped.Len(), true
+	return popped.Values()
 }

@@ -20,7 +20,7 @@ const (
 	maxIntset         = 512
 	maxListpackSet    = 128
 	maxListpackHash   = 512
-	maxListpackLength = 64
+	MaxListpackLength = 64
 )
 
 // Encoding returns the encoding that Redis would use.
@@ -30,7 +30,7 @@ func (m *Map) Encoding() Encoding { return Encoding(m.head[0] & flagEncoding) }
 func (m *Map) encodingWith(name, value []byte, added bool) Encoding {
 	e := m.Encoding()
 	if !m.isSet {
-		if len(name) > maxListpackLength || len(value) > maxListpackLength || m.size > maxListpackHash {
+		if len(name) > MaxListpackLength || len(value) > MaxListpackLength || m.size > maxListpackHash {
 			e = Hashtable
 		}
 		return e
@@ -46,7 +46,7 @@ func (m *Map) encodingWith(name, value []byte, added bool) Encoding {
 			return Intset
 		}
 	}
-	if len(name) > maxListpackLength || m.size > maxListpackSet {
+	if len(name) > MaxListpackLength || m.size > maxListpackSet {
 		return Hashtable
 	}
 	return Listpack

@@ -24,9 +24,9 @@ func (m *Map) elementsStart() int {
 // element reads the packed element at an offset of the head, and returns the offset of the next one.
 func (m *Map) element(at int) (e element, end int) {
 	var ok bool
-	e.Name, at, ok = readText(m.head, at)
+	e.Name, at, ok = ReadText(m.head, at)
 	if ok && !m.isSet {
-		e.Value, at, ok = readText(m.head, at)
+		e.Value, at, ok = ReadText(m.head, at)
 	}
 	if ok && m.head[0]&flagTimes != 0 {
 		e.expireAt, at, ok = readTime(m.head, at)
@@ -55,8 +55,8 @@ func readTime(data []byte, at int) (time int64, end int, ok bool) {
 	return int64(n), at + size, size > 0
 }
 
-// readText reads a length and that many bytes at an offset, and returns where they end; ok is false if there are fewer.
-func readText(data []byte, at int) (text []byte, end int, ok bool) {
+// ReadText reads a length and that many bytes at an offset, and returns where they end; ok is false if there are fewer.
+func ReadText(data []byte, at int) (text []byte, end int, ok bool) {
 	n, size := binary.Uvarint(data[at:])
 	if size <= 0 || n > uint64(len(data)-at-size) {
 		return nil, 0, false
@@ -129,7 +129,7 @@ func (m *Map) pack() {
 	}
 	packed := append([]byte{m.head[0] &^ flagParts}, m.head[1:]...)
 	for _, e := range all {
-		m.deletePart(partName(e.Name), e.expireAt)
+		m.deletePart(PartName(e.Name), e.expireAt)
 		packed = m.appendElement(packed, e)
 	}
 	m.head, m.ownsHead, m.size = packed, true, len(all)

@@ -26,12 +26,12 @@ import (
 //	       | 0x80 | u64 when it is | name of the element's part |
 //	       +------+----------------+----------------------------+
 const (
-	hashBits, hashBytes = 31, 4
-	// maxShortName is the longest name that is stored in full in the part's name: engines keep the keys of parts in
+	HashBits, HashBytes = 31, 4
+	// MaxShortName is the longest name that is stored in full in the part's name: engines keep the keys of parts in
 	// their indexes.
-	maxShortName = 64
+	MaxShortName = 64
 	// longBegin is how many bytes of a long name precede its SHA-256: together they are longer than any short name.
-	longBegin = maxShortName + 1 - sha256.Size
+	longBegin = MaxShortName + 1 - sha256.Size
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -43,16 +43,18 @@ func hashOf(name []byte) uint32 {
 	h := crc32.Checksum(name, castagnoli)
 	h = (h ^ h>>16) * 0x85ebca6b
 	h = (h ^ h>>13) * 0xc2b2ae35
-	return (h ^ h>>16) >> (32 - hashBits)
+	return (h ^ h>>16) >> (32 - HashBits)
 }
 
-func partName(name []byte) []byte {
-	return appendPartName(make([]byte, 0, hashBytes+min(len(name), maxShortName+1)), name)
+// PartName returns the name of an element's part.
+func PartName(name []byte) []byte {
+	return AppendPartName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
 }
 
-func appendPartName(dst, name []byte) []byte {
+// AppendPartName appends a [PartName].
+func AppendPartName(dst, name []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, hashOf(name))
-	if len(name) <= maxShortName {
+	if len(name) <= MaxShortName {
 		return append(dst, name...)
 	}
 	digest := sha256.Sum256(name)
@@ -61,12 +63,12 @@ func appendPartName(dst, name []byte) []byte {
 
 // setPart writes the part of an element. before is the expiry time that the element had; 0 if none.
 func (m *Map) setPart(e *element, before int64) {
-	name := partName(e.Name)
+	name := PartName(e.Name)
 	var part []byte
 	if !m.isSet {
 		part = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(e.expireAt))
 	}
-	if len(e.Name) > maxShortName {
+	if len(e.Name) > MaxShortName {
 		part = appendText(part, e.Name)
 	}
 	m.store.SetPart(name, append(part, e.Value...))
@@ -93,7 +95,7 @@ func (m *Map) deletePart(name []byte, at int64) {
 
 // part returns the element with a name, if it has a part.
 func (m *Map) part(name []byte) (e element, found bool) {
-	part := partName(name)
+	part := PartName(name)
 	data, found := m.store.Part(part)
 	if !found {
 		return element{}, false
@@ -103,14 +105,14 @@ func (m *Map) part(name []byte) (e element, found bool) {
 
 // readPart decodes a part's name and value.
 func (m *Map) readPart(part, data []byte) (e element) {
-	at, ok := 0, len(part) >= hashBytes
+	at, ok := 0, len(part) >= HashBytes
 	if ok && !m.isSet {
 		e.expireAt, at, ok = readTime(data, 0)
 	}
-	if ok && len(part) > hashBytes+maxShortName {
-		e.Name, at, ok = readText(data, at)
+	if ok && len(part) > HashBytes+MaxShortName {
+		e.Name, at, ok = ReadText(data, at)
 	} else if ok {
-		e.Name = part[hashBytes:]
+		e.Name = part[HashBytes:]
 	}
 	if !ok {
 		m.store.Damaged("the part of an element is cut short")
@@ -122,10 +124,17 @@ func (m *Map) readPart(part, data []byte) (e element) {
 
 // ascend visits the parts from a hash on until visit returns false, also expired elements.
 func (m *Map) ascend(from uint32, visit func(hash uint32, e element) bool) {
-	m.store.Ascend(hashBound(from), hashBound(1<<hashBits), func(part, data []byte) bool {
+	m.store.Ascend(HashBound(from), HashBound(1<<HashBits), func(part, data []byte) bool {
 		e := m.readPart(part, data)
-		return len(part) >= hashBytes && visit(binary.BigEndian.Uint32(part), e)
+		return len(part) >= HashBytes && visit(binary.BigEndian.Uint32(part), e)
 	})
 }
 
-func hashBound(hash uint32) []byte { return binary.BigEndian.AppendUint32(nil, hash) }
+// HashBound returns the lowest part name with a hash.
+func HashBound(hash uint32) []byte { return binary.BigEndian.AppendUint32(nil, hash) }
+
+// OrderFirst is the first byte of part names in the sequence. No member's part begins with it.
+const OrderFirst = 1 << 7
+
+// Hashes is the number of different hashes.
+const Hashes = 1 << HashBits

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// maxScanBytes ends a page of a scan, however many elements are wanted.
-const maxScanBytes = 256 << 10
+// MaxScanBytes ends a page of a scan, however many elements are wanted.
+const MaxScanBytes = 256 << 10
 
 // Scan visits about count elements from a cursor on, and returns the cursor of the next page; 0 at the end. An element
 // that exists during the whole scan is visited at least once, even if others are added or deleted or the map is packed
@@ -21,12 +21,12 @@ func (m *Map) Scan(cursor uint64, count int, visit func(name, value []byte)) (ne
 		})
 		return 0
 	}
-	if cursor >= 1<<hashBits {
+	if cursor >= 1<<HashBits {
 		return 0
 	}
 	seen, size, last := 0, 0, uint32(0)
 	m.ascend(uint32(cursor), func(hash uint32, e element) bool {
-		if (seen >= count || size >= maxScanBytes) && hash != last {
+		if (seen >= count || size >= MaxScanBytes) && hash != last {
 			next = uint64(hash)
 			return false
 		}
@@ -66,9 +66,9 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 	}
 	// The range of hashes is divided into about as many windows as there are elements. A window with n elements is
 	// accepted n times as often as one with a single element, so that each element has the same chance.
-	shift := hashBits + 1 - min(bits.Len(uint(m.size)), hashBits)
+	shift := HashBits + 1 - min(bits.Len(uint(m.size)), HashBits)
 	for range maxWindows {
-		from := uint32(random()%(1<<hashBits)) >> shift << shift
+		from := uint32(random()%(1<<HashBits)) >> shift << shift
 		n := 0
 		m.ascend(from, func(hash uint32, e element) bool {
 			if hash>>shift != from>>shift || n == maxWindow {

@@ -13,7 +13,7 @@ func timePart(at int64, part []byte) []byte { return append(timeBound(at), part.
 
 func timeBound(at int64) []byte {
 	return binary.BigEndian.AppendUint64(
-		append(make([]byte, 0, 1+timeBytes+4+maxShortName+1), firstTimePart), uint64(at))
+		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), firstTimePart), uint64(at))
 }
 
 func (m *Map) isExpired(at int64) bool { return at != 0 && m.store.Expired(at) }

@@ -19,7 +19,7 @@ type Meter interface {
 // that exceeds it deletes a range of parts instead. That takes no time, but each range slows down the engine's reads
 // for a while.
 type Budget struct {
-	// Left is in bytes, with partCost for each part.
+	// Left is in bytes, with PartCost for each part.
 	Left int
 }
 
@@ -27,30 +27,31 @@ const (
 	// RemovalBudget is the initial [Budget]: about 230,000 short elements of a list, or half as many of a sorted set.
 	RemovalBudget = 24 << 20
 
-	// partCost is how many bytes take as long to write as another part.
-	partCost = 64
-	// smallRemoval is the cost up to which elements are always removed one by one.
-	smallRemoval = 64 << 10
+	// PartCost is how many bytes take as long to write as another part.
+	PartCost = 64
+	// SmallRemoval is the cost up to which elements are always removed one by one.
+	SmallRemoval = 64 << 10
 	// unlimited is more than any command may read.
 	unlimited = 1 << 40
 )
 
-// available returns what the next removal may cost.
-func (b *Budget) available() int {
+// Available returns what the next removal may cost.
+func (b *Budget) Available() int {
 	if b == nil {
 		return unlimited
 	}
-	return max(b.Left, smallRemoval)
+	return max(b.Left, SmallRemoval)
 }
 
-func (b *Budget) spend(cost int) {
+// Spend subtracts a cost. A nil budget is unlimited.
+func (b *Budget) Spend(cost int) {
 	if b != nil {
 		b.Left -= cost
 	}
 }
 
-// cheaperToRewrite reports whether writing the parts that are kept makes a smaller log entry than deleting the others.
-func cheaperToRewrite(kept, keptBytes, deleted, deletedBytes int) bool {
+// CheaperToRewrite reports whether writing the parts that are kept makes a smaller log entry than deleting the others.
+func CheaperToRewrite(kept, keptBytes, deleted, deletedBytes int) bool {
 	const overhead = 28 // the rest of an engine key, and the lengths
 	return kept*overhead+keptBytes < deleted*overhead+deletedBytes
 }

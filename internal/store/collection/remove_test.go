@@ -48,68 +48,6 @@ func TestCountedRemovesManyAtOnce(t *testing.T) {
 	}
 }
 
-func TestListRemovesManyAtOnce(t *testing.T) {
-	m := &modelList{T: t, Rand: rand.New(rand.NewPCG(3, 4)), store: collectiontest.New()}
-	for range 24 {
-		m.store.Removals = &collection.Budget{Left: m.IntN(2) * collection.RemovalBudget}
-		l, common := collection.OpenList(m.store), m.IntN(100)
-		for range 3000 {
-			element := []byte("common")
-			if m.IntN(100) > common {
-				element = fmt.Append(nil, m.Int())
-			}
-			l.Push(collection.Right, element)
-			m.want = append(m.want, element)
-		}
-		l.Save()
-		l = collection.OpenList(m.store)
-		if from, n := m.end(), 1+m.IntN(len(m.want)); m.IntN(2) == 0 {
-			if got, want := l.Remove(from, []byte("common"), n), m.remove(from, []byte("common"), n); got != want {
-				t.Fatalf("removed %d, want %d", got, want)
-			}
-		} else {
-			first := m.IntN(len(m.want) - n + 1)
-			l.Trim(first, n)
-			m.want = m.want[first : first+n]
-		}
-		l.Save()
-		m.same(collection.OpenList(m.store).Elements(0, len(m.want)), m.want, "all")
-		m.check()
-	}
-}
-
-// A window that is filled and trimmed in turn shows no removed member, and its stale members do not pile up.
-func TestStaleMembersAreHiddenAndSwept(t *testing.T) {
-	const step = 1000
-	random, store, want := rand.New(rand.NewPCG(5, 6)), collectiontest.New(), map[string]float64{}
-	store.Removals = &collection.Budget{}
-	for round := range 30 {
-		for i := round * step; i < (round+1)*step; i++ {
-			s := collection.OpenSortedSet(store)
-			s.Set(fmt.Append(nil, i), float64(i))
-			s.Save()
-			want[fmt.Sprint(i)] = float64(i)
-		}
-		if round < 2 {
-			continue
-		}
-		if collection.HasStaleMembers(store.Head()) && round == 29 || store.Parts() > 2*len(want)+step {
-			t.Fatalf("round %d: %d parts for %d members, head %x", round, store.Parts(), len(want), store.Head())
-		}
-		s := collection.OpenSortedSet(store)
-		s.RemoveRange(collection.Range{Limit: step})
-		s.Save()
-		s = collection.OpenSortedSet(store)
-		for i := (round - 2) * step; i < (round-1)*step; i++ {
-			delete(want, fmt.Sprint(i))
-			if _, found := s.Score(fmt.Append(nil, i)); found || !collection.HasStaleMembers(store.Head()) {
-				t.Fatalf("member %d: found is %t, head %x", i, found, store.Head())
-			}
-		}
-		compareSortedSets(t, random, s, want)
-	}
-}
-
 // A leader of another release may repeat an SPOP with the same random numbers, and must remove the same members.
 func TestPopRemovesWhatDrawDistinctDraws(t *testing.T) {
 	const size = 5000

@@ -51,8 +51,8 @@ type Store interface {
 	Damaged(what string)
 }
 
-// headOf returns the head. Every collection that has elements has one.
-func headOf(s Store) []byte {
+// HeadOf returns the head. Every collection that has elements has one.
+func HeadOf(s Store) []byte {
 	head := s.Head()
 	if len(head) == 0 && s.Size() > 0 {
 		s.Damaged("its head is missing")
@@ -60,6 +60,6 @@ func headOf(s Store) []byte {
 	return head
 }
 
-// maxExpected is for how many elements memory is allocated before they are read: the stored number of elements may be
+// MaxExpected is for how many elements memory is allocated before they are read: the stored number of elements may be
 // damaged.
-const maxExpected = 1 << 16
+const MaxExpected = 1 << 16

@@ -38,7 +38,7 @@ func (op *Operation) declaredFlags() ScriptFlags {
 
 // ScriptFlags are what a script or function has declared. A script without a shebang declares nothing.
 type ScriptFlags struct {
-	// ReadOnly is the flag no-writes, and mayWrite its absence from a function or shebang.
+	// ReadOnly is the flag no-writes, and MayWrite its absence from a function or shebang.
 	ReadOnly, MayWrite bool
 	AllowOOM           bool
 }

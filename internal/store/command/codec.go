@@ -171,6 +171,7 @@ func takeCount(data []byte) (n int, rest []byte, ok bool) {
 	return int(u), rest, true
 }
 
+// TakeUvarint reads a number from the front of data.
 func TakeUvarint(data []byte) (n uint64, rest []byte, ok bool) {
 	if len(data) > 0 && data[0] < 0x80 { // nearly always
 		return uint64(data[0]), data[1:], true
@@ -190,6 +191,7 @@ func takeVarint(data []byte) (n int64, rest []byte, ok bool) {
 	return n, data[size:], true
 }
 
+// Malformed returns an error that wraps [ErrMalformed].
 func Malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)
 }
@@ -202,6 +204,7 @@ type Decoder struct {
 	Failed bool
 }
 
+// Number takes a uvarint of at most limit.
 func (d *Decoder) Number(limit uint64) uint64 {
 	n, rest, ok := TakeUvarint(d.Data)
 	if !ok || n > limit {
@@ -212,6 +215,7 @@ func (d *Decoder) Number(limit uint64) uint64 {
 	return n
 }
 
+// Bytes takes a length of at most limit, and that many bytes.
 func (d *Decoder) Bytes(limit int) []byte {
 	b, rest, ok := TakeBytes(d.Data, limit)
 	d.Data, d.Failed = rest, d.Failed || !ok

@@ -3,7 +3,6 @@ package command_test
 import (
 	"bytes"
 	"errors"
-	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -15,15 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
-
-func list(items ...string) [][]byte {
-	var out [][]byte
-	for _, s := range items {
-		out = append(out, []byte(s))
-	}
-	return out
-}
 
 // withOnce returns the operation with a request id.
 func withOnce(op command.Operation, id string, retention time.Duration) command.Operation {
@@ -34,7 +26,7 @@ func withOnce(op command.Operation, id string, retention time.Duration) command.
 // operations has those that nodes send each other beside clients' commands, and the extremes.
 func operations() []command.Operation {
 	all := withoutParts()
-	for _, p := range parts() {
+	for _, p := range commandtest.Parts() {
 		all = append(all, p.Operation())
 	}
 	return append(all, txn.StepOf(txn.ID{Node: 1, Number: 2}, 3, txn.StepAsk))
@@ -45,12 +37,12 @@ func withoutParts() []command.Operation {
 	inDatabase := command.New("get", []byte("k"))
 	inDatabase.DB, inDatabase.Untraced = 15, true
 	return []command.Operation{
-		command.New("get", list("k")...),
-		command.New("mget", list("a", "", "a")...),
-		command.New("set", list("", "", "xx", "GET")...),
-		command.New("mset", list("k", "v", "l", strings.Repeat("w", 70_000))...),
-		command.New("incrby", list("n", "-9223372036854775808")...),
-		command.New("append", list(strings.Repeat("k", katakv.MaxKeyBytes), "v")...),
+		command.New("get", commandtest.List("k")...),
+		command.New("mget", commandtest.List("a", "", "a")...),
+		command.New("set", commandtest.List("", "", "xx", "GET")...),
+		command.New("mset", commandtest.List("k", "v", "l", strings.Repeat("w", 70_000))...),
+		command.New("incrby", commandtest.List("n", "-9223372036854775808")...),
+		command.New("append", commandtest.List(strings.Repeat("k", katakv.MaxKeyBytes), "v")...),
 		inDatabase,
 		keyspace.CountKeys(katakv.SlotCount - 1),
 		kata.GetRecord([]byte("k"), katakv.MaxFeatureLevel),
@@ -63,45 +55,8 @@ func withoutParts() []command.Operation {
 		internode.AskAudit(7),
 		internode.AskAuditReport(7),
 		withOnce(command.New("incr", []byte("n")), "a", time.Minute),
-		withOnce(command.New("mset", list("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
+		withOnce(command.New("mset", commandtest.List("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
 	}
-}
-
-func replies() []command.Reply {
-	return []command.Reply{
-		{},
-		command.OKReply(),
-		command.IntReply(math.MinInt64),
-		command.BulkReply([]byte{}),
-		command.BulkReply([]byte("value")),
-		command.StatusReply("string"),
-		command.RevisionReply(0),
-		{Kind: command.ReplyArray, Array: []command.Reply{}},
-		{Kind: command.ReplyArray, Array: []command.Reply{
-			{},
-			command.IntReply(7),
-			{Kind: command.ReplyArray, Array: []command.Reply{command.BulkReply([]byte("deep"))}},
-		}},
-		command.ErrorReply(&katakv.Error{Code: katakv.CodeMoved, Message: "ask there", Slot: 16383, Leader: 1 << 60}),
-		{Kind: command.ReplyMap, Array: []command.Reply{command.BulkReply([]byte("len")), command.IntReply(7)}},
-		{Kind: command.ReplySet, Array: []command.Reply{command.BulkReply([]byte("a"))}},
-		{Kind: command.ReplyPairs, Array: []command.Reply{command.BulkReply([]byte("a")), command.IntReply(7)}},
-		{Kind: command.ReplyNilArray},
-		{Kind: command.ReplyDouble, Bulk: []byte("1.5")},
-		command.ErrorReply(&katakv.Error{}),
-		recordReply(katakv.MaxRevision, "v"),
-		kata.Change{Applied: true, Revision: 7}.Reply(),
-		(&internode.Page{Next: katakv.SlotCount, Start: []byte{}, Records: []kata.Record{{Key: []byte("k"), Revision: 1, Value: []byte{}}}}).Reply(),
-	}
-}
-
-// recordReply is what KATA GET answers.
-func recordReply(revision katakv.Revision, value string) command.Reply {
-	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{command.RevisionReply(revision), command.BulkReply([]byte(value))}}
-}
-
-func sameOperation(a, b *command.Operation) bool {
-	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) && reflect.DeepEqual(a.Once, b.Once) && a.Untraced == b.Untraced
 }
 
 func TestOperationRoundTrip(t *testing.T) {
@@ -118,7 +73,7 @@ func TestOperationRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("operation %d: %v", i, err)
 		}
-		if !sameOperation(&got, &want) {
+		if !commandtest.SameOperation(&got, &want) {
 			t.Fatalf("operation %d: got %+v, want %+v", i, got, want)
 		}
 		rest = after
@@ -140,34 +95,29 @@ func TestOperationCutShort(t *testing.T) {
 	}
 }
 
-// encoded is the binary form of a command that need not be right.
-func encoded(args ...string) []byte {
-	return command.AppendOperation(nil, &command.Operation{Args: list(args...)})
-}
-
 func TestOperationMalformed(t *testing.T) {
 	huge := []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}
 	cases := []struct {
 		name string
 		data []byte
 	}{
-		{"unknown command", encoded("nonsense", "k")},
-		{"unknown database", append([]byte{20}, encoded("get", "k")[1:]...)},
-		{"nothing", encoded()},
-		{"get without key", encoded("get")},
-		{"set without value", encoded("set", "k")},
-		{"unpaired mset", encoded("mset", "k", "v", "l")},
-		{"unknown option", encoded("set", "k", "v", "what")},
-		{"no revision", encoded("kata", "set", "k", "v", "if", "0")},
-		{"no command on data", encoded("ping")},
-		{"refused command", encoded("cluster", "meet", "h", "1")},
-		{"command behind another", encoded("kata", "once", "id", "incr", "n")},
-		{"page without start", encoded("page", "7", "p")},
-		{"slot out of range", encoded("page", "16384", "p", "s")},
-		{"no shard", encoded("shardstatus", "-1")},
+		{"unknown command", commandtest.Encoded("nonsense", "k")},
+		{"unknown database", append([]byte{20}, commandtest.Encoded("get", "k")[1:]...)},
+		{"nothing", commandtest.Encoded()},
+		{"get without key", commandtest.Encoded("get")},
+		{"set without value", commandtest.Encoded("set", "k")},
+		{"unpaired mset", commandtest.Encoded("mset", "k", "v", "l")},
+		{"unknown option", commandtest.Encoded("set", "k", "v", "what")},
+		{"no revision", commandtest.Encoded("kata", "set", "k", "v", "if", "0")},
+		{"no command on data", commandtest.Encoded("ping")},
+		{"refused command", commandtest.Encoded("cluster", "meet", "h", "1")},
+		{"command behind another", commandtest.Encoded("kata", "once", "id", "incr", "n")},
+		{"page without start", commandtest.Encoded("page", "7", "p")},
+		{"slot out of range", commandtest.Encoded("page", "16384", "p", "s")},
+		{"no shard", commandtest.Encoded("shardstatus", "-1")},
 		{"many arguments", append([]byte{0}, huge...)},
 		{"long argument", append([]byte{0, 1}, huge...)},
-		{"key over the limit", encoded("get", strings.Repeat("k", katakv.MaxKeyBytes+1))},
+		{"key over the limit", commandtest.Encoded("get", strings.Repeat("k", katakv.MaxKeyBytes+1))},
 	}
 	for _, c := range cases {
 		if op, _, err := command.DecodeOperation(c.data); !errors.Is(err, command.ErrMalformed) {
@@ -178,11 +128,11 @@ func TestOperationMalformed(t *testing.T) {
 
 func TestReplyRoundTrip(t *testing.T) {
 	var all []byte
-	for _, r := range replies() {
+	for _, r := range commandtest.Replies() {
 		all = command.AppendReply(all, &r)
 	}
 	rest := all
-	for i, want := range replies() {
+	for i, want := range commandtest.Replies() {
 		got, after, err := command.DecodeReply(rest)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("reply %d: got %+v, %v; want %+v", i, got, err, want)
@@ -241,14 +191,14 @@ func FuzzDecodeOperation(f *testing.F) {
 			t.Fatalf("decoded what does not check: %v", err)
 		}
 		again, left, err := command.DecodeOperation(command.AppendOperation(nil, &op))
-		if err != nil || len(left) != 0 || !sameOperation(&again, &op) || len(rest) >= len(data) {
+		if err != nil || len(left) != 0 || !commandtest.SameOperation(&again, &op) || len(rest) >= len(data) {
 			t.Fatalf("got %+v, %d left, %v; want %+v", again, len(left), err, op)
 		}
 	})
 }
 
 func FuzzDecodeReply(f *testing.F) {
-	for _, r := range replies() {
+	for _, r := range commandtest.Replies() {
 		f.Add(command.AppendReply(nil, &r))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

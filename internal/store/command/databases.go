@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoDatabase is the error for a database number that does not exist.
-var ErrNoDatabase = katakv.Errorf(katakv.CodeInvalid, "DB index is out of range")
+var ErrNoDatabase = syntax.Invalidf("DB index is out of range")
 
 // ParseDatabase parses the number of a database as clients use it. It does not check whether the database exists; see
 // [DatabaseExists].
@@ -19,7 +19,7 @@ func ParseDatabase(text []byte) (int64, *katakv.Error) {
 	case !ok:
 		return 0, syntax.ErrNotInteger
 	case n < math.MinInt32 || n > math.MaxInt32:
-		return 0, katakv.Errorf(katakv.CodeInvalid, "value is out of range, value must between %d and %d",
+		return 0, syntax.Invalidf("value is out of range, value must between %d and %d",
 			math.MinInt32, math.MaxInt32)
 	}
 	return n, nil

@@ -2,6 +2,7 @@ package command_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,10 +24,11 @@ func TestDocumentation(t *testing.T) {
 // documentation is one table of commands for each group, in Markdown.
 func documentation() string {
 	var b strings.Builder
-	for _, g := range []struct {
+	type section struct {
 		group command.Group
 		title string
-	}{
+	}
+	sections := []section{
 		{command.GroupString, "Strings"},
 		{command.GroupBitmap, "Bitmaps"},
 		{command.GroupHyperLogLog, "HyperLogLogs"},
@@ -44,7 +46,18 @@ func documentation() string {
 		{command.GroupServer, "Server"},
 		{command.GroupCluster, "Cluster"},
 		{command.GroupKata, "KataKV extensions"},
-	} {
+	}
+	at := func(g command.Group) int {
+		return slices.IndexFunc(sections, func(s section) bool { return s.group == g })
+	}
+	for d := range command.DataTypes {
+		for _, f := range d.Commands {
+			if at(f.Group) < 0 {
+				sections = slices.Insert(sections, at(command.GroupKeyspace), section{f.Group, strings.ToUpper(string(f.Group))})
+			}
+		}
+	}
+	for _, g := range sections {
 		fmt.Fprintf(&b, "\n## %s\n\n| Command | Description | Complexity |\n| --- | --- | --- |\n", g.title)
 		for _, s := range command.All() {
 			if s.Group != g.group || s.Refusal != "" {

@@ -17,7 +17,7 @@ var (
 )
 
 // ErrLacksSlots refuses an operation that needs keys outside its [Reach].
-var ErrLacksSlots = katakv.Errorf(katakv.CodeInvalid,
+var ErrLacksSlots = syntax.Invalidf(
 	"%s: name its keys in KEYS and give them one hash tag, or SELECT a database other than 0", scriptSlotsText)
 
 const scriptSlotsText = "Script attempted to access keys that do not hash to the same slot"

@@ -4,6 +4,7 @@ import "github.com/katakv/katakv/internal/base/keyevent"
 
 // Functions that several commands use to report keyspace events through [Tx]'s Event. The events have Redis's names.
 
+// NotifyDeleted reports that a key was deleted.
 func NotifyDeleted(tx Tx, key []byte) { tx.Event(keyevent.Generic, "del", key) }
 
 // NotifySet reports that a string was set, and that its expiry was if expires is true. If expireAt has passed, the key

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
 // rows returns all commands and subcommands that shards execute.
@@ -103,10 +104,10 @@ var sources = map[string]string{
 }
 
 // draw returns a random operation of a command, or none if its arguments are refused.
-func draw(r *rand.Rand, s *store, spec *command.Spec) (op command.Operation, ok bool) {
+func draw(r *rand.Rand, s *commandtest.Store, spec *command.Spec) (op command.Operation, ok bool) {
 	home := string(spec.Group) // mostly of one type
 	keys := []string{"k", "l", "", "\x00", home, home}
-	args := list(strings.Split(spec.FullName(), "|")...)
+	args := commandtest.List(strings.Split(spec.FullName(), "|")...)
 	for len(args) < max(spec.Arity, -spec.Arity) {
 		args = append(args, []byte(words[r.IntN(len(words))]))
 	}
@@ -116,13 +117,13 @@ func draw(r *rand.Rand, s *store, spec *command.Spec) (op command.Operation, ok 
 		for range r.IntN(4) {
 			word := more[r.IntN(len(more))]
 			if word == "revision" {
-				word = s.records["k"].Revision.String()
+				word = s.Records["k"].Revision.String()
 			}
 			args = append(args, []byte(word))
 		}
 	}
 	if lines := examples[spec.FullName()]; lines != nil {
-		args = append(args[:max(spec.FirstKey, spec.CountAt)+1], split(lines[r.IntN(len(lines))])...)
+		args = append(args[:max(spec.FirstKey, spec.CountAt)+1], commandtest.Split(lines[r.IntN(len(lines))])...)
 	}
 	if spec.CountAt > 0 {
 		n := 1 + r.IntN(2)
@@ -151,9 +152,9 @@ func TestCommandsKeepTheContract(t *testing.T) {
 	r, all := rand.New(rand.NewPCG(require.Seed(t), 0)), rows()
 	wrote, answered := map[*command.Spec]bool{}, map[*command.Spec]bool{}
 	// Each group has a store, in which keys mostly hold what its commands need.
-	stores := map[command.Group]*store{}
+	stores := map[command.Group]*commandtest.Store{}
 	for _, spec := range all {
-		stores[spec.Group] = newStore(t)
+		stores[spec.Group] = commandtest.NewStore(t)
 	}
 	for range 2000 {
 		for _, spec := range all {
@@ -165,9 +166,9 @@ func TestCommandsKeepTheContract(t *testing.T) {
 			if !ok {
 				continue
 			}
-			before := s.clone()
-			reply := s.execute(&op)
-			wrote[spec] = wrote[spec] || s.written > 0
+			before := s.Clone()
+			reply := s.Run(&op)
+			wrote[spec] = wrote[spec] || s.Written > 0
 			answered[spec] = answered[spec] || reply.Kind != command.ReplyError
 			if spec.Join != command.JoinNone {
 				checkParts(t, before, s, &op, &reply)
@@ -187,19 +188,19 @@ func TestCommandsKeepTheContract(t *testing.T) {
 
 // TestCommandsBearRefusals executes random commands that are refused as soon as they read: they go on without what they asked for.
 func TestCommandsBearRefusals(t *testing.T) {
-	r, s := rand.New(rand.NewPCG(require.Seed(t), 0)), newStore(t)
+	r, s := rand.New(rand.NewPCG(require.Seed(t), 0)), commandtest.NewStore(t)
 	for range 500 {
 		for _, spec := range rows() {
 			if op, ok := draw(r, s, spec); ok {
-				s.refuses = r.IntN(2) == 0
-				s.execute(&op)
+				s.Refuses = r.IntN(2) == 0
+				s.Run(&op)
 			}
 		}
 	}
 }
 
 // checkParts checks that an operation on each key alone does what the whole one did, as when each lies in a shard of its own.
-func checkParts(t *testing.T, before, after *store, op *command.Operation, whole *command.Reply) {
+func checkParts(t *testing.T, before, after *commandtest.Store, op *command.Operation, whole *command.Reply) {
 	t.Helper()
 	if whole.Kind == command.ReplyError {
 		return
@@ -207,7 +208,7 @@ func checkParts(t *testing.T, before, after *store, op *command.Operation, whole
 	joined := command.Reply{Kind: whole.Kind}
 	for i := range op.NumKeys() {
 		part := op.Part([]int{i})
-		reply := before.execute(&part)
+		reply := before.Run(&part)
 		switch op.Spec.Join {
 		case command.JoinSum:
 			joined.Int += reply.Int
@@ -216,17 +217,17 @@ func checkParts(t *testing.T, before, after *store, op *command.Operation, whole
 		}
 	}
 	if !reflect.DeepEqual(&joined, whole) {
-		t.Fatalf("%q: the parts answer %s, the whole %s", op.Args, show(&joined), show(whole))
+		t.Fatalf("%q: the parts answer %s, the whole %s", op.Args, commandtest.Show(&joined), commandtest.Show(whole))
 	}
-	if !maps.EqualFunc(before.records, after.records, func(a, b kata.Record) bool { return slices.Equal(a.Value, b.Value) }) {
-		t.Fatalf("%q: the parts leave %v, the whole %v", op.Args, before.records, after.records)
+	if !maps.EqualFunc(before.Records, after.Records, func(a, b kata.Record) bool { return slices.Equal(a.Value, b.Value) }) {
+		t.Fatalf("%q: the parts leave %v, the whole %v", op.Args, before.Records, after.Records)
 	}
 }
 
 // TestCommands calls commands one after the other. What Redis has too is compared with it in test/e2e.
 func TestCommands(t *testing.T) {
-	long := strings.Repeat("x", maxStoredBytes)
-	s := newStore(t)
+	long := strings.Repeat("x", commandtest.MaxStoredBytes)
+	s := commandtest.NewStore(t)
 	for _, tt := range []struct{ line, want string }{
 		{"SET k v NX GET", "nil"},
 		{"SET k w NX GET", `"v"`},
@@ -367,12 +368,12 @@ func TestCommands(t *testing.T) {
 		{"SCAN 0 TYPE hash", `["0" []]`},
 		{"SCAN 4294967296", `["0" []]`}, // behind the last cursor of a slot
 	} {
-		op, err := command.Parse(split(tt.line))
+		op, err := command.Parse(commandtest.Split(tt.line))
 		if err != nil {
 			t.Fatalf("%q: %v", tt.line, err)
 		}
-		if reply := s.execute(&op); show(&reply) != tt.want {
-			t.Errorf("%.100q: got %s, want %s", tt.line, show(&reply), tt.want)
+		if reply := s.Run(&op); commandtest.Show(&reply) != tt.want {
+			t.Errorf("%.100q: got %s, want %s", tt.line, commandtest.Show(&reply), tt.want)
 		}
 	}
 }

@@ -18,6 +18,15 @@ type Family struct {
 	// FeatureLevel is the lowest level of the commands for clients.
 	FeatureLevel katakv.FeatureLevel
 
+	// These optional fields list commands of the package, separated by spaces, under what holds for them.
+
+	// KeyAccess has the flags of Redis's key specifications, from which ACL permissions follow; see keyAccess.
+	KeyAccess map[string]string
+	// Tips has the tips of COMMAND INFO, and Evidence the replies that prove a change; see [Operation.Modified].
+	Tips, Evidence map[string]string
+	// ReturnValues has the writes that may reply with stored values; see [Operation.ReturnsValues].
+	ReturnValues string
+
 	public, internal []*Spec
 }
 
@@ -47,8 +56,11 @@ func (f *Family) Add(specs ...*Spec) struct{} {
 // AddInternal adds commands that only nodes send, to each other. Their rows get no defaults.
 func (f *Family) AddInternal(specs ...*Spec) struct{} { return addRows(&f.internal, specs) }
 
+// rowsAdded counts the rows of all families, so that Install notices a family that is not listed.
+var rowsAdded int
+
 func addRows(rows *[]*Spec, specs []*Spec) struct{} {
 	invariant.Check(table == nil, "command %s comes too late: list its family in package catalog", specs[0].Name)
-	*rows = append(*rows, specs...)
+	*rows, rowsAdded = append(*rows, specs...), rowsAdded+len(specs)
 	return struct{}{}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
 // FuzzResolve takes any arguments for a command. What parses has the keys that the table says, comes back from another node
@@ -46,11 +47,11 @@ func FuzzResolve(f *testing.F) {
 			}
 		}
 		again, rest, err := command.DecodeOperation(command.AppendOperation(nil, &op))
-		if err != nil || len(rest) > 0 || !sameOperation(&again, &op) {
+		if err != nil || len(rest) > 0 || !commandtest.SameOperation(&again, &op) {
 			t.Fatalf("got %+v, %d bytes left, %v; want %+v", again, len(rest), err, op)
 		}
-		s := newStore(t)
-		s.records["k"] = kata.Record{Revision: 1, Value: []byte("12")}
-		s.execute(&op)
+		s := commandtest.NewStore(t)
+		s.Records["k"] = kata.Record{Revision: 1, Value: []byte("12")}
+		s.Run(&op)
 	})
 }

@@ -107,6 +107,7 @@ func FlagReply(yes bool) Reply {
 	return IntReply(0)
 }
 
+// DoubleReply returns a floating-point number.
 func DoubleReply(score float64) Reply {
 	return Reply{Kind: ReplyDouble, Bulk: syntax.FormatScore(score)}
 }
@@ -119,6 +120,7 @@ func ReplyUnless(err *katakv.Error, reply Reply) Reply {
 	return reply
 }
 
+// Revision decodes a [RevisionReply]. Errors wrap [ErrMalformed].
 func (r *Reply) Revision() (katakv.Revision, error) {
 	if r.Kind != ReplyRevision || r.Int < 0 || r.Int > int64(katakv.MaxRevision) {
 		return 0, Malformed("reply of kind %d is no revision", r.Kind)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Once is the request id of a write, with which a retry is safe: the shard stores the id and the reply for some time,
@@ -70,7 +71,7 @@ func checkOnce(op *Operation) error {
 // NewOnce returns a request id with the given bytes, which it keeps.
 func NewOnce(id []byte) (*Once, *katakv.Error) {
 	if len(id) == 0 || len(id) > katakv.MaxRequestIDBytes {
-		return nil, katakv.Errorf(katakv.CodeInvalid, "request id of %d bytes: it must have 1 to %d",
+		return nil, syntax.Invalidf("request id of %d bytes: it must have 1 to %d",
 			len(id), katakv.MaxRequestIDBytes)
 	}
 	return &Once{ID: id}, nil

@@ -47,7 +47,7 @@ type Spec struct {
 	Complexity string
 	// Exec executes the command on a shard's state. args is the whole command. The result must depend only on tx and
 	// args. It is nil if the server answers the command without a shard.
-	Exec func(tx Tx, args [][]byte) Reply
+	Exec Func
 	// Options returns an error for arguments that are wrong whatever the state of the shard; nil if every argument is
 	// valid.
 	Options func(args [][]byte) *katakv.Error
@@ -98,6 +98,9 @@ type Spec struct {
 	// traceless is the opposite of LeavesTraces.
 	traceless bool
 }
+
+// Func is the code of a command; see [Spec.Exec].
+type Func = func(tx Tx, args [][]byte) Reply
 
 // Join says how the replies of the parts of an operation are combined.
 type Join uint8
@@ -182,7 +185,7 @@ func (s *Spec) AllowedInTransaction() bool {
 func (s *Spec) asksLeader() bool { return s.Flags.Has(SpecAsksLeader) }
 
 func (s *Spec) wrongArity() *katakv.Error {
-	return katakv.Errorf(katakv.CodeInvalid, "wrong number of arguments for '%s' command", s.FullName())
+	return syntax.Invalidf("wrong number of arguments for '%s' command", s.FullName())
 }
 
 func (s *Spec) refused() *katakv.Error {
@@ -193,11 +196,23 @@ func (s *Spec) refused() *katakv.Error {
 	return katakv.Errorf(katakv.CodeUnsupported, "%s is not supported: %s", name, s.Refusal)
 }
 
-func HelpSpec(group Group) *Spec {
+// HelpSpec returns the row of the subcommand HELP.
+func HelpSpec(since string) *Spec {
+	return ServerSpec("help", 2, SpecLoading|SpecStale, "", since, "O(1)", "Lists the subcommands")
+}
+
+// ServerSpec returns the row of a command without keys that the server answers without a shard.
+func ServerSpec(name string, arity int, flags SpecFlags, syntax, since, complexity, summary string) *Spec {
 	return &Spec{
-		Name: "help", Arity: 2, Flags: SpecLoading | SpecStale, Group: group,
-		Since: "5.0.0", Complexity: "O(1)", Summary: "Lists the subcommands",
+		Name: name, Arity: arity, Flags: flags, Syntax: syntax, Since: since, Complexity: complexity, Summary: summary,
 	}
+}
+
+// ContainerSpec returns the row of a command that only groups subcommands.
+func ContainerSpec(name string, flags SpecFlags, since, summary string, subcommands ...*Spec) *Spec {
+	s := ServerSpec(name, -2, flags, "subcommand [argument ...]", since, "depends on the subcommand", summary)
+	s.Subcommands = subcommands
+	return s
 }
 
 // LevelIf returns the level of a feature if it is used, and otherwise zero.

@@ -4,33 +4,15 @@ import "strings"
 
 // keyAccess says, with the flags of Redis's key specifications, what a command does with its keys. Flags after a
 // semicolon apply to all keys but the first. Commands that are not listed have "RW access update" if they write, and
-// "RO access" otherwise. They stand here rather than in the rows because many rows are made by one function for several
-// commands.
+// "RO access" otherwise. Data types add theirs through [Family].
 var keyAccess = ByCommand(map[string]string{
-	"RO": "zcard llen hexists hlen hstrlen scard sismember xlen exists memory|usage " +
-		"object|encoding object|freq object|idletime object|refcount strlen touch type watch",
-	"RM delete": "del delifeq unlink",
-	"OW update": "mset msetex psetex restore restore-asking setex kata|set",
-	"OW insert": "msetnx setnx",
-	"RW insert": "append hsetnx pfadd sadd linsert lpush lpushx rpush rpushx " +
-		"xgroup|create xgroup|createconsumer",
-	"RW delete": "zrem zremrangebylex zremrangebyrank zremrangebyscore hdel lrem ltrim srem " +
-		"xautoclaim xdel xdelex xtrim xgroup|destroy xgroup|delconsumer",
-	"RW delete variable_flags":   "delex",
-	"RW access delete;RW insert": "lmove rpoplpush blmove brpoplpush smove",
-	"RW update": "zadd geoadd hmset hset hsetex hexpire hexpireat hpexpire hpexpireat " +
-		"hpersist lset expire expireat persist pexpire pexpireat setrange xack xadd xclaim xsetid xgroup|setid " +
-		"xcfgset xidmprecord xnack",
-	"RO access":        "xreadgroup",
-	"RW update delete": "xackdel",
-	"RW access":        "pfcount",
-	"RW access delete": "zpopmin zpopmax zmpop getdel hgetdel kata|del lpop rpop lmpop blpop " +
-		"brpop blmpop bzpopmin bzpopmax bzmpop spop migrate",
-	"RW access update variable_flags": "bitfield set",
-	"RW access insert;RO access":      "pfmerge",
-	"OW update;RO access": "zrangestore zinterstore zunionstore zdiffstore sunionstore sdiffstore " +
-		"sinterstore bitop geosearchstore",
-	"RO access;OW update":        "copy sort georadius georadiusbymember",
+	"RO": "exists memory|usage object|encoding " +
+		"object|freq object|idletime object|refcount touch type watch",
+	"RM delete":                  "del unlink",
+	"OW update":                  "restore restore-asking kata|set",
+	"RW update":                  "expire expireat persist pexpire pexpireat",
+	"RW access delete":           "kata|del migrate",
+	"RO access;OW update":        "copy sort",
 	"RW access delete;OW update": "rename",
 	"RW access delete;OW insert": "renamenx",
 })
@@ -105,9 +87,7 @@ func addKeyNeeds(specs []*Spec) {
 
 // valueReturning has the commands that write and may reply with what clients have stored. SET does with the option GET.
 var valueReturning = ByCommand(map[string]string{
-	"values": "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin georadius georadiusbymember getdel " +
-		"getex getset hgetdel hgetex lmove lmpop lpop rpop rpoplpush sort spop xautoclaim xclaim xreadgroup zmpop " +
-		"zpopmax zpopmin",
+	"values": "sort",
 })
 
 // ReturnsValues reports whether the reply may hold what clients have stored, and so may be large.

@@ -2,14 +2,8 @@ package command
 
 // writeEvidence says which reply to a command proves that it has modified its key.
 var writeEvidence = ByCommand(map[string]string{
-	"success": "append decr decrby getset hincrby hincrbyfloat hmset hset incr incrby incrbyfloat lpush lset mset " +
-		"psetex rpush setex zincrby",
-	"ok": "set",
-	"positive": "expire expireat hdel hsetnx linsert lpushx lrem persist pexpire pexpireat pfadd rpushx sadd " +
-		"sdiffstore setnx sinterstore srem sunionstore xdel xtrim zadd zdiffstore zinterstore zrangestore zrem " +
-		"zremrangebylex zremrangebyrank zremrangebyscore zunionstore",
-	"count":   "del unlink",
-	"element": "getdel lpop rpop spop xadd zpopmax zpopmin",
+	"positive": "expire expireat persist pexpire pexpireat",
+	"count":    "del unlink",
 })
 
 // Modified reports whether a reply proves that the operation has modified its i-th key. If it returns false, the key

@@ -87,13 +87,13 @@ func (s *Spec) InfoFlags() (flags []string) {
 // outputTips mark the commands whose replies may differ for the same data.
 var outputTips = ByCommand(map[string]string{
 	"nondeterministic_output": "client|info client|list cluster|count-failure-reports cluster|getkeysinslot " +
-		"cluster|info cluster|links cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves " +
-		"cluster|slot-stats cluster|slots dump function|stats hotkeys|get hpttl hrandfield hscan httl info lastsave " +
+		"cluster|info cluster|links cluster|myshardid cluster|nodes cluster|replicas cluster|shards " +
+		"cluster|slaves cluster|slot-stats cluster|slots dump function|stats hotkeys|get info lastsave " +
 		"latency|doctor latency|histogram latency|history latency|latest memory|doctor memory|stats migrate " +
-		"object|encoding object|freq object|idletime object|refcount pttl randomkey scan slowlog|get slowlog|len " +
-		"spop srandmember sscan time ttl xadd xautoclaim xclaim xinfo|consumers xpending xtrim zrandmember zscan",
-	"nondeterministic_output_order": "command command|docs command|info command|list function|list hgetall hkeys " +
-		"hvals keys module|list sdiff sinter smembers sunion",
+		"object|encoding object|freq object|idletime object|refcount pttl randomkey scan slowlog|get " +
+		"slowlog|len time ttl",
+	"nondeterministic_output_order": "command command|docs command|info command|list function|list keys " +
+		"module|list",
 })
 
 // routingTips tell a cluster client where to send a command and how to merge the replies. Unlike in Redis, FUNCTION

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,7 +34,12 @@ func Install(types []*DataType, others ...*Family) {
 	var public, internal []*Spec
 	for _, f := range families {
 		public, internal = append(public, f.public...), append(internal, f.internal...)
+		maps.Copy(keyAccess, ByCommand(f.KeyAccess))
+		maps.Copy(outputTips, ByCommand(f.Tips))
+		maps.Copy(writeEvidence, ByCommand(f.Evidence))
+		maps.Copy(valueReturning, ByCommand(map[string]string{"values": f.ReturnValues}))
 	}
+	invariant.Check(len(public)+len(internal) == rowsAdded, "a family of commands is not listed in package catalog")
 	sorted = buildSorted(public)
 	table, nodeTable = buildTable(sorted), buildTable(internal)
 	addKeyNeeds(sorted)
@@ -144,7 +150,7 @@ func Resolve(args [][]byte) (*Spec, *katakv.Error) {
 	}
 	sub, ok := s.Subcommand(args[1])
 	if !ok {
-		return nil, katakv.Errorf(katakv.CodeInvalid, "unknown subcommand '%s'. Try %s HELP.",
+		return nil, syntax.Invalidf("unknown subcommand '%s'. Try %s HELP.",
 			syntax.Printable(args[1]), strings.ToUpper(s.Name))
 	}
 	if err := sub.refused(); err != nil {
@@ -165,6 +171,6 @@ func unknownCommand(args [][]byte) *katakv.Error {
 		}
 		fmt.Fprintf(&rest, "'%s' ", syntax.Printable(arg[:min(len(arg), syntax.MaxEchoBytes-rest.Len())]))
 	}
-	return katakv.Errorf(katakv.CodeInvalid, "unknown command '%s', with args beginning with: %s",
+	return syntax.Invalidf("unknown command '%s', with args beginning with: %s",
 		syntax.Printable(args[0]), rest.String())
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -16,15 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/syntax"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
-
-func split(line string) [][]byte {
-	var args [][]byte
-	for _, word := range strings.Fields(line) {
-		args = append(args, []byte(word))
-	}
-	return args
-}
 
 func TestTableIsWellFormed(t *testing.T) {
 	all := command.All()
@@ -112,7 +104,7 @@ func checkExecution(t *testing.T, s *command.Spec) {
 
 // TestKeysOfOperations draws arguments for every row: its operations have the keys that COMMAND tells, and are those of another node.
 func TestKeysOfOperations(t *testing.T) {
-	r, s := rand.New(rand.NewPCG(require.Seed(t), 0)), newStore(t)
+	r, s := rand.New(rand.NewPCG(require.Seed(t), 0)), commandtest.NewStore(t)
 	for _, spec := range rows() {
 		drawn := 0
 		for range 300 {
@@ -128,7 +120,7 @@ func TestKeysOfOperations(t *testing.T) {
 			if want := spec.Keys(op.Args); !slices.EqualFunc(keys, want, bytes.Equal) {
 				t.Fatalf("%q: got keys %q, want %q", op.Args, keys, want)
 			}
-			if got, rest, err := command.DecodeOperation(command.AppendOperation(nil, &op)); err != nil || len(rest) > 0 || !sameOperation(&got, &op) {
+			if got, rest, err := command.DecodeOperation(command.AppendOperation(nil, &op)); err != nil || len(rest) > 0 || !commandtest.SameOperation(&got, &op) {
 				t.Fatalf("%q: got %q from its binary form, %v", op.Args, got.Args, err)
 			}
 			all := make([]int, len(keys))
@@ -138,7 +130,7 @@ func TestKeysOfOperations(t *testing.T) {
 			if spec.Join == command.JoinNone {
 				continue
 			}
-			if whole := op.Part(all); !sameOperation(&whole, &op) {
+			if whole := op.Part(all); !commandtest.SameOperation(&whole, &op) {
 				t.Fatalf("%q: got %q from all its parts", op.Args, whole.Args)
 			}
 		}
@@ -169,21 +161,14 @@ func TestResolve(t *testing.T) {
 		{"config get *", "config|get", ""},
 	}
 	for _, tt := range tests {
-		s, err := command.Resolve(split(tt.line))
-		if got := errorText(err); got != tt.err {
+		s, err := command.Resolve(commandtest.Split(tt.line))
+		if got := commandtest.ErrorText(err); got != tt.err {
 			t.Errorf("%q: got error %q, want %q", tt.line, got, tt.err)
 		}
 		if err == nil && s.FullName() != tt.name {
 			t.Errorf("%q: got %s, want %s", tt.line, s.FullName(), tt.name)
 		}
 	}
-}
-
-func errorText(err *katakv.Error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }
 
 func TestUnknownCommandStaysOneShortLine(t *testing.T) {
@@ -265,8 +250,8 @@ func TestOptions(t *testing.T) {
 		{"KATA DEL k IF PRESENT", ""},
 		{"KATA DEL k IF ABSENT", `ERR the condition: "ABSENT"` + badRevision},
 	} {
-		if _, err := command.Parse(split(tt.line)); errorText(err) != tt.err {
-			t.Errorf("%q: got error %q, want %q", tt.line, errorText(err), tt.err)
+		if _, err := command.Parse(commandtest.Split(tt.line)); commandtest.ErrorText(err) != tt.err {
+			t.Errorf("%q: got error %q, want %q", tt.line, commandtest.ErrorText(err), tt.err)
 		}
 	}
 }
@@ -277,7 +262,7 @@ func TestSlotsOfOperations(t *testing.T) {
 	if get.Slot() != slot.Of([]byte("a")) || count.Slot() != 99 {
 		t.Errorf("got slots %d and %d, want %d and 99", get.Slot(), count.Slot(), slot.Of([]byte("a")))
 	}
-	same, other := command.New("del", list("{a}1", "{a}2")...), command.New("del", list("a", "b")...)
+	same, other := command.New("del", commandtest.List("{a}1", "{a}2")...), command.New("del", commandtest.List("a", "b")...)
 	if !same.OneSlot() || other.OneSlot() || !count.OneSlot() {
 		t.Errorf("in one slot: got %v, %v and %v; want true, false, true", same.OneSlot(), other.OneSlot(), count.OneSlot())
 	}
@@ -328,11 +313,11 @@ func TestLimits(t *testing.T) {
 		{"mget a b abcd", "ERR key of 4 bytes is over the limit of 3 bytes"},
 	}
 	for _, tt := range tests {
-		op, err := command.Parse(split(tt.line))
+		op, err := command.Parse(commandtest.Split(tt.line))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := errorText(limits.Check(&op)); got != tt.err {
+		if got := commandtest.ErrorText(limits.Check(&op)); got != tt.err {
 			t.Errorf("%q: got %q, want %q", tt.line, got, tt.err)
 		}
 	}
@@ -340,7 +325,7 @@ func TestLimits(t *testing.T) {
 
 func TestFrontPathDoesNotAllocate(t *testing.T) {
 	for _, line := range []string{"SET k v", "get k", "Incr k", "del a b c", "setnx k v"} {
-		args := split(line)
+		args := commandtest.Split(line)
 		allocs := testing.AllocsPerRun(100, func() {
 			op, err := command.Parse(args)
 			if err != nil || &op.Key(0)[0] != &args[1][0] {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"strings"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -57,13 +59,13 @@ type DataType struct {
 	HeadLevel func(head []byte) katakv.FeatureLevel
 	// Items lets the HTTP API and the CLI page through the elements.
 	Items *Items
-	// Elements lets CDC report the changed elements of a large value. Alternatively, Journaled says that commands
-	// record their changes in a [collection.Journal]. With neither, consumers read the whole value.
+	// Elements lets CDC report the changed elements of a large value, and needs Items. Alternatively, Journaled says
+	// that commands record their changes in a [collection.Journal]. With neither, consumers read the whole value.
 	Elements  collection.ElementParts
 	Journaled bool
 	// MayBeEmpty is set if a key can exist without elements.
 	MayBeEmpty bool
-	// SharesParts is set if the elements are stored in blocks, and never in the head.
+	// SharesParts is set if a part holds many elements. CDC never includes the dump of such a value.
 	SharesParts bool
 	// AppendOnly is set if the names in a deleted range of parts are never used again.
 	AppendOnly bool
@@ -77,7 +79,8 @@ func (d *DataType) install() {
 	invariant.Check(d.ID != TypeNone && d.ID <= maxType && dataTypes[d.ID] == nil,
 		"data type %s needs an unused number from 1 to %d", d.Name, maxType)
 	stored := d.ID == TypeString || d.Encoding != nil && d.Bytes != nil && d.Dump != nil && d.Restore != nil
-	invariant.Check(stored && d.Name != "" && len(d.Commands) > 0, "data type %d lacks a required field", d.ID)
+	invariant.Check(stored && d.Name != "" && len(d.Commands) > 0 && (d.Elements == nil || d.Items != nil),
+		"data type %d lacks a required field", d.ID)
 	for _, other := range dataTypes {
 		invariant.Check(other == nil || other.Name != d.Name && (other.RDB != d.RDB || other.Module != d.Module),
 			"data type %s has the name or the RDB type of another", d.Name)
@@ -113,6 +116,11 @@ func (t Type) String() string {
 		return d.Name
 	}
 	return "none"
+}
+
+// HasName reports whether name is that of the type, in any case. The types of modules have capital letters.
+func (t Type) HasName(name []byte) bool {
+	return len(name) == len(t.String()) && strings.EqualFold(string(name), t.String())
 }
 
 // TypeNamed is the inverse of [Type.String]. It returns TypeNone for an unknown name.

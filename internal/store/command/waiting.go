@@ -42,45 +42,6 @@ func (s *Spec) waitWith(args [][]byte) *Wait {
 	return s.Wait(args)
 }
 
-// WaitOf returns how a whole command waits, also one inside KATA ONCE, WITH and the like. It returns nil if the command
-// does not wait or is invalid.
-func WaitOf(args [][]byte) *Wait {
-	if len(args) == 0 || !mayWait(args[0]) {
-		return nil
-	}
-	all := slices.Clone(args) // so that the caller's slice can stay on the stack
-	for from := 0; from < len(all) && mayWait(all[from]); {
-		rest := all[from:]
-		spec, refusal := Resolve(rest)
-		if refusal != nil {
-			return nil
-		}
-		if spec.CommandAt > 0 {
-			from += spec.CommandAt
-			continue
-		}
-		if !spec.MayWait() || spec.Options != nil && spec.Options(rest) != nil {
-			return nil
-		}
-		w := spec.waitWith(rest)
-		if w != nil {
-			w.TimeoutAt += from
-		}
-		return w
-	}
-	return nil
-}
-
-// mayWait is a fast check that excludes most commands by their first letters, because [WaitOf] is called for every
-// command.
-func mayWait(name []byte) bool {
-	if len(name) < 2 {
-		return false
-	}
-	first, second := name[0]|0x20, name[1]|0x20
-	return first == 'b' || first == 'k' || first == 'x' && second == 'r'
-}
-
 // NoElements reports whether this is the reply of a blocking operation that has found no elements.
 func (r *Reply) NoElements() bool { return r.Kind == ReplyNil || r.Kind == ReplyNilArray }
 

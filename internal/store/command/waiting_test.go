@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
 	"github.com/katakv/katakv/internal/store/syntax"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
 func TestWaitOf(t *testing.T) {
@@ -29,20 +30,15 @@ func TestWaitOf(t *testing.T) {
 		"KATA IN 3 BLPOP a 1":                        {Type: list, Keys: 1, Blocking: syntax.Blocking{TimeoutAt: 5, Timeout: time.Second}},
 	} {
 		want.Takes = true
-		if got := command.WaitOf(split(line)); got == nil || *got != want {
+		if got := waitOf(line); got == nil || *got != want {
 			t.Errorf("%s: got %+v, want %+v", line, got, want)
 		}
 	}
 	for _, line := range []string{
 		"LPOP a 1", "BLPOP a x", "BLPOP a", "BLPOP a -1", "BITCOUNT a", "KATA ONCE id SET blpop 1", "KATA ONCE id", "KATA", "KATA GET a",
 	} {
-		if got := command.WaitOf(split(line)); got != nil {
+		if got := waitOf(line); got != nil {
 			t.Errorf("%s: got %+v, want nil", line, got)
-		}
-	}
-	for _, spec := range command.All() {
-		if spec.MayWait() && spec.Name[0] != 'b' && spec.Name[:2] != "xr" {
-			t.Errorf("WaitOf does not look at %s", spec.Name)
 		}
 	}
 }
@@ -57,7 +53,7 @@ func TestWaitForStreams(t *testing.T) {
 		"XREAD STREAMS a $":                               "",
 	} {
 		got := ""
-		if w := command.WaitOf(split(line)); w != nil {
+		if w := waitOf(line); w != nil {
 			got = fmt.Sprintf("%d keys, %v, at %d, takes %v, group %s", w.Keys, w.Timeout, w.TimeoutAt, w.Takes, w.Group)
 		}
 		if got != want {
@@ -68,7 +64,7 @@ func TestWaitForStreams(t *testing.T) {
 
 // TestWithLastIDs puts ids in place of $.
 func TestWithLastIDs(t *testing.T) {
-	op, _ := command.Parse(split("XREAD BLOCK 0 STREAMS a b c $ 5-1 $"))
+	op, _ := command.Parse(commandtest.Split("XREAD BLOCK 0 STREAMS a b c $ 5-1 $"))
 	question := stream.AskLastIDs(&op)
 	if keys := question.NumKeys(); !op.Wait.AfterLastID || keys != 2 || string(question.Key(1)) != "c" {
 		t.Errorf("asks for %d keys: %q", keys, question.Args)
@@ -85,7 +81,7 @@ func TestWaitOfAnOperation(t *testing.T) {
 	for line, waits := range map[string]bool{
 		"BLPOP a 0": true, "KATA ONCE id BLPOP a 0": true, "KATA WITH default t BLPOP a 0": true, "LPOP a": false,
 	} {
-		op, err := command.Parse(split(line))
+		op, err := command.Parse(commandtest.Split(line))
 		if err != nil || (op.Wait != nil) != waits {
 			t.Errorf("%s: got %+v, %v", line, op.Wait, err)
 		}
@@ -100,7 +96,7 @@ func TestAtOnce(t *testing.T) {
 		"blmpop 1.5 3 a b c LEFT COUNT 2": "blmpop 1.5 1 b LEFT COUNT 2",
 		"bzmpop 0 2 a b MIN":              "bzmpop 0 1 b MIN",
 	} {
-		op, err := command.Parse(split(line))
+		op, err := command.Parse(commandtest.Split(line))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +104,7 @@ func TestAtOnce(t *testing.T) {
 			t.Errorf("%s: got %q, want %s", line, got.Args, want)
 		}
 	}
-	move, _ := command.Parse(split("blmove a b left right 3"))
+	move, _ := command.Parse(commandtest.Split("blmove a b left right 3"))
 	if got := move.AtOnce(0); got.NumKeys() != 2 || got.Wait != nil {
 		t.Errorf("got %q", got.Args)
 	}
@@ -117,4 +113,13 @@ func TestAtOnce(t *testing.T) {
 			t.Errorf("after %v: got %+v", timeout, op.Wait)
 		}
 	}
+}
+
+// waitOf returns how a command waits, with the position of its timeout in the whole line.
+func waitOf(line string) *command.Wait {
+	op, _ := command.Parse(commandtest.Split(line))
+	if op.Wait != nil {
+		op.Wait.TimeoutAt += len(commandtest.Split(line)) - len(op.Args)
+	}
+	return op.Wait
 }

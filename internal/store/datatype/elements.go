@@ -63,12 +63,21 @@ func CheckCursor(args [][]byte) *katakv.Error {
 	return err
 }
 
-// ScanElements returns a page of the elements of a map that is not empty.
-func ScanElements(m *collection.Map, args [][]byte, values bool) command.Reply {
+// ParseScan parses HSCAN, SSCAN or ZSCAN.
+func ParseScan(args [][]byte) (keyspace.ScanOptions, *katakv.Error) {
 	o, err := keyspace.ParseScan(args[1:])
 	if err == nil && o.Type != nil {
 		err = syntax.ErrSyntax
 	}
+	return o, err
+}
+
+// ScanElements returns a page of the elements of a map.
+func ScanElements(m *collection.Map, args [][]byte, values bool) command.Reply {
+	if m.Len() == 0 {
+		return ScanReply(0, nil)
+	}
+	o, err := ParseScan(args)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
@@ -85,6 +94,7 @@ func ScanElements(m *collection.Map, args [][]byte, values bool) command.Reply {
 	return ScanReply(next, array)
 }
 
+// ScanReply returns a cursor and a page of elements.
 func ScanReply(next uint64, array []command.Reply) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 		command.BulkReply(strconv.AppendUint(nil, next, 10)),
@@ -111,24 +121,17 @@ func CutScanFlag(args [][]byte, flag string) (rest [][]byte, found bool) {
 // not limit that number.
 const MaxRandomElements = katakv.MaxCommandArgs
 
+// Errors for a count of elements.
 var (
 	ErrManyRandom = katakv.Errorf(katakv.CodeTooLarge,
 		"more than %d random elements at a time: ask for fewer", MaxRandomElements)
-	ErrNegatable = katakv.Errorf(katakv.CodeInvalid, "value is out of range, value must between %d and %d",
+	ErrNegatable = syntax.Invalidf("value is out of range, value must between %d and %d",
 		-math.MaxInt64, math.MaxInt64)
-	ErrOutside = katakv.Errorf(katakv.CodeInvalid, "value is out of range")
+	errOutside = syntax.Invalidf("value is out of range")
 )
 
-// CheckNegatable returns an error unless arg is an integer whose negative is an integer, too.
-func CheckNegatable(arg []byte) *katakv.Error {
-	switch n, ok := syntax.ParseInt(arg); {
-	case !ok:
-		return syntax.ErrNotInteger
-	case n == math.MinInt64:
-		return ErrNegatable
-	}
-	return nil
-}
+// CheckNegatable returns an error unless the argument after the key is an integer whose negative is one, too.
+var CheckNegatable = syntax.CheckAtLeast(2, -math.MaxInt64, ErrNegatable)
 
 // RandomElements returns random elements: up to n different ones, or exactly -n that may repeat if n is negative.
 func RandomElements(tx command.Tx, m *collection.Map, n int64) ([]collection.Element, *katakv.Error) {
@@ -147,4 +150,43 @@ func RandomName(tx command.Tx, m *collection.Map) command.Reply {
 		return command.BulkReply(name)
 	}
 	return command.Reply{}
+}
+
+// CheckRandom returns the check of key [count [option]], as in HRANDFIELD.
+func CheckRandom(option string) func(args [][]byte) *katakv.Error {
+	return func(args [][]byte) *katakv.Error { return checkRandom(args, option) }
+}
+
+func checkRandom(args [][]byte, option string) *katakv.Error {
+	if len(args) == 2 {
+		return nil
+	}
+	if err := CheckNegatable(args); err != nil {
+		return err
+	}
+	if len(args) == 3 {
+		return nil
+	}
+	if len(args) > 4 || !syntax.EqualFold(args[3], option) {
+		return syntax.ErrSyntax
+	}
+	if n, _ := syntax.ParseInt(args[2]); n < -math.MaxInt64/2 || n > math.MaxInt64/2 {
+		return errOutside
+	}
+	return nil
+}
+
+// ParseLimit parses the options of SINTERCARD and ZINTERCARD. Zero means no limit.
+func ParseLimit(options [][]byte) (limit int, err *katakv.Error) {
+	for ; len(options) > 0; options = options[2:] {
+		if len(options) == 1 || !syntax.EqualFold(options[0], "limit") {
+			return 0, syntax.ErrSyntax
+		}
+		n, ok := syntax.ParseInt(options[1])
+		if !ok || n < 0 {
+			return 0, syntax.Invalidf("LIMIT can't be negative")
+		}
+		limit = int(min(n, math.MaxInt32))
+	}
+	return limit, nil
 }

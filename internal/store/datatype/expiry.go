@@ -15,6 +15,7 @@ type ExpiryOption struct {
 	Relative bool  // the number counts from now, not from 1970
 }
 
+// The options. ExpireIn is EX, and ExpireInMs is PX.
 var (
 	ExpireIn   = ExpiryOption{word: "ex", Unit: 1000, Relative: true}
 	ExpireInMs = ExpiryOption{word: "px", Unit: 1, Relative: true}

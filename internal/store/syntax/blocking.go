@@ -36,14 +36,14 @@ func (b *Blocking) AppendTimeout(dst []byte, timeout time.Duration) []byte {
 func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
 	seconds, ok := ParseLongDouble(text)
 	if !ok {
-		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is not a float or out of range")
+		return 0, Invalidf("timeout is not a float or out of range")
 	}
 	if seconds.Sign() < 0 {
-		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is negative")
+		return 0, Invalidf("timeout is negative")
 	}
 	const most = math.MaxInt64 / 1_000_000_000
 	if seconds.Cmp(big.NewFloat(most)) >= 0 {
-		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is out of range")
+		return 0, Invalidf("timeout is out of range")
 	}
 	ms, accuracy := seconds.Mul(seconds, big.NewFloat(1000)).Int64()
 	if accuracy == big.Below {

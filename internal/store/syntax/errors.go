@@ -29,6 +29,15 @@ func ErrSubcommandArguments(args [][]byte) *katakv.Error {
 		Printable(args[1]), bytes.ToUpper(args[0]))
 }
 
+// ErrExpireTime returns Redis's error for an expiry that is out of range.
 func ErrExpireTime(command []byte) *katakv.Error {
 	return katakv.Errorf(katakv.CodeInvalid, "invalid expire time in '%s' command", Lower(nil, command))
+}
+
+// Check turns a parser of a command's arguments into a check of them.
+func Check[T any](parse func(args [][]byte) (T, *katakv.Error)) func(args [][]byte) *katakv.Error {
+	return func(args [][]byte) *katakv.Error {
+		_, err := parse(args)
+		return err
+	}
 }

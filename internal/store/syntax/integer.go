@@ -49,11 +49,12 @@ func CheckWithin(arg []byte, limit int64, refusal string) *katakv.Error {
 	case !ok:
 		return ErrNotInteger
 	case n < 0 || n > limit:
-		return katakv.Errorf(katakv.CodeInvalid, "%s", refusal)
+		return Invalidf("%s", refusal)
 	}
 	return nil
 }
 
+// CheckIntegers returns an error unless all arguments after the key are integers.
 func CheckIntegers(args [][]byte) *katakv.Error {
 	for _, arg := range args[2:] {
 		if _, ok := ParseInt(arg); !ok {
@@ -63,25 +64,9 @@ func CheckIntegers(args [][]byte) *katakv.Error {
 	return nil
 }
 
-func CheckIncrement(args [][]byte) *katakv.Error {
-	if _, ok := ParseInt(args[2]); !ok {
-		return ErrNotInteger
-	}
-	return nil
-}
-
 // CheckSlot returns a check that the argument at a position is a slot.
 func CheckSlot(at int) func(args [][]byte) *katakv.Error {
-	return func(args [][]byte) *katakv.Error {
-		n, ok := ParseInt(args[at])
-		switch {
-		case !ok:
-			return ErrNotInteger
-		case n < 0 || n >= katakv.SlotCount:
-			return katakv.Errorf(katakv.CodeInvalid, "Invalid slot")
-		}
-		return nil
-	}
+	return func(args [][]byte) *katakv.Error { return CheckWithin(args[at], katakv.SlotCount-1, "Invalid slot") }
 }
 
 // TakeNumber parses a number of elements from the start of args.
@@ -91,4 +76,21 @@ func TakeNumber(args [][]byte) (n int, rest [][]byte, ok bool) {
 	}
 	number, ok := ParseInt(args[0])
 	return int(number), args[1:], ok && number >= 0 && number <= katakv.MaxCommandArgs
+}
+
+// ParseAtLeast parses an integer, and returns tooLow if it is below least.
+func ParseAtLeast(arg []byte, least int64, tooLow *katakv.Error) (int64, *katakv.Error) {
+	n, ok := ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, ErrNotInteger
+	case n < least:
+		return 0, tooLow
+	}
+	return n, nil
+}
+
+// CheckAtLeast returns [ParseAtLeast] as a check of the argument at a position.
+func CheckAtLeast(at int, least int64, tooLow *katakv.Error) func(args [][]byte) *katakv.Error {
+	return Check(func(args [][]byte) (int64, *katakv.Error) { return ParseAtLeast(args[at], least, tooLow) })
 }

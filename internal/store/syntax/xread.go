@@ -25,11 +25,9 @@ type XRead struct {
 }
 
 var (
-	errUnexpectedGroup = katakv.Errorf(katakv.CodeInvalid,
-		"The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
-	errUnexpectedNoAck = katakv.Errorf(katakv.CodeInvalid,
-		"The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
-	errMissingGroup = katakv.Errorf(katakv.CodeInvalid, "Missing GROUP option for XREADGROUP")
+	errUnexpectedGroup = Invalidf("The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
+	errUnexpectedNoAck = Invalidf("The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
+	errMissingGroup    = Invalidf("Missing GROUP option for XREADGROUP")
 )
 
 // ParseXRead parses XREAD or XREADGROUP.
@@ -85,9 +83,9 @@ func parseMilliseconds(arg []byte) (int64, *katakv.Error) {
 	n, ok := ParseInt(arg)
 	switch {
 	case !ok:
-		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is not an integer or out of range")
+		return 0, Invalidf("timeout is not an integer or out of range")
 	case n < 0:
-		return 0, katakv.Errorf(katakv.CodeInvalid, "timeout is negative")
+		return 0, Invalidf("timeout is negative")
 	}
 	return n, nil
 }

@@ -192,12 +192,14 @@ var Packages = map[string]Rule{
 	"internal/lab/tour":         {Goroutines: true},
 	"internal/lab/workload":     {Pure: true},
 
-	"internal/testbed/checktest": {TestHelp: true},
-	"internal/testbed/crashfs":   {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
-	"internal/testbed/manual":    {TestHelp: true},
-	"internal/testbed/sim":       {OnlyFrom: []string{"cmd/katasim"}},
-	"internal/testbed/simcheck":  {Pure: true},
-	"internal/testbed/tidy":      {TestHelp: true},
+	"internal/testbed/checktest":   {TestHelp: true},
+	"internal/testbed/commandtest": {TestHelp: true, Goroutines: true},
+
+	"internal/testbed/crashfs":  {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
+	"internal/testbed/manual":   {TestHelp: true},
+	"internal/testbed/sim":      {OnlyFrom: []string{"cmd/katasim"}},
+	"internal/testbed/simcheck": {Pure: true},
+	"internal/testbed/tidy":     {TestHelp: true},
 
 	"cmd/katakv":        {Goroutines: true},
 	"cmd/katakv/daemon": {Goroutines: true},

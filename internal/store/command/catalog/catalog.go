@@ -27,11 +27,17 @@ var types = []*command.DataType{
 	stream.Type,
 }
 
-// serverCommands are the commands that the server answers without a shard.
-var serverCommands = command.Family{Group: command.GroupServer}
+// The commands that the server answers without a shard.
+var (
+	serverCommands      = command.Family{Group: command.GroupServer}
+	connectionCommands  = command.Family{Group: command.GroupConnection}
+	clusterCommands     = command.Family{Group: command.GroupCluster}
+	transactionCommands = command.Family{Group: command.GroupTransactions}
+)
 
 // Go initializes imported packages first, so every family is complete here.
 func init() {
-	command.Install(types, &serverCommands, &keyspace.Commands, &kata.Commands, &scripting.Commands,
+	command.Install(types, &serverCommands, &connectionCommands, &clusterCommands, &transactionCommands,
+		&keyspace.Commands, &kata.Commands, &scripting.Commands,
 		&txn.Commands, &patch.Commands, &cdc.Commands, &internode.Commands)
 }

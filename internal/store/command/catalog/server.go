@@ -3,112 +3,64 @@ package catalog
 import (
 	"slices"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
+
+// anyState are the flags of commands that also work while the node starts or the cluster is unavailable.
+const anyState = command.SpecLoading | command.SpecStale
 
 var _ = serverCommands.Add(serverSpecs()...)
 
 // serverSpecs are the commands that describe the node and its commands.
 func serverSpecs() []*command.Spec {
 	return slices.Concat(observingSpecs(), savingSpecs(), []*command.Spec{
+		command.ContainerSpec("acl", anyState, "6.0.0", "Groups the commands for users", aclSpecs()...),
 		{
-			Name: "acl", Arity: -2, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "subcommand [argument ...]", Since: "6.0.0", Complexity: "depends on the subcommand",
-			Summary: "Groups the commands for users", Subcommands: aclSpecs(),
-		},
-		{
-			Name: "command", Arity: -1, Flags: command.SpecLoading | command.SpecStale, Since: "2.8.13",
+			Name: "command", Arity: -1, Flags: anyState, Since: "2.8.13",
 			Complexity: "O(N) for N commands", Summary: "Describes every command", Subcommands: commandSpecs(),
 		},
-		{
-			Name: "info", Arity: -1, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "[section [section ...]]", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Describes the node in sections of name:value lines",
-		},
-		{
-			Name: "config", Arity: -2, Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale,
-			Syntax: "subcommand [argument ...]", Since: "2.0.0", Complexity: "depends on the subcommand",
-			Summary: "Groups the commands for parameters", Subcommands: configSpecs(),
-		},
-		{
-			Name: "role", Arity: 1,
-			Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale | command.SpecFast, Since: "2.8.12",
-			Complexity: "O(1)",
-			Summary:    "Returns master and the replicas of the node, or slave and the primary on a standby",
-		},
-		{
-			Name: "time", Arity: 1, Flags: command.SpecLoading | command.SpecStale | command.SpecFast,
-			Since: "2.6.0", Complexity: "O(1)", Summary: "Returns the node's clock as seconds and microseconds",
-		},
-		{
-			Name: "lolwut", Arity: -1, Flags: command.SpecLoading | command.SpecStale | command.SpecFast,
-			Syntax: "[VERSION version]", Since: "5.0.0", Complexity: "O(1)",
-			Summary: "Shows a small picture, and the versions",
-		},
+		command.ServerSpec("info", -1, anyState, "[section [section ...]]", "1.0.0", "O(1)",
+			"Describes the node in sections of name:value lines"),
+		command.ContainerSpec("config", observing, "2.0.0", "Groups the commands for parameters", configSpecs()...),
+		command.ServerSpec("role", 1, command.SpecAdmin|connectionFlags, "", "2.8.12", "O(1)",
+			"Returns master and the replicas of the node, or slave and the primary on a standby"),
+		command.ServerSpec("time", 1, connectionFlags, "", "2.6.0", "O(1)",
+			"Returns the node's clock as seconds and microseconds"),
+		command.ServerSpec("lolwut", -1, connectionFlags, "[VERSION version]", "5.0.0", "O(1)",
+			"Shows a small picture, and the versions"),
 	})
 }
 
 // commandSpecs are the subcommands of COMMAND.
 func commandSpecs() []*command.Spec {
 	return []*command.Spec{
-		{
-			Name: "count", Arity: 2, Flags: command.SpecLoading | command.SpecStale,
-			Since: "2.8.13", Complexity: "O(1)", Summary: "Returns the number of commands",
-		},
-		{
-			Name: "docs", Arity: -2, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "[command-name [command-name ...]]", Since: "7.0.0", Complexity: "O(N) for N commands",
-			Summary: "Returns the documentation of commands",
-		},
-		{
-			Name: "info", Arity: -2, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "[command-name [command-name ...]]", Since: "2.8.13", Complexity: "O(N) for N commands",
-			Summary: "Returns arity, flags and keys of commands",
-		},
-		{
-			Name: "list", Arity: -2, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "[FILTERBY <MODULE name | ACLCAT category | PATTERN pattern>]", Since: "7.0.0",
-			Complexity: "O(N) for N commands",
-			Summary:    "Returns the names of the commands",
-		},
-		{
-			Name: "getkeys", Arity: -3, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "command [argument ...]", Since: "2.8.13", Complexity: "O(N) for N arguments",
-			Summary: "Returns the keys of a whole command",
-		},
-		{
-			Name: "getkeysandflags", Arity: -3, Flags: command.SpecLoading | command.SpecStale,
-			Syntax: "command [argument ...]", Since: "7.0.0", Complexity: "O(N) for N arguments",
-			Summary: "Returns the keys of a whole command, and what it does with them",
-		},
-		{
-			Name: "help", Arity: 2, Flags: command.SpecLoading | command.SpecStale,
-			Since: "5.0.0", Complexity: "O(1)", Summary: "Lists the subcommands",
-		},
+		command.ServerSpec("count", 2, anyState, "", "2.8.13", "O(1)", "Returns the number of commands"),
+		command.ServerSpec("docs", -2, anyState, "[command-name [command-name ...]]", "7.0.0", "O(N) for N commands",
+			"Returns the documentation of commands"),
+		command.ServerSpec("info", -2, anyState, "[command-name [command-name ...]]", "2.8.13", "O(N) for N commands",
+			"Returns arity, flags and keys of commands"),
+		command.ServerSpec("list", -2, anyState,
+			"[FILTERBY <MODULE name | ACLCAT category | PATTERN pattern>]", "7.0.0", "O(N) for N commands",
+			"Returns the names of the commands"),
+		command.ServerSpec("getkeys", -3, anyState, "command [argument ...]", "2.8.13", "O(N) for N arguments",
+			"Returns the keys of a whole command"),
+		command.ServerSpec("getkeysandflags", -3, anyState, "command [argument ...]", "7.0.0", "O(N) for N arguments",
+			"Returns the keys of a whole command, and what it does with them"),
+		command.HelpSpec("5.0.0"),
 	}
 }
 
 // configSpecs are the subcommands of CONFIG.
 func configSpecs() []*command.Spec {
 	return []*command.Spec{
-		{
-			Name: "get", Arity: -3, Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale,
-			Syntax: "parameter [parameter ...]", Since: "2.0.0", Complexity: "O(N) for N parameters",
-			Summary: "Returns parameters by name or pattern",
-		},
-		{
-			Name: "help", Arity: 2, Flags: command.SpecLoading | command.SpecStale,
-			Since: "5.0.0", Complexity: "O(1)", Summary: "Lists the subcommands",
-		},
-		{
-			Name: "set", Arity: -4, Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale,
-			Syntax: "parameter value [parameter value ...]", Since: "2.0.0", Complexity: "O(N) for N parameters",
-			Summary: "Changes parameters of this port until the node stops, or of the whole cluster",
-		},
-		{
-			Name: "resetstat", Arity: 2, Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale,
-			Since: "2.0.0", Complexity: "O(1)", Summary: "Resets this port's counters in INFO",
-		},
+		command.ServerSpec("get", -3, observing, "parameter [parameter ...]", "2.0.0", "O(N) for N parameters",
+			"Returns parameters by name or pattern"),
+		command.HelpSpec("5.0.0"),
+		command.ServerSpec("set", -4, observing, "parameter value [parameter value ...]", "2.0.0",
+			"O(N) for N parameters",
+			"Changes parameters of this port until the node stops, or of the whole cluster"),
+		command.ServerSpec("resetstat", 2, observing, "", "2.0.0", "O(1)", "Resets this port's counters in INFO"),
 		{
 			Name: "rewrite", Arity: 2,
 			Refusal: "what CONFIG SET changes for the cluster is kept without it, and what it changes for a port " +
@@ -117,3 +69,15 @@ func configSpecs() []*command.Spec {
 		},
 	}
 }
+
+// The commands that work on two databases.
+var _ = serverCommands.Add(&command.Spec{
+	Name: "move", Syntax: "key db", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Group: command.GroupKeyspace,
+	Since: "1.0.0", FeatureLevel: feature.Level10, FirstKey: 1, LastKey: 1, Step: 1,
+	Complexity: "O(N) for a value of N bytes",
+	Summary:    "Moves a key to another database, unless it exists there",
+}, &command.Spec{
+	Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: command.SpecWrite | command.SpecFast,
+	Since: "4.0.0", FeatureLevel: feature.Level10, Complexity: "O(N) for N bytes in both databases",
+	Summary: "Exchanges the keys of two databases from 1 to 15",
+})

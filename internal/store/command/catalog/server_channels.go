@@ -10,7 +10,7 @@ var _ = serverCommands.Add(channelSpecs()...)
 // channelSpecs are the commands to publish and subscribe. Every node accepts those for shard channels, too, because
 // messages go to all nodes.
 func channelSpecs() []*command.Spec {
-	const flags = command.SpecLoading | command.SpecStale
+	const flags = anyState
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.Level4,

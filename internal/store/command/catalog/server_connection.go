@@ -6,36 +6,49 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-const connectionFlags = command.SpecLoading | command.SpecStale | command.SpecFast
+const connectionFlags = anyState | command.SpecFast
 
 // The commands that concern one connection.
-var _ = serverCommands.Add(&command.Spec{
-	Name: "ping", Arity: -1, Flags: connectionFlags, Group: command.GroupConnection,
-	Syntax: "[message]", Since: "1.0.0", Complexity: "O(1)", Summary: "Returns PONG or the message",
-}, &command.Spec{
-	Name: "echo", Arity: 2, Flags: connectionFlags, Group: command.GroupConnection,
-	Syntax: "message", Since: "1.0.0", Complexity: "O(1)", Summary: "Returns the message",
-}, &command.Spec{
-	Name: "hello", Arity: -1, Flags: connectionFlags | command.SpecNoAuth, Group: command.GroupConnection,
-	Syntax: "[protover [AUTH username password] [SETNAME clientname]]", Since: "6.0.0", Complexity: "O(1)",
-	Summary: "Chooses the protocol version and describes the server",
-}, &command.Spec{
-	Name: "auth", Arity: -2, Flags: connectionFlags | command.SpecNoAuth, Group: command.GroupConnection,
-	Syntax: "[username] password", Since: "1.0.0", Complexity: "O(1)",
-	Summary: "Authenticates the connection; without a username, as the default user",
-}, &command.Spec{
-	Name: "select", Arity: 2, Flags: connectionFlags, Group: command.GroupConnection,
-	Syntax: "index", Since: "1.0.0", Complexity: "O(1)",
-	Summary: "Chooses the database, 0 to 15; the cluster port has 0 only",
-}, &command.Spec{
-	Name: "quit", Arity: -1, Flags: connectionFlags | command.SpecNoAuth, Group: command.GroupConnection,
-	Since: "1.0.0", Complexity: "O(1)", Summary: "Closes the connection after the replies before it",
-}, &command.Spec{
-	Name: "reset", Arity: 1, Flags: connectionFlags | command.SpecNoAuth, Group: command.GroupConnection,
-	Since: "6.2.0", Complexity: "O(1)", Summary: "Gives the connection the state of a new one",
-}, &command.Spec{
-	Name: "client", Arity: -2, Flags: command.SpecLoading | command.SpecStale, Group: command.GroupConnection,
-	Syntax: "subcommand [argument ...]", Since: "2.4.0", Complexity: "depends on the subcommand",
-	Summary: "Groups the commands for connections", Subcommands: slices.Concat(clientSpecs(),
-		clientControlSpecs()),
-})
+var _ = connectionCommands.Add(
+	command.ServerSpec("ping", -1, connectionFlags, "[message]", "1.0.0", "O(1)", "Returns PONG or the message"),
+	command.ServerSpec("echo", 2, connectionFlags, "message", "1.0.0", "O(1)", "Returns the message"),
+	command.ServerSpec("hello", -1, connectionFlags|command.SpecNoAuth,
+		"[protover [AUTH username password] [SETNAME clientname]]", "6.0.0", "O(1)",
+		"Chooses the protocol version and describes the server"),
+	command.ServerSpec("auth", -2, connectionFlags|command.SpecNoAuth, "[username] password", "1.0.0", "O(1)",
+		"Authenticates the connection; without a username, as the default user"),
+	command.ServerSpec("select", 2, connectionFlags, "index", "1.0.0", "O(1)",
+		"Chooses the database, 0 to 15; the cluster port has 0 only"),
+	command.ServerSpec("quit", -1, connectionFlags|command.SpecNoAuth, "", "1.0.0", "O(1)",
+		"Closes the connection after the replies before it"),
+	command.ServerSpec("reset", 1, connectionFlags|command.SpecNoAuth, "", "6.2.0", "O(1)",
+		"Gives the connection the state of a new one"),
+	&command.Spec{
+		Name: "client", Arity: -2, Flags: anyState,
+		Syntax: "subcommand [argument ...]", Since: "2.4.0", Complexity: "depends on the subcommand",
+		Summary: "Groups the commands for connections", Subcommands: slices.Concat(clientSpecs(),
+			clientControlSpecs()),
+	})
+
+var _ = transactionCommands.Add(transactionSpecs()...)
+
+// transactionSpecs are the commands with which clients make transactions. The connection collects the commands after
+// MULTI and sends them to the shard as one operation; see [txn.Transaction].
+func transactionSpecs() []*command.Spec {
+	const flags = anyState | command.SpecFast
+	return []*command.Spec{
+		command.ServerSpec("multi", 1, flags, "", "1.2.0", "O(1)",
+			"Begins a transaction: commands are queued until EXEC"),
+		command.ServerSpec("exec", 1, anyState, "", "1.2.0", "that of the commands",
+			"Executes the queued commands atomically, also across shards; returns nil if a watched key has "+
+				"changed"),
+		command.ServerSpec("discard", 1, flags, "", "2.0.0", "O(1)",
+			"Discards the queued commands and unwatches all keys"),
+		{
+			Name: "watch", Arity: -2, Flags: command.SpecFast, FirstKey: 1,
+			LastKey: -1, Step: 1, Syntax: "key [key ...]", Since: "2.2.0", Complexity: "O(N) for N keys",
+			Summary: "Aborts the next transaction if one of the keys changes before EXEC",
+		},
+		command.ServerSpec("unwatch", 1, flags, "", "2.2.0", "O(1)", "Unwatches all keys"),
+	}
+}

@@ -11,16 +11,10 @@ func savingSpecs() []*command.Spec {
 			"the data use `katakv backup`"
 	)
 	return []*command.Spec{
-		{
-			Name: "save", Arity: 1, Flags: command.SpecAdmin | command.SpecNoMulti, Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Returns OK: every acknowledged write is on disk already. It makes no file",
-		},
-		{
-			Name: "lastsave", Arity: 1,
-			Flags: command.SpecAdmin | command.SpecLoading | command.SpecStale | command.SpecFast, Since: "1.0.0",
-			Complexity: "O(1)",
-			Summary:    "Returns the present time: every write acknowledged before it is on disk",
-		},
+		command.ServerSpec("save", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(1)",
+			"Returns OK: every acknowledged write is on disk already. It makes no file"),
+		command.ServerSpec("lastsave", 1, command.SpecAdmin|connectionFlags, "", "1.0.0", "O(1)",
+			"Returns the present time: every write acknowledged before it is on disk"),
 		{Name: "bgsave", Arity: -1, Refusal: saved},
 		{Name: "bgrewriteaof", Arity: 1, Refusal: saved},
 		{

@@ -74,7 +74,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	FeatureLevel: feature.Level9, ValueOverhead: katakv.MaxValueBytes,
 	Options: func(args [][]byte) *katakv.Error {
 		if n, ok := syntax.ParseInt(args[4]); !ok || n < 0 || !FeedEntries(args[5]).Each(func([][]byte) {}) {
-			return katakv.Errorf(katakv.CodeInvalid, "these are no entries of a stream")
+			return syntax.Invalidf("these are no entries of a stream")
 		}
 		return nil
 	},

@@ -203,7 +203,7 @@ func readChanges(tx command.Tx, args [][]byte) command.Reply {
 	})
 }
 
-// DecodePage is the answer to a [Query].
+// Page is the answer to a [Query].
 type Page struct {
 	// Kept is false if the shard does not have all changes from the wanted index on any more. For a query that asks for
 	// no changes, it is false if the shard cannot say yet what was asked.
@@ -395,4 +395,13 @@ func (c *KeyChange) takeSet(d *command.Decoder) {
 			c.Elements = append(c.Elements, e)
 		}
 	}
+}
+
+// Commands are the rows of this package.
+var Commands command.Family
+
+// Shard is what these commands need of a [command.Tx], beyond its own methods.
+type Shard interface {
+	// Changes returns a page of the shard's history of changes.
+	Changes(q Query) command.Reply
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// DecodeAuditReport is what the leader of a shard knows about its last audit: the checksum that the state of each voter
+// AuditReport is what the leader of a shard knows about its last audit: the checksum that the state of each voter
 // had at one index of the log. See docs/decisions/0028.
 type AuditReport struct {
 	// Index is the one at which the states are compared; zero means that this leader knows of no audit.

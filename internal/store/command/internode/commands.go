@@ -1,7 +1,11 @@
 package internode
 
 import (
+	"strconv"
+	"time"
+
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -31,7 +35,7 @@ var _ = Commands.AddInternal(&command.Spec{
 
 func checkShard(args [][]byte) *katakv.Error {
 	if n, ok := syntax.ParseInt(args[1]); !ok || n < 0 {
-		return katakv.Errorf(katakv.CodeInvalid, "%q is no shard", syntax.Printable(args[1]))
+		return syntax.Invalidf("%q is no shard", syntax.Printable(args[1]))
 	}
 	return nil
 }
@@ -48,3 +52,65 @@ func HoldsKeys(database uint8, from katakv.Slot) command.Operation {
 // operation is for the meta shard. Its reply is the epoch of a map that contains the change. Releases up to feature
 // level 11 reply OK instead, and check only whether the reply is an error.
 func ChangeMap(change []byte) command.Operation { return command.New("changemap", change) }
+
+// Commands are the rows of this package.
+var Commands command.Family
+
+// Shard is what these commands need of a [command.Tx], beyond its own methods.
+type Shard interface {
+	// Page returns one page of a listing of keys.
+	Page(s Scan) command.Reply
+	// HoldsKeys reports whether the command's database has keys in slot from or in a later slot of the same shard.
+	HoldsKeys(from katakv.Slot) bool
+	// Fetch answers the query of a [Fetch].
+	Fetch(key, query []byte) command.Reply
+	// ChangeMap applies an encoded change to the cluster map.
+	ChangeMap(change []byte) command.Reply
+	// BeginAudit marks the index of this log entry as the one at which replicas compare their states.
+	BeginAudit()
+}
+
+// Fetch returns the operation with which a workspace reads a key's record and some of its parts from the leader.
+// Package kv encodes the query and decodes the reply.
+func Fetch(key, query []byte) command.Operation { return command.New("fetch", key, query) }
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level11, ValueOverhead: command.MaxValueOverhead,
+	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
+})
+
+// A command such as BLPOP can wait for lists in several slots only if somebody else does so for it: the node that was
+// asked. It waits for each key by an operation that takes nothing, and then sends commands that do not wait.
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "awaitelements", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level10,
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		if of, _ := syntax.ParseInt(args[2]); tx.Find(args[1]).Type == command.Type(of) {
+			return command.IntReply(1)
+		}
+		return command.Reply{}
+	},
+	Options: func(args [][]byte) *katakv.Error {
+		of, ok := syntax.ParseInt(args[2])
+		timeout, valid := syntax.ParseInt(args[3])
+		if !ok || !command.IsCollection(of) || !valid || timeout < 0 {
+			return syntax.ErrSyntax
+		}
+		return nil
+	},
+	Wait: func(args [][]byte) *command.Wait {
+		of, _ := syntax.ParseInt(args[2])
+		ms, _ := syntax.ParseInt(args[3])
+		blocking := syntax.Blocking{Timeout: time.Duration(ms) * time.Millisecond, TimeoutAt: 3, InMilliseconds: true}
+		return &command.Wait{Blocking: blocking, Type: command.Type(of), Keys: 1}
+	},
+})
+
+// AwaitElements returns the operation that waits until a key holds a collection of some type. Its reply is nil if none
+// was there in time. Zero means without limit.
+func AwaitElements(key []byte, of command.Type, timeout time.Duration) command.Operation {
+	return command.New("awaitelements", key, strconv.AppendInt(nil, int64(of), 10),
+		strconv.AppendInt(nil, (timeout+time.Millisecond-1).Milliseconds(), 10))
+}

@@ -38,7 +38,7 @@ func scanOf(args [][]byte) Scan {
 	return Scan{Slot: katakv.Slot(slot), Prefix: args[2], Start: args[3], Expiry: len(args) > 4}
 }
 
-// DecodePage is the result of a [Scan]: as many records as a shard reads at a time, perhaps none.
+// Page is the result of a [Scan]: as many records as a shard reads at a time, perhaps none.
 type Page struct {
 	Records []kata.Record
 	// Next is the slot at which the next page begins, and Start the first key wanted there. When the shard has no more

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Each database other than 0 is in one slot, where its keys, and so its pages, are in the order of their CRC-32C.
@@ -33,7 +34,7 @@ func Behind(database uint8, key []byte) []byte {
 func databasePage(tx command.Tx, s Scan) command.Reply {
 	home := slot.In(tx.Database(), nil)
 	if s.Slot != home {
-		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "database %d is in slot %d, not in %d",
+		return command.ErrorReply(syntax.Invalidf("database %d is in slot %d, not in %d",
 			tx.Database(), home, s.Slot))
 	}
 	p := pager{Scan: s, brief: true}

@@ -31,7 +31,7 @@ const (
 	RoundHold
 )
 
-// SnapshotStepOf is what one round asks of a shard's leader.
+// SnapshotStep is what one round asks of a shard's leader.
 type SnapshotStep struct {
 	ID    SnapshotID
 	Round SnapshotRound

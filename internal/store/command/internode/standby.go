@@ -120,7 +120,7 @@ func (a *StandbyApply) Operation() command.Operation {
 	return op
 }
 
-// DecodeStandbyApplied is a shard's answer to a [StandbyApply].
+// StandbyApplied is a shard's answer to a [StandbyApply].
 type StandbyApplied struct {
 	Slots    slot.Range
 	Position StandbyPosition

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// DecodeShardStatus says how far a shard has applied changes of the cluster map to its Raft configuration, as its
+// ShardStatus says how far a shard has applied changes of the cluster map to its Raft configuration, as its
 // leader knows.
 type ShardStatus struct {
 	// Configured is the epoch of the newest change of the shard's replicas that has taken effect permanently, so that

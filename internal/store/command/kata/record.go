@@ -65,7 +65,7 @@ func parseCondition(args [][]byte) (Condition, *katakv.Error) {
 	}
 	revision, err := katakv.ParseRevision(syntax.Printable(args[1]))
 	if err != nil {
-		return Condition{}, katakv.Errorf(katakv.CodeInvalid, "the condition: %v", err)
+		return Condition{}, syntax.Invalidf("the condition: %v", err)
 	}
 	return Condition{Revision: revision}, nil
 }
@@ -119,7 +119,7 @@ func checkDeleteRecord(args [][]byte) *katakv.Error {
 	c, err := parseCondition(args[3:])
 	if err == nil && c.Absent {
 		_, err := katakv.ParseRevision(syntax.Printable(args[4]))
-		return katakv.Errorf(katakv.CodeInvalid, "the condition: %v", err)
+		return syntax.Invalidf("the condition: %v", err)
 	}
 	return err
 }
@@ -261,7 +261,7 @@ func deleteRecord(tx command.Tx, args [][]byte) command.Reply {
 	return Change{Applied: true}.Reply()
 }
 
-// DecodeRecord is a key with its value, revision and expiry.
+// Record is a key with its value, revision and expiry.
 type Record struct {
 	Key      []byte
 	Revision katakv.Revision
@@ -294,7 +294,7 @@ func DecodeRecord(r *command.Reply) (record Record, found bool, err error) {
 	return record, err == nil, err
 }
 
-// DecodeChange is the result of a conditional write.
+// Change is the result of a conditional write.
 type Change struct {
 	// Applied says that the condition was true and, for a deletion, that the key existed.
 	Applied bool

@@ -25,8 +25,7 @@ var _ = Commands.Add(&command.Spec{
 func parseWholeTransaction(args [][]byte) (command.Operation, *katakv.Error) {
 	watched, rest, ok := syntax.TakeNumber(args[transactionFirstKey+1:])
 	if !ok || watched > len(rest)/2 {
-		return command.Operation{}, katakv.Errorf(katakv.CodeInvalid,
-			"KATA TRANSACTION: the number of watched keys is wrong")
+		return command.Operation{}, syntax.Invalidf("KATA TRANSACTION: the number of watched keys is wrong")
 	}
 	t := txn.Transaction{Watched: make([]txn.Watched, watched)}
 	for i := range t.Watched {
@@ -40,7 +39,7 @@ func parseWholeTransaction(args [][]byte) (command.Operation, *katakv.Error) {
 		var n int
 		if n, rest, ok = syntax.TakeNumber(rest); !ok || n == 0 || n > len(rest) {
 			return command.Operation{},
-				katakv.Errorf(katakv.CodeInvalid, "KATA TRANSACTION: the number of arguments of command %d is wrong",
+				syntax.Invalidf("KATA TRANSACTION: the number of arguments of command %d is wrong",
 					len(t.Commands)+1)
 		}
 		spec, err := command.Resolve(rest[:n])
@@ -49,7 +48,7 @@ func parseWholeTransaction(args [][]byte) (command.Operation, *katakv.Error) {
 		}
 		if !spec.AllowedInTransaction() {
 			return command.Operation{},
-				katakv.Errorf(katakv.CodeInvalid, "KATA TRANSACTION takes commands that one shard executes, not '%s'",
+				syntax.Invalidf("KATA TRANSACTION takes commands that one shard executes, not '%s'",
 					syntax.Printable(rest[0]))
 		}
 		t.Commands, rest = append(t.Commands, command.Operation{Spec: spec, Args: rest[:n:n]}), rest[n:]

@@ -1,8 +1,10 @@
 package kata
 
 import (
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -47,4 +49,32 @@ func DecodeDescription(r *command.Reply) (record Record, found bool, err error) 
 	record.Elements, record.ExpireAt = int(a[2].Int), max(a[3].Int, 0)
 	record.Revision, err = a[1].Revision()
 	return record, err == nil, err
+}
+
+var errDumpReply = katakv.Errorf(katakv.CodeInternal, "a leader sent an invalid reply to the read of a key")
+
+// DumpRecord returns the atomic read of a key's description and whole value. Decode its reply with
+// [DecodeDumpedRecord].
+func DumpRecord(database uint8, key []byte) command.Operation {
+	both := txn.Transaction{DB: database, Commands: []command.Operation{Describe(key), command.New("dump", key)}}
+	op, _ := both.Operation()
+	return op
+}
+
+// DecodeDumpedRecord decodes the reply to [DumpRecord]. The record's value is the payload of DUMP.
+func DecodeDumpedRecord(r *command.Reply) (record Record, exists bool, refusal *katakv.Error) {
+	switch {
+	case r.Kind == command.ReplyError:
+		return record, false, r.Err
+	case len(r.Array) != 2:
+		return record, false, errDumpReply
+	case r.Array[1].Kind == command.ReplyError:
+		return record, false, r.Array[1].Err
+	}
+	record, exists, err := DecodeDescription(&r.Array[0])
+	if err != nil {
+		return record, false, errDumpReply
+	}
+	record.Value = r.Array[1].Bulk
+	return record, exists, nil
 }

@@ -1,8 +1,11 @@
 package keyspace
 
 import (
+	"encoding/binary"
+	"iter"
 	"math"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/census"
@@ -63,4 +66,63 @@ func DecodeCensus(r *command.Reply) (c census.Result, next int, err error) {
 		})
 	}
 	return c, int(a[0].Int), nil
+}
+
+// CountSlots returns the operation that counts the keys of each slot in a range. Its reply is a [KeyPage] for
+// [KeyPage.SlotCounts].
+func CountSlots(r slot.Range) command.Operation {
+	return command.New("countslots", syntax.Number(r.First), syntax.Number(r.Last))
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "countslots", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
+	FeatureLevel: feature.Level11, Options: checkNumbers(1, 2), Exec: countSlots,
+})
+
+// slotCountBytes is the length of a slot (u16) with its number of keys (u64). A page lists these in place of keys.
+const slotCountBytes = 2 + 8
+
+func countSlots(tx command.Tx, args [][]byte) command.Reply {
+	counts := make([]uint64, katakv.SlotCount)
+	page := KeyPage{Next: uint64(tx.Walk(walkOf(args), func(s katakv.Slot, _ []byte, _ command.KeyInfo) bool {
+		counts[s]++
+		return true
+	}))}
+	for s, n := range counts {
+		if n > 0 {
+			item := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint16(nil, uint16(s)), n)
+			page.Keys, page.Count = command.AppendBytes(page.Keys, item), page.Count+1
+		}
+	}
+	return page.Reply()
+}
+
+// SlotCounts yields the slots that have keys, and how many, from the reply to [CountSlots].
+func (p *KeyPage) SlotCounts() iter.Seq2[katakv.Slot, int64] {
+	return func(yield func(katakv.Slot, int64) bool) {
+		for item := range p.Keys.All() {
+			if len(item) != slotCountBytes ||
+				!yield(katakv.Slot(binary.BigEndian.Uint16(item)), int64(binary.BigEndian.Uint64(item[2:]))) {
+				return
+			}
+		}
+	}
+}
+
+// CountKeys returns the operation that counts the keys of a slot.
+func CountKeys(s katakv.Slot) command.Operation {
+	return command.New("cluster|countkeysinslot", syntax.Number(s))
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "cluster|countkeysinslot", Syntax: "slot", Arity: 3, Target: command.TargetSlot,
+	Flags: command.SpecReadOnly | command.SpecCountsKeys, Group: command.GroupCluster, Since: "3.0.0",
+	Complexity: "O(N) for N keys in the slot", Exec: countKeysInSlot, Options: syntax.CheckSlot(2),
+	Summary: "Counts the keys of a slot, wherever it is led",
+})
+
+func countKeysInSlot(tx command.Tx, args [][]byte) command.Reply {
+	at, _ := syntax.ParseInt(args[2])
+	n, _ := countKeys(tx, command.Walk{First: katakv.Slot(at), Last: katakv.Slot(at)})
+	return command.IntReply(n)
 }

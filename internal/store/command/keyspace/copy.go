@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errSameKey       = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
+	errSameKey       = syntax.Invalidf("source and destination objects are the same")
 	errOtherDatabase = katakv.Errorf(katakv.CodeUnsupported,
 		"COPY to another database is not possible here, but only alone, outside transactions and scripts, "+
 			"and on the plain port")
@@ -92,15 +92,10 @@ func CopyOptions(args [][]byte) (database int64, replace bool) {
 	return o.database, o.replace
 }
 
-func checkCopy(args [][]byte) *katakv.Error {
-	_, err := parseCopy(args)
-	return err
-}
-
 var _ = Commands.Add(&command.Spec{
 	Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]", Arity: -3, FirstKey: 1, LastKey: 2,
 	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0",
-	Complexity: "O(N) for a value of N bytes", Exec: copyKey, Options: checkCopy,
+	Complexity: "O(N) for a value of N bytes", Exec: copyKey, Options: syntax.Check(parseCopy),
 	Summary: "Copies the value of a key to another one, with its time to live, if that is absent or REPLACE is given",
 })
 

@@ -167,7 +167,7 @@ func flushDatabase(tx command.Tx, _ [][]byte) command.Reply {
 	return command.OKReply()
 }
 
-// DecodeKeyPage is the reply of one shard for its part of a database.
+// KeyPage is the reply of one shard for its part of a database.
 type KeyPage struct {
 	// Next is the slot after those that the page covers. For a scan it is the cursor at which the next page begins.
 	Next  uint64

@@ -61,11 +61,6 @@ func parseRestore(args [][]byte) (o restoreOptions, err *katakv.Error) {
 	return o, nil
 }
 
-func checkRestore(args [][]byte) *katakv.Error {
-	_, err := parseRestore(args)
-	return err
-}
-
 var _ = Commands.Add(
 	restoreSpec("restore", "2.6.0", "", command.GroupKeyspace,
 		"Sets a key to what DUMP returned here or on Redis, to expire after ttl milliseconds, "+
@@ -80,7 +75,7 @@ func restoreSpec(name, since, aliasOf string, group command.Group, summary strin
 	return &command.Spec{
 		Name: name, AliasOf: aliasOf, Arity: -4, Flags: command.SpecWrite | command.SpecDenyOOM, Group: group,
 		Syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Since: since,
-		Complexity: "O(N) for a value of N bytes", Exec: restore, Options: checkRestore,
+		Complexity: "O(N) for a value of N bytes", Exec: restore, Options: syntax.Check(parseRestore),
 		ValueOverhead: command.MaxValueOverhead, Summary: summary, OptionsFeatureLevel: payloadLevel,
 	}
 }

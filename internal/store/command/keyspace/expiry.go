@@ -33,14 +33,14 @@ func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
 			o.lt = true
 		default:
 			text, _, _ := bytes.Cut(arg, []byte{0}) // as Redis shows it
-			return o, katakv.Errorf(katakv.CodeInvalid, "Unsupported option %s", syntax.Printable(text))
+			return o, syntax.Invalidf("Unsupported option %s", syntax.Printable(text))
 		}
 	}
 	switch {
 	case o.nx && (o.xx || o.gt || o.lt):
-		return o, katakv.Errorf(katakv.CodeInvalid, "NX and XX, GT or LT options at the same time are not compatible")
+		return o, syntax.Invalidf("NX and XX, GT or LT options at the same time are not compatible")
 	case o.gt && o.lt:
-		return o, katakv.Errorf(katakv.CodeInvalid, "GT and LT options at the same time are not compatible")
+		return o, syntax.Invalidf("GT and LT options at the same time are not compatible")
 	}
 	return o, nil
 }

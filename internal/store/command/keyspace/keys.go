@@ -13,10 +13,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns what kind of value a key holds, or none",
 })
 
-var _ = Commands.Add(&command.Spec{
-	Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: command.SpecStale, Since: "3.0.0", Complexity: "O(1)",
-	Summary: "Returns at once how many other replicas hold every write acknowledged so far",
-})
+var _ = Commands.Add(command.ServerSpec("wait", 3, command.SpecStale, "numreplicas timeout", "3.0.0", "O(1)",
+	"Returns at once how many other replicas hold every write acknowledged so far"))
 
 var _ = Commands.Add(&command.Spec{
 	Name: "del", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1, Flags: command.SpecWrite,
@@ -31,6 +29,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Deletes keys, as DEL does",
 })
 
+// Del executes DEL.
 func Del(tx command.Tx, args [][]byte) command.Reply {
 	n := int64(0)
 	for _, key := range args[1:] {

@@ -41,7 +41,7 @@ type Migration struct {
 	keysAt                 int // of the keys after KEYS; 0: there is no such option
 }
 
-var errMigrateKeys = katakv.Errorf(katakv.CodeInvalid,
+var errMigrateKeys = syntax.Invalidf(
 	"When using MIGRATE KEYS option, the key argument must be set to the empty string")
 
 // ParseMigration parses MIGRATE. args must have passed [command.Spec.CheckArity].

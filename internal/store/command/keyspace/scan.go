@@ -51,7 +51,7 @@ type ScanOptions struct {
 
 // selects reports whether a key has the pattern and type of the options. Pattern must not be nil.
 func (o *ScanOptions) selects(key []byte, v command.KeyInfo) bool {
-	return (len(o.Type) == 0 || syntax.EqualFold(o.Type, v.Type.String())) && syntax.Matches(o.Pattern, key)
+	return (len(o.Type) == 0 || v.Type.HasName(o.Type)) && syntax.Matches(o.Pattern, key)
 }
 
 // ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
@@ -63,7 +63,7 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 	}
 	cursor, failed := strconv.ParseUint(string(digits), 10, 64)
 	if failed != nil && len(args[1]) > 0 {
-		return o, katakv.Errorf(katakv.CodeInvalid, "invalid cursor")
+		return o, syntax.Invalidf("invalid cursor")
 	}
 	if o.Cursor = cursor; negative {
 		o.Cursor = -cursor
@@ -79,12 +79,9 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 				o.Type = []byte(command.TypeNone.String()) // no key has it
 			}
 		case syntax.EqualFold(rest[0], "count"):
-			n, ok := syntax.ParseInt(rest[1])
-			if !ok {
-				return o, syntax.ErrNotInteger
-			}
-			if n < 1 {
-				return o, syntax.ErrSyntax
+			n, err := syntax.ParseAtLeast(rest[1], 1, syntax.ErrSyntax)
+			if err != nil {
+				return o, err
 			}
 			o.Count = int(min(n, maxScanBytes))
 		default:
@@ -92,11 +89,6 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 		}
 	}
 	return o, nil
-}
-
-func checkScan(args [][]byte) *katakv.Error {
-	_, err := ParseScan(args)
-	return err
 }
 
 // ScanRange returns the operation that scans from the cursor up to slot last. With brief it reads only as much as takes
@@ -130,7 +122,7 @@ func scanPart(tx command.Tx, args [][]byte, brief bool) command.Reply {
 var _ = Commands.Add(&command.Spec{
 	Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Target: command.TargetDatabase,
 	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for each call, O(N) for N keys in all",
-	Exec: scan, Options: checkScan,
+	Exec: scan, Options: syntax.Check(ParseScan),
 	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
 })
 

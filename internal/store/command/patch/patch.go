@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Patch describes a change of one key, so that another shard or cluster can repeat it at a cost that depends on the
@@ -19,10 +20,10 @@ import (
 type Patch struct {
 	Kind Kind
 	DB   uint8
-	// Key is the first target of a PatchRename, and nil for a PatchFlush.
+	// Key is the first target of a KindRename, and nil for a KindFlush.
 	Key []byte
 
-	// Type, Long, Size, ExpireAt and Head describe the record after a PatchReplace or PatchUpdate. Long is set for a
+	// Type, Long, Size, ExpireAt and Head describe the record after a KindReplace or KindUpdate. Long is set for a
 	// string that is stored in parts. The Head of any other string is its value.
 	Type     command.Type
 	Long     bool
@@ -31,13 +32,13 @@ type Patch struct {
 	Head     []byte
 	// Parts are applied in order.
 	Parts []PartChange
-	// Edits describe the same PatchUpdate of a list or stream for the change feed, if HasEdits is set.
+	// Edits describe the same KindUpdate of a list or stream for the change feed, if HasEdits is set.
 	Edits    collection.Edits
 	HasEdits bool
 
-	// Renames are those of a PatchRename. All keys are in one slot.
+	// Renames are those of a KindRename. All keys are in one slot.
 	Renames []Rename
-	// Slots are those of a PatchFlush.
+	// Slots are those of a KindFlush.
 	Slots slot.Range
 
 	// Events are published for Key when the patch is applied.
@@ -92,7 +93,7 @@ type Event struct {
 }
 
 // ErrMismatch refuses an operation with a patch that was made for another value than the stored one.
-var ErrMismatch = katakv.Errorf(katakv.CodeInvalid,
+var ErrMismatch = syntax.Invalidf(
 	"a key patch does not match the stored value, and nothing was changed: copy the key again")
 
 // Slot returns the slot of the patch's keys, or the first slot of a flush.
@@ -143,7 +144,7 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 	}
 	p := Patch{DB: tx.Database(), Key: args[1]}
 	if !p.takeBody(body) || p.Kind == KindFlush {
-		err := katakv.Errorf(katakv.CodeInvalid, "these arguments are not a key patch")
+		err := syntax.Invalidf("these arguments are not a key patch")
 		tx.Refuse(err) // the other patches of a transaction must not take effect alone
 		return command.ErrorReply(err)
 	}
@@ -158,4 +159,18 @@ func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 		}
 	}
 	return max(feature.Level11, command.HeadLevel(p.Type, p.Head))
+}
+
+// Commands are the rows of this package.
+var Commands command.Family
+
+// Shard is what these commands need of a [command.Tx], beyond its own methods.
+type Shard interface {
+	// AddPiece writes a piece of a collection from a backup. The first piece replaces any value of the key. A later one
+	// is ignored unless the collection is still incomplete.
+	AddPiece(key []byte, p *Piece, expireAt int64)
+	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It
+	// works on the stored record, even if that has expired. A patch that does not match the record refuses the whole
+	// operation with [ErrMismatch].
+	ApplyPatch(p *Patch) katakv.Revision
 }

@@ -123,7 +123,7 @@ func addPiece(tx command.Tx, args [][]byte) command.Reply {
 
 func checkPiece(args [][]byte) *katakv.Error {
 	if _, err := DecodePiece(args[2]); err != nil {
-		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
+		return syntax.Invalidf("%v", err)
 	}
 	if n, ok := syntax.ParseInt(args[3]); !ok || n < 0 {
 		return syntax.ErrNotInteger

@@ -19,18 +19,16 @@ const (
 	scriptKeys   = 3
 )
 
-var _ = Commands.Add(&command.Spec{
-	Name: "script", Arity: -2, Syntax: "subcommand [argument ...]", Since: "2.6.0",
-	Complexity: "depends on the subcommand",
-	Summary:    "Groups the commands for scripts", Subcommands: scriptSubcommands(),
-}, &command.Spec{
+var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the commands for scripts",
+	scriptSubcommands()...), &command.Spec{
 	Name: "function", Arity: -2, Syntax: "subcommand [argument ...]", Since: "7.0.0",
 	Complexity: "depends on the subcommand",
 	Summary:    "Groups the commands for functions",
-	Subcommands: []*command.Spec{command.HelpSpec(command.GroupScripting), {
-		Name: "kill", Arity: 2, Since: "7.0.0", Complexity: "O(1)",
-		Summary: "Reports that no function is running: a step limit stops long ones",
-	}},
+	Subcommands: []*command.Spec{
+		command.HelpSpec("5.0.0"),
+		command.ServerSpec("kill", 2, 0, "", "7.0.0", "O(1)",
+			"Reports that no function is running: a step limit stops long ones"),
+	},
 })
 
 func scriptSubcommands() []*command.Spec {
@@ -61,8 +59,8 @@ func scriptSubcommands() []*command.Spec {
 
 var (
 	errNoScript     = &katakv.Error{Code: katakv.CodeNoScript, Message: "No matching script. Please use EVAL."}
-	errNegativeKeys = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be negative")
-	errManyKeys     = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be greater than number of args")
+	errNegativeKeys = syntax.Invalidf("Number of keys can't be negative")
+	errManyKeys     = syntax.Invalidf("Number of keys can't be greater than number of args")
 )
 
 var _ = Commands.Add(
@@ -82,7 +80,7 @@ var _ = Commands.Add(
 )
 
 func scriptSpec(name, source, since, summary string, flags command.SpecFlags, check func(args [][]byte) *katakv.Error,
-	exec func(tx command.Tx, args [][]byte) command.Reply,
+	exec command.Func,
 ) *command.Spec {
 	s := &command.Spec{
 		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
@@ -174,7 +172,7 @@ func StoredScripts(name string, args ...[]byte) command.Operation {
 // CheckSource returns an error if the source does not compile.
 func CheckSource(source []byte) *katakv.Error {
 	if _, err := script.Compile(source); err != nil {
-		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
+		return syntax.Invalidf("%v", err)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	errNoFunction    = katakv.Errorf(katakv.CodeInvalid, "Function not found")
-	errFunctionCount = katakv.Errorf(katakv.CodeInvalid, "Bad number of keys provided")
+	errNoFunction    = syntax.Invalidf("Function not found")
+	errFunctionCount = syntax.Invalidf("Bad number of keys provided")
 )
 
 var _ = Commands.Add(
@@ -61,7 +61,7 @@ func Libraries(dump []byte) (script.Libraries, *katakv.Error) {
 			all, err = all.Join(script.Libraries{l}, false)
 		}
 		if err != nil {
-			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
+			return nil, syntax.Invalidf("%v", err)
 		}
 	}
 	return all, nil

@@ -21,11 +21,11 @@ var LibrariesKey = []byte("libraries")
 const maxLibrariesBytes = 4 << 20
 
 var (
-	errNoLibrary     = katakv.Errorf(katakv.CodeInvalid, "Library not found")
-	errRestorePolicy = katakv.Errorf(katakv.CodeInvalid,
+	errNoLibrary     = syntax.Invalidf("Library not found")
+	errRestorePolicy = syntax.Invalidf(
 		"Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
-	errFunctionFlush = katakv.Errorf(katakv.CodeInvalid, "FUNCTION FLUSH only supports SYNC|ASYNC option")
-	errListPattern   = katakv.Errorf(katakv.CodeInvalid, "library name argument was not given")
+	errFunctionFlush = syntax.Invalidf("FUNCTION FLUSH only supports SYNC|ASYNC option")
+	errListPattern   = syntax.Invalidf("library name argument was not given")
 	errManyLibraries = katakv.Errorf(katakv.CodeTooLarge, "all libraries together take at most %d bytes",
 		maxLibrariesBytes)
 )
@@ -58,7 +58,7 @@ var _ = Commands.Add(
 		"Adds the libraries that FUNCTION DUMP has returned", checkFunctionRestore, functionRestore),
 	librarySpec("dump", "", 2, command.SpecReadOnly, "Returns all libraries, for FUNCTION RESTORE", nil, functionDump),
 	librarySpec("list", "[LIBRARYNAME library-name-pattern] [WITHCODE]", -2, command.SpecReadOnly,
-		"Returns the libraries and their functions", checkFunctionList, functionList),
+		"Returns the libraries and their functions", syntax.Check(parseFunctionList), functionList),
 	librarySpec("stats", "", 2, command.SpecReadOnly, "Returns how many libraries and functions there are", nil,
 		functionStats),
 )
@@ -93,7 +93,7 @@ func dumpLibraries(all script.Libraries) []byte {
 func invalid(err error) command.Reply {
 	var own *katakv.Error
 	if !errors.As(err, &own) {
-		own = katakv.Errorf(katakv.CodeInvalid, "%v", err)
+		own = syntax.Invalidf("%v", err)
 	}
 	return command.ErrorReply(own)
 }
@@ -101,7 +101,7 @@ func invalid(err error) command.Reply {
 func checkFunctionLoad(args [][]byte) *katakv.Error {
 	for _, option := range args[2 : len(args)-1] {
 		if !syntax.EqualFold(option, "replace") {
-			return katakv.Errorf(katakv.CodeInvalid, "Unknown option given: %s", syntax.Echoed(option))
+			return syntax.Invalidf("Unknown option given: %s", syntax.Echoed(option))
 		}
 	}
 	return nil
@@ -195,15 +195,10 @@ func parseFunctionList(args [][]byte) (o listOptions, err *katakv.Error) {
 			rest = rest[1:]
 			o.pattern = rest[0]
 		default:
-			return o, katakv.Errorf(katakv.CodeInvalid, "Unknown argument %s", syntax.Echoed(rest[0]))
+			return o, syntax.Invalidf("Unknown argument %s", syntax.Echoed(rest[0]))
 		}
 	}
 	return o, nil
-}
-
-func checkFunctionList(args [][]byte) *katakv.Error {
-	_, err := parseFunctionList(args)
-	return err
 }
 
 func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Reply {

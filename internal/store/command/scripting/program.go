@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
 	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // program is what EVAL executes: a script, or a function of a library.
@@ -21,8 +22,7 @@ type program struct {
 	chunk string
 }
 
-var errReadOnlyScript = katakv.Errorf(katakv.CodeInvalid,
-	"Can not execute a script with write flag using *_ro command.")
+var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write flag using *_ro command.")
 
 func newProgram(source []byte) (*program, error) {
 	if name, library, ok := script.SplitCall(source); ok {

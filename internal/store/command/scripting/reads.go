@@ -12,7 +12,7 @@ import (
 // with a request id leaves room for the reply itself.
 const maxScriptReadsBytes = katakv.MaxRememberedReplyBytes / 2
 
-// ReadsOf are the keys that scripts have read without declaring them. They travel in a [command.ReplyPublishing], as
+// Reads are the keys that scripts have read without declaring them. They travel in a [command.ReplyPublishing], as
 // the last pair: the integer 0, and a [keyspace.KeyList] or nil if there are too many.
 type Reads struct {
 	Keys keyspace.KeyList

@@ -187,14 +187,13 @@ func callRedis(s *lua.State, arguments []lua.Value, protected bool) []lua.Value 
 
 // Errors for commands that a script may not call. Most have Redis's words.
 var (
-	errScriptNothing = katakv.Errorf(katakv.CodeInvalid,
-		"Please specify at least one argument for this redis lib call")
-	errScriptArgument = katakv.Errorf(katakv.CodeInvalid, "Lua redis lib command arguments must be strings or integers")
+	errScriptNothing  = syntax.Invalidf("Please specify at least one argument for this redis lib call")
+	errScriptArgument = syntax.Invalidf("Lua redis lib command arguments must be strings or integers")
 
-	errScriptUnknown  = katakv.Errorf(katakv.CodeInvalid, "Unknown Redis command called from script")
-	errScriptArity    = katakv.Errorf(katakv.CodeInvalid, "Wrong number of args calling Redis command from script")
-	errScriptNever    = katakv.Errorf(katakv.CodeInvalid, "This Redis command is not allowed from script")
-	errScriptWrites   = katakv.Errorf(katakv.CodeInvalid, "Write commands are not allowed from read-only scripts.")
+	errScriptUnknown  = syntax.Invalidf("Unknown Redis command called from script")
+	errScriptArity    = syntax.Invalidf("Wrong number of args calling Redis command from script")
+	errScriptNever    = syntax.Invalidf("This Redis command is not allowed from script")
+	errScriptWrites   = syntax.Invalidf("Write commands are not allowed from read-only scripts.")
 	errScriptDatabase = katakv.Errorf(katakv.CodeCrossSlot,
 		"a script works on one database, that of its client: databases lie in different shards")
 )

@@ -18,7 +18,7 @@ import (
 )
 
 // A transaction over several slots consists of one part for each shard. Its coordinator, a node's router, sends the
-// parts and then the steps (see part_step.go) as operations to the leaders. They name the shard by its first slot,
+// parts and then the steps (see step.go) as operations to the leaders. They name the shard by its first slot,
 // which stays with it when it is split. docs/decisions/0046 has the protocol.
 
 // ID names one attempt of a transaction over slots. A repetition has another id.
@@ -182,7 +182,7 @@ func (p *Part) takeHead(data []byte) bool {
 	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
 }
 
-var errNoPart = katakv.Errorf(katakv.CodeInvalid, "these arguments are no part of a transaction")
+var errNoPart = syntax.Invalidf("these arguments are no part of a transaction")
 
 // ParsePart parses the arguments of [Part.Operation]. The part aliases args, and lacks the rules for scripts.
 func ParsePart(args [][]byte) (*Part, *katakv.Error) {
@@ -271,7 +271,7 @@ const (
 	PartRefused
 )
 
-// DecodePartAnswer is a leader's answer to a part. Only after PartLogged does the slot have anything of the
+// PartAnswer is a leader's answer to a part. Only after PartLogged does the slot have anything of the
 // transaction.
 type PartAnswer struct {
 	Outcome PartOutcome

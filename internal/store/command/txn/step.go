@@ -22,7 +22,7 @@ type Step uint8
 
 const (
 	// StepAsk asks what the shard has. If it has nothing, it logs that its part is refused from now on, and answers
-	// TransactionAborted. Who finishes a transaction asks the anchor first, then the shards that this has listed.
+	// Aborted. Who finishes a transaction asks the anchor first, then the shards that this has listed.
 	StepAsk Step = iota + 1
 	// StepCommit is for the anchor only. It logs the decision to commit, and applies its own part. If there is another
 	// decision already, that counts, and is the answer.
@@ -38,7 +38,7 @@ const (
 	// answered StepApply, and when it will not ask again.
 	StepForget
 	// StepForgetOld is StepForget for others who have finished the transaction. The decision stays until it is older
-	// than TransactionRetention, because the coordinator may still ask.
+	// than Retention, because the coordinator may still ask.
 	StepForgetOld
 
 	lastStep = StepForgetOld
@@ -68,7 +68,7 @@ func ParseStep(args [][]byte) (id ID, s katakv.Slot, step Step, err *katakv.Erro
 	return ID{Node: katakv.NodeID(n[1]), Number: uint64(n[2])}, katakv.Slot(n[0]), Step(n[3]), nil
 }
 
-var errNoStep = katakv.Errorf(katakv.CodeInvalid, "these arguments are no step of a transaction")
+var errNoStep = syntax.Invalidf("these arguments are no step of a transaction")
 
 // Outcome says what a shard knows of a transaction after a step.
 type Outcome uint8
@@ -85,7 +85,7 @@ const (
 	Aborted
 )
 
-// DecodeState is a leader's answer to a step.
+// State is a leader's answer to a step.
 type State struct {
 	Outcome Outcome
 	// Slots are the first slots of all shards of the transaction, if the anchor answers, and has the part or the

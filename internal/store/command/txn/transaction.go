@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Of is a list of commands on one slot that a shard executes atomically, if no watched key has changed.
+// Transaction is a list of commands on one slot that a shard executes atomically, if no watched key has changed.
 type Transaction struct {
 	// DB is the number of the database.
 	DB      uint8
@@ -113,7 +113,7 @@ func execute(tx command.Tx, args [][]byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: tx.Execute(t.Commands)}
 }
 
-var errNoTransaction = katakv.Errorf(katakv.CodeInvalid, "these arguments are no transaction")
+var errNoTransaction = syntax.Invalidf("these arguments are no transaction")
 
 // parseTransaction parses the arguments that [Transaction.Operation] returns. The result has no database.
 func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
@@ -199,7 +199,7 @@ func ParseWatchRevision(word []byte) (katakv.Revision, *katakv.Error) {
 	}
 	seen, err := katakv.ParseRevision(syntax.Printable(word))
 	if err != nil {
-		return 0, katakv.Errorf(katakv.CodeInvalid, "%v", err)
+		return 0, syntax.Invalidf("%v", err)
 	}
 	return seen, nil
 }

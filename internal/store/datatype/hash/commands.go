@@ -13,13 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-func openHash(tx command.Tx, key []byte) (*collection.Map, *katakv.Error) {
-	elements, err := datatype.Open(tx, key, command.TypeHash)
-	if err != nil {
-		return nil, err
-	}
-	return collection.OpenMap(elements), nil
-}
+var openHash = datatype.NewOpener(command.TypeHash, collection.OpenMap)
 
 // checkFields returns an error if a field has no value.
 func checkFields(args [][]byte) *katakv.Error {
@@ -32,15 +26,11 @@ func checkFields(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "hset", Syntax: "key field value [field value ...]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
-	Exec: hashSet, Options: checkFields,
+	Exec: openHash.Then(hashSet), Options: checkFields,
 	Summary: "Sets fields of a hash and returns how many of them are new",
 })
 
-func hashSet(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashSet(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	added := int64(0)
 	for i := 2; i < len(args); i += 2 {
 		if h.Set(args[i], args[i+1]) {
@@ -55,29 +45,23 @@ func hashSet(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "hmset", Syntax: "key field value [field value ...]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
-	Exec: hashSetMany, Options: checkFields,
+	Exec: openHash.Then(hashSetMany), Options: checkFields,
 	Summary: "Sets fields of a hash",
 })
 
-func hashSetMany(tx command.Tx, args [][]byte) command.Reply {
-	if reply := hashSet(tx, args); reply.Kind == command.ReplyError {
-		return reply
-	}
+func hashSetMany(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
+	hashSet(tx, args, h)
 	return command.OKReply()
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetnx", Syntax: "key field value", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
-	Exec:    hashSetNew,
+	Exec:    openHash.Then(hashSetNew),
 	Summary: "Sets a field of a hash only if it is absent",
 })
 
-func hashSetNew(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashSetNew(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	if h.Has(args[2]) {
 		return command.IntReply(0)
 	}
@@ -89,15 +73,11 @@ func hashSetNew(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hget", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: hashGet,
+	Complexity: "O(1)", Exec: openHash.Then(hashGet),
 	Summary: "Returns the value of a field",
 })
 
-func hashGet(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashGet(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	return hashValue(h, args[2])
 }
 
@@ -111,15 +91,11 @@ func hashValue(h *collection.Map, field []byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hmget", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
-	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: hashGetMany,
+	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetMany),
 	Summary: "Returns the values of several fields",
 })
 
-func hashGetMany(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashGetMany(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	return hashValues(h, args[2:])
 }
 
@@ -170,73 +146,53 @@ func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values 
 
 var _ = commands.Add(&command.Spec{
 	Name: "hlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: hashLength,
+	Complexity: "O(1)", Exec: openHash.Then(hashLength),
 	Summary: "Returns how many fields a hash has",
 })
 
-func hashLength(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashLength(_ command.Tx, _ [][]byte, h *collection.Map) command.Reply {
 	return command.IntReply(int64(h.Len()))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "hstrlen", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "3.2.0",
-	Complexity: "O(1)", Exec: hashValueLength,
+	Complexity: "O(1)", Exec: openHash.Then(hashValueLength),
 	Summary: "Returns the length of a field's value in bytes",
 })
 
-func hashValueLength(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashValueLength(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	value, _ := h.Get(args[2])
 	return command.IntReply(int64(len(value)))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "hexists", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: hashHas,
+	Complexity: "O(1)", Exec: openHash.Then(hashHas),
 	Summary: "Returns whether a hash has a field",
 })
 
-func hashHas(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashHas(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	return command.FlagReply(h.Has(args[2]))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: hashDelete,
+	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: openHash.Then(hashDelete),
 	Summary: "Deletes fields of a hash and returns how many existed",
 })
 
-func hashDelete(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashDelete(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	return datatype.DeleteElements(tx, args, h, keyevent.Hash, "hdel")
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "hincrby", Syntax: "key field increment", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
-	Exec: hashAdd, Options: func(args [][]byte) *katakv.Error { return syntax.CheckIncrement(args[1:]) },
+	Exec: openHash.Then(hashAdd), Options: func(args [][]byte) *katakv.Error { return syntax.CheckIntegers(args[1:]) },
 	Summary: "Adds to the integer in a field",
 })
 
-func hashAdd(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashAdd(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	n, delta := int64(0), int64(0)
 	if value, found := h.Get(args[2]); found {
 		if n, found = syntax.ParseInt(value); !found {
@@ -255,9 +211,9 @@ func hashAdd(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var (
-	errHashNotInteger = katakv.Errorf(katakv.CodeInvalid, "hash value is not an integer")
-	errHashNotFloat   = katakv.Errorf(katakv.CodeInvalid, "hash value is not a float")
-	errNotFinite      = katakv.Errorf(katakv.CodeInvalid, "value is NaN or Infinity")
+	errHashNotInteger = syntax.Invalidf("hash value is not an integer")
+	errHashNotFloat   = syntax.Invalidf("hash value is not a float")
+	errNotFinite      = syntax.Invalidf("value is NaN or Infinity")
 )
 
 func checkFloatIncrement(args [][]byte) *katakv.Error {
@@ -273,15 +229,11 @@ func checkFloatIncrement(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "hincrbyfloat", Syntax: "key field increment", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.6.0", Complexity: "O(1)",
-	Exec: hashAddFloat, Options: checkFloatIncrement,
+	Exec: openHash.Then(hashAddFloat), Options: checkFloatIncrement,
 	Summary: "Increments a field by a floating-point number",
 })
 
-func hashAddFloat(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashAddFloat(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	old := new(big.Float)
 	if value, found := h.Get(args[2]); found {
 		if old, found = syntax.ParseLongDouble(value); !found {
@@ -302,54 +254,25 @@ func hashAddFloat(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Arity: -3,
-	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N fields", Exec: hashScan,
-	Options: datatype.CheckCursor,
+	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N fields",
+	Exec: openHash.Then(hashScan), Options: datatype.CheckCursor,
 	Summary: "Returns some fields with their values and a cursor for the next call; 0 ends the scan",
 })
 
-func hashScan(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case h.Len() == 0:
-		return datatype.ScanReply(0, nil)
-	}
+func hashScan(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	args, names := datatype.CutScanFlag(args, "novalues")
 	return datatype.ScanElements(h, args, !names)
 }
 
-func checkRandomFields(args [][]byte) *katakv.Error {
-	if len(args) == 2 {
-		return nil
-	}
-	if err := datatype.CheckNegatable(args[2]); err != nil {
-		return err
-	}
-	if len(args) == 3 {
-		return nil
-	}
-	if len(args) > 4 || !syntax.EqualFold(args[3], "withvalues") {
-		return syntax.ErrSyntax
-	}
-	if n, _ := syntax.ParseInt(args[2]); n < -math.MaxInt64/2 || n > math.MaxInt64/2 {
-		return datatype.ErrOutside
-	}
-	return nil
-}
-
 var _ = commands.Add(&command.Spec{
-	Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: command.SpecReadOnly,
-	Since: "6.2.0", Complexity: "O(N) for N fields returned", Exec: hashRandom, Options: checkRandomFields,
+	Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: command.SpecReadOnly, Since: "6.2.0",
+	Complexity: "O(N) for N fields returned", Exec: openHash.Then(hashRandom),
+	Options: datatype.CheckRandom("withvalues"),
 	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
 })
 
 // hashRandom is HRANDFIELD. With WITHVALUES, RESP3 clients get pairs.
-func hashRandom(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashRandom(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	if len(args) == 2 {
 		return datatype.RandomName(tx, h)
 	}

@@ -13,12 +13,11 @@ import (
 const maxFieldExpiry = rdb.MaxFieldExpiry
 
 var (
-	errNoFields = katakv.Errorf(katakv.CodeInvalid,
-		"Mandatory argument FIELDS is missing or not at the right position")
-	errFieldsMatch = katakv.Errorf(katakv.CodeInvalid, "The `numfields` parameter must match the number of arguments")
-	errFieldsCount = katakv.Errorf(katakv.CodeInvalid, "Number of fields must be a positive integer")
-	errFieldsZero  = katakv.Errorf(katakv.CodeInvalid, "Parameter `numFields` should be greater than 0")
-	errExpirySign  = katakv.Errorf(katakv.CodeInvalid, "invalid expire time, must be >= 0")
+	errNoFields    = syntax.Invalidf("Mandatory argument FIELDS is missing or not at the right position")
+	errFieldsMatch = syntax.Invalidf("The `numfields` parameter must match the number of arguments")
+	errFieldsCount = syntax.Invalidf("Number of fields must be a positive integer")
+	errFieldsZero  = syntax.Invalidf("Parameter `numFields` should be greater than 0")
+	errExpirySign  = syntax.Invalidf("invalid expire time, must be >= 0")
 )
 
 // parseFieldList parses FIELDS numfields field [field ...].

@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 )
@@ -38,16 +39,12 @@ func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "hgetex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST] FIELDS numfields field [field ...]",
 	Arity: -5, Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: 7,
-	Complexity: "O(N) for N fields", Exec: hashGetExpire,
+	Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
 	Summary: "Returns the values of fields of a hash, and changes when they expire",
 })
 
 // hashGetExpire checks its options after the type of the key, as Redis does.
-func hashGetExpire(tx command.Tx, args [][]byte) command.Reply {
-	h, err := openHash(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func hashGetExpire(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	o, err := parseFieldOptions(tx, args, false)
 	if err != nil {
 		return command.ErrorReply(err)

@@ -17,7 +17,25 @@ var Type = &command.DataType{
 	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
 }
 
-var commands = command.Family{Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Level4}
+var commands = command.Family{
+	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Level4,
+	KeyAccess: map[string]string{
+		"RO":               "hexists hlen hstrlen",
+		"RW insert":        "hsetnx",
+		"RW delete":        "hdel",
+		"RW update":        "hmset hset hsetex hexpire hexpireat hpexpire hpexpireat hpersist",
+		"RW access delete": "hgetdel",
+	},
+	Tips: map[string]string{
+		"nondeterministic_output":       "hpttl hrandfield hscan httl",
+		"nondeterministic_output_order": "hgetall hkeys hvals",
+	},
+	Evidence: map[string]string{
+		"success":  "hincrby hincrbyfloat hmset hset",
+		"positive": "hdel hsetnx",
+	},
+	ReturnValues: "hgetdel hgetex",
+}
 
 func dumpHash(s collection.Store) *rdb.Encoder {
 	h := collection.OpenMap(s)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -43,18 +42,18 @@ var _ = commands.Add(waitingMoveSpec(&command.Spec{
 }))
 
 func moveLastToFront(tx command.Tx, args [][]byte) command.Reply {
-	return moveElement(tx, args[1], args[2], collection.Right, collection.Left)
+	return moveElement(tx, args[1], args[2], Right, Left)
 }
 
 // parseEnd parses LEFT or RIGHT.
-func parseEnd(word []byte) (collection.End, *katakv.Error) {
+func parseEnd(word []byte) (End, *katakv.Error) {
 	switch {
 	case syntax.EqualFold(word, "left"):
-		return collection.Left, nil
+		return Left, nil
 	case syntax.EqualFold(word, "right"):
-		return collection.Right, nil
+		return Right, nil
 	}
-	return collection.Left, syntax.ErrSyntax
+	return Left, syntax.ErrSyntax
 }
 
 func checkMove(args [][]byte) *katakv.Error {
@@ -67,7 +66,7 @@ func checkMove(args [][]byte) *katakv.Error {
 
 // moveElement moves an element from an end of one list to an end of another one, or of the same. The reply is nil if
 // there is none.
-func moveElement(tx command.Tx, source, destination []byte, from, to collection.End) command.Reply {
+func moveElement(tx command.Tx, source, destination []byte, from, to End) command.Reply {
 	l, err := openList(tx, source)
 	if err != nil {
 		return command.ErrorReply(err)
@@ -95,41 +94,8 @@ func moveElement(tx command.Tx, source, destination []byte, from, to collection.
 	return command.BulkReply(moved[0])
 }
 
-// popSeveralOptions are the arguments of LMPOP.
-type popSeveralOptions struct {
-	keys  [][]byte
-	from  collection.End
-	count int64
-}
-
-// parsePopSeveral parses the arguments of LMPOP or BLMPOP. at is the position of numkeys.
-func parsePopSeveral(args [][]byte, at int) (o popSeveralOptions, err *katakv.Error) {
-	keys, rest, err := datatype.TakeCountedKeys(args, at)
-	if err != nil {
-		return o, err
-	}
-	if len(rest) == 0 {
-		return o, syntax.ErrSyntax
-	}
-	if o.from, err = parseEnd(rest[0]); err != nil {
-		return o, err
-	}
-	o.keys = keys
-	for rest = rest[1:]; len(rest) > 0; rest = rest[2:] {
-		if len(rest) == 1 || o.count > 0 || !syntax.EqualFold(rest[0], "count") {
-			return o, syntax.ErrSyntax
-		}
-		n, ok := syntax.ParseInt(rest[1])
-		if o.count = n; !ok || n < 1 {
-			return o, datatype.ErrCount
-		}
-	}
-	o.count = max(o.count, 1)
-	return o, nil
-}
-
-func popSeveral(tx command.Tx, o *popSeveralOptions) command.Reply {
-	for _, key := range o.keys {
+func popSeveral(tx command.Tx, o datatype.MultiPop) command.Reply {
+	for _, key := range o.Keys {
 		l, err := openList(tx, key)
 		if err != nil {
 			return command.ErrorReply(err)
@@ -138,7 +104,7 @@ func popSeveral(tx command.Tx, o *popSeveralOptions) command.Reply {
 			return command.Reply{
 				Kind: command.ReplyArray,
 				Array: []command.Reply{
-					command.BulkReply(key), command.TextsReply(popFrom(tx, key, l, o.from, o.count)),
+					command.BulkReply(key), command.TextsReply(popFrom(tx, key, l, End(o.Last), o.Count)),
 				},
 			}
 		}
@@ -146,35 +112,20 @@ func popSeveral(tx command.Tx, o *popSeveralOptions) command.Reply {
 	return command.Reply{Kind: command.ReplyNilArray}
 }
 
-func checkPopSeveral(at int) func(args [][]byte) *katakv.Error {
-	return func(args [][]byte) *katakv.Error {
-		_, err := parsePopSeveral(args, at)
-		return err
-	}
-}
-
-var _ = commands.Add(&command.Spec{
+var _ = commands.Add(multiPopSpec(&command.Spec{
 	Name: "lmpop", Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -4, CountAt: 1,
 	Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(N+M) for N keys and M elements that are removed",
-	Exec: popSeveralAt(1), Options: checkPopSeveral(1),
 	Summary: "Removes elements from the first non-empty list, and returns them with the key",
-})
-
-var _ = commands.Add(command.WaitingSpec(command.TypeList, &command.Spec{
-	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
-	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0",
-	Complexity: "O(N+M) for N keys and M elements that are removed", Exec: popSeveralAt(2), Options: checkPopSeveral(2),
-	Summary: "Like LMPOP, but blocks until the timeout for an element",
 }))
 
-func popSeveralAt(at int) func(tx command.Tx, args [][]byte) command.Reply {
-	return func(tx command.Tx, args [][]byte) command.Reply {
-		o, _ := parsePopSeveral(args, at)
-		return popSeveral(tx, &o)
-	}
-}
+var _ = commands.Add(command.WaitingSpec(command.TypeList, multiPopSpec(&command.Spec{
+	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
+	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0",
+	Complexity: "O(N+M) for N keys and M elements that are removed",
+	Summary:    "Like LMPOP, but blocks until the timeout for an element",
+})))
 
-// waitingMoveSpec is waitingSpec for a command that moves an element from its first key to its second.
+// waitingMoveSpec is WaitingSpec for a command that moves an element from its first key to its second.
 func waitingMoveSpec(s *command.Spec) *command.Spec {
 	wait := command.WaitingSpec(command.TypeList, s).Wait
 	s.Wait = func(args [][]byte) *command.Wait {
@@ -183,4 +134,29 @@ func waitingMoveSpec(s *command.Spec) *command.Spec {
 		return w
 	}
 	return s
+}
+
+func multiPopSpec(s *command.Spec) *command.Spec {
+	return datatype.MultiPopSpec("left", "right", popSeveral, s)
+}
+
+var _ = commands.Add(
+	waitingPopSpec("blpop", "first", Left),
+	waitingPopSpec("brpop", "last", Right),
+)
+
+func waitingPopSpec(name, which string, from End) *command.Spec {
+	return command.WaitingSpec(command.TypeList, &command.Spec{
+		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: 4, TimeoutAt: -1, FirstKey: 1, LastKey: -2,
+		Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
+		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +
+			" until the timeout, or indefinitely with 0",
+		Exec: func(tx command.Tx, args [][]byte) command.Reply {
+			reply := popSeveral(tx, datatype.MultiPop{Keys: args[1 : len(args)-1], Last: from == Right, Count: 1})
+			if reply.Kind == command.ReplyArray && len(reply.Array[1].Array) == 1 {
+				reply.Array[1] = reply.Array[1].Array[0]
+			}
+			return reply
+		},
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -20,9 +19,8 @@ type positionsOptions struct {
 	withCount     bool
 }
 
-var errRank = katakv.Errorf(katakv.CodeInvalid,
-	"RANK can't be zero: use 1 to start from the first match, 2 from the second ... "+
-		"or use negative to start from the end of the list")
+var errRank = syntax.Invalidf("RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
+	"or use negative to start from the end of the list")
 
 func parsePositions(args [][]byte) (positionsOptions, *katakv.Error) {
 	o := positionsOptions{rank: 1, count: 1}
@@ -43,11 +41,11 @@ func parsePositions(args [][]byte) (positionsOptions, *katakv.Error) {
 			}
 		case syntax.EqualFold(rest[0], "count"):
 			if o.count, o.withCount = n, true; !ok || n < 0 {
-				return o, katakv.Errorf(katakv.CodeInvalid, "COUNT can't be negative")
+				return o, syntax.Invalidf("COUNT can't be negative")
 			}
 		case syntax.EqualFold(rest[0], "maxlen"):
 			if o.maxLen = n; !ok || n < 0 {
-				return o, katakv.Errorf(katakv.CodeInvalid, "MAXLEN can't be negative")
+				return o, syntax.Invalidf("MAXLEN can't be negative")
 			}
 		default:
 			return o, syntax.ErrSyntax
@@ -59,29 +57,23 @@ func parsePositions(args [][]byte) (positionsOptions, *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "lpos", Syntax: "key element [RANK rank] [COUNT num-matches] [MAXLEN len]", Arity: -3,
 	Flags: command.SpecReadOnly, Since: "6.0.6", Complexity: "O(N) for N elements that are looked at",
-	Exec: listPositions,
-	Options: func(args [][]byte) *katakv.Error {
-		_, err := parsePositions(args)
-		return err
-	},
+	Exec: openList.Then(listPositions), Options: syntax.Check(parsePositions),
 	Summary: "Returns the index of an element in a list, or with COUNT those of several that are equal to it",
 })
 
-func listPositions(tx command.Tx, args [][]byte) command.Reply {
+func listPositions(_ command.Tx, args [][]byte, l *List) command.Reply {
 	o, _ := parsePositions(args)
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		found := positions(l, args[2], &o)
-		switch {
-		case o.withCount:
-			return command.Reply{Kind: command.ReplyArray, Array: found}
-		case len(found) > 0:
-			return found[0]
-		}
-		return command.Reply{}
-	})
+	found := positions(l, args[2], &o)
+	switch {
+	case o.withCount:
+		return command.Reply{Kind: command.ReplyArray, Array: found}
+	case len(found) > 0:
+		return found[0]
+	}
+	return command.Reply{}
 }
 
-func positions(l *collection.List, wanted []byte, o *positionsOptions) []command.Reply {
+func positions(l *List, wanted []byte, o *positionsOptions) []command.Reply {
 	index, step, skip, visit := 0, 1, o.rank-1, l.Ascend
 	if o.rank < 0 {
 		index, step, skip, visit = l.Len()-1, -1, -o.rank-1, l.Descend

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/zset"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -108,14 +109,9 @@ type sortedElement struct {
 	score   float64
 }
 
-var errNoScores = katakv.Errorf(katakv.CodeInvalid, "One or more scores can't be converted into double")
+var errNoScores = syntax.Invalidf("One or more scores can't be converted into double")
 
 const sortSyntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]"
-
-func checkSort(args [][]byte) *katakv.Error {
-	_, err := parseSort(args)
-	return err
-}
 
 var _ = commands.Add(
 	sortSpec("sort", sortSyntax+" [STORE destination]", "1.0.0",
@@ -125,11 +121,11 @@ var _ = commands.Add(
 	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", command.SpecReadOnly),
 )
 
-func sortSpec(name, syntax, since, summary string, flags command.SpecFlags) *command.Spec {
+func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Syntax: syntax, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern,
+		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern,
 		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, Since: since, FeatureLevel: 4,
-		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: checkSort,
+		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: syntax.Check(parseSort),
 		Summary: summary,
 	}
 }
@@ -173,7 +169,7 @@ func elementsToSort(
 	switch v.Type {
 	case command.TypeNone:
 	case command.TypeList:
-		collection.OpenList(tx.Collection(key, command.TypeList)).Ascend(0, func(element []byte) bool {
+		Open(tx.Collection(key, command.TypeList)).Ascend(0, func(element []byte) bool {
 			add(element)
 			return true
 		})
@@ -186,9 +182,9 @@ func elementsToSort(
 			return true
 		})
 	case command.TypeSortedSet:
-		collection.OpenSortedSet(tx.Collection(key,
-			command.TypeSortedSet)).Visit(collection.Range{Reverse: down, Limit: -1},
-			func(e collection.Scored) bool {
+		zset.Open(tx.Collection(key,
+			command.TypeSortedSet)).Visit(zset.Range{Reverse: down, Limit: -1},
+			func(e zset.Scored) bool {
 				add(e.Member)
 				return true
 			})
@@ -308,8 +304,8 @@ func (o *sortOptions) returnOrStore(tx command.Tx, args [][]byte, elements []sor
 
 func storeOutcome(tx command.Tx, destination []byte, values [][]byte) command.Reply {
 	return command.StoreResult(tx, destination, keyevent.List, "sortstore", len(values), func() {
-		l := collection.OpenList(tx.Collection(destination, command.TypeList))
-		l.Push(collection.Right, values...)
+		l := Open(tx.Collection(destination, command.TypeList))
+		l.Push(Right, values...)
 		l.Save()
 	})
 }

@@ -5,40 +5,24 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // openList returns the list under the key. It is empty if the key is absent.
-func openList(tx command.Tx, key []byte) (*collection.List, *katakv.Error) {
-	elements, err := datatype.Open(tx, key, command.TypeList)
-	if err != nil {
-		return nil, err
-	}
-	return collection.OpenList(elements), nil
-}
-
-// onList calls do with the list under the first key, or returns an error if the key holds another type.
-func onList(tx command.Tx, args [][]byte, do func(l *collection.List) command.Reply) command.Reply {
-	l, err := openList(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
-	return do(l)
-}
+var openList = datatype.NewOpener(command.TypeList, Open)
 
 var _ = commands.Add(
 	pushSpec("lpush", "1.0.0", "Adds elements to the front of a list, one after the other, and returns its length",
-		collection.Left, false),
-	pushSpec("rpush", "1.0.0", "Adds elements to the end of a list and returns its length", collection.Right,
+		Left, false),
+	pushSpec("rpush", "1.0.0", "Adds elements to the end of a list and returns its length", Right,
 		false),
-	pushSpec("lpushx", "2.2.0", "Like LPUSH if there is such a list", collection.Left, true),
-	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", collection.Right, true),
+	pushSpec("lpushx", "2.2.0", "Like LPUSH if there is such a list", Left, true),
+	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", Right, true),
 )
 
-func pushSpec(name, since, summary string, at collection.End, present bool) *command.Spec {
+func pushSpec(name, since, summary string, at End, present bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key element [element ...]", Arity: -3,
 		Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: since,
@@ -49,38 +33,34 @@ func pushSpec(name, since, summary string, at collection.End, present bool) *com
 }
 
 // push adds elements one after the other at an end. With onlyExisting, as in LPUSHX, it does nothing for an absent key.
-func push(tx command.Tx, args [][]byte, at collection.End, onlyExisting bool) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		if onlyExisting && l.Len() == 0 {
-			return command.IntReply(0)
-		}
-		l.Push(at, args[2:]...)
-		l.Save()
-		notifyPushed(tx, args[1], at)
-		return command.IntReply(int64(l.Len()))
-	})
+func push(tx command.Tx, args [][]byte, at End, onlyExisting bool) command.Reply {
+	l, err := openList(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if onlyExisting && l.Len() == 0 {
+		return command.IntReply(0)
+	}
+	l.Push(at, args[2:]...)
+	l.Save()
+	notifyPushed(tx, args[1], at)
+	return command.IntReply(int64(l.Len()))
 }
 
 func checkPop(args [][]byte) *katakv.Error {
 	if len(args) > 3 {
-		return katakv.Errorf(katakv.CodeInvalid, "wrong number of arguments for '%s' command",
-			syntax.Lower(nil, args[0]))
+		return syntax.ErrArguments(args[0])
 	}
-	if len(args) == 3 {
-		if n, ok := syntax.ParseInt(args[2]); !ok || n < 0 {
-			return datatype.ErrNotPositive
-		}
-	}
-	return nil
+	return datatype.CheckPop(args)
 }
 
 var _ = commands.Add(
-	popSpec("lpop", "Removes the first element of a list, or several, and returns them", collection.Left),
+	popSpec("lpop", "Removes the first element of a list, or several, and returns them", Left),
 	popSpec("rpop", "Removes the last element of a list, or several, and returns them, the last one first",
-		collection.Right),
+		Right),
 )
 
-func popSpec(name, summary string, at collection.End) *command.Spec {
+func popSpec(name, summary string, at End) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",
 		Complexity: "O(N) for N elements that are removed",
@@ -90,31 +70,33 @@ func popSpec(name, summary string, at collection.End) *command.Spec {
 }
 
 // pop is LPOP and RPOP. With a count the reply is an array, and otherwise one element.
-func pop(tx command.Tx, args [][]byte, at collection.End) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		switch {
-		case len(args) == 2 && l.Len() == 0:
-			return command.Reply{}
-		case l.Len() == 0:
-			return command.Reply{Kind: command.ReplyNilArray}
-		}
-		n := int64(1)
-		if len(args) == 3 {
-			n, _ = syntax.ParseInt(args[2])
-		}
-		if n == 0 {
-			return command.Reply{Kind: command.ReplyArray}
-		}
-		elements := popFrom(tx, args[1], l, at, n)
-		if len(args) == 2 && len(elements) == 1 {
-			return command.BulkReply(elements[0])
-		}
-		return command.TextsReply(elements)
-	})
+func pop(tx command.Tx, args [][]byte, at End) command.Reply {
+	l, err := openList(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	switch {
+	case len(args) == 2 && l.Len() == 0:
+		return command.Reply{}
+	case l.Len() == 0:
+		return command.Reply{Kind: command.ReplyNilArray}
+	}
+	n := int64(1)
+	if len(args) == 3 {
+		n, _ = syntax.ParseInt(args[2])
+	}
+	if n == 0 {
+		return command.Reply{Kind: command.ReplyArray}
+	}
+	elements := popFrom(tx, args[1], l, at, n)
+	if len(args) == 2 && len(elements) == 1 {
+		return command.BulkReply(elements[0])
+	}
+	return command.TextsReply(elements)
 }
 
 // popFrom removes up to n elements from the list, which must not be empty, and reports the events.
-func popFrom(tx command.Tx, key []byte, l *collection.List, at collection.End, n int64) [][]byte {
+func popFrom(tx command.Tx, key []byte, l *List, at End, n int64) [][]byte {
 	elements := l.Pop(at, int(min(n, int64(l.Len()))))
 	l.Save()
 	notifyPopped(tx, key, at, l.Len())
@@ -123,20 +105,12 @@ func popFrom(tx command.Tx, key []byte, l *collection.List, at collection.End, n
 
 var _ = commands.Add(&command.Spec{
 	Name: "llen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: listLength,
+	Complexity: "O(1)", Exec: datatype.Length(command.TypeList),
 	Summary: "Returns how many elements a list has",
 })
 
-func listLength(tx command.Tx, args [][]byte) command.Reply {
-	v := tx.Find(args[1])
-	if v.Found() && v.Type != command.TypeList {
-		return command.ErrorReply(command.ErrWrongType)
-	}
-	return command.IntReply(int64(v.Size))
-}
-
 // indexIn parses an index, which counts from the end if it is negative. The result may be outside the list.
-func indexIn(l *collection.List, arg []byte) (int, *katakv.Error) {
+func indexIn(l *List, arg []byte) (int, *katakv.Error) {
 	n, ok := syntax.ParseInt(arg)
 	if !ok {
 		return 0, syntax.ErrNotInteger
@@ -149,103 +123,80 @@ func indexIn(l *collection.List, arg []byte) (int, *katakv.Error) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "lindex", Syntax: "key index", Arity: 3, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(log(N)) for N elements", Exec: listIndex,
+	Complexity: "O(log(N)) for N elements", Exec: openList.Then(listIndex),
 	Summary: "Returns the element at an index, from zero, or from -1 back from the end",
 })
 
 // listIndex checks the index only if the list exists, as Redis does.
-func listIndex(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		if l.Len() == 0 {
-			return command.Reply{}
-		}
-		index, err := indexIn(l, args[2])
-		if err != nil {
-			return command.ErrorReply(err)
-		}
-		element, found := l.At(index)
-		if !found {
-			return command.Reply{}
-		}
-		return command.BulkReply(element)
-	})
+func listIndex(_ command.Tx, args [][]byte, l *List) command.Reply {
+	if l.Len() == 0 {
+		return command.Reply{}
+	}
+	index, err := indexIn(l, args[2])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	element, found := l.At(index)
+	if !found {
+		return command.Reply{}
+	}
+	return command.BulkReply(element)
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "lset", Syntax: "key index element", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "1.0.0", Complexity: "O(log(N)) for N elements", Exec: listSet,
+	Since: "1.0.0", Complexity: "O(log(N)) for N elements", Exec: openList.Then(listSet),
 	Summary: "Replaces the element at an index",
 })
 
-func listSet(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		if l.Len() == 0 {
-			return command.ErrorReply(command.ErrNoKey)
-		}
-		index, err := indexIn(l, args[2])
-		if err != nil {
-			return command.ErrorReply(err)
-		}
-		if index < 0 || index >= l.Len() {
-			return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "index out of range"))
-		}
-		l.Set(index, args[3])
-		l.Save()
-		tx.Event(keyevent.List, "lset", args[1])
-		return command.OKReply()
-	})
-}
-
-// spanOf returns the range of elements between the indexes args[2] and args[3]: the first index and the number of
-// elements.
-func spanOf(l *collection.List, args [][]byte) (first, n int) {
-	from, _ := syntax.ParseInt(args[2])
-	to, _ := syntax.ParseInt(args[3])
-	size := int64(l.Len())
-	if from < 0 {
-		from = max(from+size, 0)
+func listSet(tx command.Tx, args [][]byte, l *List) command.Reply {
+	if l.Len() == 0 {
+		return command.ErrorReply(command.ErrNoKey)
 	}
-	if to < 0 {
-		to = max(to+size, -1)
+	index, err := indexIn(l, args[2])
+	if err != nil {
+		return command.ErrorReply(err)
 	}
-	from, to = min(from, size), min(to, size-1)
-	return int(from), int(max(to-from+1, 0))
+	if index < 0 || index >= l.Len() {
+		return command.ErrorReply(syntax.Invalidf("index out of range"))
+	}
+	l.Set(index, args[3])
+	l.Save()
+	tx.Event(keyevent.List, "lset", args[1])
+	return command.OKReply()
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "lrange", Syntax: "key start stop", Arity: 4, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(log(N)+M) for M of N elements", Exec: listRange, Options: syntax.CheckIntegers,
+	Complexity: "O(log(N)+M) for M of N elements", Exec: openList.Then(listRange), Options: syntax.CheckIntegers,
 	Summary: "Returns the elements from one index to another",
 })
 
-func listRange(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		first, n := spanOf(l, args)
-		return command.TextsReply(l.Elements(first, n))
-	})
+func listRange(_ command.Tx, args [][]byte, l *List) command.Reply {
+	first, n := spanOf(l, args)
+	return command.TextsReply(l.Elements(first, n))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "ltrim", Syntax: "key start stop", Arity: 4, Flags: command.SpecWrite, Since: "1.0.0",
-	Complexity: "O(N) for N elements that are removed, or that are left", Exec: listTrim, Options: syntax.CheckIntegers,
+	Complexity: "O(N) for N elements that are removed, or that are left", Exec: openList.Then(listTrim),
+	Options: syntax.CheckIntegers,
 	Summary: "Removes the elements that are not between two indexes",
 })
 
-func listTrim(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		first, n := spanOf(l, args)
-		if l.Len() == 0 {
-			return command.OKReply()
-		}
-		if n == l.Len() {
-			tx.Event(keyevent.List, "ltrim", args[1])
-			return command.OKReply()
-		}
-		l.Trim(first, n)
-		l.Save()
-		command.NotifyRemoved(tx, keyevent.List, "ltrim", args[1], n)
+func listTrim(tx command.Tx, args [][]byte, l *List) command.Reply {
+	first, n := spanOf(l, args)
+	if l.Len() == 0 {
 		return command.OKReply()
-	})
+	}
+	if n == l.Len() {
+		tx.Event(keyevent.List, "ltrim", args[1])
+		return command.OKReply()
+	}
+	l.Trim(first, n)
+	l.Save()
+	command.NotifyRemoved(tx, keyevent.List, "ltrim", args[1], n)
+	return command.OKReply()
 }
 
 func checkInsert(args [][]byte) *katakv.Error {
@@ -258,69 +209,80 @@ func checkInsert(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "linsert", Syntax: "key <BEFORE | AFTER> pivot element", Arity: 5,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.2.0", Complexity: "O(N) for N elements up to the pivot",
-	Exec: listInsert, Options: checkInsert,
+	Exec: openList.Then(listInsert), Options: checkInsert,
 	Summary: "Adds an element before or after the first one that is equal to another, and returns the list's length; " +
 		"-1: there is none",
 })
 
-func listInsert(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		if l.Len() == 0 {
-			return command.IntReply(0)
-		}
-		side := collection.Left
-		if syntax.EqualFold(args[2], "after") {
-			side = collection.Right
-		}
-		if !l.InsertBeside(side, args[3], args[4]) {
-			return command.IntReply(-1)
-		}
-		l.Save()
-		tx.Event(keyevent.List, "linsert", args[1])
-		return command.IntReply(int64(l.Len()))
-	})
+func listInsert(tx command.Tx, args [][]byte, l *List) command.Reply {
+	if l.Len() == 0 {
+		return command.IntReply(0)
+	}
+	side := Left
+	if syntax.EqualFold(args[2], "after") {
+		side = Right
+	}
+	if !l.InsertBeside(side, args[3], args[4]) {
+		return command.IntReply(-1)
+	}
+	l.Save()
+	tx.Event(keyevent.List, "linsert", args[1])
+	return command.IntReply(int64(l.Len()))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "lrem", Syntax: "key count element", Arity: 4, Flags: command.SpecWrite, Since: "1.0.0",
-	Complexity: "O(N) for N elements that are looked at", Exec: listRemove,
-	Options: func(args [][]byte) *katakv.Error { return datatype.CheckNegatable(args[2]) },
+	Complexity: "O(N) for N elements that are looked at", Exec: openList.Then(listRemove),
+	Options: datatype.CheckNegatable,
 	Summary: "Removes the first elements that are equal to one, or the last for a count below zero, or all for zero; " +
 		"returns how many",
 })
 
-func listRemove(tx command.Tx, args [][]byte) command.Reply {
-	return onList(tx, args, func(l *collection.List) command.Reply {
-		n, _ := syntax.ParseInt(args[2])
-		from := collection.Left
-		if n < 0 {
-			from, n = collection.Right, -n
-		}
-		if n == 0 {
-			n = math.MaxInt64
-		}
-		removed := l.Remove(from, args[3], int(n))
-		if removed == 0 {
-			return command.IntReply(0)
-		}
-		l.Save()
-		command.NotifyRemoved(tx, keyevent.List, "lrem", args[1], l.Len())
-		return command.IntReply(int64(removed))
-	})
+func listRemove(tx command.Tx, args [][]byte, l *List) command.Reply {
+	n, _ := syntax.ParseInt(args[2])
+	from := Left
+	if n < 0 {
+		from, n = Right, -n
+	}
+	if n == 0 {
+		n = math.MaxInt64
+	}
+	removed := l.Remove(from, args[3], int(n))
+	if removed == 0 {
+		return command.IntReply(0)
+	}
+	l.Save()
+	command.NotifyRemoved(tx, keyevent.List, "lrem", args[1], l.Len())
+	return command.IntReply(int64(removed))
 }
 
-func notifyPushed(tx command.Tx, key []byte, at collection.End) {
+func notifyPushed(tx command.Tx, key []byte, at End) {
 	event := "lpush"
-	if at == collection.Right {
+	if at == Right {
 		event = "rpush"
 	}
 	tx.Event(keyevent.List, event, key)
 }
 
-func notifyPopped(tx command.Tx, key []byte, at collection.End, left int) {
+func notifyPopped(tx command.Tx, key []byte, at End, left int) {
 	event := "lpop"
-	if at == collection.Right {
+	if at == Right {
 		event = "rpop"
 	}
 	command.NotifyRemoved(tx, keyevent.List, event, key, left)
+}
+
+// spanOf returns the first index and the number of the elements between the indexes args[2] and args[3].
+func spanOf(l *List, args [][]byte) (first, n int) {
+	from, _ := syntax.ParseInt(args[2])
+	to, _ := syntax.ParseInt(args[3])
+	size := int64(l.Len())
+	if from < 0 {
+		from = max(from+size, 0)
+	}
+	if to < 0 {
+		to = max(to+size, -1)
+	}
+	from, to = min(from, size), min(to, size-1)
+	return int(from), int(max(to-from+1, 0))
 }

@@ -18,7 +18,23 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{Group: command.GroupList, Category: "@list", FeatureLevel: feature.Level4}
+var commands = command.Family{
+	Group: command.GroupList, Category: "@list", FeatureLevel: feature.Level4,
+	KeyAccess: map[string]string{
+		"RO":                         "llen",
+		"RW insert":                  "linsert lpush lpushx rpush rpushx",
+		"RW delete":                  "lrem ltrim",
+		"RW access delete;RW insert": "lmove rpoplpush blmove brpoplpush",
+		"RW update":                  "lset",
+		"RW access delete":           "lpop rpop lmpop blpop brpop blmpop",
+	},
+	Evidence: map[string]string{
+		"success":  "lpush lset rpush",
+		"positive": "linsert lpushx lrem rpushx",
+		"element":  "lpop rpop",
+	},
+	ReturnValues: "blmove blmpop blpop brpop brpoplpush lmove lmpop lpop rpop rpoplpush",
+}
 
 // maxListpackBytes is the largest size of a list that Redis stores as one listpack.
 const maxListpackBytes = 8 << 10
@@ -27,7 +43,7 @@ const maxListpackBytes = 8 << 10
 // the size exceeds a listpack.
 func listEncoding(s collection.Store) string {
 	size := rdb.EmptyListpackBytes
-	collection.OpenList(s).Ascend(0, func(element []byte) bool {
+	Open(s).Ascend(0, func(element []byte) bool {
 		size += rdb.ListpackBytes(element)
 		return size <= maxListpackBytes
 	})
@@ -38,7 +54,7 @@ func listEncoding(s collection.Store) string {
 }
 
 func dumpList(s collection.Store) *rdb.Encoder {
-	l := collection.OpenList(s)
+	l := Open(s)
 	e := rdb.NewList(l.Len())
 	l.Ascend(0, func(element []byte) bool {
 		e.Text(element)
@@ -48,7 +64,7 @@ func dumpList(s collection.Store) *rdb.Encoder {
 }
 
 func restoreList(s collection.Store, v *rdb.Value) {
-	l := collection.OpenList(s)
-	l.Push(collection.Right, v.Elements...)
+	l := Open(s)
+	l.Push(Right, v.Elements...)
 	l.Save()
 }

@@ -1,8 +1,6 @@
 package set
 
 import (
-	"math"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -79,17 +77,10 @@ func storeSet(tx command.Tx, key []byte, members [][]byte, event string) command
 func parseIntersection(args [][]byte) (keys [][]byte, limit int, err *katakv.Error) {
 	keys, rest, err := datatype.TakeCountedKeys(args, 1)
 	if err == syntax.ErrSyntax {
-		err = katakv.Errorf(katakv.CodeInvalid, "Number of keys can't be greater than number of args")
+		err = syntax.Invalidf("Number of keys can't be greater than number of args")
 	}
-	for ; err == nil && len(rest) > 0; rest = rest[2:] {
-		if len(rest) == 1 || !syntax.EqualFold(rest[0], "limit") {
-			return nil, 0, syntax.ErrSyntax
-		}
-		most, ok := syntax.ParseInt(rest[1])
-		if !ok || most < 0 {
-			return nil, 0, katakv.Errorf(katakv.CodeInvalid, "LIMIT can't be negative")
-		}
-		limit = int(min(most, math.MaxInt))
+	if err == nil {
+		limit, err = datatype.ParseLimit(rest)
 	}
 	return keys, limit, err
 }

@@ -9,26 +9,16 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-func openSet(tx command.Tx, key []byte) (*collection.Map, *katakv.Error) {
-	elements, err := datatype.Open(tx, key, command.TypeSet)
-	if err != nil {
-		return nil, err
-	}
-	return collection.OpenSet(elements), nil
-}
+var openSet = datatype.NewOpener(command.TypeSet, collection.OpenSet)
 
 var _ = commands.Add(&command.Spec{
 	Name: "sadd", Syntax: "key member [member ...]", Arity: -3,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(N) for N members",
-	Exec:    setAdd,
+	Exec:    openSet.Then(setAdd),
 	Summary: "Adds members to a set and returns how many of them are new",
 })
 
-func setAdd(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setAdd(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	added := int64(0)
 	for _, member := range args[2:] {
 		if s.Set(member, nil) {
@@ -44,43 +34,31 @@ func setAdd(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "srem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(N) for N members", Exec: setRemove,
+	Since: "1.0.0", Complexity: "O(N) for N members", Exec: openSet.Then(setRemove),
 	Summary: "Removes members from a set and returns how many existed",
 })
 
-func setRemove(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setRemove(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	return datatype.DeleteElements(tx, args, s, keyevent.Set, "srem")
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "sismember", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: setHas,
+	Complexity: "O(1)", Exec: openSet.Then(setHas),
 	Summary: "Returns whether a set has a member",
 })
 
-func setHas(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setHas(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	return command.FlagReply(s.Has(args[2]))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "smismember", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
-	Since: "6.2.0", Complexity: "O(N) for N members", Exec: setHasMany,
+	Since: "6.2.0", Complexity: "O(N) for N members", Exec: openSet.Then(setHasMany),
 	Summary: "Returns for each of several members whether a set has it",
 })
 
-func setHasMany(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setHasMany(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	array := make([]command.Reply, len(args)-2)
 	for i, member := range args[2:] {
 		array[i] = command.FlagReply(s.Has(member))
@@ -90,29 +68,21 @@ func setHasMany(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "smembers", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(N) for N members", Exec: setMembers,
+	Complexity: "O(N) for N members", Exec: openSet.Then(setMembers),
 	Summary: "Returns all members of a set",
 })
 
-func setMembers(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setMembers(_ command.Tx, _ [][]byte, s *collection.Map) command.Reply {
 	return command.Reply{Kind: command.ReplySet, Array: datatype.ElementsOf(s, true, false)}
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "scard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: setSize,
+	Complexity: "O(1)", Exec: openSet.Then(setSize),
 	Summary: "Returns how many members a set has",
 })
 
-func setSize(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setSize(_ command.Tx, _ [][]byte, s *collection.Map) command.Reply {
 	return command.IntReply(int64(s.Len()))
 }
 
@@ -151,45 +121,22 @@ func setMove(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "sscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: command.SpecReadOnly,
-	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Exec: setScan, Options: datatype.CheckCursor,
+	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Exec: openSet.Then(setScan),
+	Options: datatype.CheckCursor,
 	Summary: "Returns some members, and a cursor for the next call; 0 ends the scan",
 })
 
-func setScan(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case s.Len() == 0:
-		return datatype.ScanReply(0, nil)
-	}
+func setScan(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	return datatype.ScanElements(s, args, false)
-}
-
-// checkSetPop checks the count of SPOP.
-func checkSetPop(args [][]byte) *katakv.Error {
-	if len(args) > 3 {
-		return syntax.ErrSyntax
-	}
-	if len(args) == 3 {
-		if n, ok := syntax.ParseInt(args[2]); !ok || n < 0 {
-			return datatype.ErrNotPositive
-		}
-	}
-	return nil
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "spop", Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(N) for N members returned", Exec: setPop, Options: checkSetPop,
+	Complexity: "O(N) for N members returned", Exec: openSet.Then(setPop), Options: datatype.CheckPop,
 	Summary: "Removes a random member of a set, or up to count, and returns them",
 })
 
-func setPop(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setPop(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	if len(args) == 2 {
 		name, _, found := s.Random(tx.Random)
 		if !found {
@@ -224,20 +171,16 @@ func checkRandomMembers(args [][]byte) *katakv.Error {
 	case len(args) > 3:
 		return syntax.ErrSyntax
 	}
-	return datatype.CheckNegatable(args[2])
+	return datatype.CheckNegatable(args)
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "srandmember", Syntax: "key [count]", Arity: -2, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(N) for N members returned", Exec: setRandom, Options: checkRandomMembers,
+	Complexity: "O(N) for N members returned", Exec: openSet.Then(setRandom), Options: checkRandomMembers,
 	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
 })
 
-func setRandom(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSet(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func setRandom(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	if len(args) == 2 {
 		return datatype.RandomName(tx, s)
 	}

@@ -17,7 +17,26 @@ var Type = &command.DataType{
 	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
 }
 
-var commands = command.Family{Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Level4}
+var commands = command.Family{
+	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Level4,
+	KeyAccess: map[string]string{
+		"RO":                         "scard sismember",
+		"RW insert":                  "sadd",
+		"RW delete":                  "srem",
+		"RW access delete;RW insert": "smove",
+		"RW access delete":           "spop",
+		"OW update;RO access":        "sunionstore sdiffstore sinterstore",
+	},
+	Tips: map[string]string{
+		"nondeterministic_output":       "spop srandmember sscan",
+		"nondeterministic_output_order": "sdiff sinter smembers sunion",
+	},
+	Evidence: map[string]string{
+		"positive": "sadd sdiffstore sinterstore srem sunionstore",
+		"element":  "spop",
+	},
+	ReturnValues: "spop",
+}
 
 func dumpSet(s collection.Store) *rdb.Encoder {
 	m := collection.OpenSet(s)

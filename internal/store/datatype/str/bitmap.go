@@ -17,10 +17,10 @@ import (
 const bitOffsetLimit = 1 << 32
 
 var (
-	errBitOffset = katakv.Errorf(katakv.CodeInvalid, "bit offset is not an integer or out of range")
-	errBit       = katakv.Errorf(katakv.CodeInvalid, "bit is not an integer or out of range")
-	errBitWanted = katakv.Errorf(katakv.CodeInvalid, "The bit argument must be 1 or 0.")
-	errBitNot    = katakv.Errorf(katakv.CodeInvalid, "BITOP NOT must be called with a single source key.")
+	errBitOffset = syntax.Invalidf("bit offset is not an integer or out of range")
+	errBit       = syntax.Invalidf("bit is not an integer or out of range")
+	errBitWanted = syntax.Invalidf("The bit argument must be 1 or 0.")
+	errBitNot    = syntax.Invalidf("BITOP NOT must be called with a single source key.")
 )
 
 func parseBitOffset(text []byte) (int, *katakv.Error) {

@@ -46,10 +46,10 @@ const (
 )
 
 var (
-	errFieldType = katakv.Errorf(katakv.CodeInvalid,
+	errFieldType = syntax.Invalidf(
 		"Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
-	errFieldOverflow = katakv.Errorf(katakv.CodeInvalid, "Invalid OVERFLOW type specified")
-	errFieldReadOnly = katakv.Errorf(katakv.CodeInvalid, "BITFIELD_RO only supports the GET subcommand")
+	errFieldOverflow = syntax.Invalidf("Invalid OVERFLOW type specified")
+	errFieldReadOnly = syntax.Invalidf("BITFIELD_RO only supports the GET subcommand")
 )
 
 // parseFields parses the operations after the key.
@@ -126,11 +126,6 @@ func parseField(encoding, offset []byte) (f field, err *katakv.Error) {
 	return f, err
 }
 
-func checkBitField(args [][]byte) *katakv.Error {
-	_, err := parseFields(args)
-	return err
-}
-
 func checkBitFieldRO(args [][]byte) *katakv.Error {
 	list, err := parseFields(args)
 	if err == nil && slices.ContainsFunc(list, func(o fieldOperation) bool { return o.action != fieldGet }) {
@@ -141,7 +136,7 @@ func checkBitFieldRO(args [][]byte) *katakv.Error {
 
 var _ = bitmapCommands.Add(&command.Spec{
 	Name: "bitfield", Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "3.2.0",
-	Complexity: "O(N) for N integers", Exec: requireString(bitField), Options: checkBitField,
+	Complexity: "O(N) for N integers", Exec: requireString(bitField), Options: syntax.Check(parseFields),
 	VariableNeeds: bitFieldNeeds, VariableAccess: func(args [][]byte) string { return accessFor[bitFieldNeeds(args)] },
 	Syntax: "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | INCRBY encoding " +
 		"offset increment> ...]",

@@ -30,8 +30,8 @@ func stringReply(tx command.Tx, key []byte) command.Reply {
 // requireString returns exec with a check in front, which returns an error if the first key holds another type than a
 // string.
 func requireString(
-	exec func(tx command.Tx, args [][]byte) command.Reply,
-) func(tx command.Tx, args [][]byte) command.Reply {
+	exec command.Func,
+) command.Func {
 	return func(tx command.Tx, args [][]byte) command.Reply {
 		if v := tx.Find(args[1]); v.Type > command.TypeString {
 			return command.ErrorReply(command.ErrWrongType)
@@ -185,16 +185,7 @@ func clampRange(size, first, last int64) (int64, int64) {
 	return min(first, size), min(last, size-1)
 }
 
-func checkOffset(args [][]byte) *katakv.Error {
-	offset, ok := syntax.ParseInt(args[2])
-	switch {
-	case !ok:
-		return syntax.ErrNotInteger
-	case offset < 0:
-		return katakv.Errorf(katakv.CodeInvalid, "offset is out of range")
-	}
-	return nil
-}
+var checkOffset = syntax.CheckAtLeast(2, 0, syntax.Invalidf("offset is out of range"))
 
 var _ = commands.Add(&command.Spec{
 	Name: "setrange", Syntax: "key offset value", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,

@@ -68,7 +68,7 @@ func (c *comparison) takeExistence(word []byte) bool {
 // digestBytes is the length of a digest in hexadecimal digits.
 const digestBytes = 16
 
-var errDigest = katakv.Errorf(katakv.CodeInvalid, "must be exactly %d hexadecimal characters", digestBytes)
+var errDigest = syntax.Invalidf("must be exactly %d hexadecimal characters", digestBytes)
 
 // holds reports whether the condition is true for the key. An absent key differs from every value. value is the current
 // value if the caller has read it, otherwise nil; holds then reads it only if necessary.

@@ -5,26 +5,17 @@ import (
 	"math/big"
 	"strconv"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-func checkDecrement(args [][]byte) *katakv.Error {
-	switch n, ok := syntax.ParseInt(args[2]); {
-	case !ok:
-		return syntax.ErrNotInteger
-	case n == math.MinInt64:
-		return katakv.Errorf(katakv.CodeInvalid, "decrement would overflow")
-	}
-	return nil
-}
+var checkDecrement = syntax.CheckAtLeast(2, -math.MaxInt64, syntax.Invalidf("decrement would overflow"))
 
 var _ = commands.Add(&command.Spec{
 	Name: "incrby", Syntax: "key increment", Arity: 3,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: incrBy,
-	Options: syntax.CheckIncrement,
+	Options: syntax.CheckIntegers,
 	Summary: "Adds to the integer at a key",
 })
 

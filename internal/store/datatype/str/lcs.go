@@ -12,8 +12,8 @@ import (
 const maxLCSPairs = 1 << 27
 
 var (
-	errLenAndIdx = katakv.Errorf(katakv.CodeInvalid, "If you want both the length and indexes, please just use IDX.")
-	errLCSTypes  = katakv.Errorf(katakv.CodeInvalid, "The specified keys must contain string values")
+	errLenAndIdx = syntax.Invalidf("If you want both the length and indexes, please just use IDX.")
+	errLCSTypes  = syntax.Invalidf("The specified keys must contain string values")
 	errLCSPairs  = katakv.Errorf(katakv.CodeTooLarge,
 		"the values are too long for LCS: the product of their lengths is over %d; compare parts", maxLCSPairs)
 )

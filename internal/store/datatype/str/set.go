@@ -148,7 +148,7 @@ var _ = commands.Add(&command.Spec{
 })
 
 // setWithExpiry returns the function of SETEX or PSETEX.
-func setWithExpiry(option *datatype.ExpiryOption) func(tx command.Tx, args [][]byte) command.Reply {
+func setWithExpiry(option *datatype.ExpiryOption) command.Func {
 	return func(tx command.Tx, args [][]byte) command.Reply {
 		e := datatype.Expiry{Option: option, Count: args[2]}
 		expireAt, err := e.At(tx, args[0])

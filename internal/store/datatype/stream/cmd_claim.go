@@ -19,7 +19,7 @@ type claimOptions struct {
 }
 
 func errClaimOption(option string) *katakv.Error {
-	return katakv.Errorf(katakv.CodeInvalid, "Invalid %s option argument for XCLAIM", option)
+	return syntax.Invalidf("Invalid %s option argument for XCLAIM", option)
 }
 
 // parseClaim parses the arguments of XCLAIM. Redis does that only once it has found the group.
@@ -27,7 +27,7 @@ func parseClaim(args [][]byte, now int64) (o claimOptions, err *katakv.Error) {
 	o.deliveredAt, o.deliveries = now, -1
 	var ok bool
 	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
-		return o, katakv.Errorf(katakv.CodeInvalid, "Invalid min-idle-time argument for XCLAIM")
+		return o, syntax.Invalidf("Invalid min-idle-time argument for XCLAIM")
 	}
 	rest := args[5:]
 	for ; len(rest) > 0; rest = rest[1:] {
@@ -77,7 +77,7 @@ func (o *claimOptions) option(args [][]byte, now int64) (rest [][]byte, err *kat
 		o.lastID, err = parseExactID(args[1], 0)
 		return args[2:], err
 	}
-	return nil, katakv.Errorf(katakv.CodeInvalid, "Unrecognized XCLAIM option '%s'", syntax.Echoed(args[0]))
+	return nil, syntax.Invalidf("Unrecognized XCLAIM option '%s'", syntax.Echoed(args[0]))
 }
 
 // claimer gives pending entries of a group to a consumer.
@@ -124,18 +124,11 @@ var _ = commands.Add(&command.Spec{
 	Name: "xclaim", Syntax: "key group consumer min-idle-time id [id ...] [IDLE ms] " +
 		"[TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
 	Arity: -6, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
-	Complexity: "O(1) for each id", Exec: claim,
+	Complexity: "O(1) for each id", Exec: onGroup(claim),
 	Summary: "Gives pending entries to another consumer if they were delivered long enough ago, and returns them",
 })
 
-func claim(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroupAt(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
-	}
+func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, err := parseClaim(args, tx.Now())
 	if err != nil {
 		return command.ErrorReply(err)
@@ -185,15 +178,10 @@ const (
 	maxClaims       = math.MaxInt64 / 16
 )
 
-func checkClaimFrom(args [][]byte) *katakv.Error {
-	_, err := parseClaimFrom(args)
-	return err
-}
-
 func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
 	var ok bool
 	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
-		return o, katakv.Errorf(katakv.CodeInvalid, "Invalid min-idle-time argument for XAUTOCLAIM")
+		return o, syntax.Invalidf("Invalid min-idle-time argument for XAUTOCLAIM")
 	}
 	if o.from, err = parseRangeStart(args[5]); err != nil {
 		return o, err
@@ -204,7 +192,7 @@ func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
 		case syntax.EqualFold(rest[0], "count") && len(rest) > 1:
 			rest = rest[1:]
 			if o.count, ok = syntax.ParseInt(rest[0]); !ok || o.count < 1 || o.count > maxClaims {
-				return o, katakv.Errorf(katakv.CodeInvalid, "COUNT must be > 0")
+				return o, syntax.Invalidf("COUNT must be > 0")
 			}
 		case syntax.EqualFold(rest[0], "justid"):
 			o.justID = true
@@ -218,7 +206,7 @@ func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xautoclaim", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]", Arity: -6,
 	Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0",
-	Complexity: "O(1) if COUNT is small", Exec: claimFrom, Options: checkClaimFrom,
+	Complexity: "O(1) if COUNT is small", Exec: onGroup(claimFrom), Options: syntax.Check(parseClaimFrom),
 	Summary: "Like XCLAIM for the pending entries from an id on, and returns a cursor, the entries, and the ids of " +
 		"those that were deleted",
 })
@@ -226,15 +214,8 @@ var _ = commands.Add(&command.Spec{
 // maxClaimedAtOnce is more entries than a command may look up. Trying would take seconds.
 const maxClaimedAtOnce = 1 << 20
 
-func claimFrom(tx command.Tx, args [][]byte) command.Reply {
+func claimFrom(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parseClaimFrom(args)
-	s, g, err := openGroupAt(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
-	}
 	c := newClaimer(tx, args, s, g, o.justID)
 	var next ID // where the next call is to begin
 	var claimed []Pending

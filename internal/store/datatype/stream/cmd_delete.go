@@ -9,17 +9,13 @@ import (
 
 var _ = commands.Add(&command.Spec{
 	Name: "xdel", Syntax: "key id [id ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "5.0.0", Complexity: "O(1) for each id", Exec: streamDelete,
+	Since: "5.0.0", Complexity: "O(1) for each id", Exec: OpenKey.Then(streamDelete),
 	Summary: "Deletes entries of a stream and returns how many there were; groups keep them as pending",
 })
 
 // streamDelete parses the ids only if there is a stream, as Redis does.
-func streamDelete(tx command.Tx, args [][]byte) command.Reply {
-	s, err := OpenKey(tx, args[1])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists():
+func streamDelete(tx command.Tx, args [][]byte, s *Stream) command.Reply {
+	if !s.Exists() {
 		return command.IntReply(0)
 	}
 	ids, err := parseExactIDs(args[2:])
@@ -44,25 +40,16 @@ func parseStreamTrim(args [][]byte) (o streamAddOptions, err *katakv.Error) {
 	return o, err
 }
 
-func checkStreamTrim(args [][]byte) *katakv.Error {
-	_, err := parseStreamTrim(args)
-	return err
-}
-
 var _ = commands.Add(&command.Spec{
 	Name: "xtrim", Syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
 	Arity: -4, Flags: command.SpecWrite, Since: "5.0.0", Complexity: "O(N) for N entries that are removed",
-	Exec: streamTrim, Options: checkStreamTrim,
+	Exec: OpenKey.Then(streamTrim), Options: syntax.Check(parseStreamTrim),
 	Summary: "Removes the oldest entries of a stream, down to a number of entries or up to an id, and returns how " +
 		"many; with ~ it leaves up to a hundred more, and costs less",
 })
 
-func streamTrim(tx command.Tx, args [][]byte) command.Reply {
+func streamTrim(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamTrim(args)
-	s, err := OpenKey(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
 	n := s.Trim(o.trimming)
 	if n > 0 {
 		s.Save()
@@ -78,14 +65,12 @@ type streamIDOptions struct {
 }
 
 var (
-	errEntriesAdded = katakv.Errorf(katakv.CodeInvalid, "entries_added must be positive")
-	errMaxDeletedID = katakv.Errorf(katakv.CodeInvalid,
+	errEntriesAdded = syntax.Invalidf("entries_added must be positive")
+	errMaxDeletedID = syntax.Invalidf(
 		"The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
-	errLastIDDeleted = katakv.Errorf(katakv.CodeInvalid,
-		"The ID specified in XSETID is smaller than current max_deleted_entry_id")
-	errLastIDTooLow = katakv.Errorf(katakv.CodeInvalid,
-		"The ID specified in XSETID is smaller than the target stream top item")
-	errFewEverAdded = katakv.Errorf(katakv.CodeInvalid,
+	errLastIDDeleted = syntax.Invalidf("The ID specified in XSETID is smaller than current max_deleted_entry_id")
+	errLastIDTooLow  = syntax.Invalidf("The ID specified in XSETID is smaller than the target stream top item")
+	errFewEverAdded  = syntax.Invalidf(
 		"The entries_added specified in XSETID is smaller than the target stream length")
 )
 
@@ -97,12 +82,8 @@ func parseStreamSetID(args [][]byte) (o streamIDOptions, err *katakv.Error) {
 	for rest := args[3:]; len(rest) > 0; rest = rest[2:] {
 		switch {
 		case len(rest) > 1 && syntax.EqualFold(rest[0], "entriesadded"):
-			var ok bool
-			if o.added, ok = syntax.ParseInt(rest[1]); !ok {
-				return o, syntax.ErrNotInteger
-			}
-			if o.added < 0 {
-				return o, errEntriesAdded
+			if o.added, err = syntax.ParseAtLeast(rest[1], 0, errEntriesAdded); err != nil {
+				return o, err
 			}
 		case len(rest) > 1 && syntax.EqualFold(rest[0], "maxdeletedid"):
 			if o.maxDeleted, err = parseExactID(rest[1], 0); err != nil {
@@ -118,26 +99,16 @@ func parseStreamSetID(args [][]byte) (o streamIDOptions, err *katakv.Error) {
 	return o, nil
 }
 
-func checkStreamSetID(args [][]byte) *katakv.Error {
-	_, err := parseStreamSetID(args)
-	return err
-}
-
 var _ = commands.Add(&command.Spec{
 	Name: "xsetid", Syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]", Arity: -3,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "5.0.0", Complexity: "O(1)",
-	Exec: streamSetID, Options: checkStreamSetID,
+	Exec: openExistingStream.Then(streamSetID), Options: syntax.Check(parseStreamSetID),
 	Summary: "Sets the id above which the next entry of a stream must be, for tools that copy streams",
 })
 
-func streamSetID(tx command.Tx, args [][]byte) command.Reply {
+func streamSetID(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamSetID(args)
-	s, err := OpenKey(tx, args[1])
 	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists():
-		return command.ErrorReply(command.ErrNoKey)
 	case o.last.Less(s.MaxDeletedID()):
 		return command.ErrorReply(errLastIDDeleted)
 	case s.Len() > 0 && o.last.Less(s.TopID()):

@@ -1,8 +1,6 @@
 package stream
 
 import (
-	"strings"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -23,9 +21,7 @@ func parseFull(args [][]byte) (full bool, count int64, err *katakv.Error) {
 		return false, 0, nil
 	case len(options) != 1 && len(options) != 3, !syntax.EqualFold(options[0], "full"),
 		len(options) == 3 && !syntax.EqualFold(options[1], "count"):
-		return false, 0, katakv.Errorf(katakv.CodeInvalid,
-			"unknown subcommand or wrong number of arguments for '%.128s'. Try %s HELP.", syntax.Printable(args[1]),
-			strings.ToUpper(syntax.Printable(args[0])))
+		return false, 0, syntax.ErrSubcommandArguments(args)
 	case len(options) == 1:
 		return true, entriesInFull, nil
 	}
@@ -40,19 +36,12 @@ func parseFull(args [][]byte) (full bool, count int64, err *katakv.Error) {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xinfo|stream", Syntax: "key [FULL [COUNT count]]", Arity: -3, Flags: command.SpecReadOnly,
-	Since: "5.0.0", Complexity: "O(1), with FULL O(N) for N entries returned", Exec: describeStream,
+	Name: "xinfo|stream", Syntax: "key [FULL [COUNT count]]", Arity: -3, Flags: command.SpecReadOnly, Since: "5.0.0",
+	Complexity: "O(1), with FULL O(N) for N entries returned", Exec: openExistingStream.At(2, describeStream),
 	Summary: "Describes a stream, with FULL also its groups and their consumers, with the first entries of each",
 })
 
-func describeStream(tx command.Tx, args [][]byte) command.Reply {
-	s, err := OpenKey(tx, args[2])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists():
-		return command.ErrorReply(command.ErrNoKey)
-	}
+func describeStream(_ command.Tx, args [][]byte, s *Stream) command.Reply {
 	full, count, err := parseFull(args)
 	if err != nil {
 		return command.ErrorReply(err)

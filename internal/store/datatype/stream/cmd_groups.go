@@ -4,19 +4,17 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-var _ = commands.Add(&command.Spec{
-	Name: "xgroup", Syntax: "subcommand [argument ...]", Arity: -2, Since: "5.0.0",
-	Complexity: "depends on the subcommand", Subcommands: []*command.Spec{command.HelpSpec(command.GroupStream)},
-	Summary: "Holds commands on consumer groups",
-})
+var _ = commands.Add(command.ContainerSpec("xgroup", 0, "5.0.0", "Holds commands on consumer groups",
+	command.HelpSpec("5.0.0")))
 
 var (
-	errNoStream = katakv.Errorf(katakv.CodeInvalid, "The XGROUP subcommand requires the key to exist. "+
+	errNoStream = syntax.Invalidf("The XGROUP subcommand requires the key to exist. " +
 		"Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")
-	errEntriesRead = katakv.Errorf(katakv.CodeInvalid, "value for ENTRIESREAD must be positive or -1")
+	errEntriesRead = syntax.Invalidf("value for ENTRIESREAD must be positive or -1")
 	errGroupExists = katakv.Errorf(katakv.CodeGroupExists, "Consumer Group name already exists")
 )
 
@@ -37,11 +35,6 @@ type groupOptions struct {
 	repeated    bool // an option is there twice, which Redis refuses after it has looked for the group
 }
 
-func checkGroupOptions(args [][]byte) *katakv.Error {
-	_, err := parseGroupOptions(args)
-	return err
-}
-
 func parseGroupOptions(args [][]byte) (o groupOptions, err *katakv.Error) {
 	o.entriesRead = UnknownCount
 	creates, most := syntax.EqualFold(args[1], "create"), 7
@@ -55,14 +48,9 @@ func parseGroupOptions(args [][]byte) (o groupOptions, err *katakv.Error) {
 			o.makeStream = true
 			rest = rest[1:]
 		case len(rest) > 1 && syntax.EqualFold(rest[0], "entriesread"):
-			n, ok := syntax.ParseInt(rest[1])
-			if !ok {
-				return o, syntax.ErrNotInteger
+			if o.entriesRead, err = syntax.ParseAtLeast(rest[1], UnknownCount, errEntriesRead); err != nil {
+				return o, err
 			}
-			if n < UnknownCount {
-				return o, errEntriesRead
-			}
-			o.entriesRead = n
 			rest = rest[2:]
 		default:
 			return o, syntax.ErrSubcommandArguments(args)
@@ -71,31 +59,35 @@ func parseGroupOptions(args [][]byte) (o groupOptions, err *katakv.Error) {
 	return o, nil
 }
 
-// openGroup returns a stream that exists, and the group of an XGROUP command; nil if there is none.
-func openGroup(tx command.Tx, args [][]byte) (*Stream, *Group, *katakv.Error) {
-	s, err := OpenKey(tx, args[2])
-	if err == nil && !s.Exists() {
-		err = errNoStream
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return s, s.Group(args[3]), nil
+// openForXGroup is OpenKey with XGROUP's error for an absent key.
+var openForXGroup = openOrFail(errNoStream)
+
+// groupFunc is a command on an existing consumer group.
+type groupFunc func(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply
+
+// onGroup opens the key and the group that follow the name of a command, and onXGroup those after a subcommand.
+func onGroup(exec groupFunc) command.Func  { return exec.at(1, OpenKey, errNoKeyOrGroup) }
+func onXGroup(exec groupFunc) command.Func { return exec.at(2, openForXGroup, errNoGroupOf) }
+
+func (exec groupFunc) at(key int, open datatype.Opener[*Stream], absent func(_, _ []byte) *katakv.Error) command.Func {
+	return open.At(key, func(tx command.Tx, args [][]byte, s *Stream) command.Reply {
+		if g := s.Group(args[key+1]); g != nil {
+			return exec(tx, args, s, g)
+		}
+		return command.ErrorReply(absent(args[key], args[key+1]))
+	})
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|create", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Arity: -5,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "5.0.0",
-	Complexity: "O(1)", Exec: createGroup, Options: checkGroupOptions,
+	Complexity: "O(1)", Exec: OpenKey.At(2, createGroup), Options: syntax.Check(parseGroupOptions),
 	Summary: "Creates a consumer group, which gets the entries after an id",
 })
 
-func createGroup(tx command.Tx, args [][]byte) command.Reply {
+func createGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseGroupOptions(args)
-	s, err := OpenKey(tx, args[2])
 	switch {
-	case err != nil:
-		return command.ErrorReply(err)
 	case !s.Exists() && !o.makeStream:
 		return command.ErrorReply(errNoStream)
 	case o.repeated:
@@ -103,6 +95,7 @@ func createGroup(tx command.Tx, args [][]byte) command.Reply {
 	}
 	id := s.LastID()
 	if string(args[4]) != "$" {
+		var err *katakv.Error
 		if id, err = parseExactID(args[4], 0); err != nil {
 			return command.ErrorReply(err)
 		}
@@ -117,23 +110,18 @@ func createGroup(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|setid", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Arity: -5, Flags: command.SpecWrite,
-	Since: "5.0.0", Complexity: "O(1)", Exec: setGroupID, Options: checkGroupOptions,
+	Since: "5.0.0", Complexity: "O(1)", Exec: onXGroup(setGroupID), Options: syntax.Check(parseGroupOptions),
 	Summary: "Sets the id after which a consumer group gets entries",
 })
 
-func setGroupID(tx command.Tx, args [][]byte) command.Reply {
+func setGroupID(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parseGroupOptions(args)
-	s, g, err := openGroup(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoGroupOf(args[2], args[3]))
-	case o.repeated:
+	if o.repeated {
 		return command.ErrorReply(syntax.ErrSubcommandArguments(args))
 	}
 	id := s.LastID()
 	if string(args[4]) != "$" {
+		var err *katakv.Error
 		if id, err = parseStreamID(args[4], 0); err != nil {
 			return command.ErrorReply(err)
 		}
@@ -146,16 +134,12 @@ func setGroupID(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|destroy", Syntax: "key group", Arity: 4, Flags: command.SpecWrite, Since: "5.0.0",
-	Complexity: "O(1)", Exec: destroyGroup,
+	Complexity: "O(1)", Exec: openForXGroup.At(2, destroyGroup),
 	Summary: "Deletes a consumer group with its pending entries",
 })
 
-func destroyGroup(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroup(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
+func destroyGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
+	if s.Group(args[3]) == nil {
 		return command.IntReply(0)
 	}
 	s.DeleteGroup(args[3])
@@ -166,18 +150,13 @@ func destroyGroup(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|createconsumer", Syntax: "key group consumer", Arity: 5,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(1)", Exec: createConsumerAlone,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(1)",
+	Exec:    onXGroup(createConsumerAlone),
 	Summary: "Creates a consumer in a group",
 })
 
-func createConsumerAlone(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroup(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoGroupOf(args[2], args[3]))
-	case g.Consumer(args[4]) != nil:
+func createConsumerAlone(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
+	if g.Consumer(args[4]) != nil {
 		return command.IntReply(0)
 	}
 	createConsumer(tx, args[2], g, args[4])
@@ -193,18 +172,11 @@ func createConsumer(tx command.Tx, key []byte, g *Group, name []byte) *Consumer 
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|delconsumer", Syntax: "key group consumer", Arity: 5, Flags: command.SpecWrite,
-	Since: "5.0.0", Complexity: "O(N) for N pending entries", Exec: deleteConsumerOf,
+	Since: "5.0.0", Complexity: "O(N) for N pending entries", Exec: onXGroup(deleteConsumerOf),
 	Summary: "Deletes a consumer with its pending entries, and returns how many it had",
 })
 
-func deleteConsumerOf(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroup(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoGroupOf(args[2], args[3]))
-	}
+func deleteConsumerOf(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	c := g.Consumer(args[4])
 	if c == nil {
 		return command.IntReply(0)

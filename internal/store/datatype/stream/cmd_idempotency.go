@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -82,13 +83,17 @@ func Replayed(args [][]byte) [][][]byte {
 	}
 }
 
-// openExistingStream is openStream with an error for an absent key.
-func openExistingStream(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
-	s, err := OpenKey(tx, key)
-	if err == nil && !s.Exists() {
-		err = command.ErrNoKey
+// openExistingStream is OpenKey with an error for an absent key.
+var openExistingStream = openOrFail(command.ErrNoKey)
+
+func openOrFail(absent *katakv.Error) datatype.Opener[*Stream] {
+	return func(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
+		s, err := OpenKey(tx, key)
+		if err == nil && !s.Exists() {
+			err = absent
+		}
+		return s, err
 	}
-	return s, err
 }
 
 var _ = commands.Add(&command.Spec{

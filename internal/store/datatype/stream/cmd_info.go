@@ -6,11 +6,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-var _ = commands.Add(&command.Spec{
-	Name: "xinfo", Syntax: "subcommand [argument ...]", Arity: -2, Since: "5.0.0",
-	Complexity: "depends on the subcommand", Subcommands: []*command.Spec{command.HelpSpec(command.GroupStream)},
-	Summary: "Groups the commands that describe streams",
-})
+var _ = commands.Add(command.ContainerSpec("xinfo", 0, "5.0.0", "Groups the commands that describe streams",
+	command.HelpSpec("5.0.0")))
 
 // countReply returns a number of entries, or nil if it is not known.
 func countReply(n int64) command.Reply {
@@ -35,18 +32,11 @@ func mapReply(fields ...[]command.Reply) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xinfo|groups", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "5.0.0",
-	Complexity: "O(N) for N groups", Exec: describeGroups,
+	Complexity: "O(N) for N groups", Exec: openExistingStream.At(2, describeGroups),
 	Summary: "Describes the consumer groups of a stream, and how many entries each has still to get",
 })
 
-func describeGroups(tx command.Tx, args [][]byte) command.Reply {
-	s, err := OpenKey(tx, args[2])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists():
-		return command.ErrorReply(command.ErrNoKey)
-	}
+func describeGroups(_ command.Tx, _ [][]byte, s *Stream) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	for _, g := range s.Groups() {
 		reply.Array = append(reply.Array, mapReply(
@@ -63,19 +53,12 @@ func describeGroups(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xinfo|consumers", Syntax: "key group", Arity: 4, Flags: command.SpecReadOnly, Since: "5.0.0",
-	Complexity: "O(N) for N consumers", Exec: describeConsumers,
+	Complexity: "O(N) for N consumers", Exec: openExistingStream.At(2, describeConsumers),
 	Summary: "Describes the consumers of a group: how many entries each has not acknowledged, and how many " +
 		"milliseconds ago it asked for entries and got some",
 })
 
-func describeConsumers(tx command.Tx, args [][]byte) command.Reply {
-	s, err := OpenKey(tx, args[2])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists():
-		return command.ErrorReply(command.ErrNoKey)
-	}
+func describeConsumers(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	g := s.Group(args[3])
 	if g == nil {
 		return command.ErrorReply(errNoGroupOf(args[2], args[3]))

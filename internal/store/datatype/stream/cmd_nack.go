@@ -57,19 +57,12 @@ func parseNack(args [][]byte) (o nackOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xnack", Syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
 	Arity: -7, Flags: command.SpecWrite | command.SpecFast, Since: "8.8.0", FeatureLevel: feature.Level11,
-	Complexity: "O(1) for each id", Exec: nack,
+	Complexity: "O(1) for each id", Exec: onGroup(nack),
 	Summary: "Releases pending entries so that any consumer can claim them at once. The delivery count decreases " +
 		"(SILENT), stays (FAIL) or becomes the maximum (FATAL)",
 })
 
-func nack(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroupAt(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
-	}
+func nack(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, err := parseNack(args)
 	if err != nil {
 		return command.ErrorReply(err)

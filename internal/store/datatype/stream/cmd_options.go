@@ -27,16 +27,12 @@ type streamAddOptions struct {
 const maxTrimmedRoughly = 10000
 
 var (
-	errTwoTrimmings = katakv.Errorf(katakv.CodeInvalid,
-		"syntax error, MAXLEN and MINID options at the same time are not compatible")
-	errMaxLen     = katakv.Errorf(katakv.CodeInvalid, "The MAXLEN argument must be >= 0.")
-	errLimit      = katakv.Errorf(katakv.CodeInvalid, "The LIMIT argument must be >= 0.")
-	errLimitAlone = katakv.Errorf(katakv.CodeInvalid,
-		"syntax error, LIMIT cannot be used without specifying a trimming strategy")
-	errLimitExactly = katakv.Errorf(katakv.CodeInvalid,
-		"syntax error, LIMIT cannot be used without the special ~ option")
-	errNoTrimming = katakv.Errorf(katakv.CodeInvalid,
-		"syntax error, XTRIM must be called with a trimming strategy")
+	errTwoTrimmings = syntax.Invalidf("syntax error, MAXLEN and MINID options at the same time are not compatible")
+	errMaxLen       = syntax.Invalidf("The MAXLEN argument must be >= 0.")
+	errLimit        = syntax.Invalidf("The LIMIT argument must be >= 0.")
+	errLimitAlone   = syntax.Invalidf("syntax error, LIMIT cannot be used without specifying a trimming strategy")
+	errLimitExactly = syntax.Invalidf("syntax error, LIMIT cannot be used without the special ~ option")
+	errNoTrimming   = syntax.Invalidf("syntax error, XTRIM must be called with a trimming strategy")
 )
 
 // parseStreamAdd parses the arguments of XADD.
@@ -109,27 +105,15 @@ func (o *streamAddOptions) parseThreshold(args [][]byte, at int) (end int, err *
 		t.MinID, err = parseExactID(args[at], 0)
 		return at, err
 	}
-	n, ok := syntax.ParseInt(args[at])
-	switch {
-	case !ok:
-		return at, syntax.ErrNotInteger
-	case n < 0:
-		return at, errMaxLen
-	}
+	n, err := syntax.ParseAtLeast(args[at], 0, errMaxLen)
 	t.MaxLen = uint64(n)
-	return at, nil
+	return at, err
 }
 
 func (o *streamAddOptions) parseLimit(arg []byte) *katakv.Error {
-	n, ok := syntax.ParseInt(arg)
-	switch {
-	case !ok:
-		return syntax.ErrNotInteger
-	case n < 0:
-		return errLimit
-	}
+	n, err := syntax.ParseAtLeast(arg, 0, errLimit)
 	o.trimming.Limit = int(min(n, math.MaxInt32))
-	return nil
+	return err
 }
 
 // parseID reads the id of a new entry, of which the second number may be *.

@@ -9,15 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// openGroupAt returns the stream and the group that args name at 1 and 2; a nil group if one of both is absent.
-func openGroupAt(tx command.Tx, args [][]byte) (*Stream, *Group, *katakv.Error) {
-	s, err := OpenKey(tx, args[1])
-	if err != nil {
-		return nil, nil, err
-	}
-	return s, s.Group(args[2]), nil
-}
-
 // parseExactIDs parses ids; one without a sequence number gets 0.
 func parseExactIDs(args [][]byte) ([]ID, *katakv.Error) {
 	ids := make([]ID, len(args))
@@ -32,15 +23,12 @@ func parseExactIDs(args [][]byte) ([]ID, *katakv.Error) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xack", Syntax: "key group id [id ...]", Arity: -4, Flags: command.SpecWrite | command.SpecFast,
-	Since: "5.0.0", Complexity: "O(1) for each id", Exec: acknowledge,
+	Since: "5.0.0", Complexity: "O(1) for each id", Exec: OpenKey.Then(acknowledge),
 	Summary: "Acknowledges entries, which are no longer pending then, and returns how many were",
 })
 
-func acknowledge(tx command.Tx, args [][]byte) command.Reply {
-	s, g, err := openGroupAt(tx, args)
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func acknowledge(_ command.Tx, args [][]byte, s *Stream) command.Reply {
+	g := s.Group(args[2])
 	if g == nil {
 		return command.IntReply(0)
 	}
@@ -67,11 +55,6 @@ type pendingOptions struct {
 	from, to ID
 	count    int64
 	consumer []byte // nil means all
-}
-
-func checkShowPending(args [][]byte) *katakv.Error {
-	_, err := parsePending(args)
-	return err
 }
 
 func parsePending(args [][]byte) (o pendingOptions, err *katakv.Error) {
@@ -109,21 +92,15 @@ func parsePending(args [][]byte) (o pendingOptions, err *katakv.Error) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xpending", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]", Arity: -3,
-	Flags: command.SpecReadOnly, Since: "5.0.0",
-	Complexity: "O(N) for N pending entries returned, or for N consumers", Exec: showPending, Options: checkShowPending,
+	Flags: command.SpecReadOnly, Since: "5.0.0", Complexity: "O(N) for N pending entries returned, or for N consumers",
+	Exec: onGroup(showPending), Options: syntax.Check(parsePending),
 	Summary: "Returns how many entries of a group are pending, and for which consumers; or some of them, with " +
 		"consumer, milliseconds since the last delivery, and number of deliveries",
 })
 
-func showPending(tx command.Tx, args [][]byte) command.Reply {
+func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parsePending(args)
-	s, g, err := openGroupAt(tx, args)
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case g == nil:
-		return command.ErrorReply(errNoKeyOrGroup(args[1], args[2]))
-	case o.summary:
+	if o.summary {
 		return summaryOfPending(g)
 	}
 	var owner *Consumer

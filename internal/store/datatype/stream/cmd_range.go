@@ -45,40 +45,30 @@ func parseStreamRange(args [][]byte, down bool) (o streamRangeOptions, err *kata
 }
 
 var (
-	errRangeStart = katakv.Errorf(katakv.CodeInvalid, "invalid start ID for the interval")
-	errRangeEnd   = katakv.Errorf(katakv.CodeInvalid, "invalid end ID for the interval")
+	errRangeStart = syntax.Invalidf("invalid start ID for the interval")
+	errRangeEnd   = syntax.Invalidf("invalid end ID for the interval")
 )
 
 // parseRangeStart parses the lowest id of a range. A leading parenthesis excludes the id itself.
 func parseRangeStart(arg []byte) (ID, *katakv.Error) {
-	if len(arg) < 2 || arg[0] != '(' {
-		return parseStreamID(arg, 0)
-	}
-	id, err := parseExactID(arg[1:], 0)
-	if err != nil {
-		return id, err
-	}
-	next, ok := id.Next()
-	if !ok {
-		return id, errRangeStart
-	}
-	return next, nil
+	return parseBound(arg, 0, ID.Next, errRangeStart)
 }
 
 // parseRangeEnd parses the highest id of a range, like parseRangeStart.
 func parseRangeEnd(arg []byte) (ID, *katakv.Error) {
+	return parseBound(arg, math.MaxUint64, ID.Prev, errRangeEnd)
+}
+
+func parseBound(arg []byte, missing uint64, inward func(ID) (ID, bool), outside *katakv.Error) (ID, *katakv.Error) {
 	if len(arg) < 2 || arg[0] != '(' {
-		return parseStreamID(arg, math.MaxUint64)
+		return parseStreamID(arg, missing)
 	}
-	id, err := parseExactID(arg[1:], math.MaxUint64)
-	if err != nil {
-		return id, err
+	id, err := parseExactID(arg[1:], missing)
+	id, ok := inward(id)
+	if err == nil && !ok {
+		err = outside
 	}
-	prev, ok := id.Prev()
-	if !ok {
-		return id, errRangeEnd
-	}
-	return prev, nil
+	return id, err
 }
 
 var _ = commands.Add(&command.Spec{
@@ -100,10 +90,10 @@ var _ = commands.Add(&command.Spec{
 func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
 	o, _ := parseStreamRange(args, down)
 	s, err := OpenKey(tx, args[1])
-	switch {
-	case err != nil:
+	if err != nil {
 		return command.ErrorReply(err)
-	case o.count == 0 && s.Exists():
+	}
+	if o.count == 0 && s.Exists() {
 		return command.Reply{Kind: command.ReplyNilArray}
 	}
 	visit := s.Ascend

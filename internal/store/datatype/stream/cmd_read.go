@@ -6,11 +6,6 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-func checkStreamRead(args [][]byte) *katakv.Error {
-	_, err := syntax.ParseXRead(args)
-	return err
-}
-
 // streamReadKeys finds the keys of XREAD and XREADGROUP.
 func streamReadKeys(args [][]byte) command.KeyPositions {
 	o, err := syntax.ParseXRead(args)
@@ -20,13 +15,13 @@ func streamReadKeys(args [][]byte) command.KeyPositions {
 	return command.KeyPositions{First: o.KeysAt, N: o.Keys, Step: 1}
 }
 
-var errNewForRead = katakv.Errorf(katakv.CodeInvalid,
+var errNewForRead = syntax.Invalidf(
 	"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 
 var _ = commands.Add(&command.Spec{
 	Name: "xread", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", Arity: -4,
 	Flags: command.SpecReadOnly, Since: "5.0.0", StreamsAt: 1, FindKeys: streamReadKeys, Wait: streamWait,
-	Complexity: "O(N) for N entries returned", Exec: streamRead, Options: checkStreamRead,
+	Complexity: "O(N) for N entries returned", Exec: streamRead, Options: syntax.Check(syntax.ParseXRead),
 	Summary: "Returns the entries of streams after the given ids; $ stands for the last one so far, and + for the " +
 		"one before the last entry",
 })

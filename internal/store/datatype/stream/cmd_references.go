@@ -15,9 +15,9 @@ const (
 )
 
 var (
-	errIDCount     = katakv.Errorf(katakv.CodeInvalid, "Number of IDs must be a positive integer")
-	errIDsMismatch = katakv.Errorf(katakv.CodeInvalid, "The `numids` parameter must match the number of arguments")
-	errIDsMissing  = katakv.Errorf(katakv.CodeInvalid, "IDS option is required")
+	errIDCount     = syntax.Invalidf("Number of IDs must be a positive integer")
+	errIDsMismatch = syntax.Invalidf("The `numids` parameter must match the number of arguments")
+	errIDsMissing  = syntax.Invalidf("IDS option is required")
 )
 
 // references returns what an option such as DELREF stands for.

@@ -6,25 +6,18 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 var (
-	errStreamID = katakv.Errorf(katakv.CodeInvalid, "Invalid stream ID specified as stream command argument")
-	errNoID     = katakv.Errorf(katakv.CodeInvalid, "The ID specified in XADD must be greater than 0-0")
-	errLowID    = katakv.Errorf(katakv.CodeInvalid,
-		"The ID specified in XADD is equal or smaller than the target stream top item")
-	errLastID = katakv.Errorf(katakv.CodeInvalid,
-		"The stream has exhausted the last possible ID, unable to add more items")
+	errStreamID = syntax.Invalidf("Invalid stream ID specified as stream command argument")
+	errNoID     = syntax.Invalidf("The ID specified in XADD must be greater than 0-0")
+	errLowID    = syntax.Invalidf("The ID specified in XADD is equal or smaller than the target stream top item")
+	errLastID   = syntax.Invalidf("The stream has exhausted the last possible ID, unable to add more items")
 )
 
 // OpenKey returns the stream under the key. It does not exist if the key is absent.
-func OpenKey(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
-	elements, err := datatype.Open(tx, key, command.TypeStream)
-	if err != nil {
-		return nil, err
-	}
-	return Open(elements), nil
-}
+var OpenKey = datatype.NewOpener(command.TypeStream, Open)
 
 // parseStreamID parses an id, also - and +, which are the lowest and the highest one.
 func parseStreamID(arg []byte, missing uint64) (ID, *katakv.Error) {
@@ -71,17 +64,13 @@ var _ = commands.Add(&command.Spec{
 		o, _ := parseStreamAdd(args)
 		return command.LevelIf(o.producer != nil, feature.Level11)
 	},
-	Complexity: "O(1), and O(N) for N entries that are removed", Exec: streamAdd, Options: checkStreamAdd,
+	Complexity: "O(1), and O(N) for N entries that are removed", Exec: OpenKey.Then(streamAdd), Options: checkStreamAdd,
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",
 })
 
-func streamAdd(tx command.Tx, args [][]byte) command.Reply {
+func streamAdd(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamAdd(args)
-	s, err := OpenKey(tx, args[1])
-	switch {
-	case err != nil:
-		return command.ErrorReply(err)
-	case !s.Exists() && o.keepAbsent:
+	if !s.Exists() && o.keepAbsent {
 		return command.Reply{}
 	}
 	iid := o.idempotencyID()
@@ -131,13 +120,5 @@ func (o *streamAddOptions) newID(last ID, now int64) (id ID, ok bool) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "5.0.0",
-	Complexity: "O(1)", Exec: streamLength, Summary: "Returns how many entries a stream has",
+	Complexity: "O(1)", Exec: datatype.Length(command.TypeStream), Summary: "Returns how many entries a stream has",
 })
-
-func streamLength(tx command.Tx, args [][]byte) command.Reply {
-	v := tx.Find(args[1])
-	if v.Found() && v.Type != command.TypeStream {
-		return command.ErrorReply(command.ErrWrongType)
-	}
-	return command.IntReply(int64(v.Size))
-}

@@ -1,5 +1,5 @@
-// Package stream has the data structure of streams, as it is stored in a [collection.Store]: entries, which are ordered
-// by their ids, and the groups of consumers that share them. It knows no commands: those are in package command.
+// Package stream is the stream type. A stream is stored in a [collection.Store]: entries, which are ordered
+// by their ids, and the groups of consumers that share them. The commands are in commands.go and cmd_*.go.
 //
 // Entries are packed into blocks of up to maxBlock bytes. The last block lies in the head, which is in the record of
 // the key, so that most additions write only that record. The other blocks have a part each, and so have groups.

@@ -27,7 +27,25 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Level8}
+var commands = command.Family{
+	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Level8,
+	KeyAccess: map[string]string{
+		"RO":               "xlen",
+		"RW insert":        "xgroup|create xgroup|createconsumer",
+		"RW delete":        "xautoclaim xdel xdelex xtrim xgroup|destroy xgroup|delconsumer",
+		"RW update":        "xack xadd xclaim xsetid xgroup|setid xcfgset xidmprecord xnack",
+		"RO access":        "xreadgroup",
+		"RW update delete": "xackdel",
+	},
+	Tips: map[string]string{
+		"nondeterministic_output": "xadd xautoclaim xclaim xinfo|consumers xpending xtrim",
+	},
+	Evidence: map[string]string{
+		"positive": "xdel xtrim",
+		"element":  "xadd",
+	},
+	ReturnValues: "xautoclaim xclaim xreadgroup",
+}
 
 // StartBehind returns where the page behind an entry of a stream starts; "" if no entry can be there.
 func StartBehind(id []byte) string {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -18,10 +17,10 @@ type sortedAddOptions struct {
 }
 
 var (
-	errNewOrOld   = katakv.Errorf(katakv.CodeInvalid, "XX and NX options at the same time are not compatible")
-	errComparison = katakv.Errorf(katakv.CodeInvalid, "GT, LT, and/or NX options at the same time are not compatible")
-	errOnePair    = katakv.Errorf(katakv.CodeInvalid, "INCR option supports a single increment-element pair")
-	errScore      = katakv.Errorf(katakv.CodeInvalid, "resulting score is not a number (NaN)")
+	errNewOrOld   = syntax.Invalidf("XX and NX options at the same time are not compatible")
+	errComparison = syntax.Invalidf("GT, LT, and/or NX options at the same time are not compatible")
+	errOnePair    = syntax.Invalidf("INCR option supports a single increment-element pair")
+	errScore      = syntax.Invalidf("resulting score is not a number (NaN)")
 )
 
 func parseSortedAdd(args [][]byte) (o sortedAddOptions, err *katakv.Error) {
@@ -142,9 +141,9 @@ func (o *sortedAddOptions) allows(score, old float64, found bool) bool {
 }
 
 // storeScored replaces the value of the key by a sorted set of the elements, or deletes the key if there are none.
-func storeScored(tx command.Tx, key []byte, elements []collection.Scored, event string) command.Reply {
+func storeScored(tx command.Tx, key []byte, elements []Scored, event string) command.Reply {
 	return command.StoreResult(tx, key, keyevent.SortedSet, event, len(elements), func() {
-		s := collection.OpenSortedSet(tx.Collection(key, command.TypeSortedSet))
+		s := Open(tx.Collection(key, command.TypeSortedSet))
 		s.Fill(elements)
 		s.Save()
 	})

@@ -6,7 +6,6 @@ import (
 	"sort"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -23,8 +22,8 @@ type rangeBound struct {
 }
 
 var (
-	errScoreBound  = katakv.Errorf(katakv.CodeInvalid, "min or max is not a float")
-	errMemberBound = katakv.Errorf(katakv.CodeInvalid, "min or max not valid string range item")
+	errScoreBound  = syntax.Invalidf("min or max is not a float")
+	errMemberBound = syntax.Invalidf("min or max not valid string range item")
 )
 
 func parseBounds(by rangeBy, low, high []byte) (from, to rangeBound, err *katakv.Error) {
@@ -76,7 +75,7 @@ func parseMemberBound(text []byte) (b rangeBound, ok bool) {
 }
 
 // boundsOf converts the bounds of a range into positions in the sorted set.
-func boundsOf(s *collection.SortedSet, low, high rangeBound) (from, to collection.Bound) {
+func boundsOf(s *SortedSet, low, high rangeBound) (from, to Bound) {
 	if !low.named {
 		return low.position(low.score, low.exclusive), high.position(high.score, !high.exclusive)
 	}
@@ -88,8 +87,8 @@ func boundsOf(s *collection.SortedSet, low, high rangeBound) (from, to collectio
 }
 
 // scoreAtEnd returns the lowest score of the set, or the highest.
-func scoreAtEnd(s *collection.SortedSet, highest bool) (score float64) {
-	s.Visit(collection.Range{Reverse: highest, Limit: 1}, func(e collection.Scored) bool {
+func scoreAtEnd(s *SortedSet, highest bool) (score float64) {
+	s.Visit(Range{Reverse: highest, Limit: 1}, func(e Scored) bool {
 		score = e.Score
 		return true
 	})
@@ -99,7 +98,7 @@ func scoreAtEnd(s *collection.SortedSet, highest bool) (score float64) {
 // search returns the position before the member, or after it if behind is set, in a set with different scores. It uses
 // a binary search, which is correct only if members are in the order of their scores. For other sets Redis does not
 // define the result of a range by member.
-func (b *rangeBound) search(s *collection.SortedSet, behind bool) collection.Bound {
+func (b *rangeBound) search(s *SortedSet, behind bool) Bound {
 	if b.end != 0 {
 		return b.position(0, behind)
 	}
@@ -109,25 +108,25 @@ func (b *rangeBound) search(s *collection.SortedSet, behind bool) collection.Bou
 		return order > 0 || order == 0 && !behind
 	})
 	if e, found := s.At(rank); found {
-		return collection.BeforeMember(e.Score, e.Member)
+		return BeforeMember(e.Score, e.Member)
 	}
-	return collection.BehindScore(math.Inf(1))
+	return BehindScore(math.Inf(1))
 }
 
 // position returns the position before the bound, or after it if behind is set. If the bound is a member, score is its
 // score.
-func (b *rangeBound) position(score float64, behind bool) collection.Bound {
+func (b *rangeBound) position(score float64, behind bool) Bound {
 	switch {
 	case b.end < 0:
-		return collection.BeforeScore(math.Inf(-1))
+		return BeforeScore(math.Inf(-1))
 	case b.end > 0:
-		return collection.BehindScore(math.Inf(1))
+		return BehindScore(math.Inf(1))
 	case b.named && behind:
-		return collection.BehindMember(score, b.member)
+		return BehindMember(score, b.member)
 	case b.named:
-		return collection.BeforeMember(score, b.member)
+		return BeforeMember(score, b.member)
 	case behind:
-		return collection.BehindScore(score)
+		return BehindScore(score)
 	}
-	return collection.BeforeScore(score)
+	return BeforeScore(score)
 }

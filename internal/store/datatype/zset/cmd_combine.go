@@ -3,12 +3,11 @@ package zset
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -79,7 +78,7 @@ func checkInputs(at int) func(args [][]byte) *katakv.Error {
 		case !ok:
 			return syntax.ErrNotInteger
 		case n < 1:
-			return katakv.Errorf(katakv.CodeInvalid, "at least 1 input key is needed for '%s' command",
+			return syntax.Invalidf("at least 1 input key is needed for '%s' command",
 				syntax.Lower(nil, args[0]))
 		case n > int64(len(args)-at-1):
 			return syntax.ErrSyntax
@@ -151,14 +150,14 @@ func (c *combination) parseOptions(options [][]byte, stored bool) *katakv.Error 
 	return nil
 }
 
-var errWeight = katakv.Errorf(katakv.CodeInvalid, "weight value is not a float")
+var errWeight = syntax.Invalidf("weight value is not a float")
 
 // combine returns the elements of the result, ordered by score and member.
-func (c *combination) combine() []collection.Scored {
+func (c *combination) combine() []Scored {
 	if c.algebra != difference { // sums depend on the order, which is Redis's
 		slices.SortStableFunc(c.inputs, func(a, b input) int { return cmp.Compare(a.size(), b.size()) })
 	}
-	var elements []collection.Scored
+	var elements []Scored
 	if c.algebra == union {
 		elements = c.unite()
 	} else {
@@ -177,7 +176,7 @@ func (c *combination) combine() []collection.Scored {
 			}
 		}
 	}
-	slices.SortFunc(elements, func(a, b collection.Scored) int {
+	slices.SortFunc(elements, func(a, b Scored) int {
 		if a.Score != b.Score {
 			return cmp.Compare(a.Score, b.Score)
 		}
@@ -187,7 +186,7 @@ func (c *combination) combine() []collection.Scored {
 }
 
 // unite returns the members of any input, with their scores combined by AGGREGATE. The inputs must be sorted by size.
-func (c *combination) unite() []collection.Scored {
+func (c *combination) unite() []Scored {
 	last := len(c.inputs) - 1 // the largest; members that only it has need no entry in places
 	if last == 0 {
 		return c.inputs[0].all()
@@ -199,7 +198,7 @@ func (c *combination) unite() []collection.Scored {
 	if !c.inputs[last].canRead(size) {
 		return nil
 	}
-	elements, places := make([]collection.Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
+	elements, places := make([]Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
 	var members clones
 	for i := range c.inputs {
 		c.inputs[i].each(func(member []byte, score float64) {
@@ -210,7 +209,7 @@ func (c *combination) unite() []collection.Scored {
 			if i < last {
 				places[string(member)] = len(elements)
 			}
-			elements = append(elements, collection.Scored{Member: members.clone(member), Score: score})
+			elements = append(elements, Scored{Member: members.clone(member), Score: score})
 		})
 	}
 	return elements
@@ -218,7 +217,7 @@ func (c *combination) unite() []collection.Scored {
 
 // keeps reports whether an element of the first input belongs to the result of an intersection or difference. For an
 // intersection, it adds the scores of the other inputs to that of e.
-func (c *combination) keeps(e *collection.Scored) bool {
+func (c *combination) keeps(e *Scored) bool {
 	for i := range c.inputs[1:] {
 		score, found := c.inputs[1+i].score(e.Member)
 		if found == (c.algebra == difference) {
@@ -241,20 +240,11 @@ var _ = commands.Add(&command.Spec{
 func countSortedIntersection(tx command.Tx, args [][]byte) command.Reply {
 	n, _ := syntax.ParseInt(args[1])
 	c, err := openCombination(tx, args[:2+n], 1, intersection)
+	if err == nil {
+		c.limit, err = datatype.ParseLimit(args[2+n:])
+	}
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	for options := args[2+n:]; len(options) > 0; options = options[2:] {
-		if len(options) == 1 || !syntax.EqualFold(options[0], "limit") {
-			return command.ErrorReply(syntax.ErrSyntax)
-		}
-		limit, ok := syntax.ParseInt(options[1])
-		if !ok || limit < 0 {
-			return command.ErrorReply(errNegativeLimit)
-		}
-		c.limit = int(min(limit, math.MaxInt32))
-	}
 	return command.IntReply(int64(len(c.combine())))
 }
-
-var errNegativeLimit = katakv.Errorf(katakv.CodeInvalid, "LIMIT can't be negative")

@@ -10,7 +10,7 @@ import (
 
 // input is a set or sorted set that ZUNION and similar commands read. The members of a set have the score 1.
 type input struct {
-	sorted *collection.SortedSet
+	sorted *SortedSet
 	set    *collection.Map
 	weight float64
 	counts bool // AGGREGATE COUNT: every score counts as 1
@@ -70,7 +70,7 @@ func (in *input) preloadScores(members int) {
 		})
 		return
 	}
-	in.sorted.Visit(collection.Range{Limit: -1}, func(e collection.Scored) bool {
+	in.sorted.Visit(Range{Limit: -1}, func(e Scored) bool {
 		in.scores[string(e.Member)] = e.Score
 		return true
 	})
@@ -111,14 +111,14 @@ func greater(a, b float64) float64 {
 }
 
 // all returns copies of all elements, with weighted scores.
-func (in *input) all() []collection.Scored {
+func (in *input) all() []Scored {
 	if !in.canRead(in.size()) {
 		return nil
 	}
-	elements := make([]collection.Scored, 0, in.size())
+	elements := make([]Scored, 0, in.size())
 	var members clones
 	in.each(func(member []byte, score float64) {
-		elements = append(elements, collection.Scored{Member: members.clone(member), Score: score})
+		elements = append(elements, Scored{Member: members.clone(member), Score: score})
 	})
 	return elements
 }
@@ -132,7 +132,7 @@ func (in *input) each(visit func(member []byte, score float64)) {
 		})
 		return
 	}
-	in.sorted.Visit(collection.Range{Limit: -1}, func(e collection.Scored) bool {
+	in.sorted.Visit(Range{Limit: -1}, func(e Scored) bool {
 		visit(e.Member, in.weighted(e.Score))
 		return true
 	})

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -41,10 +40,9 @@ type sortedRange struct {
 }
 
 var (
-	errLimitByRank = katakv.Errorf(katakv.CodeInvalid,
+	errLimitByRank = syntax.Invalidf(
 		"syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
-	errScoresByName = katakv.Errorf(katakv.CodeInvalid,
-		"syntax error, WITHSCORES not supported in combination with BYLEX")
+	errScoresByName = syntax.Invalidf("syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
 func (c rangeCommand) check(args [][]byte) *katakv.Error {
@@ -156,10 +154,10 @@ func (c rangeCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 		first, last := ranksWithin(r.first, r.last, s.Len())
 		found.expect(last - first + 1)
 	}
-	var elements []collection.Scored
-	s.VisitAll(r.within(s), func(e collection.Scored) {
+	var elements []Scored
+	s.VisitAll(r.within(s), func(e Scored) {
 		if c.store > 0 {
-			elements = append(elements, collection.Scored{Member: slices.Clone(e.Member), Score: e.Score})
+			elements = append(elements, Scored{Member: slices.Clone(e.Member), Score: e.Score})
 		} else {
 			found.add(e)
 		}
@@ -171,34 +169,18 @@ func (c rangeCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 }
 
 // within returns the range in a set.
-func (r *sortedRange) within(s *collection.SortedSet) collection.Range {
+func (r *sortedRange) within(s *SortedSet) Range {
 	if r.by == byRank {
 		first, last := ranksWithin(r.first, r.last, s.Len())
-		return collection.Range{Reverse: r.reverse, Skip: first, Limit: last - first + 1}
+		return Range{Reverse: r.reverse, Skip: first, Limit: last - first + 1}
 	}
 	if r.skip < 0 || r.skip >= int64(s.Len()) {
-		return collection.Range{}
+		return Range{}
 	}
 	from, to := boundsOf(s, r.low, r.high)
-	return collection.Range{
+	return Range{
 		From: from, To: to, Reverse: r.reverse, Skip: int(r.skip), Limit: int(max(-1, min(r.limit, math.MaxInt32))),
 	}
-}
-
-// ranksWithin converts a range of ranks, in which negative ones count from the end, into existing ranks. For an empty
-// range it returns 0 and -1.
-func ranksWithin(first, last int64, size int) (from, to int) {
-	if first < 0 {
-		first = max(0, first+int64(size))
-	}
-	if last < 0 {
-		last += int64(size)
-	}
-	last = min(last, int64(size)-1)
-	if first > last {
-		return 0, -1
-	}
-	return int(first), int(last)
 }
 
 func checkBounds(by rangeBy) func(args [][]byte) *katakv.Error {
@@ -231,4 +213,20 @@ func countRange(tx command.Tx, args [][]byte, by rangeBy) command.Reply {
 	}
 	low, high, _ := parseBounds(by, args[2], args[3])
 	return command.IntReply(int64(s.Count(boundsOf(s, low, high))))
+}
+
+// ranksWithin converts a range of ranks, in which negative ones count from the end, into existing ranks. For an empty
+// range it returns 0 and -1.
+func ranksWithin(first, last int64, size int) (from, to int) {
+	if first < 0 {
+		first = max(0, first+int64(size))
+	}
+	if last < 0 {
+		last += int64(size)
+	}
+	last = min(last, int64(size)-1)
+	if first > last {
+		return 0, -1
+	}
+	return int(first), int(last)
 }

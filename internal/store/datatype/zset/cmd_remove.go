@@ -3,17 +3,11 @@ package zset
 import (
 	"math"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
-
-func checkRemoval(by rangeBy) func(args [][]byte) *katakv.Error {
-	return rangeCommand{by: by}.check
-}
 
 var _ = commands.Add(
 	removalSpec("zremrangebyrank", "start stop", "2.0.0", "Removes a range of members by rank", byRank),
@@ -26,7 +20,7 @@ func removalSpec(name, bounds, since, summary string, by rangeBy) *command.Spec 
 		Name: name, Syntax: "key " + bounds, Arity: 4, Flags: command.SpecWrite, Since: since,
 		Complexity: "O(M*log(N)) for M of N members",
 		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return removeRange(tx, args, by, name) },
-		Options:    checkRemoval(by),
+		Options:    rangeCommand{by: by}.check,
 		Summary:    summary + ", and returns how many there were",
 	}
 }
@@ -43,23 +37,10 @@ func removeRange(tx command.Tx, args [][]byte, by rangeBy, event string) command
 }
 
 // saveRemoval saves a set that has lost n members, and reports the event.
-func saveRemoval(tx command.Tx, key []byte, s *collection.SortedSet, n int, event string) {
+func saveRemoval(tx command.Tx, key []byte, s *SortedSet, n int, event string) {
 	if s.Save(); n > 0 {
 		command.NotifyRemoved(tx, keyevent.SortedSet, event, key, s.Len())
 	}
-}
-
-// checkSortedPop checks the count of ZPOPMIN and ZPOPMAX.
-func checkSortedPop(args [][]byte) *katakv.Error {
-	if len(args) > 3 {
-		return syntax.ErrSyntax
-	}
-	if len(args) == 3 {
-		if n, ok := syntax.ParseInt(args[2]); !ok || n < 0 {
-			return datatype.ErrNotPositive
-		}
-	}
-	return nil
 }
 
 var _ = commands.Add(
@@ -74,7 +55,7 @@ func sortedPopSpec(name, summary string, highest bool) *command.Spec {
 		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
 		Complexity: "O(M*log(N)) for M of N members",
 		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return sortedPop(tx, args, highest) },
-		Options:    checkSortedPop,
+		Options:    datatype.CheckPop,
 		Summary:    summary,
 	}
 }
@@ -94,7 +75,7 @@ func sortedPop(tx command.Tx, args [][]byte, highest bool) command.Reply {
 }
 
 // withScores returns members and their scores in turn. The replies keep the members.
-func withScores(elements []collection.Scored) []command.Reply {
+func withScores(elements []Scored) []command.Reply {
 	array := make([]command.Reply, 0, 2*len(elements))
 	for _, e := range elements {
 		array = append(array, command.BulkReply(e.Member), command.DoubleReply(e.Score))
@@ -103,7 +84,7 @@ func withScores(elements []collection.Scored) []command.Reply {
 }
 
 // popEnd removes and returns up to n elements with the lowest scores, or the highest.
-func popEnd(tx command.Tx, key []byte, s *collection.SortedSet, highest bool, n int64) []collection.Scored {
+func popEnd(tx command.Tx, key []byte, s *SortedSet, highest bool, n int64) []Scored {
 	if n == 0 {
 		return nil
 	}
@@ -116,43 +97,14 @@ func popEnd(tx command.Tx, key []byte, s *collection.SortedSet, highest bool, n 
 	return popped
 }
 
-// parseSortedPopSeveral parses the arguments of ZMPOP. at is the position of numkeys.
-func parseSortedPopSeveral(args [][]byte, at int) (keys [][]byte, highest bool, count int64, err *katakv.Error) {
-	keys, rest, err := datatype.TakeCountedKeys(args, at)
-	if err != nil {
-		return nil, false, 0, err
-	}
-	if len(rest) == 0 || !syntax.EqualFold(rest[0], "min") && !syntax.EqualFold(rest[0], "max") {
-		return nil, false, 0, syntax.ErrSyntax
-	}
-	highest = syntax.EqualFold(rest[0], "max")
-	for rest = rest[1:]; len(rest) > 0; rest = rest[2:] {
-		if count > 0 || len(rest) == 1 || !syntax.EqualFold(rest[0], "count") {
-			return nil, false, 0, syntax.ErrSyntax
-		}
-		var ok bool
-		if count, ok = syntax.ParseInt(rest[1]); !ok || count < 1 {
-			return nil, false, 0, datatype.ErrCount
-		}
-	}
-	return keys, highest, max(count, 1), nil
-}
-
-func checkSortedPopSeveral(args [][]byte) *katakv.Error {
-	_, _, _, err := parseSortedPopSeveral(args, 1)
-	return err
-}
-
-var _ = commands.Add(&command.Spec{
+var _ = commands.Add(multiPopSpec(&command.Spec{
 	Name: "zmpop", Syntax: "numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -4, CountAt: 1,
 	Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
-	Exec: sortedPopSeveral, Options: checkSortedPopSeveral,
 	Summary: "Removes members from the first non-empty sorted set, and returns them with the key",
-})
+}))
 
-func sortedPopSeveral(tx command.Tx, args [][]byte) command.Reply {
-	keys, highest, count, _ := parseSortedPopSeveral(args, 1)
-	for _, key := range keys {
+func popSeveral(tx command.Tx, o datatype.MultiPop) command.Reply {
+	for _, key := range o.Keys {
 		s, err := openSorted(tx, key)
 		if err != nil {
 			return command.ErrorReply(err)
@@ -160,7 +112,7 @@ func sortedPopSeveral(tx command.Tx, args [][]byte) command.Reply {
 		if s.Len() == 0 {
 			continue
 		}
-		popped := withScores(popEnd(tx, key, s, highest, count))
+		popped := withScores(popEnd(tx, key, s, o.Last, o.Count))
 		pairs := make([]command.Reply, len(popped)/2)
 		for i := range pairs {
 			pairs[i] = command.Reply{Kind: command.ReplyArray, Array: popped[2*i : 2*i+2 : 2*i+2]}
@@ -171,4 +123,36 @@ func sortedPopSeveral(tx command.Tx, args [][]byte) command.Reply {
 		}
 	}
 	return command.Reply{Kind: command.ReplyNilArray}
+}
+
+func multiPopSpec(s *command.Spec) *command.Spec {
+	return datatype.MultiPopSpec("min", "max", popSeveral, s)
+}
+
+var _ = commands.Add(command.WaitingSpec(command.TypeSortedSet, multiPopSpec(&command.Spec{
+	Name: "bzmpop", Syntax: "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -5, CountAt: 2,
+	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
+	Summary: "Like ZMPOP, but blocks until the timeout for a member",
+})))
+
+var _ = commands.Add(
+	waitingSortedPopSpec("bzpopmin", "lowest", "min"),
+	waitingSortedPopSpec("bzpopmax", "highest", "max"),
+)
+
+func waitingSortedPopSpec(name, which, end string) *command.Spec {
+	return command.WaitingSpec(command.TypeSortedSet, &command.Spec{
+		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: 4, TimeoutAt: -1,
+		FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
+		Complexity: "O(K+log(N)) for K keys and N members",
+		Summary: "Removes the member with the " + which + " score from the first non-empty sorted set, and returns " +
+			"it with key and score; blocks until the timeout, or indefinitely with 0",
+		Exec: func(tx command.Tx, args [][]byte) command.Reply {
+			reply := popSeveral(tx, datatype.MultiPop{Keys: args[1 : len(args)-1], Last: end == "max", Count: 1})
+			if reply.Kind == command.ReplyArray && len(reply.Array[1].Array) == 1 {
+				reply.Array = append(reply.Array[:1], reply.Array[1].Array[0].Array...)
+			}
+			return reply
+		},
+	})
 }

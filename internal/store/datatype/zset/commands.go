@@ -1,14 +1,11 @@
 package zset
 
 import (
-	"math"
 	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -28,25 +25,15 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Adds to the score of a member and returns it",
 })
 
-func openSorted(tx command.Tx, key []byte) (*collection.SortedSet, *katakv.Error) {
-	elements, err := datatype.Open(tx, key, command.TypeSortedSet)
-	if err != nil {
-		return nil, err
-	}
-	return collection.OpenSortedSet(elements), nil
-}
+var openSorted = datatype.NewOpener(command.TypeSortedSet, Open)
 
 var _ = commands.Add(&command.Spec{
 	Name: "zrem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "1.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: sortedRemove,
+	Since: "1.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: openSorted.Then(sortedRemove),
 	Summary: "Removes members from a sorted set and returns how many were there",
 })
 
-func sortedRemove(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedRemove(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	n := int64(0)
 	for _, member := range args[2:] {
 		if s.Remove(member) {
@@ -62,34 +49,26 @@ func sortedRemove(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "zcard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.2.0",
-	Complexity: "O(1)", Exec: sortedSize,
+	Complexity: "O(1)", Exec: openSorted.Then(sortedSize),
 	Summary: "Returns how many members a sorted set has",
 })
 
-func sortedSize(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedSize(_ command.Tx, _ [][]byte, s *SortedSet) command.Reply {
 	return command.IntReply(int64(s.Len()))
 }
 
 var _ = commands.Add(&command.Spec{
 	Name: "zscore", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast,
-	Since: "1.2.0", Complexity: "O(1)", Exec: sortedScore,
+	Since: "1.2.0", Complexity: "O(1)", Exec: openSorted.Then(sortedScore),
 	Summary: "Returns the score of a member",
 })
 
-func sortedScore(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedScore(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	return scoreOf(s, args[2])
 }
 
 // scoreOf returns the score of a member, or nil if it is absent.
-func scoreOf(s *collection.SortedSet, member []byte) command.Reply {
+func scoreOf(s *SortedSet, member []byte) command.Reply {
 	if score, found := s.Score(member); found {
 		return command.DoubleReply(score)
 	}
@@ -98,15 +77,11 @@ func scoreOf(s *collection.SortedSet, member []byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "zmscore", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
-	Since: "6.2.0", Complexity: "O(N) for N members", Exec: sortedScores,
+	Since: "6.2.0", Complexity: "O(N) for N members", Exec: openSorted.Then(sortedScores),
 	Summary: "Returns the scores of several members",
 })
 
-func sortedScores(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedScores(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	array := make([]command.Reply, len(args)-2)
 	for i, member := range args[2:] {
 		array[i] = scoreOf(s, member)
@@ -153,7 +128,7 @@ func sortedRank(tx command.Tx, args [][]byte, reverse bool) command.Reply {
 	case !found:
 		return command.Reply{}
 	}
-	rank := s.Rank(collection.BeforeMember(score, args[2]))
+	rank := s.Rank(BeforeMember(score, args[2]))
 	if reverse {
 		rank = s.Len() - 1 - rank
 	}
@@ -168,28 +143,21 @@ func sortedRank(tx command.Tx, args [][]byte, reverse bool) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", Arity: -3,
 	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members",
-	Exec: sortedScan, Options: datatype.CheckCursor,
+	Exec: openSorted.Then(sortedScan), Options: datatype.CheckCursor,
 	Summary: "Returns some members with their scores, and a cursor for the next call; 0: that was all",
 })
 
-func sortedScan(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedScan(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if s.Len() == 0 {
 		return datatype.ScanReply(0, nil)
 	}
 	args, noScores := datatype.CutScanFlag(args, "noscores")
-	o, err := keyspace.ParseScan(args[1:])
-	if err == nil && o.Type != nil {
-		err = syntax.ErrSyntax
-	}
+	o, err := datatype.ParseScan(args)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
 	var array []command.Reply
-	next := s.Scan(o.Cursor, o.Count, func(e collection.Scored) {
+	next := s.Scan(o.Cursor, o.Count, func(e Scored) {
 		if o.Pattern == nil || syntax.Matches(o.Pattern, e.Member) {
 			if array = append(array, command.BulkReply(slices.Clone(e.Member))); !noScores {
 				array = append(array, command.BulkReply(syntax.FormatScore(e.Score)))
@@ -199,37 +167,15 @@ func sortedScan(tx command.Tx, args [][]byte) command.Reply {
 	return datatype.ScanReply(next, array)
 }
 
-func checkSortedRandom(args [][]byte) *katakv.Error {
-	if len(args) == 2 {
-		return nil
-	}
-	if err := datatype.CheckNegatable(args[2]); err != nil {
-		return err
-	}
-	if len(args) == 3 {
-		return nil
-	}
-	if len(args) > 4 || !syntax.EqualFold(args[3], "withscores") {
-		return syntax.ErrSyntax
-	}
-	if n, _ := syntax.ParseInt(args[2]); n < -math.MaxInt64/2 || n > math.MaxInt64/2 {
-		return datatype.ErrOutside
-	}
-	return nil
-}
-
 var _ = commands.Add(&command.Spec{
-	Name: "zrandmember", Syntax: "key [count [WITHSCORES]]", Arity: -2, Flags: command.SpecReadOnly,
-	Since: "6.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: sortedRandom, Options: checkSortedRandom,
+	Name: "zrandmember", Syntax: "key [count [WITHSCORES]]", Arity: -2, Flags: command.SpecReadOnly, Since: "6.2.0",
+	Complexity: "O(N*log(M)) for N members of M", Exec: openSorted.Then(sortedRandom),
+	Options: datatype.CheckRandom("withscores"),
 	Summary: "Returns a random member, or up to count that differ, or for a count below zero that many, perhaps " +
 		"repeatedly",
 })
 
-func sortedRandom(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func sortedRandom(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if len(args) == 2 {
 		if s.Len() > 0 {
 			if e, found := s.At(int(tx.Random() % uint64(s.Len()))); found {
@@ -299,7 +245,7 @@ func (r *elementsReply) expect(n int) {
 	r.array = slices.Grow(r.array, n)
 }
 
-func (r *elementsReply) add(e collection.Scored) {
+func (r *elementsReply) add(e Scored) {
 	r.array = append(r.array, command.BulkReply(append([]byte{}, e.Member...)))
 	if r.scores {
 		r.array = append(r.array, command.DoubleReply(e.Score))

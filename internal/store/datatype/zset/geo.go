@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-var errUnit = katakv.Errorf(katakv.CodeInvalid, "unsupported unit provided. please use M, KM, FT, MI")
+var errUnit = syntax.Invalidf("unsupported unit provided. please use M, KM, FT, MI")
 
 // parseUnitOfLength returns the length of a unit in metres.
 func parseUnitOfLength(word []byte) (float64, *katakv.Error) {
@@ -37,7 +37,7 @@ func parsePosition(args [][]byte) (p geo.Position, err *katakv.Error) {
 		return p, syntax.ErrNotFloat
 	case !p.Valid():
 		text := func(x float64) string { return string(formatFixed(x, 6)) }
-		return p, katakv.Errorf(katakv.CodeInvalid, "invalid longitude,latitude pair %s,%s",
+		return p, syntax.Invalidf("invalid longitude,latitude pair %s,%s",
 			text(p.Longitude), text(p.Latitude))
 	}
 	return p, nil
@@ -84,15 +84,10 @@ options:
 	return o, nil
 }
 
-func checkGeoAdd(args [][]byte) *katakv.Error {
-	_, err := parseGeoAdd(args)
-	return err
-}
-
 var _ = geoCommands.Add(&command.Spec{
 	Name: "geoadd", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]", Arity: -5,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "3.2.0",
-	Complexity: "O(N*log(M)) for N members in a set of M", Exec: geoAdd, Options: checkGeoAdd,
+	Complexity: "O(N*log(M)) for N members in a set of M", Exec: geoAdd, Options: syntax.Check(parseGeoAdd),
 	Summary: "Adds members to a geospatial index, and returns how many are new, or with CH have moved as well",
 })
 
@@ -114,15 +109,11 @@ func checkGeoDistance(args [][]byte) *katakv.Error {
 
 var _ = geoCommands.Add(&command.Spec{
 	Name: "geodist", Syntax: "key member1 member2 [M | KM | FT | MI]", Arity: -4, Flags: command.SpecReadOnly,
-	Since: "3.2.0", Complexity: "O(1)", Exec: geoDistance, Options: checkGeoDistance,
+	Since: "3.2.0", Complexity: "O(1)", Exec: openSorted.Then(geoDistance), Options: checkGeoDistance,
 	Summary: "Returns how far two members are from each other",
 })
 
-func geoDistance(tx command.Tx, args [][]byte) command.Reply {
-	s, err := openSorted(tx, args[1])
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+func geoDistance(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	unit := 1.0
 	if len(args) == 5 {
 		unit, _ = parseUnitOfLength(args[4])

@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/cast"
-	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/geo"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -38,7 +37,7 @@ type geoSearch struct {
 	area geo.Area
 	unit float64 // of what is answered, in metres
 	// set is where to look; nil: there is no such key.
-	set                                  *collection.SortedSet
+	set                                  *SortedSet
 	hasCenter, hasShape                  bool // FROMMEMBER or FROMLONLAT was given, and BYRADIUS or BYBOX
 	member                               bool // FROMMEMBER
 	withDistance, withHash, withPosition bool // what is returned of each member
@@ -51,9 +50,9 @@ type geoSearch struct {
 }
 
 var (
-	errGeoMember = katakv.Errorf(katakv.CodeInvalid, "could not decode requested zset member")
-	errGeoCount  = katakv.Errorf(katakv.CodeInvalid, "COUNT must be > 0")
-	errGeoAny    = katakv.Errorf(katakv.CodeInvalid, "the ANY argument requires COUNT argument")
+	errGeoMember = syntax.Invalidf("could not decode requested zset member")
+	errGeoCount  = syntax.Invalidf("COUNT must be > 0")
+	errGeoAny    = syntax.Invalidf("the ANY argument requires COUNT argument")
 )
 
 // Parts of the syntax of commands that search.
@@ -118,12 +117,12 @@ func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	if s.target == nil {
 		return s.reply(found)
 	}
-	event, elements := "geosearchstore", make([]collection.Scored, len(found))
+	event, elements := "geosearchstore", make([]Scored, len(found))
 	if g.circleArgs > 0 {
 		event = "georadiusstore"
 	}
 	for i, f := range found {
-		elements[i] = collection.Scored{Member: f.Member, Score: f.Score}
+		elements[i] = Scored{Member: f.Member, Score: f.Score}
 		if s.byDistance {
 			elements[i].Score = f.metres / s.unit
 		}
@@ -168,13 +167,13 @@ func (s *geoSearch) check(g geoCommand, name []byte) *katakv.Error {
 	}
 	switch {
 	case s.target != nil && (s.withDistance || s.withHash || s.withPosition):
-		return katakv.Errorf(katakv.CodeInvalid, "%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
+		return syntax.Invalidf("%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
 			storing)
 	case g.circleArgs == 0 && !s.hasCenter:
-		return katakv.Errorf(katakv.CodeInvalid, "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
+		return syntax.Invalidf("exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
 			name)
 	case g.circleArgs == 0 && !s.hasShape:
-		return katakv.Errorf(katakv.CodeInvalid, "exactly one of BYRADIUS and BYBOX can be specified for %s", name)
+		return syntax.Invalidf("exactly one of BYRADIUS and BYBOX can be specified for %s", name)
 	case s.any && s.count == 0:
 		return errGeoAny
 	}
@@ -201,7 +200,8 @@ func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.
 	case syntax.EqualFold(word, "desc"):
 		s.order = -1
 	case syntax.EqualFold(word, "count") && more >= 1:
-		return 2, s.parseCount(args[1])
+		s.count, err = syntax.ParseAtLeast(args[1], 1, errGeoCount)
+		return 2, err
 	case (syntax.EqualFold(word, "store") || syntax.EqualFold(word, "storedist")) && more >= 1 && g.mayStore:
 		s.target, s.byDistance = args[1], syntax.EqualFold(word, "storedist")
 		return 2, nil
@@ -232,18 +232,6 @@ func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.
 	return 1, nil
 }
 
-func (s *geoSearch) parseCount(arg []byte) *katakv.Error {
-	n, ok := syntax.ParseInt(arg)
-	switch {
-	case !ok:
-		return syntax.ErrNotInteger
-	case n <= 0:
-		return errGeoCount
-	}
-	s.count = n
-	return nil
-}
-
 func (s *geoSearch) parseCenter(args [][]byte) (err *katakv.Error) {
 	s.area.Center, err = parsePosition(args)
 	return err
@@ -263,9 +251,9 @@ func (s *geoSearch) parseRadius(args [][]byte) (err *katakv.Error) {
 	radius, ok := syntax.ParseDouble(args[0])
 	switch {
 	case !ok:
-		return katakv.Errorf(katakv.CodeInvalid, "need numeric radius")
+		return syntax.Invalidf("need numeric radius")
 	case radius < 0:
-		return katakv.Errorf(katakv.CodeInvalid, "radius cannot be negative")
+		return syntax.Invalidf("radius cannot be negative")
 	}
 	s.unit, err = parseUnitOfLength(args[1])
 	s.area.Radius = radius * s.unit
@@ -276,14 +264,14 @@ func (s *geoSearch) parseRadius(args [][]byte) (err *katakv.Error) {
 func (s *geoSearch) parseBox(args [][]byte) (err *katakv.Error) {
 	width, ok := syntax.ParseDouble(args[0])
 	if !ok {
-		return katakv.Errorf(katakv.CodeInvalid, "need numeric width")
+		return syntax.Invalidf("need numeric width")
 	}
 	height, ok := syntax.ParseDouble(args[1])
 	switch {
 	case !ok:
-		return katakv.Errorf(katakv.CodeInvalid, "need numeric height")
+		return syntax.Invalidf("need numeric height")
 	case height < 0 || width < 0:
-		return katakv.Errorf(katakv.CodeInvalid, "height or width cannot be negative")
+		return syntax.Invalidf("height or width cannot be negative")
 	}
 	s.unit, err = parseUnitOfLength(args[2])
 	s.area.Box, s.area.Width, s.area.Height = true, width*s.unit, height*s.unit
@@ -317,7 +305,7 @@ var errPolygonCost = katakv.Errorf(katakv.CodeTooLarge,
 
 // geoMatch is a member in the area and its distance from the centre.
 type geoMatch struct {
-	collection.Scored
+	Scored
 	metres float64
 }
 
@@ -332,11 +320,11 @@ func (s *geoSearch) search() []geoMatch {
 		if enough() {
 			break
 		}
-		from, to := collection.BeforeScore(scores.From), collection.BeforeScore(scores.To)
-		s.set.Visit(collection.Range{From: from, To: to, Limit: -1}, func(e collection.Scored) bool {
+		from, to := BeforeScore(scores.From), BeforeScore(scores.To)
+		s.set.Visit(Range{From: from, To: to, Limit: -1}, func(e Scored) bool {
 			if metres, within := s.area.Contains(geo.PositionOf(e.Score)); within {
 				found = append(found, geoMatch{
-					collection.Scored{Member: append([]byte{}, e.Member...), Score: e.Score},
+					Scored{Member: append([]byte{}, e.Member...), Score: e.Score},
 					metres,
 				})
 			}

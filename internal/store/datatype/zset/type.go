@@ -14,10 +14,10 @@ var Type = &command.DataType{
 	ID: command.TypeSortedSet, Name: "zset", Noun: "a sorted set", ReadCommand: "ZRANGE",
 	Commands: []*command.Family{&commands, &geoCommands},
 	RDB:      rdb.SortedSet, Dump: dumpSortedSet, Restore: restoreSortedSet, Valid: validSortedSet,
-	Bytes: collection.Bytes, Elements: collection.SortedParts{},
-	Encoding: func(s collection.Store) string { return collection.OpenSortedSet(s).Encoding() },
+	Bytes: collection.Bytes, Elements: elementParts{},
+	Encoding: func(s collection.Store) string { return Open(s).Encoding() },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(collection.HasStaleMembers(head), feature.Level12)
+		return command.LevelIf(HasStaleMembers(head), feature.Level12)
 	},
 	Items: &command.Items{
 		SizeCommand: "zcard", ReadCommand: "zrange", Options: []string{"WITHSCORES"}, Start: command.AtIndex,
@@ -25,14 +25,34 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Level4}
+var commands = command.Family{
+	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Level4,
+	KeyAccess: map[string]string{
+		"RO":                  "zcard",
+		"RW delete":           "zrem zremrangebylex zremrangebyrank zremrangebyscore",
+		"RW update":           "zadd geoadd",
+		"RW access delete":    "zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop",
+		"OW update;RO access": "zrangestore zinterstore zunionstore zdiffstore geosearchstore",
+		"RO access;OW update": "georadius georadiusbymember",
+	},
+	Tips: map[string]string{
+		"nondeterministic_output": "zrandmember zscan",
+	},
+	Evidence: map[string]string{
+		"success": "zincrby",
+		"positive": "zadd zdiffstore zinterstore zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore" +
+			" zunionstore",
+		"element": "zpopmax zpopmin",
+	},
+	ReturnValues: "bzmpop bzpopmax bzpopmin georadius georadiusbymember zmpop zpopmax zpopmin",
+}
 
 var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Level6}
 
 func dumpSortedSet(s collection.Store) *rdb.Encoder {
-	z := collection.OpenSortedSet(s)
+	z := Open(s)
 	e := rdb.NewSortedSet(z.Len())
-	z.Visit(collection.Range{Reverse: true, Limit: -1}, func(m collection.Scored) bool { // which Redis inserts faster
+	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool { // which Redis inserts faster
 		e.Text(m.Member)
 		e.Score(m.Score)
 		return true
@@ -41,7 +61,7 @@ func dumpSortedSet(s collection.Store) *rdb.Encoder {
 }
 
 func restoreSortedSet(s collection.Store, v *rdb.Value) {
-	z := collection.OpenSortedSet(s)
+	z := Open(s)
 	for i := 0; i < len(v.Elements); i += 2 {
 		score, _ := syntax.ParseDouble(v.Elements[i+1])
 		z.Set(v.Elements[i], score)

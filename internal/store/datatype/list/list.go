@@ -1,0 +1,296 @@
+package list
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// List is a list of elements in a [collection.Store]. Changes are stored by Save.
+//
+// A small list is packed into the head. When it grows, each element gets a part, and the list keeps its parts until it
+// is empty. The parts are a [collection.Counted] sequence, whose keys are positions.
+//
+//	head, packed    0  { length(uvarint) element }
+//	head            1  position of the first element, and of the last one  state of the sequence
+type List struct {
+	store collection.Store
+	// packed has the elements of a list without parts.
+	packed [][]byte
+	parts  *collection.Counted // nil if the list is packed
+	// size is the number of elements, and first and last are their outermost positions, in a list with parts.
+	size        int
+	first, last position
+	journal     *collection.Journal // nil for a list that was packed: its head has all elements
+}
+
+// End is one of the two ends of a list.
+type End bool
+
+// The ends. The first element is on the left.
+const (
+	Left  End = false
+	Right End = true
+)
+
+const (
+	listPacked = 0
+	listParts  = 1
+	// listFirstPart is the first byte of part names.
+	listFirstPart = 0
+
+	// maxPackedElements and maxPackedListBytes bound a packed list. Each push to one logs all elements, where a push to
+	// a list with parts logs some 50 bytes besides the element. But parts must be read with an iterator, and each part
+	// is a write to the engine.
+	maxPackedElements  = 128
+	maxPackedListBytes = 1 << 10
+)
+
+// Open returns the list in a store.
+func Open(store collection.Store) *List {
+	l := &List{store: store}
+	head := collection.HeadOf(store)
+	if len(head) == 0 {
+		return l
+	}
+	if head[0] == listParts {
+		head = head[1:]
+		l.first, head = readPosition(head)
+		l.last, head = readPosition(head)
+		l.size, l.parts = store.Size(), collection.NewCounted(store, listFirstPart, head)
+		l.parts.Ends, l.journal = l, collection.JournalOf(store)
+		return l
+	}
+	size := store.Size()
+	l.packed = make([][]byte, 0, min(size, len(head))+1) // with room for a push
+	ok := head[0] == listPacked
+	for at := 1; ok && at < len(head); {
+		var element []byte
+		if element, at, ok = collection.ReadText(head, at); ok {
+			l.packed = append(l.packed, element)
+		}
+	}
+	if !ok || len(l.packed) != size {
+		store.Damaged("its head does not hold its elements")
+		l.packed = nil
+	}
+	return l
+}
+
+// Save writes all changes as one change of the key. Afterwards only Len may be called.
+func (l *List) Save() {
+	if l.parts == nil && !l.small() {
+		l.unpack()
+	}
+	if l.Len() == 0 {
+		l.store.Set(0, nil)
+		return
+	}
+	if l.parts != nil {
+		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append([]byte{listParts}))))
+		return
+	}
+	head := append(make([]byte, 0, 1+l.packedBytes()+8), listPacked) // a few lengths may take two bytes
+	for _, element := range l.packed {
+		head = append(binary.AppendUvarint(head, uint64(len(element))), element...)
+	}
+	l.store.Set(len(l.packed), head)
+}
+
+// small reports whether the list may stay packed.
+func (l *List) small() bool {
+	return len(l.packed) <= maxPackedElements && l.packedBytes() <= maxPackedListBytes
+}
+
+// packedBytes returns the size of the packed elements, with one byte for the length of each.
+func (l *List) packedBytes() (size int) {
+	for _, element := range l.packed {
+		size += 1 + len(element)
+	}
+	return size
+}
+
+// Len returns the number of elements.
+func (l *List) Len() int {
+	if l.parts == nil {
+		return len(l.packed)
+	}
+	return l.size
+}
+
+// Push adds elements at an end, one after the other. They must not change until the Raft entry is made.
+func (l *List) Push(at End, elements ...[]byte) {
+	switch {
+	case l.parts != nil:
+		recordPushed(l.journal, at, elements)
+		for _, element := range elements {
+			l.pushPart(at, element)
+		}
+	case at == Right:
+		l.packed = append(l.packed, elements...)
+	default:
+		l.packed = slices.Insert(l.packed, 0, elements...)
+		slices.Reverse(l.packed[:len(elements)])
+	}
+}
+
+// Pop removes up to n elements from an end and returns them, the outermost first.
+func (l *List) Pop(at End, n int) [][]byte {
+	if n = min(n, l.Len()); n <= 0 {
+		return nil
+	}
+	if l.parts != nil {
+		recordPopped(l.journal, at, n)
+		return l.popParts(at, n)
+	}
+	if at == Left {
+		popped := l.packed[:n:n]
+		l.packed = l.packed[n:]
+		return popped
+	}
+	popped := slices.Clone(l.packed[len(l.packed)-n:])
+	slices.Reverse(popped)
+	l.packed = l.packed[:len(l.packed)-n]
+	return popped
+}
+
+// At returns the element at an index, counted from 0, if it exists.
+func (l *List) At(index int) (element []byte, found bool) {
+	switch {
+	case index < 0 || index >= l.Len():
+		return nil, false
+	case l.parts == nil:
+		return l.packed[index], true
+	}
+	key, element := l.partAt(index)
+	return element, key != nil
+}
+
+// Set replaces the element at an index, which must exist.
+func (l *List) Set(index int, element []byte) {
+	if l.parts == nil {
+		l.packed[index] = element
+		return
+	}
+	if key, old := l.partAt(index); key != nil {
+		recordReplaced(l.journal, index, element)
+		l.parts.Replace(key, old, element)
+	}
+}
+
+// InsertBeside adds an element on one side of the first one that equals pivot, and reports whether there is one.
+func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
+	index := 0
+	l.Ascend(0, func(other []byte) bool {
+		if found = bytes.Equal(other, pivot); !found || side == Right {
+			index++
+		}
+		return !found
+	})
+	if found {
+		recordInserted(l.journal, side, pivot, element)
+		l.Insert(index, element)
+	}
+	return found
+}
+
+// Insert adds an element before the one at an index, or at the end if index is Len.
+func (l *List) Insert(index int, element []byte) {
+	switch {
+	case l.parts == nil:
+		l.packed = slices.Insert(l.packed, index, element)
+	case index == 0:
+		l.pushPart(Left, element)
+	case index == l.size:
+		l.pushPart(Right, element)
+	default:
+		l.insertPart(index, element)
+	}
+}
+
+// Ascend visits the elements from an index to the end until visit returns false. Descend visits them from an index to
+// the start. element is valid during the call of visit, which must not change the list.
+func (l *List) Ascend(index int, visit func(element []byte) bool) {
+	if index >= l.Len() {
+		return
+	}
+	if l.parts != nil {
+		l.parts.Ascend(l.keyAt(index), l.BehindLastKey(), func(_, element []byte) bool { return visit(element) })
+		return
+	}
+	for _, element := range l.packed[index:] {
+		if !visit(element) {
+			return
+		}
+	}
+}
+
+// Descend is described at Ascend.
+func (l *List) Descend(index int, visit func(element []byte) bool) {
+	if index < 0 || index >= l.Len() {
+		return
+	}
+	if l.parts != nil {
+		l.parts.Descend(l.FirstKey(), collection.Successor(l.keyAt(index)),
+			func(_, element []byte) bool { return visit(element) })
+		return
+	}
+	for _, element := range slices.Backward(l.packed[:index+1]) {
+		if !visit(element) {
+			return
+		}
+	}
+}
+
+// Remove removes up to n elements that equal element, starting at an end, and returns how many it removed.
+func (l *List) Remove(from End, element []byte, n int) int {
+	if l.parts != nil {
+		n = l.removeParts(from, element, n)
+		recordRemoved(l.journal, from, element, n)
+		return n
+	}
+	size := len(l.packed)
+	equal := func(other []byte) bool {
+		if n == 0 || !bytes.Equal(other, element) {
+			return false
+		}
+		n--
+		return true
+	}
+	l.packed = slices.Clone(l.packed)
+	if from == Right {
+		slices.Reverse(l.packed)
+	}
+	l.packed = slices.DeleteFunc(l.packed, equal)
+	if from == Right {
+		slices.Reverse(l.packed)
+	}
+	return size - len(l.packed)
+}
+
+// Trim keeps n elements from an index on and removes the others.
+func (l *List) Trim(index, n int) {
+	if l.parts == nil {
+		l.packed = l.packed[index : index+n]
+		return
+	}
+	l.trimParts(index, n)
+}
+
+// Elements returns up to n elements from an index on.
+func (l *List) Elements(index, n int) [][]byte {
+	if l.parts == nil {
+		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]
+	}
+	if n = min(n, l.size-index); n <= 0 || !l.store.CanRead(n) {
+		return nil
+	}
+	elements := make([][]byte, 0, min(n, collection.MaxExpected))
+	l.Ascend(index, func(element []byte) bool {
+		elements = append(elements, bytes.Clone(element))
+		return len(elements) < n
+	})
+	return elements
+}

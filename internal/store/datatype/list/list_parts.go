@@ -1,0 +1,195 @@
+package list
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// position orders the elements of a list with parts. Elements that are pushed get positions that are stride apart,
+// which leaves room for insertions. When there is no room between two elements, rebalance moves those around them. An
+// element's key in the sequence is its position, big endian, without trailing zeros.
+type position uint64
+
+const (
+	origin position = 1 << 63 // of the first element
+	// strideBits leave 2^47 pushes at each end, enough for 40 years at 100,000 a second.
+	strideBits = 16
+	stride     = 1 << strideBits
+)
+
+func (p position) key() []byte { return p.appendKey(nil) }
+
+// appendKey is key in the memory of an empty buffer.
+func (p position) appendKey(empty []byte) []byte {
+	return bytes.TrimRight(binary.BigEndian.AppendUint64(empty, uint64(p)), "\x00")
+}
+
+func positionOf(key []byte) position {
+	var room [8]byte
+	copy(room[:], key)
+	return position(binary.BigEndian.Uint64(room[:]))
+}
+
+// append appends a short encoding of the position: the number of strides from the origin, and the remainder.
+func (p position) append(dst []byte) []byte {
+	dst = binary.AppendVarint(dst, int64(p-origin)>>strideBits)
+	return binary.AppendUvarint(dst, uint64(p%stride))
+}
+
+func readPosition(head []byte) (position, []byte) {
+	strides, n := binary.Varint(head)
+	rest, m := binary.Uvarint(head[max(n, 0):])
+	return origin + position(strides<<strideBits) + position(rest), head[max(n, 0)+max(m, 0):]
+}
+
+// unpack writes a part for each element of a packed list.
+func (l *List) unpack() {
+	elements := l.packed
+	l.packed, l.parts = nil, collection.NewCounted(l.store, listFirstPart, nil)
+	l.parts.Fill(len(elements), func(i int) (key, value []byte) {
+		return (origin + position(i)*stride).key(), elements[i]
+	})
+	l.size, l.first, l.last = len(elements), origin, origin+position(len(elements)-1)*stride
+}
+
+func (l *List) pushPart(at End, element []byte) {
+	switch {
+	case l.size == 0:
+		l.first, l.last = origin, origin
+	case at == Left:
+		l.first = (l.first - 1) &^ (stride - 1)
+	default:
+		l.last = (l.last + stride) &^ (stride - 1)
+	}
+	p := l.last
+	if at == Left {
+		p = l.first
+	}
+	l.parts.Insert(p.key(), element)
+	l.size++
+}
+
+func (l *List) setEnd(at End, p position) {
+	if at == Left {
+		l.first = p
+	} else {
+		l.last = p
+	}
+}
+
+// findEnds sets first and last to the positions of the outermost elements, which lie between the old values.
+func (l *List) findEnds() {
+	var ends [2]position
+	for i, at := range []End{Left, Right} {
+		l.visitFrom(at, func(key, _ []byte) bool {
+			ends[i] = positionOf(key)
+			return false
+		})
+	}
+	l.first, l.last = ends[0], ends[1]
+}
+
+// FirstKey is the lower bound of the keys, for [collection.Counted].
+func (l *List) FirstKey() []byte { return l.first.key() }
+
+// BehindLastKey is the exclusive upper bound of the keys.
+func (l *List) BehindLastKey() []byte { return collection.Successor(l.last.key()) }
+
+// visitFrom visits the elements from an end on until take returns false. It scans only from first to last: recently
+// deleted elements may lie beyond, and the engine skips those slowly.
+func (l *List) visitFrom(from End, take func(key, element []byte) bool) {
+	first, behindLast := l.FirstKey(), l.BehindLastKey()
+	if from == Left {
+		l.parts.Ascend(first, behindLast, take)
+	} else {
+		l.parts.Descend(first, behindLast, take)
+	}
+}
+
+// nearEnd is how many elements at an end are found by visiting them, which takes less time than a search in the tree.
+const nearEnd = 16
+
+// keyAt returns the key of the element at an index.
+func (l *List) keyAt(index int) []byte {
+	key, _ := l.partAt(index)
+	return key
+}
+
+// partAt returns the element at an index and its key. If it is missing, partAt reports damage, and key is nil.
+func (l *List) partAt(index int) (key, element []byte) {
+	from, steps := Left, index
+	if index > l.size/2 {
+		from, steps = Right, l.size-1-index
+	}
+	if steps >= nearEnd {
+		key, element, _ = l.parts.At(index)
+	} else {
+		l.visitFrom(from, func(k, e []byte) bool {
+			if steps == 0 {
+				key, element = slices.Clone(k), slices.Clone(e)
+			}
+			steps--
+			return key == nil
+		})
+	}
+	if key == nil {
+		l.parts.ReportMissing()
+	}
+	return key, element
+}
+
+// insertPart inserts an element before the one at an index, which is not the first.
+func (l *List) insertPart(index int, element []byte) {
+	key := l.keyAt(index)
+	if key == nil { // damage was reported, so the command is refused
+		return
+	}
+	next, before := positionOf(key), l.positionBefore(key)
+	if next-before < 2 {
+		l.rebalance(before)
+		key = l.keyAt(index)
+		next, before = positionOf(key), l.positionBefore(key)
+	}
+	l.parts.Insert((before + (next-before)/2).key(), element)
+	l.size++
+}
+
+// positionBefore returns the position of the element before a key.
+func (l *List) positionBefore(key []byte) (p position) {
+	l.parts.Descend(l.FirstKey(), key, func(key, _ []byte) bool {
+		p = positionOf(key)
+		return false
+	})
+	return p
+}
+
+// rebalance makes room after a position. It spreads the elements evenly in the smallest range around the position that
+// is not too full. The larger the range, the less full it may be. So an insertion moves few elements on average: about
+// the logarithm of their number.
+func (l *List) rebalance(around position) {
+	for bits := 3; ; bits++ {
+		size := position(1) << bits
+		from, limit := around&^(size-1), 1<<(bits-bits*3/8)/2
+		var keys, elements [][]byte
+		l.parts.Ascend(from.key(), (from + size).key(), func(key, element []byte) bool {
+			keys, elements = append(keys, slices.Clone(key)), append(elements, slices.Clone(element))
+			return len(keys) <= limit
+		})
+		if len(keys) > limit {
+			continue
+		}
+		for i, key := range keys {
+			l.parts.Remove(key, elements[i])
+		}
+		distance := size / position(len(keys)+1)
+		for i, element := range elements {
+			l.parts.Insert((from + position(i)*distance).key(), element)
+		}
+		l.first, l.last = min(l.first, from), max(l.last, from+size-1)
+		l.findEnds()
+		return
+	}
+}

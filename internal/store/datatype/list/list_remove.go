@@ -1,0 +1,199 @@
+package list
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// popParts is Pop for a list with parts.
+func (l *List) popParts(at End, n int) [][]byte {
+	size := 0
+	popped, next, ok := l.readEnd(at, n, func(b *collection.Batch, element []byte) bool {
+		size += len(element)
+		return l.store.CanReturn(b.Len(), size)
+	})
+	if !ok {
+		return nil
+	}
+	if popped.Cost() <= l.store.Budget().Available() {
+		l.removeEnd(at, popped, next)
+	} else {
+		l.cutEnd(at, n, next)
+	}
+	return popped.Values()
+}
+
+// trimParts is Trim for a list with parts.
+func (l *List) trimParts(index, n int) {
+	budget, right := l.store.Budget(), l.size-index-n
+	if n == 0 {
+		l.replaceParts(nil)
+		return
+	}
+	if n < index+right && n*collection.PartCost <= budget.Available() {
+		var kept collection.Batch
+		if l.parts.Collect(&kept, l.skimKeyAt(index), collection.Successor(l.skimKeyAt(index+n-1)),
+			budget.Available()) {
+			budget.Spend(kept.Cost())
+			l.replaceParts(kept.Values())
+			return
+		}
+	}
+	l.trimEnd(Left, index)
+	l.trimEnd(Right, right)
+}
+
+// trimEnd removes n elements at an end. At least one must remain.
+func (l *List) trimEnd(at End, n int) {
+	if n == 0 {
+		return
+	}
+	recordPopped(l.journal, at, n)
+	if limit := l.store.Budget().Available(); n*collection.PartCost <= limit {
+		if removed, next, ok := l.readEnd(at, n,
+			func(b *collection.Batch, _ []byte) bool { return b.Cost() <= limit }); ok {
+			l.removeEnd(at, removed, next)
+			return
+		}
+	}
+	next := n
+	if at == Right {
+		next = l.size - 1 - n
+	}
+	l.cutEnd(at, n, positionOf(l.skimKeyAt(next)))
+}
+
+// skimKeyAt is keyAt for a list whose elements may be so large that a few of them exceed the read limit.
+func (l *List) skimKeyAt(index int) (key []byte) {
+	l.store.Skim(func() { key = l.keyAt(index) })
+	return key
+}
+
+// readEnd returns n elements from an end on, and the position of the next one if there is any. It gives up when fits,
+// which it calls after each element, returns false.
+func (l *List) readEnd(
+	at End, n int, fits func(b *collection.Batch, element []byte) bool,
+) (_ *collection.Batch, next position, ok bool) {
+	var read struct { // one allocation instead of three
+		collection.Batch
+		next     position
+		tooLarge bool
+	}
+	l.store.Skim(func() {
+		l.visitFrom(at, func(key, element []byte) bool {
+			if read.Len() == n {
+				read.next = positionOf(key)
+				return false
+			}
+			read.Add(key, element)
+			read.tooLarge = !fits(&read.Batch, element)
+			return !read.tooLarge
+		})
+	})
+	if !read.tooLarge && read.Len() < n {
+		l.parts.ReportMissing()
+	}
+	return &read.Batch, read.next, !read.tooLarge && read.Len() == n
+}
+
+// removeEnd removes the elements that readEnd has returned one by one.
+func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
+	l.store.Budget().Spend(removed.Cost())
+	l.parts.RemoveAll(removed.Len(), at == Right, removed.At)
+	l.size -= removed.Len()
+	l.setEnd(at, next)
+}
+
+// cutEnd removes the n elements between an end and the one at next as a range.
+func (l *List) cutEnd(at End, n int, next position) {
+	switch {
+	case n == l.size:
+		l.replaceParts(nil)
+		return
+	case at == Left:
+		l.parts.RemoveRange(l.FirstKey(), next.key())
+	default:
+		l.parts.RemoveRange(collection.Successor(next.key()), l.BehindLastKey())
+	}
+	l.size -= n
+	l.setEnd(at, next)
+}
+
+// replaceParts deletes all parts, and makes elements the whole list.
+func (l *List) replaceParts(elements [][]byte) {
+	l.store.ClearParts()
+	l.packed, l.parts, l.size = elements, nil, 0
+}
+
+// matches is the result of searching a list for equal elements.
+type matches struct {
+	positions []position
+	// first and last are the outermost positions of the other elements that the search has passed; zero if none.
+	first, last position
+	// complete is set if the search has reached the opposite end.
+	complete bool
+	// otherBytes is the size of those other elements.
+	otherBytes int
+}
+
+// search finds up to n elements that equal element, starting at an end.
+func (l *List) search(from End, element []byte, n int) (m matches) {
+	m.complete = true
+	l.store.Skim(func() {
+		l.visitFrom(from, func(key, other []byte) bool {
+			p := positionOf(key)
+			if m.complete = len(m.positions) < n; m.complete && bytes.Equal(other, element) {
+				m.positions = append(collection.Doubled(m.positions, 1), p)
+				return true
+			}
+			if m.first == 0 || p < m.first {
+				m.first = p
+			}
+			m.last, m.otherBytes = max(m.last, p), m.otherBytes+len(other)
+			return m.complete
+		})
+	})
+	return m
+}
+
+// removeParts is Remove for a list with parts. The elements lie anywhere, so it writes either a deletion for each of
+// them, or the remaining ones.
+func (l *List) removeParts(from End, element []byte, n int) int {
+	m := l.search(from, element, n)
+	if n = len(m.positions); n == 0 || !l.store.CanRead(0) {
+		return 0
+	}
+	if m.complete && n*collection.PartCost > l.store.Budget().Available() &&
+		collection.CheaperToRewrite(l.size-n, m.otherBytes, n, 0) {
+		l.keepOthers(element, &m)
+		return n
+	}
+	var key []byte
+	l.store.Budget().Spend(n * collection.PartCost)
+	l.parts.RemoveAll(n, from == Right, func(i int) (_, _ []byte) {
+		key = m.positions[i].appendKey(key[:0])
+		return key, element
+	})
+	if l.size -= n; m.complete || from == Left {
+		l.first = m.first
+	}
+	if m.complete || from == Right {
+		l.last = m.last
+	}
+	return n
+}
+
+// keepOthers replaces the list with the elements that a complete search for element has not matched.
+func (l *List) keepOthers(element []byte, m *matches) {
+	var kept collection.Batch
+	l.store.Skim(func() {
+		l.parts.Ascend(m.first.key(), collection.Successor(m.last.key()), func(_, other []byte) bool {
+			if !bytes.Equal(other, element) {
+				kept.Add(nil, other)
+			}
+			return true
+		})
+	})
+	l.replaceParts(kept.Values())
+}

@@ -1,0 +1,203 @@
+package zset
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// A large sorted set has two parts for each element, besides the nodes of the sequence:
+//
+//	name                                     value
+//	as in a Map, from the member             score(f64)  member, if it is too long for the name
+//	orderFirst  key                          1 if the score is -0, else nothing
+//
+// So no scan is needed to find a member's score, or the element with a given rank or score.
+
+var negativeZero = []byte{1}
+
+func (p sortKey) value() []byte {
+	if p.negativeZero {
+		return negativeZero
+	}
+	return nil
+}
+
+// unpack moves the elements from packed to unpacked.
+func (s *SortedSet) unpack() {
+	s.unpacked = make(map[string]float64, 2*len(s.packed))
+	for _, p := range s.packed {
+		e := p.scored()
+		s.unpacked[string(e.Member)] = e.Score
+	}
+	s.packed = nil
+}
+
+// writeParts writes the parts of an unpacked set. Methods that need the order of the elements call it first.
+func (s *SortedSet) writeParts() {
+	if s.unpacked == nil {
+		return
+	}
+	keys := make([]sortKey, 0, len(s.unpacked))
+	for member, score := range s.unpacked {
+		keys = append(keys, sortKeyOf([]byte(member), score))
+	}
+	s.unpacked = nil
+	s.fillParts(keys)
+}
+
+// Fill adds elements, whose members must all differ, to an empty set. That is cheaper than to add them one by one.
+func (s *SortedSet) Fill(elements []Scored) {
+	if len(elements) <= maxPackedScores {
+		for _, e := range elements {
+			s.Set(e.Member, e.Score)
+		}
+		return
+	}
+	if !s.store.CanRead(0) {
+		return
+	}
+	keys, size := make([]sortKey, len(elements)), 0
+	for _, e := range elements {
+		size += scoreBytes + len(e.Member)
+	}
+	buffer := make([]byte, 0, size)
+	for i, e := range elements {
+		keys[i], buffer = cutSortKey(buffer, e.Member, e.Score)
+	}
+	s.size, s.changed, s.skiplist = len(elements), true, true
+	s.fillParts(keys)
+}
+
+// fillParts writes the parts of all elements. There must be none yet.
+func (s *SortedSet) fillParts(keys []sortKey) {
+	slices.SortFunc(keys, func(a, b sortKey) int { return bytes.Compare(a.key, b.key) })
+	name, values := []byte(nil), make([]byte, 0, scoreBytes*len(keys))
+	for _, p := range keys {
+		e := p.scored()
+		name = collection.AppendPartName(name[:0], e.Member)
+		from := len(values)
+		values = appendScoreValue(values, e.Member, e.Score)
+		s.store.SetPart(name, values[from:len(values):len(values)])
+	}
+	s.parts = collection.NewCounted(s.store, collection.OrderFirst, nil)
+	s.parts.Fill(len(keys), func(i int) (key, value []byte) { return keys[i].key, keys[i].value() })
+}
+
+func (s *SortedSet) addPart(member []byte, score float64, p sortKey) {
+	s.setScore(member, score)
+	s.parts.Insert(p.key, p.value())
+	s.stale.changes++
+}
+
+func (s *SortedSet) setScore(member []byte, score float64) {
+	s.store.SetPart(collection.PartName(member), appendScoreValue(nil, member, score))
+}
+
+// appendScoreValue appends the value of a member's part.
+func appendScoreValue(dst, member []byte, score float64) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(score))
+	if len(member) > collection.MaxShortName {
+		dst = append(dst, member...)
+	}
+	return dst
+}
+
+func (s *SortedSet) removePart(member []byte, p sortKey) {
+	s.store.DeletePart(collection.PartName(member))
+	s.parts.Remove(p.key, p.value())
+	s.stale.changes++
+}
+
+func (s *SortedSet) partScore(member []byte) (score float64, found bool) {
+	value, found := s.store.Part(collection.PartName(member))
+	if !found {
+		return 0, false
+	}
+	if score, found = s.readScore(value); !found || s.isStale(Scored{member, score}) {
+		return 0, false
+	}
+	return score, true
+}
+
+// readScore reads the score at the start of the value of a member's part.
+func (s *SortedSet) readScore(value []byte) (score float64, ok bool) {
+	if len(value) < scoreBytes {
+		s.store.Damaged("the score of a member is cut short")
+		return 0, false
+	}
+	return math.Float64frombits(binary.BigEndian.Uint64(value)), true
+}
+
+// Scan visits about count members from a cursor on, and returns the cursor of the next page; 0 at the end. A member
+// that exists during the whole scan is visited at least once. The member is valid during the call of visit, which must
+// not write. As in Redis, a listpack is visited whole, by score.
+func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uint64) {
+	s.writeParts()
+	if s.parts == nil || !s.skiplist {
+		s.Visit(Range{Limit: -1}, func(e Scored) bool {
+			visit(e)
+			return true
+		})
+		return 0
+	}
+	if cursor >= 1<<collection.HashBits {
+		return 0
+	}
+	seen, stale, size, last := 0, 0, 0, uint32(0)
+	s.ascendMembers(uint32(cursor), collection.Hashes, func(_ []byte, hash uint32, e Scored) bool {
+		if (seen >= count || size >= collection.MaxScanBytes || stale >= maxScannedStale) && hash != last {
+			next = uint64(hash)
+			return false
+		}
+		if size, last = size+len(e.Member), hash; s.isStale(e) {
+			stale++
+			return true
+		}
+		seen++
+		visit(e)
+		return true
+	})
+	return next
+}
+
+// ascendMembers visits the parts of the members whose hashes lie in [from, to), including stale ones.
+func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash uint32, e Scored) bool) {
+	s.store.Ascend(collection.HashBound(from), collection.HashBound(to), func(name, value []byte) bool {
+		score, ok := s.readScore(value)
+		if !ok || len(name) < collection.HashBytes {
+			return false
+		}
+		member := name[collection.HashBytes:]
+		if len(member) > collection.MaxShortName {
+			member = value[scoreBytes:]
+		}
+		return visit(name, binary.BigEndian.Uint32(name), Scored{member, score})
+	})
+}
+
+// elementParts reads the parts of a sorted set.
+type elementParts struct{}
+
+// HasParts implements [collection.ElementParts].
+func (elementParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagSortedPart != 0 }
+
+// ChangedBy implements [collection.ElementParts].
+func (elementParts) ChangedBy(part, value []byte) (e collection.Changed, counts, ok bool) {
+	e, counts, ok = collection.MapParts{}.ChangedBy(part, nil) // parts are named as in a map, but have other values
+	if !counts || value == nil {
+		return e, counts, ok
+	}
+	if len(part) < collection.HashBytes || len(value) < scoreBytes {
+		return e, true, false
+	}
+	if len(e.Name) > collection.MaxShortName {
+		e.Name = value[scoreBytes:]
+	}
+	e.Value, e.Deleted = syntax.FormatScore(math.Float64frombits(binary.BigEndian.Uint64(value))), false
+	return e, true, true
+}

@@ -1,0 +1,118 @@
+package zset
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// RemoveRange removes the elements of a range, which must ascend, and returns how many there were.
+func (s *SortedSet) RemoveRange(r Range) int {
+	var few collection.Batch
+	s.visitKeys(r, func(p sortKey) bool {
+		few.Add(p.key, p.value())
+		return few.Cost() <= collection.SmallRemoval
+	})
+	if few.Cost() <= collection.SmallRemoval {
+		s.removeAll(&few, false)
+		return few.Len()
+	}
+	n := s.countIn(r)
+	s.removeRanks(s.Rank(r.From)+r.Skip, n)
+	return n
+}
+
+// Pop removes and returns up to n elements with the lowest scores, or the highest.
+func (s *SortedSet) Pop(highest bool, n int) []Scored {
+	var popped collection.Batch
+	s.store.Skim(func() {
+		s.visitKeys(Range{Reverse: highest, Limit: n}, func(p sortKey) bool {
+			popped.Add(p.key, p.value())
+			return s.store.CanReturn(2*popped.Len(), len(popped.Data)-scoreBytes*popped.Len())
+		})
+	})
+	switch n = popped.Len(); {
+	case !s.store.CanRead(0):
+		return nil
+	case popped.Cost() <= s.affordable():
+		s.removeAll(&popped, highest)
+	case highest:
+		s.removeRanks(s.size-n, n)
+	default:
+		s.removeRanks(0, n)
+	}
+	return scoredOf(&popped)
+}
+
+// affordable returns the cost of the largest batch that may be written. Each element has two parts.
+func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
+
+// removeRanks removes n elements from a rank on, from a set with parts. If the budget allows, it writes the remaining
+// elements again or deletes the removed ones, whichever are fewer. Otherwise it leaves stale members.
+func (s *SortedSet) removeRanks(first, n int) {
+	left, limit := s.size-n, s.affordable()
+	if left <= 0 {
+		s.replaceParts(nil)
+		return
+	}
+	from, to := s.boundAt(first), Bound(nil)
+	if first+n < s.size {
+		to = s.boundAt(first + n)
+	}
+	var kept, removed collection.Batch
+	switch {
+	case left < n && left*collection.PartCost <= limit && s.parts.Collect(&kept, nil, from, limit) &&
+		(to == nil || s.parts.Collect(&kept, to, nil, limit)):
+		s.store.Budget().Spend(2 * kept.Cost())
+		s.replaceParts(scoredOf(&kept))
+	case n*collection.PartCost <= limit && s.parts.Collect(&removed, from, to, limit):
+		s.removeAll(&removed, false)
+	default:
+		s.parts.RemoveRange(from, to)
+		s.size, s.changed = left, true
+		s.stale.restart()
+	}
+}
+
+// removeAll removes existing elements, which ascend, or descend if down is set.
+func (s *SortedSet) removeAll(b *collection.Batch, down bool) {
+	s.store.Budget().Spend(2 * b.Cost())
+	if b.Len() <= collection.MaxNodeWeight || s.parts == nil {
+		for i := range b.Len() {
+			e := scoredAt(b, i)
+			s.remove(e.Member, e.Score)
+		}
+		return
+	}
+	s.parts.RemoveAll(b.Len(), down, b.At)
+	names := make([][]byte, b.Len())
+	for i := range names {
+		names[i] = collection.PartName(scoredAt(b, i).Member)
+	}
+	slices.SortFunc(names, bytes.Compare) // once here, instead of in the engine of each replica
+	for _, name := range names {
+		s.store.DeletePart(name)
+	}
+	s.size, s.changed = s.size-b.Len(), true
+}
+
+// replaceParts deletes all parts, and makes elements the whole set.
+func (s *SortedSet) replaceParts(elements []Scored) {
+	s.store.ClearParts()
+	*s = SortedSet{store: s.store, skiplist: s.skiplist, changed: true}
+	s.Fill(elements)
+}
+
+func scoredAt(b *collection.Batch, i int) Scored {
+	key, value := b.At(i)
+	return sortKey{key, len(value) > 0}.scored()
+}
+
+func scoredOf(b *collection.Batch) []Scored {
+	elements := make([]Scored, b.Len())
+	for i := range elements {
+		elements[i] = scoredAt(b, i)
+	}
+	return elements
+}

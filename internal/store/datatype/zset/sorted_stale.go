@@ -1,0 +1,86 @@
+package zset
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// A large removal deletes its elements from the sequence as one range. The parts of their members are ordered by hash,
+// so they stay behind as stale members. While a set may have any, a member counts only if the sequence has its element,
+// and each change of the set sweeps a few members' parts.
+
+const (
+	// sweptPerChange is how many parts are checked for each member that is added or removed. If a set is refilled and
+	// trimmed in turn, about a quarter of the members' parts are then stale.
+	sweptPerChange = 4
+	// maxExtraSwept bounds what one command checks beyond one part for each change: some tens of milliseconds.
+	maxExtraSwept = 1 << 13
+	// maxScannedStale is how many stale members end a page of a scan.
+	maxScannedStale = 1024
+)
+
+// staleMembers says which hashes are not swept yet: left of them from next on, wrapping around.
+type staleMembers struct {
+	next, left uint32
+	// changes counts the members that were added or removed since the last sweep. It is not stored.
+	changes int
+}
+
+// HasStaleMembers reports whether the head of a sorted set says that it may have stale members.
+func HasStaleMembers(head []byte) bool { return len(head) > 0 && head[0]&flagStale != 0 }
+
+func (m *staleMembers) any() bool { return m.left > 0 }
+
+// restart keeps the position, or frequent removals would let the sweep see only the first hashes.
+func (m *staleMembers) restart() { m.left = collection.Hashes }
+
+func (m *staleMembers) append(dst []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, m.next), m.left)
+}
+
+// read decodes the start of data, and returns the rest.
+func (m *staleMembers) read(data []byte) (rest []byte, ok bool) {
+	if len(data) < 2*collection.HashBytes {
+		return nil, false
+	}
+	m.next, m.left = binary.BigEndian.Uint32(data), binary.BigEndian.Uint32(data[collection.HashBytes:])
+	return data[2*collection.HashBytes:], m.next < collection.Hashes && m.left <= collection.Hashes
+}
+
+// isStale reports whether the part of a member belongs to an element that was removed.
+func (s *SortedSet) isStale(e Scored) bool {
+	if !s.stale.any() {
+		return false
+	}
+	_, found := s.parts.Get(sortKeyOf(e.Member, e.Score).key)
+	return !found
+}
+
+// sweep deletes the stale ones among the next few members.
+func (s *SortedSet) sweep() {
+	m := &s.stale
+	steps := min(sweptPerChange*m.changes, m.changes+maxExtraSwept)
+	if m.changes = 0; !m.any() || steps == 0 {
+		return
+	}
+	var stale [][]byte
+	end, last := min(m.next+m.left, collection.Hashes), uint32(0)
+	s.store.Skim(func() {
+		s.ascendMembers(m.next, end, func(name []byte, hash uint32, e Scored) bool {
+			if steps <= 0 && hash != last {
+				end = hash
+				return false
+			}
+			if steps, last = steps-1, hash; s.isStale(e) {
+				stale = append(stale, slices.Clone(name))
+			}
+			return true
+		})
+	})
+	for _, name := range stale {
+		s.store.DeletePart(name)
+	}
+	m.next, m.left = end%collection.Hashes, m.left-(end-m.next)
+}
