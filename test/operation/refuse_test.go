@@ -24,8 +24,8 @@ func TestBadFlags(t *testing.T) {
 		{"did you mean create?", []string{"cluster", "crate"}},
 		{"max-value-bytes", []string{"cluster", "create", "--peers", "127.0.0.1:1", "--max-value-bytes", "1GiB"}},
 		{"between 1s and 24h", []string{"cluster", "create", "--peers", "127.0.0.1:1", "--request-retention", "25h"}},
-		{"received 0: katakv get KEY", []string{"get"}},
-		{"not an integer", []string{"incr", "k", "much"}},
+		{"received 0\nUsage: katakv get KEY", []string{"get"}},
+		{"not a 64-bit integer", []string{"incr", "k", "much"}},
 	}
 	for _, test := range tests {
 		harness.WantFailure(t, 2, test.words, test.args...)
