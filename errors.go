@@ -114,10 +114,13 @@ var codes = [codeCount]struct {
 	CodeFull:         {"full", "OOM", 507},
 }
 
+// public drops the two high bits, with which nodes refine a code among themselves.
+func (c Code) public() Code { return c % 64 }
+
 // String returns the code's name, such as "too-large".
 func (c Code) String() string {
-	if c < codeCount {
-		return codes[c].name
+	if c.public() < codeCount {
+		return codes[c.public()].name
 	}
 	return fmt.Sprintf("code-%d", uint8(c))
 }
@@ -160,7 +163,7 @@ func (e *Error) Error() string {
 // Is makes errors.Is compare codes: errors.Is(err, &katakv.Error{Code: katakv.CodeMoved}).
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
-	return ok && t.Code == e.Code
+	return ok && (t.Code == e.Code || t.Code == e.Code.public())
 }
 
 // Prefix returns the first word of the Redis error reply.
@@ -169,8 +172,8 @@ func (e *Error) Prefix() string {
 		word, _, _ := strings.Cut(e.Message, " ")
 		return word
 	}
-	return codes[e.Code].prefix
+	return codes[e.Code.public()].prefix
 }
 
 // Status returns the HTTP status.
-func (e *Error) Status() int { return codes[e.Code].status }
+func (e *Error) Status() int { return codes[e.Code.public()].status }

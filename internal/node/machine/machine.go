@@ -87,7 +87,7 @@ func (m *Machine) carryRoutes(fx *router.Effects) {
 	}
 	var unsent []router.Frame
 	for _, f := range fx.Frames {
-		if !m.host.Send(f.To, f.Message) {
+		if !m.sendRouted(f) {
 			unsent = append(unsent, f)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -306,7 +307,7 @@ func TestOverdueWritesAreSentAgain(t *testing.T) {
 			}
 			for fx := h.router.Effects(); len(fx.Submit) == 1; fx = h.router.Effects() {
 				h.tick(began + fx.Submit[0].Until - received - h.now)
-				h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Err: replica.Overdue(1)}})
+				h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Err: katakv.Errorf(subcode.Overdue, "overdue")}})
 			}
 			wantError(t, b, 0, katakv.CodeClusterDown)
 			if waited := h.now - began; tt.again && waited < timeout-time.Second || !tt.again && waited != router.ProposeTimeout(timeout) {

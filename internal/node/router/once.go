@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -46,7 +47,7 @@ func (g *group) hideRefusals(replies []command.Reply) {
 		if replies[i].Kind != command.ReplyError {
 			continue
 		}
-		switch replies[i].Err.Code {
+		switch subcode.Public(replies[i].Err.Code) {
 		case katakv.CodeInvalid, katakv.CodeWrongType, katakv.CodeTooLarge, katakv.CodeReused, katakv.CodeKeyExists,
 			katakv.CodeDamagedValue, katakv.CodeNoGroup, katakv.CodeGroupExists, katakv.CodeNoScript:
 		default:

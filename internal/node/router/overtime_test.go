@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -79,7 +80,7 @@ func TestOverdueWritesInOvertime(t *testing.T) {
 				t.Errorf("%+v: overtime has extended the time to propose a queued write", tt)
 			}
 			c.gone = tt.gone
-			h.router.Completed(h.now, []replica.Completion{{Request: request, Err: replica.Overdue(1)}})
+			h.router.Completed(h.now, []replica.Completion{{Request: request, Err: katakv.Errorf(subcode.Overdue, "overdue")}})
 			if again := len(h.router.Effects().Submit) == 1; again != tt.again {
 				t.Fatalf("%+v after %v: sent again: %t", tt, waited, again)
 			}

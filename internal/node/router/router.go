@@ -6,11 +6,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 const (
@@ -380,6 +380,10 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 // refused handles the refusal of a whole group. If nothing was changed, or the group may be repeated, it is sent to
 // another leader or waits for one. Otherwise its operations fail.
 func (r *Router) refused(g *group, err *katakv.Error) {
+	overdue, reserved := err.Code == subcode.Overdue, err.Code == subcode.Reserved
+	if overdue || reserved { // only the router acts on these; its callers compare public codes
+		err = &katakv.Error{Code: subcode.Public(err.Code), Message: err.Message}
+	}
 	r.trace.step(g, journey.Step{Kind: journey.Refused, Peer: g.tried, Code: err.Code})
 	g.requireLeader()
 	r.admission.loads.end(g, false)
@@ -388,7 +392,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
-		if txn.IsReserved(err) {
+		if reserved {
 			r.deadlines.renew(g)
 		}
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
@@ -411,7 +415,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		}
 		r.fail(g, err)
 	default:
-		if replica.IsOverdue(err) && r.deadlines.grantGrace(g) {
+		if overdue && r.deadlines.grantGrace(g) {
 			r.routeAgain(g)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
@@ -117,7 +118,7 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 	for i, reply := range s.cluster.Ask(operations) {
 		answer, err := internode.DecodeStandbyApplied(&reply)
 		switch h := shares[i]; {
-		case reply.Err != nil && reply.Err.Code == katakv.CodeInvalid:
+		case reply.Err != nil && subcode.Public(reply.Err.Code) == katakv.CodeInvalid:
 			return nil, fmt.Errorf("%w: %w", errDiverged, err)
 		case err != nil:
 			return nil, fmt.Errorf("apply changes to the standby's slots %v: %w", h.slots, err)

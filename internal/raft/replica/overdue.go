@@ -2,25 +2,15 @@ package replica
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // The sender of a write may give it up and send it again, while a proposed write may take effect long after that. So a
 // leader proposes no write that can no longer be answered in time, or that no majority would receive.
-
-const overdueText = " did not get to the write in time; nothing was changed: try again later"
-
-// Overdue returns the refusal of a write that a shard's leader could not propose before [Request.Until].
-func Overdue(shard katakv.ShardID) *katakv.Error {
-	return katakv.Errorf(katakv.CodeClusterDown, "%v%s", shard, overdueText)
-}
-
-// IsOverdue reports whether an error, which may come from another node, was made by [Overdue].
-func IsOverdue(err *katakv.Error) bool { return strings.HasSuffix(err.Message, overdueText) }
 
 // refuseOverdue refuses the queued writes whose deadline for being proposed has passed.
 func (w *writePath) refuseOverdue() {
@@ -33,7 +23,7 @@ func (w *writePath) refuseOverdue() {
 		if over && req.reserved {
 			w.refuse(req, txn.ErrReserved)
 		} else if over {
-			w.refuse(req, Overdue(w.raft.shard))
+			w.refuse(req, katakv.Errorf(subcode.Overdue, "%v%s", w.raft.shard, subcode.OverdueSuffix))
 		}
 		req.reserved = req.reserved && !over
 		return over

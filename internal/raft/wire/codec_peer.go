@@ -78,14 +78,21 @@ func (m *ForwardReply) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(m.Consistency)), uint64(m.Age+1))
 	dst = binary.AppendUvarint(dst, uint64(len(m.Replies)))
 	for i := range m.Replies {
-		dst = command.AppendReply(dst, &m.Replies[i])
+		dst = m.appendReply(dst, &m.Replies[i])
 	}
 	dst = appendBool(dst, m.Err != nil)
 	if m.Err != nil {
 		reply := command.ErrorReply(m.Err)
-		dst = command.AppendReply(dst, &reply)
+		dst = m.appendReply(dst, &reply)
 	}
 	return appendReport(dst, &m.Journey)
+}
+
+func (m *ForwardReply) appendReply(dst []byte, r *command.Reply) []byte {
+	if m.LegacyCodes {
+		return command.AppendReply(dst, r)
+	}
+	return command.AppendReplyWithSubcodes(dst, r)
 }
 
 func decodeForwardReply(d *decoder) Message {

@@ -114,6 +114,8 @@ type ForwardReply struct {
 	Age         time.Duration   // how old the replies were at most when they were made; katakv.UnknownAge
 	Replies     []command.Reply // one each operation, unless Err is set
 	Err         *katakv.Error
+	// LegacyCodes makes the encoder leave out the subcodes of errors. It is not sent.
+	LegacyCodes bool
 	// Journey reports how the operations were executed, if the forward asked for it.
 	Journey journey.Report
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 )
 
 // The binary form of a reply, in which nodes answer forwarded requests:
@@ -48,9 +49,13 @@ const (
 )
 
 // AppendReply appends the binary form of r to dst and returns the extended slice, which does not alias r.
-func AppendReply(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0) }
+// Errors get their public codes, which every release can decode.
+func AppendReply(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, false) }
 
-func appendReply(dst []byte, r *Reply, depth int) []byte {
+// AppendReplyWithSubcodes is [AppendReply] for a node at feature level 12.
+func AppendReplyWithSubcodes(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, true) }
+
+func appendReply(dst []byte, r *Reply, depth int, subcodes bool) []byte {
 	checkEncodable(depth <= MaxReplyDepth, "nested too deeply")
 	dst = append(dst, byte(r.Kind))
 	switch r.Kind {
@@ -62,7 +67,7 @@ func appendReply(dst []byte, r *Reply, depth int) []byte {
 	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
 		dst = binary.AppendUvarint(dst, uint64(len(r.Array)))
 		for i := range r.Array {
-			dst = appendReply(dst, &r.Array[i], depth+1)
+			dst = appendReply(dst, &r.Array[i], depth+1, subcodes)
 		}
 	case ReplyError:
 		checkEncodable(r.Err != nil, "an error without an error")
@@ -70,7 +75,11 @@ func appendReply(dst []byte, r *Reply, depth int) []byte {
 		if len(message) > maxMessageBytes {
 			message = message[:maxMessageBytes]
 		}
-		dst = append(dst, byte(r.Err.Code))
+		code := r.Err.Code
+		if !subcodes {
+			code = subcode.Public(code)
+		}
+		dst = append(dst, byte(code))
 		dst = binary.AppendUvarint(dst, uint64(len(message)))
 		dst = append(dst, message...)
 		dst = binary.AppendUvarint(dst, uint64(r.Err.Slot))
@@ -145,7 +154,7 @@ func decodeError(r *Reply, data []byte) ([]byte, error) {
 		return nil, Malformed("error without a code")
 	}
 	code := katakv.Code(data[0])
-	if !code.Valid() {
+	if !subcode.Valid(code) {
 		return nil, Malformed("error code %d", uint8(code))
 	}
 	message, data, ok := TakeBytes(data[1:], maxMessageBytes)
@@ -160,8 +169,7 @@ func decodeError(r *Reply, data []byte) ([]byte, error) {
 	if !ok {
 		return nil, Malformed("error leader")
 	}
-	r.Err = &katakv.Error{
-		Code: code, Message: string(message), Slot: katakv.Slot(slot), Leader: katakv.NodeID(leader),
-	}
+	r.Err = &katakv.Error{Message: string(message), Slot: katakv.Slot(slot), Leader: katakv.NodeID(leader)}
+	r.Err.Code = subcode.FromLegacy(code, r.Err.Message)
 	return data, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
@@ -206,7 +207,7 @@ func FuzzDecodeReply(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, left, err := command.DecodeReply(command.AppendReply(nil, &r))
+		again, left, err := command.DecodeReply(command.AppendReplyWithSubcodes(nil, &r))
 		if err != nil || len(left) != 0 || !reflect.DeepEqual(again, r) || len(rest) >= len(data) {
 			t.Fatalf("got %+v, %d left, %v; want %+v", again, len(left), err, r)
 		}
@@ -229,5 +230,34 @@ func TestLongArrayIsDecoded(t *testing.T) {
 	long := command.Reply{Kind: command.ReplyArray, Array: make([]command.Reply, katakv.MaxCommandArgs+1)}
 	if got, _, err := command.DecodeReply(command.AppendReply(nil, &long)); err != nil || len(got.Array) != len(long.Array) {
 		t.Errorf("got %d elements and %v, want %d", len(got.Array), err, len(long.Array))
+	}
+}
+
+func TestSubcodes(t *testing.T) {
+	// The messages are those of release 0.4.0.
+	for code, message := range map[katakv.Code]string{
+		subcode.Overdue:    "s3 did not get to the write in time; nothing was changed: try again later",
+		subcode.Reserved:   "a command on several shards has reserved the key; nothing was changed: try again",
+		subcode.LacksSlots: "Script attempted to access keys that do not hash to the same slot: name its keys",
+		subcode.NoAccessHistory: "the use of keys is recorded only in databases with a limit, and by the leader of the shard: " +
+			"see CONFIG SET maxmemory, and read at level strong",
+	} {
+		nested := func(c katakv.Code, text string) *command.Reply {
+			return &command.Reply{Kind: command.ReplyArray, Array: []command.Reply{command.ErrorReply(&katakv.Error{Code: c, Message: text})}}
+		}
+		refined, public := nested(code, message), nested(subcode.Public(code), message)
+		legacy := command.AppendReply(nil, refined)
+		if want := command.AppendReplyWithSubcodes(nil, public); !bytes.Equal(legacy, want) {
+			t.Errorf("an older node gets %q, want %q", legacy, want)
+		}
+		for _, encoded := range [][]byte{legacy, command.AppendReplyWithSubcodes(nil, nested(code, "any text"))} {
+			if got, _, err := command.DecodeReply(encoded); err != nil || got.Array[0].Err.Code != code {
+				t.Errorf("%q: got %v, %v, want code %d", encoded, got, err, code)
+			}
+		}
+		got, want := refined.Array[0].Err, public.Array[0].Err
+		if got.Error() != want.Error() || got.Status() != want.Status() || got.Code.String() != want.Code.String() || !errors.Is(got, want) {
+			t.Errorf("a client can tell code %d from %d", got.Code, want.Code)
+		}
 	}
 }

@@ -1,9 +1,8 @@
 package command
 
 import (
-	"strings"
-
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -17,15 +16,13 @@ var (
 )
 
 // ErrLacksSlots refuses an operation that needs keys outside its [Reach].
-var ErrLacksSlots = syntax.Invalidf(
-	"%s: name its keys in KEYS and give them one hash tag, or SELECT a database other than 0", scriptSlotsText)
-
-const scriptSlotsText = "Script attempted to access keys that do not hash to the same slot"
+var ErrLacksSlots = katakv.Errorf(subcode.LacksSlots,
+	"%s: name its keys in KEYS and give them one hash tag, or SELECT a database other than 0", subcode.LacksSlotsPrefix)
 
 // LacksSlots reports whether a script has failed because it used keys of other slots than those in KEYS. It has changed
 // nothing.
 func (r *Reply) LacksSlots() bool {
-	return r.Kind == ReplyError && r.Err.Code == katakv.CodeInvalid && strings.HasPrefix(r.Err.Message, scriptSlotsText)
+	return r.Kind == ReplyError && r.Err.Code == subcode.LacksSlots
 }
 
 // HitsLimitation reports whether a command has failed because of a limit or restriction that Redis does not have.

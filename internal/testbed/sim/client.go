@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/node/router"
@@ -194,8 +195,8 @@ func (cl *client) replied(attempt int, p *pipeline, calls []router.Call, token s
 // wasExecuted reports whether an error comes from executing the operation, at a place in the shard's order of
 // operations.
 func wasExecuted(err *katakv.Error) bool {
-	return err.Code == katakv.CodeInvalid || err.Code == katakv.CodeWrongType || err.Code == katakv.CodeTooLarge ||
-		err.Code == katakv.CodeFull
+	return subcode.Public(err.Code) == katakv.CodeInvalid || err.Code == katakv.CodeWrongType ||
+		err.Code == katakv.CodeTooLarge || err.Code == katakv.CodeFull
 }
 
 // finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or sends the part that is to be

@@ -62,6 +62,7 @@ var Packages = map[string]Rule{
 	"internal/base/resp/resptest": {TestHelp: true, Goroutines: true},
 	"internal/base/session":       {Pure: true},
 	"internal/base/slot":          {Pure: true},
+	"internal/base/subcode":       {Pure: true},
 	"internal/base/strictjson":    {Pure: true},
 	"internal/base/group": {Goroutines: true, OnlyFrom: []string{
 		"internal/node", "internal/node/backups", "internal/node/membership", "internal/node/snapshots",

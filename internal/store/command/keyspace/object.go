@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -58,11 +59,7 @@ func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
 }
 
 // errNoTraces refuses to tell how a key is used.
-var errNoTraces = &katakv.Error{
-	Code: katakv.CodeInvalid,
-	Message: "the use of keys is recorded only in databases with a limit, and by the leader of the shard: " +
-		"see CONFIG SET maxmemory, and read at level strong",
-}
+var errNoTraces = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
 
 var _ = Commands.Add(&command.Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
@@ -76,7 +73,7 @@ var _ = Commands.Add(&command.Spec{
 
 // LacksTraces reports whether the reply says that the shard does not record how keys are used.
 func LacksTraces(r *command.Reply) bool {
-	return r.Kind == command.ReplyError && r.Err.Message == errNoTraces.Message
+	return r.Kind == command.ReplyError && r.Err.Code == subcode.NoAccessHistory
 }
 
 func objectIdleTime(tx command.Tx, args [][]byte) command.Reply {

@@ -3,6 +3,7 @@ package txn
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -15,11 +16,7 @@ const (
 )
 
 // ErrReserved refuses a write that has waited for a reserved key until its deadline. The router sends it again.
-var ErrReserved = katakv.Errorf(katakv.CodeTryAgain,
-	"a command on several shards has reserved the key; nothing was changed: try again")
-
-// IsReserved reports whether an error, which may come from another node, is [ErrReserved].
-func IsReserved(err *katakv.Error) bool { return err.Message == ErrReserved.Message }
+var ErrReserved = &katakv.Error{Code: subcode.Reserved, Message: subcode.ReservedText}
 
 // Reservation is an advisory lock on a key, held in the memory of the shard's leader. It delays the writes of other
 // clients while a cross-shard executor reads the key and computes its changes. Correctness never depends on it: the
