@@ -110,10 +110,10 @@ func TestOpenRefuses(t *testing.T) {
 		}, "IDENTITY is damaged (missing node id)"},
 		{"an identity without cores", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"), seal(`  "format": 2, "cluster": "1", "node": 1, "stage": "active"}`))
-		}, "IDENTITY is damaged (it names 0 cores)"},
+		}, "IDENTITY is damaged (invalid number of cores 0)"},
 		{"an identity at no stage", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "IDENTITY"), seal(`  "format": 2, "cluster": "1", "node": 1, "cores": 1}`))
-		}, `IDENTITY is damaged ("" is no stage)`},
+		}, `IDENTITY is damaged (unknown stage "")`},
 		{"a log without identity", func(t *testing.T, path string) {
 			writeFile(t, filepath.Join(path, "log-0"), "votes")
 		}, `contains "log-0" but no valid IDENTITY`},
