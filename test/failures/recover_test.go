@@ -169,7 +169,7 @@ func TestRecoverFromTwoSurvivors(t *testing.T) {
 	harness.WriteAll(t, c.Nodes[0].Plain, "kept ") // so that the reports are old for each shard
 	waitEqual(t, c)
 	loseAllBut(t, c, survivors...)
-	harness.WantFailure(t, 1, "nothing need be lost", "recover", "plan", c.Nodes[0].Data+".lost", c.Nodes[1].Data+".lost", reports[0])
+	harness.WantFailure(t, 1, "no recovery is needed", "recover", "plan", c.Nodes[0].Data+".lost", c.Nodes[1].Data+".lost", reports[0])
 
 	plan := filepath.Join(dir, "recovery.plan")
 	accepting := slices.Concat(planning, []string{"--accept", "lost-writes", "--out", plan})

@@ -91,7 +91,9 @@ func (a *Archive) WriteTimeline(ctx context.Context, shard katakv.ShardID, id ka
 	return err
 }
 
-func (a *Archive) readTimeline(ctx context.Context, shard katakv.ShardID, id katakv.TimelineID) (history.Timelines, error) {
+func (a *Archive) readTimeline(
+	ctx context.Context, shard katakv.ShardID, id katakv.TimelineID,
+) (history.Timelines, error) {
 	if id == 0 {
 		return history.OnlyTimelineZero(), nil
 	}

@@ -64,8 +64,8 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if err != nil {
 		return false, err
 	}
-	timeline, next, err := history.ReadTimeline(r, s.id, t, first, pieceBytes, func(index katakv.Index, data []byte) bool {
-		changes.Add(index, data)
+	timeline, next, err := history.ReadTimeline(r, s.id, t, first, pieceBytes, func(i katakv.Index, data []byte) bool {
+		changes.Add(i, data)
 		return true
 	})
 	if errors.Is(err, history.ErrTrimmed) && next != 0 {
