@@ -82,13 +82,13 @@ type Operation struct {
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Addrs) == 0:
-		return errors.New("no address: give --addrs")
+		return errors.New("no server address: set --addrs")
 	case c.Connections < 1 || c.Connections > MaxConnections:
 		return fmt.Errorf("--connections %d: choose 1 to %d", c.Connections, MaxConnections)
 	case c.Pipeline < 1 || c.Pipeline > MaxPipeline:
 		return fmt.Errorf("--pipeline %d: choose 1 to %d", c.Pipeline, MaxPipeline)
 	case !(c.Rate >= 0 && c.Rate <= MaxRate):
-		return fmt.Errorf("--rate %v: choose 0 for as many as are answered, or up to %d a second", c.Rate, MaxRate)
+		return fmt.Errorf("--rate %v: choose 0 for no limit, or up to %d ops/s", c.Rate, MaxRate)
 	case c.ValueBytes < 0 || c.ValueBytes > MaxValueBytes:
 		return fmt.Errorf("--value-bytes %d: choose 0 to %d", c.ValueBytes, MaxValueBytes)
 	case c.Keys < 1 || c.Keys > MaxKeys:
@@ -98,9 +98,9 @@ func (c *Config) Validate() error {
 	case c.WaitReplicas < 0:
 		return fmt.Errorf("--wait %d: choose 0 for none, or a number of replicas", c.WaitReplicas)
 	case c.Warmup < 0 || c.Duration < 0 || c.Timeout < 0 || c.Operations < 0:
-		return errors.New("times and counts cannot be negative")
+		return errors.New("durations and counts must not be negative")
 	case c.Duration == 0 && c.Operations == 0:
-		return errors.New("no end: give --duration or --operations")
+		return errors.New("the run has no end: set --duration or --operations")
 	}
 	return nil
 }

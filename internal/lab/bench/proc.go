@@ -31,22 +31,22 @@ type processUsage struct {
 func readUsage(proc fs.FS, pid int) (processUsage, error) {
 	data, err := fs.ReadFile(proc, strconv.Itoa(pid)+"/stat")
 	if err != nil {
-		return processUsage{}, fmt.Errorf("read what process %d used: %w", pid, err)
+		return processUsage{}, fmt.Errorf("read CPU usage of process %d: %w", pid, err)
 	}
 	// The second field is the program's name in parentheses, which may hold spaces and parentheses itself.
 	name := bytes.LastIndexByte(data, ')')
 	if name < 0 {
-		return processUsage{}, fmt.Errorf("read what process %d used: no name in %q", pid, data)
+		return processUsage{}, fmt.Errorf("read CPU usage of process %d: no name in %q", pid, data)
 	}
 	fields := bytes.Fields(data[name+1:])
 	var numbers [4]uint64
 	for i, index := range [4]int{14, 15, 22, 24} { // utime, stime, starttime, rss; counted from 1
 		if len(fields) <= index-3 {
-			return processUsage{}, fmt.Errorf("read what process %d used: only %d fields", pid, len(fields)+2)
+			return processUsage{}, fmt.Errorf("read CPU usage of process %d: only %d fields", pid, len(fields)+2)
 		}
 		numbers[i], err = strconv.ParseUint(string(fields[index-3]), 10, 63)
 		if err != nil {
-			return processUsage{}, fmt.Errorf("read what process %d used: field %d: %w", pid, index, err)
+			return processUsage{}, fmt.Errorf("read CPU usage of process %d: field %d: %w", pid, index, err)
 		}
 	}
 	return processUsage{
@@ -65,19 +65,19 @@ func ProcessorTime(proc fs.FS, pid int) (time.Duration, error) {
 func readBusy(proc fs.FS) (time.Duration, error) {
 	data, err := fs.ReadFile(proc, "stat")
 	if err != nil {
-		return 0, fmt.Errorf("read what the machine used: %w", err)
+		return 0, fmt.Errorf("read system CPU usage: %w", err)
 	}
 	line, _, _ := bytes.Cut(data, []byte("\n"))
 	fields := bytes.Fields(line)
 	// cpu user nice system idle iowait irq softirq steal
 	if len(fields) < 8 || string(fields[0]) != "cpu" {
-		return 0, fmt.Errorf("read what the machine used: no line of all processors: %q", line)
+		return 0, fmt.Errorf("read system CPU usage: unexpected first line: %q", line)
 	}
 	var ticks uint64
 	for _, i := range []int{1, 2, 3, 6, 7} {
 		n, err := strconv.ParseUint(string(fields[i]), 10, 63)
 		if err != nil {
-			return 0, fmt.Errorf("read what the machine used: %w", err)
+			return 0, fmt.Errorf("read system CPU usage: %w", err)
 		}
 		ticks += n
 	}
@@ -121,7 +121,7 @@ func (r *Result) addUsage(before, after sample, interval time.Duration) error {
 	for i := range after.servers {
 		from, to := before.servers[i], after.servers[i]
 		if from.started != to.started {
-			return fmt.Errorf("process %d is not the one that was there before: a server ended during the run", to.pid)
+			return fmt.Errorf("process %d exited during the run: check its log and run the benchmark again", to.pid)
 		}
 		servers += to.cpu - from.cpu
 		r.Servers = append(r.Servers, Server{

@@ -52,7 +52,7 @@ func (st *environment) start(n *localcluster.Node) error {
 	st.change(n.ID, func(c *condition) { dark = c.noPower })
 	if dark {
 		if err := st.disks[n.ID-1].Restore(); err != nil {
-			return fmt.Errorf("give node %d its disk back: %w", n.ID, err)
+			return fmt.Errorf("remount the disk of node %d: %w", n.ID, err)
 		}
 	}
 	var end func()
@@ -115,7 +115,7 @@ func inParallel(nodes []*localcluster.Node, act func(n *localcluster.Node) error
 
 // view returns the cluster as some running node sees it, but not the node except, unless that is zero.
 func (st *environment) view(ctx context.Context, except int) (*adminapi.ClusterView, error) {
-	last := errors.New("no node runs")
+	last := errors.New("no node is running")
 	for _, n := range st.cluster.Nodes {
 		if n.ID == except || !n.Running() {
 			continue

@@ -54,5 +54,5 @@ func reply(value client.Value) (check.Reply, error) {
 		}
 		return array, nil
 	}
-	return check.Reply{}, fmt.Errorf("%v is no answer to any command that was sent", value)
+	return check.Reply{}, fmt.Errorf("unexpected reply %v", value)
 }

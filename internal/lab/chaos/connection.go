@@ -126,7 +126,7 @@ func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
 }
 
 // errNotSent is the error of a call for which no node accepted a connection.
-var errNotSent = &client.ConnError{Doing: "dial", Unsent: true, Err: errors.New("no node took the connection")}
+var errNotSent = &client.ConnError{Doing: "dial", Unsent: true, Err: errors.New("no node accepted the connection")}
 
 // do sends one call to the slot's node, and follows redirects.
 func (d *clusterConnection) do(ctx context.Context, c *call) bool {

@@ -94,7 +94,7 @@ func (d *levelConnection) recordServed(c, served *call) {
 	case served.err == nil:
 		d.tally.violate("KATA LAST answers %v after a command on one shard: %v", served.value, &c.op)
 	case !c.op.Kind.Writes():
-		c.err = fmt.Errorf("ask how a read was answered: %w", served.err)
+		c.err = fmt.Errorf("KATA LAST: %w", served.err)
 	}
 }
 

@@ -28,8 +28,8 @@ func (st *environment) processEnded(e localcluster.Event) {
 	case st.explained(e):
 		st.faults.logf("node %d ended: %v", e.Node.ID, e.Err)
 	default:
-		st.faults.logf("VIOLATION: node %d ended by itself: %v", e.Node.ID, e.Err)
-		st.tally.violate("node %d ended by itself (%v), and no fault explains that; the end of its log:\n%s",
+		st.faults.logf("VIOLATION: node %d exited unexpectedly: %v", e.Node.ID, e.Err)
+		st.tally.violate("node %d exited unexpectedly (%v); the end of its log:\n%s",
 			e.Node.ID, e.Err, e.Node.LogTail())
 	}
 }

@@ -28,11 +28,11 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 		return err
 	})
 	if complete {
-		st.faults.logf("%d keys are read through every node", len(keys)+len(ofStreams))
+		st.faults.logf("read %d keys through every node", len(keys)+len(ofStreams))
 	}
 	for _, s := range e.shared {
 		if b, ok := s.workload.(*workload.Bank); ok && b.AuditOneIn == crossShardAuditOneIn {
-			st.faults.logf("%d transfers between all shards", b.Transfers)
+			st.faults.logf("%d cross-shard transfers", b.Transfers)
 		}
 	}
 	st.awaitEqual(ctx)
@@ -99,7 +99,7 @@ func (st *environment) searchLogs() {
 			continue // the node was never started
 		}
 		if alarm := alarmIn(string(log)); alarm != "" {
-			st.tally.violate("node %d logged an alarm:\n%s", n.ID, alarm)
+			st.tally.violate("node %d logged a panic or fatal error:\n%s", n.ID, alarm)
 		}
 	}
 }

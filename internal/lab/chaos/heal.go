@@ -69,13 +69,13 @@ func (st *environment) awaitWrites(ctx context.Context, shards []shardSlots, lim
 		err := st.writeToShards(limited, n, shards)
 		if err != nil && ctx.Err() == nil {
 			st.faults.logf("VIOLATION: %v", err)
-			st.tally.violate("%v after everything was healed, %v", limit, err)
+			st.tally.violate("%v after all faults ended, %v", limit, err)
 		}
 		return err
 	})
 	took := clock.Monotonic() - began
 	if err == nil {
-		st.faults.logf("every shard takes writes through every node, %.1f s after healing", took.Seconds())
+		st.faults.logf("every shard accepts writes through every node, %.1f s after healing", took.Seconds())
 	}
 	return took
 }
@@ -141,7 +141,7 @@ func (st *environment) awaitUnlocked(ctx context.Context) {
 		}
 		if clock.Sleep(limit, pollPause) != nil {
 			if ctx.Err() == nil {
-				st.tally.violate("%v after everything was healed, transactions still lock keys of %s (%v)",
+				st.tally.violate("%v after all faults ended, transactions still lock keys of %s (%v)",
 					LivenessLimit, locks, err)
 			}
 			return

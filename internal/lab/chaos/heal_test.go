@@ -45,7 +45,7 @@ func TestAwaitWritesTriesNodesIndependently(t *testing.T) {
 		return true
 	})
 	st.awaitWrites(t.Context(), onlyShard, LivenessLimit)
-	if got := st.tally.violations(); len(got) > 0 || !strings.Contains(log.String(), "every shard takes writes") {
+	if got := st.tally.violations(); len(got) > 0 || !strings.Contains(log.String(), "every shard accepts writes") {
 		t.Errorf("got violations %q and log %q, want success", got, &log)
 	}
 }
@@ -54,7 +54,7 @@ func TestAwaitWritesLogsNoFalseSuccess(t *testing.T) {
 	var log strings.Builder
 	st := fakeEnvironment(t, &log, func() bool { return false })
 	st.awaitWrites(t.Context(), onlyShard, retryPause)
-	if got := st.tally.violations(); len(got) != 1 || strings.Contains(log.String(), "every shard takes writes") {
+	if got := st.tally.violations(); len(got) != 1 || strings.Contains(log.String(), "every shard accepts writes") {
 		t.Errorf("got violations %q and log %q, want one violation and no success", got, &log)
 	}
 }

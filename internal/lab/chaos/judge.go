@@ -64,7 +64,7 @@ func checkLevels(e *observations, t *tally) (relaxed int) {
 		check.Eventual(e.relaxed, e.converged, final),
 	} {
 		if err != nil {
-			t.violate("reads at a level: %v", err)
+			t.violate("read consistency: %v", err)
 		}
 	}
 	for i := range e.relaxed {
@@ -101,12 +101,12 @@ func checkStreams(streams []*stream, finals []check.History, t *tally) {
 	for _, read := range finals {
 		for i, s := range streams {
 			if err := s.Check(read[i].Reply); err != nil {
-				t.violate("what clients wrote one by one: %v", err)
+				t.violate("counters and append logs: %v", err)
 			}
 		}
 		written = append(written, read...)
 	}
 	if err := check.Growth(written); err != nil {
-		t.violate("what clients wrote one by one: %v", err)
+		t.violate("counters and append logs: %v", err)
 	}
 }

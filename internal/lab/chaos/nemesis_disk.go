@@ -130,7 +130,7 @@ func (h *injector) failSync(ctx context.Context, n *localcluster.Node) error {
 	case <-n.Done():
 	case <-ctx.Done():
 	case <-clock.After(timeout):
-		h.tally.violate("node %d runs still, %v after a sync failed", n.ID, timeout)
+		h.tally.violate("node %d is still running %v after a sync failed", n.ID, timeout)
 		return nil
 	}
 	mount.Clear()
@@ -155,8 +155,8 @@ func (h *injector) expectRefusal(n *localcluster.Node, why string) error {
 		return unlessEnded(n, n.Kill())
 	}
 	if log := n.LogTail(); !strings.Contains(log, "let the node rejoin the cluster as a new one") {
-		h.tally.violate("node %d refuses to start, since %s, without naming the way back:\n%s", n.ID, why, log)
+		h.tally.violate("node %d refuses to start because %s, but logs no recovery steps:\n%s", n.ID, why, log)
 	}
-	h.faults.logf("node %d refuses to start again, as it must", n.ID)
+	h.faults.logf("node %d refuses to restart, as expected", n.ID)
 	return nil
 }

@@ -27,7 +27,7 @@ func cutPair(ctx context.Context, h *injector) error {
 func cutOneWay(ctx context.Context, h *injector) error {
 	from, to := h.anyPair()
 	targets := []int{to}
-	text := fmt.Sprintf("node %d does not hear node %d", to, from)
+	text := fmt.Sprintf("node %d receives nothing from node %d", to, from)
 	if h.chance(30) {
 		targets = nil
 		for _, n := range h.cluster.Nodes {
@@ -35,7 +35,7 @@ func cutOneWay(ctx context.Context, h *injector) error {
 				targets = append(targets, n.ID)
 			}
 		}
-		text = fmt.Sprintf("no node hears node %d", from)
+		text = fmt.Sprintf("no node receives packets from node %d", from)
 	}
 	end := h.faults.begin(FaultOneWay, 0, "%s", text)
 	defer end()

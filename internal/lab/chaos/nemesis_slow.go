@@ -44,7 +44,7 @@ func afterSlowNode(slow slowDown, next nemesis) nemesis {
 	return func(ctx context.Context, h *injector) error {
 		n := h.leaderOf(ctx, katakv.MetaShard)
 		if n == nil {
-			return errors.New("no node runs")
+			return errors.New("no node is running")
 		}
 		repair, err := slow(h, n.ID)
 		if err != nil {

@@ -48,7 +48,7 @@ func WriteReport(dir string, results []*Result) error {
 			continue
 		}
 		if err := r.keep(filepath.Join(dir, r.Scenario)); err != nil {
-			return fmt.Errorf("keep what is left of scenario %s: %w", r.Scenario, err)
+			return fmt.Errorf("save the files of scenario %s: %w", r.Scenario, err)
 		}
 	}
 	data, err := json.MarshalIndent(results, "", " ")

@@ -88,7 +88,7 @@ func (o *Options) fill() {
 func Run(ctx context.Context, scenarios []*Scenario, o Options) ([]*Result, error) {
 	o.fill()
 	if err := sweep(ctx, filepath.Dir(o.Dir)); err != nil {
-		_, _ = fmt.Fprintf(o.Progress, "what a run left that was killed could not be removed: %v\n", err)
+		_, _ = fmt.Fprintf(o.Progress, "could not clean up after an interrupted run: %v\n", err)
 	}
 	var results []*Result
 	for _, s := range scenarios {
@@ -146,7 +146,7 @@ func (s *Scenario) run(ctx context.Context, o *Options) *Result {
 		_, _ = fmt.Fprintf(o.Progress, "VIOLATION: %s\n", v)
 	}
 	_, _ = fmt.Fprintf(o.Progress,
-		"== %s: %s, %d operations checked in %.1f s, %d of them reads below strong; %d writes sent again\n\n",
+		"== %s: %s, %d operations checked in %.1f s, %d of them reads below strong; %d writes retried\n\n",
 		s.Name, r.Verdict(), r.Checked, r.Judging.Seconds(), r.Relaxed, r.Repeated)
 	if r.OK() || ctx.Err() != nil {
 		_ = os.RemoveAll(r.dir)
@@ -219,14 +219,14 @@ func (st *environment) runWorkload(
 	cancel()
 	err = errors.Join(err, st.heal())
 	if err == nil && ctx.Err() == nil {
-		st.faults.logf("everything is healed")
+		st.faults.logf("all faults have ended")
 		r.Recovery = st.awaitWrites(ctx, shards, LivenessLimit)
 		st.awaitUnlocked(ctx)
 		w.wait(calmTime)
 	}
 	haltOutages()
 	if shard, gap, ago := outages.Worst(); gap > 0 {
-		st.faults.logf("%v took no write for %.1f s, until %.1f s ago: no shard was without for longer",
+		st.faults.logf("longest write outage: %v for %.1f s, until %.1f s ago",
 			katakv.ShardID(shard), gap.Seconds(), ago.Seconds())
 	}
 	w.halt()

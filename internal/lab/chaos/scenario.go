@@ -50,7 +50,7 @@ var scenarios = []*Scenario{
 		nemesis: repeat(killOne, 0.5, 3),
 	},
 	{
-		Name: "kill-leaders", Title: "kill -9 of whoever leads one shard, again and again",
+		Name: "kill-leaders", Title: "repeated kill -9 of one shard's leader",
 		nemesis: repeat(killLeader, 0.3, 2),
 	},
 	{
@@ -62,7 +62,7 @@ var scenarios = []*Scenario{
 		nemesis: repeat(pauseLeader, 0.5, 3),
 	},
 	{
-		Name: "rolling", Title: "one node after the other is restarted in order (SIGTERM)",
+		Name: "rolling", Title: "graceful rolling restarts (SIGTERM)",
 		nemesis: repeat(rollingRestart, 1, 3),
 	},
 	{
@@ -72,7 +72,7 @@ var scenarios = []*Scenario{
 	},
 	{
 		Name:  "members",
-		Title: "a node joins, others are drained, taken for dead and taken back, while nodes are killed",
+		Title: "a node joins, others are drained, declared dead and readmitted, while nodes are killed",
 		nodes: 4, replicas: 3, joins: 1, nemesis: membersChange,
 	},
 	{
@@ -82,11 +82,11 @@ var scenarios = []*Scenario{
 		nodes: 4, replicas: 3, joins: 1, tellers: 12, network: bridged, nemesis: raid,
 	},
 	{
-		Name: "cut", Title: "pairs of nodes do not hear each other",
+		Name: "cut", Title: "network partitions between pairs of nodes",
 		network: bridged, nemesis: repeat(cutPair, 0.5, 3),
 	},
 	{
-		Name: "one-way", Title: "nodes hear others that do not hear them",
+		Name: "one-way", Title: "one-way network partitions",
 		network: bridged, nemesis: repeat(cutOneWay, 0.5, 3),
 	},
 	{
@@ -102,7 +102,7 @@ var scenarios = []*Scenario{
 		network: switched, nemesis: afterSlowNode(delayLinks, repeat(degrade, 0.2, 2)),
 	},
 	{
-		Name: "power", Title: "one node after the other loses power and what it had not synced",
+		Name: "power", Title: "one node at a time loses power and its unsynced writes",
 		disk: powerDisk, nemesis: repeat(cutPowerOfOne, 0.5, 3),
 	},
 	{

@@ -78,7 +78,7 @@ func (t *tally) countError(err error) {
 	t.mu.examples[kind] = err.Error()
 	t.mu.Unlock()
 	if kind == "ERR" {
-		t.violate("a node answered with a failure of its own: %v", err)
+		t.violate("a node returned an internal error: %v", err)
 	}
 }
 

@@ -49,11 +49,11 @@ func Available() error {
 		return errors.New("mounting a FUSE file system needs Linux")
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("mounting needs the superuser")
+		return errors.New("mounting requires root: run with sudo")
 	}
 	f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
-		return fmt.Errorf("the kernel offers no FUSE: %w", err)
+		return fmt.Errorf("FUSE is not available: %w", err)
 	}
 	return f.Close()
 }
@@ -145,7 +145,7 @@ func (f *FS) unmount() error {
 	}
 	if err != nil {
 		// MNT_FORCE ends the connection, so that no user can hang on it. MNT_DETACH removes the mount.
-		err = errors.Join(fmt.Errorf("unmount %s: %w: taken away from its users", f.dir, err),
+		err = errors.Join(fmt.Errorf("unmount %s: %w: detached while still in use", f.dir, err),
 			unix.Unmount(f.dir, unix.MNT_FORCE|unmountDetach))
 	}
 	select {

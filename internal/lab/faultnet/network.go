@@ -77,7 +77,7 @@ func Available(ctx context.Context) error {
 		return errors.New("making network namespaces needs Linux")
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("making network namespaces needs the superuser")
+		return errors.New("making network namespaces requires root: run with sudo")
 	}
 	for _, tool := range []string{"ip", "nft", "nsenter"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -60,7 +60,7 @@ func Available() error {
 		return errors.New("mounting a loop device needs Linux")
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("mounting needs the superuser")
+		return errors.New("mounting requires root: run with sudo")
 	}
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
 		return errors.New("mkfs.ext4 is not installed")
@@ -235,7 +235,7 @@ func (d *Disk) Close() error {
 	d.mu.closed = true
 	err := d.unmountLocked()
 	if err != nil {
-		err = errors.Join(fmt.Errorf("%w: taken away from its users", err), detach(d.dir))
+		err = errors.Join(fmt.Errorf("%w: detached while still in use", err), detach(d.dir))
 	}
 	return errors.Join(err, d.removeLocked())
 }

@@ -51,7 +51,7 @@ func (d *Disk) unmountLocked() error {
 	deadline = time.Now().Add(copiesTimeout)
 	for attached(d.mu.device, d.image) {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("unmount %s: a process with mounts of its own has it mounted still, end that first",
+			return fmt.Errorf("unmount %s: still mounted in another mount namespace; stop its processes first",
 				d.dir)
 		}
 		time.Sleep(releaseRetry)
