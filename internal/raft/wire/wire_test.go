@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
@@ -229,7 +230,10 @@ func isOpenEnded(m wire.Message) bool {
 // A field that is added to a message must be added to the tests, and so to the codec.
 func TestEveryFieldIsTested(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
-	seen := map[string]bool{"Forward.Invalid": true} // not sent: the decoder sets it
+	seen := map[string]bool{ // not sent
+		"Forward.Invalid":          true, // the decoder sets it
+		"ForwardReply.LegacyCodes": true, // see TestLegacyCodes
+	}
 	for _, m := range messages(rng) {
 		v := reflect.ValueOf(m).Elem()
 		for i := range v.NumField() {
@@ -374,4 +378,16 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("round trip of %+v: got %+v, %v", m, again, err)
 		}
 	})
+}
+
+func TestLegacyCodes(t *testing.T) {
+	overdue := &katakv.Error{Code: subcode.Overdue}
+	for legacy, want := range map[bool]katakv.Code{true: katakv.CodeClusterDown, false: subcode.Overdue} {
+		m, err := wire.Decode(wire.Append(nil, &wire.ForwardReply{
+			Err: overdue, Replies: []command.Reply{command.ErrorReply(overdue)}, LegacyCodes: legacy,
+		}))
+		if got, ok := m.(*wire.ForwardReply); !ok || got.Err.Code != want || got.Replies[0].Err.Code != want {
+			t.Errorf("LegacyCodes %v: got %+v, %v, want code %d", legacy, m, err, want)
+		}
+	}
 }
