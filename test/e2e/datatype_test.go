@@ -73,7 +73,17 @@ func TestAddedDataType(t *testing.T) {
 		}
 		return string(answer.Body)
 	}
-	position := strings.Split(get("/v1/changes?follow=false"), `"`)[3]
+	run := func(args ...string) {
+		if out, err := exec.CommandContext(t.Context(), harness.Executable, args...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", args[0], err, out)
+		}
+	}
+	run("set", "feed=true", "--addr", node.HTTP)
+	var position string
+	harness.Eventually(t, func() error {
+		_, err := fmt.Sscanf(get("/v1/changes?follow=false"), `{"position":%q`, &position)
+		return err
+	})
 
 	want("2", "TOY.ADD", "a", "x", "y")
 	want("OK", "SET", "string", "v")
@@ -92,7 +102,7 @@ func TestAddedDataType(t *testing.T) {
 	want("OK", "ACL", "SETUSER", "writer", "on", "nopass", "+@toy", "%W~*")
 	want("OK", "ACL", "DRYRUN", "writer", "TOY.ADD", "a", "x")
 	want(".*no permissions.*", "ACL", "DRYRUN", "writer", "TOY.ALL", "a")
-	want("toy.add summary Appends texts .*group toy.*", "COMMAND", "DOCS", "toy.add")
+	want("toy.add summary Appends texts.*group toy.*", "COMMAND", "DOCS", "toy.add")
 	harness.Eventually(t, func() error {
 		if got := get("/v1/changes?follow=false&values=true&type=Toy-RL&after=" + position); !strings.Contains(got, `"restored"`) ||
 			!strings.Contains(got, `"type":"Toy-RL"`) || strings.Contains(got, `"string"`) {
@@ -106,11 +116,8 @@ func TestAddedDataType(t *testing.T) {
 	}
 	large := flatReply(harness.Do(t, conn, "TOY.ALL", "large"))
 	backup, target := t.TempDir()+"/backup", harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
-	for _, args := range [][]string{{"backup", backup, "--addr", node.HTTP}, {"restore", backup, "--addr", target.HTTP}} {
-		if out, err := exec.CommandContext(t.Context(), harness.Executable, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", args[0], err, out)
-		}
-	}
+	run("backup", backup, "--addr", node.HTTP)
+	run("restore", backup, "--addr", target.HTTP)
 	conn = harness.Dial(t, target.Plain)
 	want("x y z", "TOY.ALL", "a")
 	if flatReply(harness.Do(t, conn, "TOY.ALL", "large")) != large {
