@@ -42,7 +42,7 @@ func anyCall(args []any) (*call, error) {
 		if hint != "" {
 			hint = ": " + hint
 		}
-		return nil, fmt.Errorf("%s is about one connection, and calls share them%s", k.name(), hint)
+		return nil, fmt.Errorf("%s changes or reads connection state, but calls share connections%s", k.name(), hint)
 	}
 	k.writes = info.writes
 	k.hasOnce = name == "kata|once"

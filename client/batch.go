@@ -30,7 +30,7 @@ var (
 	errNotRun   = errors.New("the batch was not run: call Run first")
 	errRunTwice = errors.New("a batch is run once: make a new one")
 	errNoData   = errors.New("a batch takes commands on keys: use Do of the client")
-	errBlocking = errors.New("a command that waits holds up those behind it: use Do of the client")
+	errBlocking = errors.New("a blocking command would delay the rest of the batch: use Do of the client")
 	errOneID    = errors.New("a request id names one write: a batch chooses its own for each")
 )
 

@@ -321,11 +321,11 @@ func TestDo(t *testing.T) {
 		}
 	}
 	for want, args := range map[string][]any{
-		"calls share them: use a Session":   {"KATA", "SESSION"},
-		"calls share them":                  {"readonly"},
-		"choose with With":                  {"KATA", "WITH", "strong", "", "GET", "k"},
-		"a command needs at least its name": {},
-		"argument 1 is a bool":              {"GET", true},
+		"calls share connections: use a Session": {"KATA", "SESSION"},
+		"calls share connections":                {"readonly"},
+		"choose with With":                       {"KATA", "WITH", "strong", "", "GET", "k"},
+		"a command needs at least its name":      {},
+		"argument 1 is a bool":                   {"GET", true},
 	} {
 		if _, err := c.Do(t.Context(), args...); !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", args, err, want)

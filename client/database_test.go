@@ -68,7 +68,7 @@ func TestDatabaseAndExpiryAreInTheCommand(t *testing.T) {
 	for want, do := range map[string]func() error{
 		"there is no database 16: choose 0 to 15": func() error { return c.With(client.Database(16)).Set(t.Context(), "k", nil) },
 		"there is no database -1: choose 0 to 15": func() error { _, err := c.With(client.Database(-1)).Count(t.Context()); return err },
-		"to let a key stay use Persist":           func() error { _, err := c.ExpireAt(t.Context(), "k", time.Time{}); return err },
+		"use Persist to remove a TTL":             func() error { _, err := c.ExpireAt(t.Context(), "k", time.Time{}); return err },
 		"use Transact":                            func() error { _, err := c.Do(t.Context(), "MULTI"); return err },
 		"choose with Database":                    func() error { _, err := c.Do(t.Context(), "KATA", "IN", 3, "GET", "k"); return err },
 	} {

@@ -186,7 +186,7 @@ func blockingPop(name string, timeout time.Duration, keys []string) operation[po
 
 var (
 	errNoKeys   = errors.New("no keys: name at least one")
-	errNegative = errors.New("the timeout is below zero: zero waits for ever")
+	errNegative = errors.New("the timeout is negative: use zero to wait indefinitely")
 )
 
 func asPopped(v Value) (popped, error) {

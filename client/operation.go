@@ -98,7 +98,7 @@ func expireAt(key string, at time.Time) operation[bool] {
 	return o
 }
 
-var errNoTime = errors.New("the zero time: to let a key stay use Persist")
+var errNoTime = errors.New("the expiry is the zero time: use Persist to remove a TTL")
 
 func persist(key string) operation[bool] { return writeOperation(asBool, key, text("PERSIST", key)...) }
 

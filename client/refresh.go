@@ -97,7 +97,7 @@ func epochIn(info string) (katakv.Epoch, error) {
 			return katakv.Epoch(n), err
 		}
 	}
-	return 0, errors.New("it tells no epoch")
+	return 0, errors.New("the reply has no epoch")
 }
 
 // refresh fetches the map, unless a newer one than known has been fetched already. Concurrent callers share one

@@ -108,7 +108,7 @@ func (b *Batch) XDel(key string, ids ...string) *Result[int64] {
 
 var (
 	errNoFields  = errors.New("no fields: an entry needs at least one")
-	errTwoLimits = errors.New("MaxLen and MinID do not go together: choose one")
+	errTwoLimits = errors.New("MaxLen and MinID are mutually exclusive: choose one")
 )
 
 func xAdd(key string, options XAddOptions, fields []Field) operation[string] {

@@ -306,7 +306,7 @@ func TestCommands(t *testing.T) {
 		{"RENAMENX e f", "0"},
 		{"COPY e f", "0"},
 		{"COPY e f REPLACE DB 3", "1"},
-		{"COPY e f REPLACE DB 1", "ERR COPY to another database is not possible here, but only alone, outside transactions and scripts, and on the plain port"},
+		{"COPY e f REPLACE DB 1", "ERR COPY to another database is not supported here: send it outside transactions and scripts, and on the plain port"},
 		{"COPY e e DB 3", "ERR source and destination objects are the same"},
 		{"RENAMENX f g", "1"},
 		{"MGET e f g", `["12" nil "12"]`},

@@ -64,7 +64,7 @@ func (s *Spec) Operation(args [][]byte) (Operation, *katakv.Error) {
 		return same.Operation(append([][]byte{[]byte(same.Name)}, args[1:]...))
 	}
 	if s.Exec == nil && !s.asksLeader() {
-		return Operation{}, syntax.Invalidf("%s is no command on data", strings.ToUpper(s.FullName()))
+		return Operation{}, syntax.Invalidf("%s is not a data command", strings.ToUpper(s.FullName()))
 	}
 	if s.Options != nil {
 		if err := s.Options(args); err != nil {
@@ -94,7 +94,7 @@ func newOperation(args [][]byte) (Operation, *katakv.Error) {
 		return Operation{}, err
 	}
 	if s.ParseInner != nil {
-		return Operation{}, syntax.Invalidf("%s is no operation, but stands before one", s.FullName())
+		return Operation{}, syntax.Invalidf("%s is a prefix and cannot be forwarded", s.FullName())
 	}
 	return s.Operation(args)
 }

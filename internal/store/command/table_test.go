@@ -236,7 +236,7 @@ func TestOptions(t *testing.T) {
 		{"cluster countkeysinslot 16383", ""},
 		{"cluster countkeysinslot 16384", "ERR Invalid slot"},
 		{"cluster countkeysinslot -1", "ERR Invalid slot"},
-		{"ping", "ERR PING is no command on data"},
+		{"ping", "ERR PING is not a data command"},
 		{"KATA SET k v", ""},
 		{"kata set k v if absent", ""},
 		{"KATA SET k v IF PRESENT", ""},

@@ -247,7 +247,7 @@ func (r *Reader) damage(what string) error {
 	case s.err != nil:
 		return fmt.Errorf("read %s of the RDB file: %w", what, s.err)
 	}
-	return fmt.Errorf("the RDB file is damaged: %s before byte %d has a wrong form", what, r.d.position())
+	return fmt.Errorf("the RDB file is damaged: %s before byte %d is malformed", what, r.d.position())
 }
 
 // end takes the checksum. Redis writes zero if it is switched off.

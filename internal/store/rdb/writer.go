@@ -29,7 +29,7 @@ func NewWriter(out io.Writer) (*Writer, error) {
 // no file in which a key comes twice.
 func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 	if len(payload) <= trailerBytes {
-		return errors.New("what DUMP returned is too short")
+		return errors.New("the DUMP payload is too short")
 	}
 	if payload[0] == formStream3 {
 		v, err := Parse(payload, math.MaxInt32)

@@ -111,7 +111,7 @@ func debugSpecs() []*command.Spec {
 		"panic", "populate", "reload", "restart", "segfault", "stringmatch-len",
 	} {
 		specs = append(specs, &command.Spec{
-			Name: name, Arity: -2, Refusal: "it is about the inside of Redis, or does harm; leave the test out",
+			Name: name, Arity: -2, Refusal: "it depends on Redis internals or is unsafe; skip the test that uses it",
 		})
 	}
 	return specs

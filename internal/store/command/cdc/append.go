@@ -67,14 +67,14 @@ func (a *FeedAppend) Operation() command.Operation {
 }
 
 var errFeedKeyTaken = katakv.Errorf(katakv.CodeKeyExists,
-	"the key of a stream that the cluster is to fill is already in use: rename or delete it, or choose another name")
+	"the key of a CDC stream is already in use: rename or delete it, or choose another name")
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "appendfeed", Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
 	FeatureLevel: feature.Level9, ValueOverhead: katakv.MaxValueBytes,
 	Options: func(args [][]byte) *katakv.Error {
 		if n, ok := syntax.ParseInt(args[4]); !ok || n < 0 || !FeedEntries(args[5]).Each(func([][]byte) {}) {
-			return syntax.Invalidf("these are no entries of a stream")
+			return syntax.Invalidf("malformed CDC stream entries")
 		}
 		return nil
 	},

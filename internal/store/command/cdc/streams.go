@@ -48,12 +48,12 @@ func ParseFeedStreams(text string, database uint8) ([]FeedStream, error) {
 		}
 		s.Database = database
 		if FeedStreamOf(streams, database, s.Key) != nil {
-			return nil, fmt.Errorf("the stream %q is there twice", s.Key)
+			return nil, fmt.Errorf("the stream %q is defined twice: remove one definition", s.Key)
 		}
 		streams = append(streams, s)
 	}
 	if len(streams) > maxFeedStreams {
-		return nil, fmt.Errorf("%d streams are too many: the cluster fills %d", len(streams), maxFeedStreams)
+		return nil, fmt.Errorf("%d streams are too many: define at most %d", len(streams), maxFeedStreams)
 	}
 	return streams, nil
 }
@@ -62,7 +62,7 @@ func parseFeedStream(text string) (FeedStream, error) {
 	name, rest, _ := strings.Cut(text, "?")
 	key, err := url.PathUnescape(name)
 	if err != nil || key == "" || len(key) > katakv.MaxKeyBytes {
-		return FeedStream{}, fmt.Errorf("%.80q begins with no name of a stream", text)
+		return FeedStream{}, fmt.Errorf("%.80q must begin with a valid stream name", text)
 	}
 	s := FeedStream{Key: []byte(key), Query: Query{Database: AllDatabases}, KeepBytes: defaultFeedBytes}
 	parameters, err := url.ParseQuery(rest)
@@ -79,7 +79,7 @@ func parseFeedStream(text string) (FeedStream, error) {
 				wrong = err.Error()
 			}
 		case !known:
-			wrong = "there are prefix, database, type, values, applied and keep"
+			wrong = "unknown parameter: use one of prefix, database, type, values, applied and keep"
 		}
 		if wrong != "" {
 			return FeedStream{}, fmt.Errorf("parameter %.40q of the stream %q: %s", name, key, wrong)
@@ -98,7 +98,7 @@ func parseKeep(text string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(number, 10, 32)
 	if err != nil || n*unit < minFeedBytes {
-		return 0, errors.New("it is no size of 1MiB or more, such as 512MiB")
+		return 0, errors.New("use a size of 1MiB or more, such as 512MiB")
 	}
 	return n * unit, nil
 }
@@ -114,7 +114,7 @@ func (q *Query) Set(name, value string) (known bool, wrong string) {
 	case "database":
 		n, err := strconv.ParseUint(value, 10, 8)
 		if q.Database = uint8(n); err != nil || n >= slot.Single {
-			wrong = "there are the databases 0 to 15"
+			wrong = "use a database from 0 to 15"
 		}
 	case "type":
 		if q.Type = command.TypeNamed(value); q.Type == command.TypeNone {
@@ -122,7 +122,7 @@ func (q *Query) Set(name, value string) (known bool, wrong string) {
 			for d := range command.DataTypes {
 				names = append(names, d.Name)
 			}
-			wrong = "there are the types " + strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+			wrong = "use one of the types " + strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 		}
 	case "values":
 		if q.Values = value == "true"; !q.Values && value != "false" {

@@ -35,7 +35,7 @@ var _ = Commands.AddInternal(&command.Spec{
 
 func checkShard(args [][]byte) *katakv.Error {
 	if n, ok := syntax.ParseInt(args[1]); !ok || n < 0 {
-		return syntax.Invalidf("%q is no shard", syntax.Printable(args[1]))
+		return syntax.Invalidf("%q is not a shard number", syntax.Printable(args[1]))
 	}
 	return nil
 }

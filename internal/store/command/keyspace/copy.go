@@ -13,7 +13,7 @@ import (
 var (
 	errSameKey       = syntax.Invalidf("source and destination objects are the same")
 	errOtherDatabase = katakv.Errorf(katakv.CodeUnsupported,
-		"COPY to another database is not possible here, but only alone, outside transactions and scripts, "+
+		"COPY to another database is not supported here: send it outside transactions and scripts, "+
 			"and on the plain port")
 )
 

@@ -47,7 +47,7 @@ func KeyOfListedSlot(op *command.Operation) []byte {
 }
 
 var (
-	errSpread = katakv.Errorf(katakv.CodeUnsupported, "the command is for all shards of database 0: "+
+	errSpread = katakv.Errorf(katakv.CodeUnsupported, "the command needs all shards of database 0: "+
 		"send it by itself, or SELECT one of the databases 1 to 15, which lie in one shard each")
 	errSpreadPattern = katakv.Errorf(katakv.CodeUnsupported, "in scripts and transactions on database 0, "+
 		"KEYS and SCAN take patterns that begin with the hash tag of the keys that those name, as in {user1}:*: "+

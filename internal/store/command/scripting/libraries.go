@@ -26,7 +26,7 @@ var (
 		"Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	errFunctionFlush = syntax.Invalidf("FUNCTION FLUSH only supports SYNC|ASYNC option")
 	errListPattern   = syntax.Invalidf("library name argument was not given")
-	errManyLibraries = katakv.Errorf(katakv.CodeTooLarge, "all libraries together take at most %d bytes",
+	errManyLibraries = katakv.Errorf(katakv.CodeTooLarge, "all libraries together exceed %d bytes: delete some",
 		maxLibrariesBytes)
 )
 

@@ -195,7 +195,7 @@ var (
 	errScriptNever    = syntax.Invalidf("This Redis command is not allowed from script")
 	errScriptWrites   = syntax.Invalidf("Write commands are not allowed from read-only scripts.")
 	errScriptDatabase = katakv.Errorf(katakv.CodeCrossSlot,
-		"a script works on one database, that of its client: databases lie in different shards")
+		"this script can only use the database of its client: run one script for each database")
 )
 
 // call checks and executes a command that the script calls.

@@ -79,7 +79,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	}
 	if rules := tx.ScriptRules(); len(rules) > 0 {
 		if authorizerOf == nil {
-			return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "nobody can say what the user may do"))
+			return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "ACL checks for scripts are missing"))
 		}
 		r.authorize = authorizerOf(rules)
 	}

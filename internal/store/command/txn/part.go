@@ -182,7 +182,7 @@ func (p *Part) takeHead(data []byte) bool {
 	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
 }
 
-var errNoPart = syntax.Invalidf("these arguments are no part of a transaction")
+var errNoPart = syntax.Invalidf("malformed transaction part")
 
 // ParsePart parses the arguments of [Part.Operation]. The part aliases args, and lacks the rules for scripts.
 func ParsePart(args [][]byte) (*Part, *katakv.Error) {

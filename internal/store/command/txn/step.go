@@ -68,7 +68,7 @@ func ParseStep(args [][]byte) (id ID, s katakv.Slot, step Step, err *katakv.Erro
 	return ID{Node: katakv.NodeID(n[1]), Number: uint64(n[2])}, katakv.Slot(n[0]), Step(n[3]), nil
 }
 
-var errNoStep = syntax.Invalidf("these arguments are no step of a transaction")
+var errNoStep = syntax.Invalidf("malformed transaction step")
 
 // Outcome says what a shard knows of a transaction after a step.
 type Outcome uint8

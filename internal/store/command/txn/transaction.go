@@ -113,7 +113,7 @@ func execute(tx command.Tx, args [][]byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: tx.Execute(t.Commands)}
 }
 
-var errNoTransaction = syntax.Invalidf("these arguments are no transaction")
+var errNoTransaction = syntax.Invalidf("malformed transaction")
 
 // parseTransaction parses the arguments that [Transaction.Operation] returns. The result has no database.
 func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
