@@ -6,18 +6,17 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/backoff"
 )
 
-const (
-	// firstBackoff and lastBackoff are the first and the longest pause between attempts; it doubles each time. A new
-	// leader is usually elected within a fraction of a second, and retries must not overload a cluster that is down.
-	firstBackoff = 4 * time.Millisecond
-	lastBackoff  = 500 * time.Millisecond
+// retryDelays are the pauses between attempts. A new leader is usually elected within a fraction of a second, and
+// retries must not overload a cluster that is down.
+var retryDelays = backoff.Exponential{First: 4 * time.Millisecond, Max: 500 * time.Millisecond}
 
-	// maxRedirects is how many redirects in a row are followed without a pause: one to the leader, and one more if the
-	// leader has just changed. Nodes that redirect to each other need time to agree.
-	maxRedirects = 2
-)
+// maxRedirects is how many redirects in a row are followed without a pause: one to the leader, and one more if the
+// leader has just changed. Nodes that redirect to each other need time to agree.
+const maxRedirects = 2
 
 // lockedRand is the client's source of random numbers, for jitter and the choice of nodes.
 type lockedRand struct {

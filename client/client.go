@@ -61,7 +61,7 @@ func (c *Client) open(ctx context.Context) error {
 	ctx, cancel := c.withCallTimeout(ctx, 0)
 	defer cancel()
 	failures := map[string]error{}
-	for pause := firstBackoff; ; pause = min(2*pause, lastBackoff) {
+	for pause := retryDelays.First; ; pause = retryDelays.Next(pause) {
 		for _, n := range c.mapSources() {
 			info, err := n.fetchClusterInfo(ctx)
 			if err == nil {

@@ -50,7 +50,7 @@ type nodeBatch struct {
 func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	ctx, cancel := c.withCallTimeout(ctx, calls[0].blockFor) // a blocking command is always alone
 	defer cancel()
-	e := execution{client: c, set: set, started: time.Now(), pause: firstBackoff}
+	e := execution{client: c, set: set, started: time.Now(), pause: retryDelays.First}
 	c.refreshIfOutdated(ctx)
 	left := calls
 	for {
@@ -276,7 +276,7 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 	}
 	switch worst {
 	case stepDone, stepOlderForm: // the calls exceeded one round
-		e.redirects, e.pause = 0, firstBackoff
+		e.redirects, e.pause = 0, retryDelays.First
 		return
 	case stepRedirect:
 		e.redirects++
@@ -291,6 +291,6 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 		return
 	}
 	if err := e.client.sleep(ctx, e.pause); err == nil {
-		e.pause = min(2*e.pause, lastBackoff)
+		e.pause = retryDelays.Next(e.pause)
 	}
 }

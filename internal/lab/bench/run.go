@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -196,7 +197,7 @@ func (r *run) pauseAfterErrors(ctx context.Context, w *worker) bool {
 		}
 		return false
 	}
-	w.pause = min(max(2*w.pause, errorPause), maxErrorPause)
+	w.pause = backoff.Exponential{First: errorPause, Max: maxErrorPause}.Next(w.pause)
 	return pause(ctx, w.pause/2+time.Duration(w.random.Int64N(int64(w.pause))))
 }
 
