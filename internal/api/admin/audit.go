@@ -75,12 +75,15 @@ func (h *handler) audit(begin bool) http.HandlerFunc {
 }
 
 // writeFailure answers with an error.
-func writeFailure(w http.ResponseWriter, err error) {
+func writeFailure(w http.ResponseWriter, r *http.Request, err error) {
 	var coded *katakv.Error
 	if !errors.As(err, &coded) {
 		coded = &katakv.Error{Code: katakv.CodeInternal, Message: err.Error()}
 	}
 	problem := httpapi.NewProblem(coded.Status(), coded.Code.String(), coded.Message)
+	if r.Method != http.MethodGet {
+		problem = httpapi.WriteProblemOf(coded)
+	}
 	if _, pending := errors.AsType[*affinity.HandOffError](err); pending {
 		problem.Detail = string(adminapi.DetailHandOffPending)
 	}

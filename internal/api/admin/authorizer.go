@@ -200,7 +200,7 @@ func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	if coded, ok := errors.AsType[*katakv.Error](err); ok { // a password would not help
-		writeFailure(w, coded)
+		writeFailure(w, r, coded)
 		return
 	}
 	if r.Header.Get("Sec-Fetch-Dest") != "empty" {

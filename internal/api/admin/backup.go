@@ -80,7 +80,7 @@ func sendShards(
 	case out.started:
 		panic(http.ErrAbortHandler) // the client notices the missing end
 	default:
-		writeFailure(w, err)
+		writeFailure(w, r, err)
 	}
 }
 

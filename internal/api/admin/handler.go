@@ -101,7 +101,7 @@ func (h *handler) getRoutes(stopping <-chan struct{}) map[string]http.HandlerFun
 func asJSON(serve func(http.ResponseWriter, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if body, err := serve(w, r); err != nil {
-			writeFailure(w, err)
+			writeFailure(w, r, err)
 		} else {
 			writeJSON(w, http.StatusOK, body)
 		}

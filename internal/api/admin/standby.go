@@ -46,7 +46,7 @@ func (a *authorizer) answerStandby(
 		return
 	}
 	if a.backend.Topology().Map == nil {
-		writeFailure(w, router.ErrNoCluster)
+		writeFailure(w, r, router.ErrNoCluster)
 		return
 	}
 	user := auth.UserOf(r.Context())

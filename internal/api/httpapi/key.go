@@ -186,11 +186,11 @@ func (x *exchange) write(op command.Operation, once *command.Once) (kata.Change,
 	op.Once = once
 	reply := x.executeAndDescribe(op)
 	if reply.Kind == command.ReplyError {
-		return kata.Change{}, writeProblemOf(reply.Err)
+		return kata.Change{}, WriteProblemOf(reply.Err)
 	}
 	change, err := kata.DecodeChange(reply)
 	if err != nil {
-		return kata.Change{}, writeProblemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
+		return kata.Change{}, WriteProblemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
 	}
 	return change, nil
 }

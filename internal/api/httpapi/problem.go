@@ -50,8 +50,8 @@ func problemOf(err *katakv.Error) *Problem {
 	return NewProblem(err.Status(), err.Code.String(), err.Message)
 }
 
-// writeProblemOf converts the error of a write, which may have been applied.
-func writeProblemOf(err *katakv.Error) *Problem {
+// WriteProblemOf converts the error of a write, which may have been applied.
+func WriteProblemOf(err *katakv.Error) *Problem {
 	p := problemOf(err)
 	if err.Code.Outcome() == katakv.OutcomeUnknown {
 		p.Outcome = unknown

@@ -62,11 +62,11 @@ func (x *exchange) transact() *Problem {
 		return NewProblem(http.StatusPreconditionFailed, codeConditionFailed,
 			"a condition does not hold: nothing was executed; read the keys again")
 	case reply.Kind == command.ReplyError && op.Writes():
-		return writeProblemOf(reply.Err)
+		return WriteProblemOf(reply.Err)
 	case reply.Kind == command.ReplyError:
 		return problemOf(reply.Err)
 	case reply.Kind != command.ReplyArray || len(reply.Array) != len(steps):
-		return writeProblemOf(katakv.Errorf(katakv.CodeInternal,
+		return WriteProblemOf(katakv.Errorf(katakv.CodeInternal,
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
 	// Without memory for the answer a read is refused. A write was applied, so its results are sent all the same.

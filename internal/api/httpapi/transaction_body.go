@@ -109,5 +109,5 @@ func (s *step) write(out *bufio.Writer, reply *command.Reply) {
 		}
 		failure = katakv.Errorf(katakv.CodeInternal, "%v", err)
 	}
-	_, _ = out.Write(encode(map[string]*Problem{"error": writeProblemOf(failure)}))
+	_, _ = out.Write(encode(map[string]*Problem{"error": WriteProblemOf(failure)}))
 }

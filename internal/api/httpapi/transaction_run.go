@@ -84,7 +84,7 @@ func writeReply(out *bufio.Writer, r *command.Reply) {
 		}
 		_, _ = out.WriteString(strconv.Quote(katakv.Revision(r.Int).String()))
 	case command.ReplyError:
-		_, _ = out.Write(encode(map[string]*Problem{"error": writeProblemOf(r.Err)}))
+		_, _ = out.Write(encode(map[string]*Problem{"error": WriteProblemOf(r.Err)}))
 	case command.ReplyArray, command.ReplyMap, command.ReplySet, command.ReplyPairs,
 		command.ReplyPairMap:
 		_ = out.WriteByte('[')
