@@ -94,7 +94,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	large := strings.Repeat("x", maxValueBytes+1)
 	for body, want := range map[string]string{
-		"": "400 the body is not a valid transaction", "{}": "400 the transaction is empty", "[]": "400 the body is not a valid transaction: an array stands", `{"do":[]} x`: "400 unexpected data after the JSON value",
+		"": "400 the body is not a valid transaction", "{}": "400 the transaction is empty", "[]": "400 the body is not a valid transaction: found an array", `{"do":[]} x`: "400 unexpected data after the JSON value",
 		`{"do":[{"get":{"key":"\xff"}}]}`:                                       "400 the body is not valid UTF-8",
 		`{"do":[{"get":{"key":"a"}},{}]}`:                                       "400 operation 2: name one of",
 		`{"do":[{"get":{"key":"a"},"delete":{"key":"a"}}]}`:                     "400 operation 1: name one of",
@@ -105,7 +105,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 		`{"do":[{"put":{"key":"a","value":"1","ttl":"1"}}]}`:                    "400 operation 1: ttl",
 		`{"do":[{"expire":{"key":"a"}}]}`:                                       "400 operation 1: the expiry is missing",
 		`{"do":[{"expire":{"key":"a","ttl":"keep"}}]}`:                          "400 operation 1: the expiry is missing",
-		`{"do":[{"add":{"key":"a","by":1.5}}]}`:                                 "400 operation 1: the number 1.5 stands",
+		`{"do":[{"add":{"key":"a","by":1.5}}]}`:                                 "400 operation 1: found the number 1.5",
 		`{"do":[{"put":{"key":"a","value":"1","if":"x"}}]}`:                     `400 unknown field`,
 		`{"if":[{"key":"a"}]}`:                                                  "400 condition 1: give either the revision",
 		`{"if":[{"key":"a","revision":"x"}]}`:                                   "400 condition 1:",

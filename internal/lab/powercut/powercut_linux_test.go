@@ -221,7 +221,7 @@ func TestRestoreSeesOtherMounts(t *testing.T) {
 	must(t, d.Cut())
 	before := powercut.SetCopiesTimeout(time.Second)
 	defer powercut.SetCopiesTimeout(before)
-	if err := d.Restore(); err == nil || !strings.Contains(err.Error(), "mounts of its own") {
+	if err := d.Restore(); err == nil || !strings.Contains(err.Error(), "another mount namespace") {
 		t.Fatalf("got %v, want an error that tells of the other process", err)
 	}
 	if left, err := d.FreeBytes(); !errors.Is(err, syscall.ENODEV) {
