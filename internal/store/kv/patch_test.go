@@ -246,3 +246,20 @@ func TestAnySlotOfOneShard(t *testing.T) {
 	p.do(do("sadd", b, strings.Repeat("x", 3<<20)))
 	p.want("a large collection", lacks, anySlot(do("rename", b, a)))
 }
+
+// Without AnySlot, the error for a key of another slot passes through Lua, which keeps only its text.
+func TestScriptOfOneSlotLacksSlots(t *testing.T) {
+	e := engine.NewMemory()
+	p := &place{t: t, e: e, m: makeReplica(t, e, 1, new(slot.All)), w: kv.NewWriter(e), clock: noon}
+	for _, source := range []string{"return redis.call('incr', 'b')", "error(redis.pcall('incr', 'b'))"} {
+		script := do("eval", source, "1", "a")
+		_, replies := evaluateMany(p, []command.Operation{script, set("later", "1")})
+		if len(replies) != 1 || !replies[0].LacksSlots() {
+			t.Errorf("%s: got %s, want only a reply that lacks slots", source, texts(replies))
+		}
+
+		multi, _ := (&txn.Transaction{Commands: []command.Operation{set("a", "1"), script}}).Operation()
+		p.do(multi)
+		p.want("the transaction is aborted", "0", do("exists", "a"))
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
 	"github.com/katakv/katakv/internal/store/script"
@@ -136,7 +137,8 @@ func (p *program) error(state *lua.State, err error) *katakv.Error {
 		katakv.CodeCrossSlot, katakv.CodeFull,
 	} {
 		if message, ok := strings.CutPrefix(text, (&katakv.Error{Code: code}).Prefix()+" "); ok {
-			return &katakv.Error{Code: code, Message: oneLine(message)}
+			// Lua keeps only the text of an error, so the subcode is restored from it too.
+			return &katakv.Error{Code: subcode.FromLegacy(code, message), Message: oneLine(message)}
 		}
 	}
 	return &katakv.Error{Code: katakv.CodeScript, Message: oneLine(text)}
