@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 )
@@ -113,8 +112,7 @@ func (t *tx) runScript(
 	})
 	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
 	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
-		// Lua has lost the code.
-		reply.Err = &katakv.Error{Code: subcode.Public(limitation.Code), Message: reply.Err.Message}
+		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
 	}
 	if reads != nil {
 		reply = reads.AddTo(reply)
