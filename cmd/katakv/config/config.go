@@ -91,6 +91,8 @@ type Config struct {
 	RequestTimeout time.Duration
 	// ShutdownDelay is how long a stopping node keeps serving after /readyz has begun to fail.
 	ShutdownDelay time.Duration
+	// ShutdownQuorumWait is how much longer it keeps serving while a quorum depends on it.
+	ShutdownQuorumWait time.Duration
 	// LogLevel is the least severe level that is logged.
 	LogLevel slog.Level
 	// LogFormat is "text" or "json".
@@ -145,6 +147,9 @@ func (c *Config) findings() []error {
 	}
 	if c.ShutdownDelay < 0 || c.ShutdownDelay > maxShutdownDelay {
 		finding("shutdown-delay", "%v is not between 0s and %v", c.ShutdownDelay, maxShutdownDelay)
+	}
+	if c.ShutdownQuorumWait < 0 {
+		finding("shutdown-quorum-wait", "%v is negative: use 0s to stop without waiting", c.ShutdownQuorumWait)
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		finding("log-format", "%q is neither text nor json", c.LogFormat)

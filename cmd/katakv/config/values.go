@@ -129,6 +129,8 @@ var settings = []setting{
 		func(c *Config) *time.Duration { return &c.RequestTimeout }),
 	duration("shutdown-delay", "how long the node keeps serving after SIGTERM while /readyz fails, for load balancers",
 		func(c *Config) *time.Duration { return &c.ShutdownDelay }),
+	duration("shutdown-quorum-wait", "how long the node postpones a shutdown that would cost a shard its quorum",
+		func(c *Config) *time.Duration { return &c.ShutdownQuorumWait }),
 	{
 		"log-level", "LEVEL", "minimum log level: debug, info, warn or error",
 		func(c *Config) string { return strings.ToLower(c.LogLevel.String()) },

@@ -45,7 +45,9 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	if err != nil {
 		return err
 	}
-	n, ports, err := openNode(ctx, cfg, logger)
+	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
+	defer stopped()
+	n, ports, err := openNode(running, cfg, logger)
 	if err != nil {
 		return err
 	}
@@ -94,7 +96,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	case <-ctx.Done():
 		logger.Info("stopping")
 		notify(notifyStopping, logger)
-		err = leave(n, plainServer, cfg.ShutdownDelay)
+		err = leave(n, plainServer, cfg)
 	case err = <-n.Failed():
 		err = giveUp(n, err)
 		notify(notifyStopping, logger)

@@ -34,8 +34,8 @@ func newSentinel(
 }
 
 // leave is the first step of a graceful shutdown. It sends load balancers and Sentinel clients elsewhere, and returns
-// after the shutdown delay, or when the node fails.
-func leave(n *node.Node, plain *server.Server, delay time.Duration) error {
+// after the shutdown delay and the wait for a quorum, or when the node fails.
+func leave(n *node.Node, plain *server.Server, cfg *Config) error {
 	if n.Steering.ServesSentinelClients() {
 		// Some clients react to +switch-master by closing their connections and repeating what had no reply. No write
 		// may be running then.
@@ -47,9 +47,14 @@ func leave(n *node.Node, plain *server.Server, delay time.Duration) error {
 		n.Steering.Leave()
 	}
 	select {
-	case <-time.After(delay):
-		return nil
+	case <-time.After(cfg.ShutdownDelay):
 	case err := <-n.Failed():
 		return giveUp(n, err)
 	}
+	if cfg.ShutdownQuorumWait > 0 {
+		if err := n.Steering.AwaitDispensable(cfg.ShutdownQuorumWait, n.Failed()); err != nil {
+			return giveUp(n, err)
+		}
+	}
+	return nil
 }

@@ -105,6 +105,7 @@ func (m *Machine) Gossip() {
 		g.measuredSince = next.GossipVersion
 	}
 	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.Level12
+	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.Level12
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
@@ -123,6 +124,25 @@ func (m *Machine) Gossip() {
 	m.Watch(func(w *liveness.Watch) { w.SetGossipVersion(m.host.Boot(), next.GossipVersion, only) })
 }
 
+// Announce is Gossip for an urgent change. It returns a version that has the change and is sent to all nodes.
+func (m *Machine) Announce() (version uint64) {
+	m.Gossip()
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	m.gossip.due = true // a concurrent Gossip may still publish the earlier state
+	return m.gossip.spread.GossipVersion
+}
+
+// Unconfirmed returns the peers that answer, but have not confirmed a version of this node's gossip.
+func (m *Machine) Unconfirmed(version uint64) (nodes []katakv.NodeID) {
+	_, heard := m.PeerStates()
+	m.locks.Watch.Lock()
+	defer m.locks.Watch.Unlock()
+	return slices.DeleteFunc(slices.Clone(heard), func(id katakv.NodeID) bool {
+		return m.watch.Confirmed(id) >= version
+	})
+}
+
 // metaNodes returns the nodes with a replica of the cluster map.
 func metaNodes(clusterMap *placement.Map) (nodes []katakv.NodeID) {
 	for _, r := range clusterMap.Shards[0].Replicas {
@@ -137,7 +157,7 @@ func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Go
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
 		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
 		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() ||
-		before.Busy != next.Busy {
+		before.Busy != next.Busy || before.Clients.Postponed != next.Clients.Postponed {
 		return true
 	}
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {

@@ -34,6 +34,7 @@ type Director struct {
 	load                  atomic.Pointer[wire.Load]
 	sentinelUsed, leaving atomic.Bool
 	needsHandOff          atomic.Bool
+	postponed             atomic.Bool
 	// mapChanged wakes the goroutine of HandOffWhenDrained; nil: there is none.
 	mapChanged chan struct{}
 	// failover is from the newest received map that changed the master, even if the node could not store that map.
@@ -62,7 +63,7 @@ func (d *Director) Measure(meter *affinity.Meter, s affinity.Sample) {
 func (d *Director) Gossip() wire.Clients {
 	c := wire.Clients{
 		Sentinel: d.cfg.Sentinel, SentinelUsed: d.sentinelUsed.Load(), Leaving: d.leaving.Load(),
-		NeedsHandOff: d.needsHandOff.Load(),
+		NeedsHandOff: d.needsHandOff.Load(), Postponed: d.postponed.Load(),
 	}
 	if load := d.load.Load(); load != nil {
 		c.Load = *load

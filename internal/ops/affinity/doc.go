@@ -7,7 +7,9 @@
 //
 // Both are recorded in the cluster map. Neither affects correctness: every node serves every key.
 //
+// From the same reports, a [Shutdown] decides when a node can stop without costing a quorum.
+//
 // # Concurrency
 //
-// None: the package is pure, and each Meter and Policy has one caller.
+// None: the package is pure, and each Meter, Policy and Shutdown has one caller.
 package affinity

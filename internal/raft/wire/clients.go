@@ -10,6 +10,9 @@ type Clients struct {
 	SentinelUsed bool
 	// Leaving says that a graceful shutdown has begun. The node still serves until [Gossip.Stopping].
 	Leaving bool
+	// Postponed says that a leaving node keeps running because a quorum depends on it. It needs feature level 12, and
+	// is encoded after [Gossip.Busy].
+	Postponed bool
 	// NeedsHandOff says that removing the node would disturb clients. A drained node clears it after dismissing them.
 	NeedsHandOff bool
 	Load

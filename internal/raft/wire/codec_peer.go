@@ -133,7 +133,7 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
-//	busy(1 B)
+//	busy(1 B) postponed(1 B)
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -159,7 +159,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 		dst = appendUvarints(dst, uint64(l.Shard), l.Since)
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
-	return appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
+	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
+	return appendBool(dst, m.Clients.Postponed)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -198,6 +199,7 @@ func decodeGossip(d *decoder) Message {
 	if d.more() {
 		m.Latency, m.Busy = d.latency(), d.bool()
 	}
+	m.Clients.Postponed = d.more() && d.bool()
 	return m
 }
 

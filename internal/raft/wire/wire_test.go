@@ -126,7 +126,7 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.SubscriberCountsAck{Boot: 2, Sequence: number()},
 		&wire.TracesRequest{Shard: 3, Cursor: number()},
 		&wire.TracesPage{Shard: 3, Next: number(), Page: []byte("page")},
-		&wire.Gossip{Busy: true, FullDatabases: 5, Latency: wire.Latency{Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{
+		&wire.Gossip{Busy: true, FullDatabases: 5, Latency: wire.Latency{Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, Postponed: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{
 			Usages: []wire.Usage{{Shard: 7, Bytes: number(), Writes: number()}, {Shard: 9, Reads: 1, HalfBytes: 5, HalfLoad: 16383}},
 			Copies: []wire.Copy{{Shard: 7, Sent: number(), Left: 9, Behind: number()}}, CopyRate: number(),
 		}, Version: text(), DiskNearlyFull: true, Lagging: []wire.Lagging{{Shard: 1, Node: 4}, {Shard: 5, Node: katakv.NodeID(number())}}, SameMeasured: true, Locked: []wire.Locked{{Shard: 5, Since: number()}}},
@@ -328,7 +328,7 @@ func TestHelloFromThePast(t *testing.T) {
 func TestGossipFromThePast(t *testing.T) {
 	want := &wire.Gossip{GossipVersion: 5, Version: "v1"}
 	payload := wire.Append(nil, want)
-	const clientsBytes, level12Bytes = 7, 5
+	const clientsBytes, level12Bytes = 7, 6
 	payload = payload[:len(payload)-level12Bytes]
 	for _, missing := range []int{0, 2, clientsBytes + 2, clientsBytes + 3, clientsBytes + 4} {
 		got, err := wire.Decode(payload[:len(payload)-missing])
