@@ -100,6 +100,9 @@ type Walk struct {
 	First, Last katakv.Slot
 	// Hash is the lowest CRC-32C of a key that is visited in the slot First. It is ignored in database 0.
 	Hash uint32
+	// Prefix is a hint: keys that do not begin with it may be left out. Some are still visited, and show the caller
+	// how far the walk has come.
+	Prefix []byte
 	// Brief ends the walk early, so that a read does not delay others for long.
 	Brief bool
 }

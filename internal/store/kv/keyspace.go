@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,6 +21,10 @@ const (
 	// walkedAtOnce is how many keys are visited before the walk checks again whether its reply is still wanted: a
 	// fraction of a millisecond's worth.
 	walkedAtOnce = 1024
+	// keysPerSeek is what a seek counts toward maxBriefKeys: it usually reads another block.
+	keysPerSeek = 8
+	// maxSeekPrefixBytes bounds the part of a prefix that a walk uses, because each seek copies it.
+	maxSeekPrefixBytes = 256
 )
 
 var errUnwanted = errors.New("the request was canceled")
@@ -44,9 +49,14 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 		k.keys, k.bytes = maxBriefKeys, maxBriefBytes
 	}
 	span, some := recordSpan(t.database, &w)
+	var skip engine.Skip
+	if t.database == 0 && len(w.Prefix) > 0 { // other databases are not ordered by key
+		k.prefix, skip = w.Prefix[:min(len(w.Prefix), maxSeekPrefixBytes)], k.skip
+		span.Start = append(span.Start, k.prefix...)
+	}
 	if some {
 		k.unapplied = t.view.unapplied(span)
-		t.fail(t.view.reader.Scan(span, k.stored), fmt.Sprintf("walk from slot %d", w.First))
+		t.fail(engine.ScanSkipping(t.view.reader, span, k.stored, skip), fmt.Sprintf("walk from slot %d", w.First))
 		k.upTo(nil)
 	}
 	t.fail(k.failure, "walk through keys")
@@ -79,6 +89,26 @@ type walker struct {
 	// keys and bytes are how much may still be read; 0 means no limit.
 	keys, bytes int
 	seen        int
+	// prefix is that of the wanted keys, and target the engine key at which the next of them may be.
+	prefix, target []byte
+}
+
+// skip implements [engine.Skip] for the keys without the prefix. It seeks only at the second such key before a target:
+// in a small database, a step gets there at less cost.
+func (k *walker) skip(key []byte) []byte {
+	if string(key) < string(k.target) {
+		if k.keys > 0 {
+			k.keys = max(k.keys-keysPerSeek, 1)
+		}
+		return k.target
+	}
+	if at, name := layout.SlotOf(key), layout.ClientKey(key); !bytes.HasPrefix(name, k.prefix) {
+		if string(name) > string(k.prefix) {
+			at++
+		}
+		k.target = layout.AppendRecordKeyAt(k.target[:0], 0, at, k.prefix)
+	}
+	return nil
 }
 
 // stored visits a record from the engine, after the unapplied writes below its key.

@@ -109,6 +109,7 @@ func keys(tx command.Tx, args [][]byte) command.Reply {
 // listKeys returns up to maxKeys keys that match a pattern. maxBytes is what is left of MaxListedBytes for them; more
 // is an error.
 func listKeys(tx command.Tx, w command.Walk, pattern []byte, maxBytes, maxKeys int) (page KeyPage, err *katakv.Error) {
+	w.Prefix, _ = syntax.LiteralPrefix(pattern)
 	next := tx.Walk(w, func(_ katakv.Slot, key []byte, _ command.KeyInfo) bool {
 		if int(page.Count) == maxKeys {
 			return false

@@ -18,8 +18,8 @@ import (
 // other shards, between two calls. All keys with the same cursor are returned by the same call.
 //
 // In databases other than 0, keys are stored in this order. In database 0, the keys of a slot are stored in the order
-// of their names, so a page reads all keys of the slot, which are usually few. To limit how often a slot with many keys
-// is read, a page returns at least one in maxSlotPages of them.
+// of their names, so a page reads all keys of the slot that have the pattern's literal prefix, which are usually few.
+// To limit how often a slot with many keys is read, a page returns at least one in maxSlotPages of them.
 const (
 	// ScanEnd is greater than every cursor.
 	ScanEnd = uint64(katakv.SlotCount) << hashBits
@@ -240,6 +240,7 @@ type candidate struct {
 // page returns the page that begins at the cursor.
 func (o *ScanOptions) page(tx command.Tx, w command.Walk) (KeyPage, *katakv.Error) {
 	s := scanner{ScanOptions: o, unordered: tx.Database() == 0}
+	w.Prefix, _ = syntax.LiteralPrefix(o.Pattern)
 	next := tx.Walk(w, func(at katakv.Slot, key []byte, v command.KeyInfo) bool { return s.visit(at, key, v, w.Brief) })
 	switch {
 	case s.err != nil || s.full:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/engine"
@@ -160,6 +161,50 @@ func checkShared(t *testing.T, e engine.Engine, state map[string]string) {
 	}
 }
 
+// checkSkipping compares a scan that seeks by random distances with the state.
+func checkSkipping(t *testing.T, r engine.Reader, state map[string]string, seed int) {
+	t.Helper()
+	rng, left := rand.New(rand.NewPCG(uint64(seed), 1)), slices.Sorted(maps.Keys(state))
+	err := engine.ScanSkipping(r, Everything, func(key, value []byte) bool {
+		if len(left) == 0 || string(key) != left[0] || string(value) != state[left[0]] {
+			t.Fatalf("skipping scan %d: got %q = %q, want the first of %q", seed, key, value, left)
+		}
+		left = left[1:]
+		return true
+	}, func(key []byte) []byte {
+		to := min(randomKey(rng), randomKey(rng))
+		if to <= string(key) {
+			return nil
+		}
+		left = slices.DeleteFunc(left, func(key string) bool { return key < to })
+		return []byte(to)
+	})
+	if err != nil || len(left) > 0 {
+		t.Fatalf("skipping scan %d: %v, and %q are missing", seed, err, left)
+	}
+}
+
+// testSkippedKeysSurvive seeks over live keys into a long run of deleted ones, which an engine may remember as a gap.
+func testSkippedKeysSurvive(t *testing.T, e engine.Engine) {
+	const keys, live = 1000, 100
+	key := func(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
+	b := e.NewBatch()
+	for i := range keys {
+		b.Set(key(i), nil)
+	}
+	commit(t, e, b)
+	new(Model).Flush(t, e)
+	for i := live; i < keys; i++ {
+		b.Delete(key(i))
+	}
+	commit(t, e, b)
+	err := engine.ScanSkipping(e, Everything, func(_, _ []byte) bool { return true },
+		func([]byte) []byte { return key(live) })
+	if got := len(Contents(t, e)); err != nil || got != live {
+		t.Fatalf("got %d keys, %v, want %d", got, err, live)
+	}
+}
+
 // testModel compares an engine with the model after every step, its durable view included.
 func testModel(t *testing.T, e engine.Engine, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -169,6 +214,7 @@ func testModel(t *testing.T, e engine.Engine, seed uint64) {
 			m.Flush(t, e)
 		}
 		m.Step(t, e, rng)
+		checkSkipping(t, e, m.State(m.Commits()), step)
 		if got, want := Contents(t, e), m.State(m.Commits()); !maps.Equal(got, want) {
 			t.Fatalf("step %d: got %v, want %v", step, got, want)
 		}

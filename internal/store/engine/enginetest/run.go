@@ -22,6 +22,7 @@ func Run(t *testing.T, open func(t *testing.T) engine.Engine) {
 		{"SetDeferred", testSetDeferred},
 		{"SetShared", testSetShared},
 		{"Scan", testScan},
+		{"SkippedKeysSurvive", testSkippedKeysSurvive},
 		{"Snapshot", testSnapshot},
 		{"Durable", testDurable},
 		{"DiskUsage", testDiskUsage},

@@ -202,8 +202,26 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 	return key, value, state
 }
 
-// bufferedRecords is how many records an iterator copies from a tree at a time.
-const bufferedRecords = 32
+// SkipTo moves an ascending cursor past all records below key.
+func (c *Cursor) SkipTo(key []byte) {
+	// The skipped keys may be live, so the next gap must not begin before key.
+	c.span.Start = bytes.Clone(key)
+	c.notes.hasLive, c.notes.run = false, 0
+	for i := range c.layers {
+		w := &c.layers[i]
+		for len(w.records) > 0 && string(w.records[0].key()) < string(key) {
+			w.records = w.records[1:]
+		}
+		if len(w.records) == 0 {
+			w.span, w.trees, w.last, w.limit = c.span, w.trees[firstTree(w.trees, key):], record{}, 0
+			w.fill()
+		}
+	}
+}
+
+// An iterator copies firstRecords from a tree after a seek, since many scans need no more, and then twice as many each
+// time, up to bufferedRecords.
+const firstRecords, bufferedRecords = 4, 32
 
 // layerIterator walks through the records of one layer.
 type layerIterator struct {
@@ -213,6 +231,7 @@ type layerIterator struct {
 	buffer  [bufferedRecords]record
 	last    record // the last record copied from the current tree, ascending only; its cell is nil at a tree's start
 	down    bool   // descending
+	limit   int    // of the records in the last fill
 }
 
 // peek returns the next record, or nil at the end.
@@ -231,7 +250,7 @@ func (w *layerIterator) advance() {
 
 // fill copies the next records into the buffer.
 func (w *layerIterator) fill() {
-	w.records = w.buffer[:0]
+	w.records, w.limit = w.buffer[:0], min(max(2*w.limit, firstRecords), bufferedRecords)
 	if w.down {
 		w.fillDown()
 		return
@@ -242,7 +261,7 @@ func (w *layerIterator) fill() {
 				return true
 			}
 			w.records = append(w.records, r)
-			return len(w.records) < bufferedRecords
+			return len(w.records) < w.limit
 		}
 		span := w.span
 		if w.last.cell != nil {
@@ -260,7 +279,7 @@ func (w *layerIterator) fill() {
 func (w *layerIterator) fillDown() {
 	take := func(r record) bool {
 		w.records = append(w.records, r)
-		return len(w.records) < bufferedRecords
+		return len(w.records) < w.limit
 	}
 	for n := len(w.trees) - 1; n >= 0 && w.trees[n].partition >= engine.Partition(w.span.Start); n-- {
 		descend(w.trees[n].tree, w.trees[n].partition, w.span, take)

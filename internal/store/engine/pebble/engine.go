@@ -131,15 +131,20 @@ func (e *Engine) getToCache(key []byte, add func([]byte) []byte) ([]byte, error)
 
 // Scan implements engine.Reader.
 func (e *Engine) Scan(span engine.Span, visit func(key, value []byte) bool) error {
-	return e.scan(span, ascending, visit)
+	return e.scan(span, ascending, visit, nil)
+}
+
+// ScanSkipping implements engine.Skipper.
+func (e *Engine) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
+	return e.scan(span, ascending, visit, skip)
 }
 
 // ScanDown implements engine.Reader.
 func (e *Engine) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
-	return e.scan(span, descending, visit)
+	return e.scan(span, descending, visit, nil)
 }
 
-func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool) error {
+func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool, skip engine.Skip) error {
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
@@ -150,7 +155,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if err != nil {
 		return fmt.Errorf("scan state engine: %w", err)
 	}
-	return visitMerged(&view, span, iter, dir, visit)
+	return visitMerged(&view, span, iter, dir, visit, skip)
 }
 
 // NewBatch implements engine.Engine.

@@ -100,11 +100,12 @@ func (b *visibleIterator) skippedDeleted() int {
 
 // visitMerged visits the keys of a span in the memtables and in Pebble, merged in order; where both have a key, the
 // memtables win. It closes the iterator. It informs the memtables' cursor of live and deleted keys, so that later scans
-// skip long runs of deleted ones.
+// skip long runs of deleted ones. skip is nil in a descending scan.
 func visitMerged(
 	view *memtable.View, span engine.Span, it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool,
+	skip engine.Skip,
 ) (err error) {
-	if view.Empty() {
+	if view.Empty() && skip == nil {
 		return visitAll(it, dir, visit)
 	}
 	defer closeScan(it, &err)
@@ -113,7 +114,25 @@ func visitMerged(
 	more := old.first()
 	recent.SkippedDeleted(old.skippedDeleted())
 	goOn := true
+	var to []byte // where the scan continues, if not at the next key
+	take := func(key, value []byte) {
+		recent.FoundLive(key)
+		if goOn = visit(key, value); goOn && skip != nil {
+			to = skip(key)
+		}
+	}
 	for goOn && (more || state != memtable.Unknown) {
+		if to != nil { // both sides have read one key ahead, which may be far enough
+			recent.SkipTo(to)
+			if state != memtable.Unknown && string(key) < string(to) {
+				key, value, state = recent.Next()
+			}
+			if more && string(old.Key()) < string(to) {
+				more = old.skipHidden(old.SeekGE(to))
+			}
+			to = nil
+			continue
+		}
 		order := 1 // negative: the memtables' key comes first; positive: Pebble's; 0: it is the same key
 		if state != memtable.Unknown && more {
 			order = -dir.sign * bytes.Compare(key, old.Key())
@@ -122,8 +141,7 @@ func visitMerged(
 		}
 		if order <= 0 {
 			if state == memtable.Present {
-				recent.FoundLive(key)
-				goOn = visit(key, value)
+				take(key, value)
 			} else {
 				recent.FoundDeleted(order == 0)
 			}
@@ -137,8 +155,7 @@ func visitMerged(
 		if err != nil {
 			return err
 		}
-		recent.FoundLive(old.Key())
-		goOn = visit(old.Key(), value)
+		take(old.Key(), value)
 		more = old.next()
 	}
 	if goOn && it.Error() == nil {
@@ -201,15 +218,20 @@ func (s *snapshot) GetShared(key []byte) ([]byte, error) { return s.Get(key) }
 
 // Scan implements engine.Reader.
 func (s *snapshot) Scan(span engine.Span, visit func(key, value []byte) bool) error {
-	return s.scan(span, ascending, visit)
+	return s.scan(span, ascending, visit, nil)
+}
+
+// ScanSkipping implements engine.Skipper.
+func (s *snapshot) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
+	return s.scan(span, ascending, visit, skip)
 }
 
 // ScanDown implements engine.Reader.
 func (s *snapshot) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
-	return s.scan(span, descending, visit)
+	return s.scan(span, descending, visit, nil)
 }
 
-func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool) error {
+func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool, skip engine.Skip) error {
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
@@ -218,7 +240,7 @@ func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value 
 	if err != nil {
 		return fmt.Errorf("scan state engine: %w", err)
 	}
-	return visitMerged(&s.view, span, iter, dir, visit)
+	return visitMerged(&s.view, span, iter, dir, visit, skip)
 }
 
 // Close implements engine.Snapshot.

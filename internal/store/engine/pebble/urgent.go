@@ -38,6 +38,13 @@ func (u urgent) Scan(span engine.Span, visit func(key, value []byte) bool) error
 	return u.Engine.Scan(span, visit)
 }
 
+// ScanSkipping implements engine.Skipper.
+func (u urgent) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
+	u.begin()
+	defer u.end()
+	return u.Engine.ScanSkipping(span, visit, skip)
+}
+
 // ScanDown implements engine.Reader.
 func (u urgent) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
 	u.begin()
