@@ -24,6 +24,8 @@
 //
 // [MeasureCaches] compares caches with a limit; `make bench-caches` runs it.
 //
+// [MeasureChurn] reports drift under sustained writes and deletions; `make bench-churn` runs it.
+//
 // # Concurrency
 //
 // All of them block; call them from one goroutine at a time, or the rounds disturb each other. For each process that it
