@@ -28,14 +28,18 @@ func newLoadCommand() *cobra.Command {
 	var f loadFlags
 	cmd := &cobra.Command{
 		Use:   "load FILE",
-		Short: "Bulk-load or verify JSON records",
-		Long: `Store each JSON object in FILE under the key in its --key field. Use "-" for standard input. If a
-key occurs more than once, the last record wins. Input is UTF-8 or UTF-16, and is stored as UTF-8.
-Formats:
+		Short: "Bulk-load or verify JSON, CSV or TSV records",
+		Long: `Store each record in FILE under the key in its --key field. Use "-" for standard input. If a key
+occurs more than once, the last record wins. Input is UTF-8, UTF-16 or the code page in --encoding,
+and is stored as UTF-8. The format is detected from the content:
 
   one object per line               each line is stored unchanged
   an array, or multi-line objects   each object is stored on one line
   a listing from GET /v1/kv         keys and values are kept; --key is not needed
+  CSV or TSV                        each row is stored as a JSON object of strings
+
+The CSV header is the first row that names the --key column, and lines above it are skipped. With
+--hash, each row or object is stored as a hash, which replaces the key's previous value.
 
 Listings omit the elements of collections and streams, so such records fail the load unless you pass
 --skip-bad. Use 'katakv backup' to copy them.
@@ -49,8 +53,8 @@ record differs.`,
 		Example: `  katakv load packages.ndjson --key name --prefix pkg: --addr 127.0.0.1:7301,127.0.0.1:7302
   katakv load packages.ndjson --key name --prefix pkg: --addr 127.0.0.1:7301,127.0.0.1:7302 --verify
   zcat users.gz | katakv load - --key id
-  python3 -c 'import csv,json;[print(json.dumps(r)) for r in csv.DictReader(open(0,encoding="utf-8-sig",newline=""))]' \
-    <users.csv | katakv load - --key id
+  katakv load users.csv --key id --prefix user: --hash
+  katakv load prices.csv --key sku --columns sku,name,price --encoding windows-1252
   curl -s 'http://127.0.0.1:7401/v1/kv?prefix=user:' | katakv load - --addr 127.0.0.1:8301`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,8 +65,16 @@ record differs.`,
 	flags.SortFlags = false
 	addAddresses(cmd, &f.config.Addrs, discovery.Plain)
 	flags.IntVar(&f.config.Database, "database", 0, "database number, 0 to 15")
-	flags.StringVar(&f.config.Key, "key", "", "JSON field to use as the key (required, except for a listing)")
+	flags.StringVar(&f.config.Key, "key", "", "field or column to use as the key (required, except for a listing)")
 	flags.StringVar(&f.config.Prefix, "prefix", "", "prefix to add to each key")
+	flags.BoolVar(&f.config.Hash, "hash", false, "store records as hashes instead of JSON strings")
+	flags.StringVar(&f.config.Encoding, "encoding", "", "code page of the input, such as windows-1252")
+	csv := &f.config.CSV
+	flags.StringVar(&csv.Delimiter, "delimiter", "", "CSV delimiter: one character, or 'tab' (default: detected)")
+	flags.Int64Var(&csv.HeaderLine, "header-line", 0, "line number of the CSV header (default: detected)")
+	flags.StringSliceVar(&csv.Columns, "columns", nil, "names for CSV without a header, or to replace --header-line")
+	flags.BoolVar(&csv.NoQuotes, "no-quotes", false, "treat quotes in CSV as ordinary text")
+	flags.BoolVar(&csv.PadRows, "pad-rows", false, "complete short CSV rows with empty cells")
 	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "number of concurrent connections")
 	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records in flight per connection")
 	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "count and skip invalid records")
@@ -87,6 +99,9 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 			return usagef("--addr: %w", err)
 		}
 	}
+	if d := f.config.CSV.Delimiter; d == "tab" || d == `\t` {
+		f.config.CSV.Delimiter = "\t"
+	}
 	f.config.Access = clientOptions(ctx, 0)
 	in, size := stdin, int64(-1)
 	if name != "-" {
@@ -103,7 +118,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 			f.statePath = name + ".load-state"
 		}
 	}
-	in, converted, err := load.Text(in)
+	in, converted, err := load.Text(in, f.config.Encoding)
 	if err != nil {
 		return fmt.Errorf("load: %w", err)
 	}
@@ -122,7 +137,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	if err := run(ctx, in, display, stdout); !errors.Is(err, load.ErrNoKey) {
 		return err
 	}
-	return usagef("%s is not a listing from GET /v1/kv: select the key field with --key", name)
+	return usagef("%s is not a listing from GET /v1/kv: select the key field or column with --key", name)
 }
 
 // loadAnswer is the output of `katakv load --json`.

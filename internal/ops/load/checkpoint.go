@@ -48,6 +48,10 @@ type checkpointFile struct {
 	Prefix  string `json:"prefix"`
 	// Database is the database that the load writes to.
 	Database int `json:"database,omitempty"`
+	// Hash, Encoding and CSV are as in [Config].
+	Hash     bool   `json:"hash,omitempty"`
+	Encoding string `json:"encoding,omitempty"`
+	CSV      CSV    `json:"csv,omitzero"`
 	Position
 	// Head is the SHA-256 of the loaded part of the input, or of its first CheckpointHeadBytes if it is longer.
 	Head string `json:"head"`
@@ -78,6 +82,11 @@ func (s *Checkpoint) Begin(in *bufio.Reader, restart bool) error {
 		file.Version != checkpointVersion || file.Bytes < 0 || file.Lines < 0 {
 		return fmt.Errorf("load: %s is not a valid progress file: remove it, or start over with --restart",
 			s.path)
+	}
+	sameFormat := file.Hash == s.config.Hash && file.Encoding == s.config.Encoding && file.CSV.sameLayout(s.config.CSV)
+	if file.Bytes > 0 && !sameFormat {
+		return fmt.Errorf("load: %s belongs to a load with different --hash, --encoding or CSV flags: "+
+			"repeat those flags, or start over with --restart", s.path)
 	}
 	if file.Head != s.hash(file.Bytes) || file.Key != s.config.Key ||
 		file.Prefix != s.config.Prefix || file.Database != s.config.Database {
@@ -119,6 +128,7 @@ func (s *Checkpoint) Save(p Progress) error {
 	data, err := json.Marshal(checkpointFile{
 		Version: checkpointVersion, Key: s.config.Key, Prefix: s.config.Prefix, Database: s.config.Database,
 		Position: p.Position, Head: s.hash(p.Bytes), Cluster: s.cluster,
+		Hash: s.config.Hash, Encoding: s.config.Encoding, CSV: s.config.CSV,
 	})
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package load
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -42,6 +43,11 @@ type Config struct {
 	// Listings need no Key: see the package comment.
 	Key    string
 	Prefix string
+	// Hash stores each record as a hash instead of a JSON string.
+	Hash bool
+	// Encoding is the name that was passed to [Text].
+	Encoding string
+	CSV      CSV
 
 	Connections int
 	// Pipeline is how many records a connection has in flight.
@@ -122,6 +128,11 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("invalid pipeline depth %d: choose 1 to %d", c.Pipeline, maxPipeline)
 	case c.Timeout < 0 || c.GiveUpAfter < 0 || c.ProgressInterval < 0:
 		return c, errors.New("durations cannot be negative")
+	case len(c.CSV.Delimiter) > 1 || strings.ContainsAny(c.CSV.Delimiter, "\"\r\n"):
+		return c, fmt.Errorf("invalid --delimiter %q: use 'tab', or one ASCII character other than a quote or line "+
+			"break", c.CSV.Delimiter)
+	case c.CSV.HeaderLine < 0:
+		return c, errors.New("invalid --header-line: lines are numbered from 1")
 	case c.From.Bytes < 0 || c.From.Lines < 0:
 		return c, errors.New("the position to continue from is negative")
 	}

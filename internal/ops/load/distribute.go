@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"hash/fnv"
 	"io"
 	"sync"
@@ -19,7 +18,6 @@ type batch []record
 type distributor struct {
 	config  Config
 	tracker *tracker
-	parser  parser
 	queues  []chan batch
 	filling []batch // by worker: the batch that is being filled
 	bytes   []int   // by worker: size of that batch
@@ -40,7 +38,6 @@ func distribute(
 		config: config, tracker: newTracker(config.Connections, config.From), cancel: cancel,
 		filling: make([]batch, config.Connections), bytes: make([]int, config.Connections),
 	}
-	f.parser.config = &f.config
 	var workers, reporter sync.WaitGroup
 	for i := range config.Connections {
 		queue := make(chan batch, 2)
@@ -106,30 +103,24 @@ func (f *distributor) reportProgress(stop <-chan struct{}) {
 
 // read reads all records and adds them to batches.
 func (f *distributor) read(ctx context.Context, in io.Reader) error {
-	records, err := newStream(in, f.config.From)
+	records, err := openSource(in, &f.config)
 	if err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
-		before := records.at()
-		text, line, err := records.next()
+		before, bad := records.at(), int64(0)
+		record, found, err := records.next()
 		switch {
-		case errors.Is(err, io.EOF):
-			return f.finishInput(ctx, f.parser.finish())
-		case errors.Is(err, errUnclosed):
-			return f.finishInput(ctx, fmt.Errorf("%w: line %d: %w", ErrIncomplete, line, err))
-		case err != nil:
-			return fmt.Errorf("read the records: %w", err)
-		}
-		bad := int64(0)
-		record, found, err := f.parser.parse(text, line)
-		switch {
-		case err == nil && found:
+		case found:
 			err = f.add(ctx, record, before)
-		case err != nil && f.config.SkipBad && !errors.Is(err, ErrNoKey):
-			bad, err = 1, nil
-		case err != nil:
-			err = &LineError{Line: line, Err: err}
+		case errors.As(err, new(badRecord)):
+			if f.config.SkipBad {
+				bad, err = 1, nil
+			}
+		case errors.Is(err, io.EOF):
+			return f.finishInput(ctx, nil)
+		case errors.Is(err, ErrIncomplete):
+			return f.finishInput(ctx, err)
 		}
 		if err != nil {
 			return err
@@ -160,6 +151,9 @@ func (f *distributor) add(ctx context.Context, r record, at Position) error {
 	}
 	f.filling[w] = append(f.filling[w], r)
 	f.bytes[w] += len(r.key) + len(r.value)
+	for _, field := range r.fields {
+		f.bytes[w] += len(field.name) + len(field.value)
+	}
 	if len(f.filling[w]) < f.config.Pipeline && f.bytes[w] < maxBatchBytes {
 		return nil
 	}

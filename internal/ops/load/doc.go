@@ -1,7 +1,7 @@
-// Package load writes the records of a JSON stream into a cluster, each under a key that one of its fields names, and
+// Package load writes JSON or CSV records into a cluster, each under a key that one of its fields names, and
 // can check afterwards that they are there. It implements `katakv load`.
 //
-//	text, _, err := load.Text(file) // converts UTF-16 to UTF-8, and removes byte-order marks
+//	text, _, err := load.Text(file, "") // converts UTF-16 to UTF-8, and removes byte-order marks
 //	progress, err := load.Write(ctx, text, load.Config{Addrs: addrs, Key: "name", Prefix: "pkg:"})
 //	report, err := load.Verify(ctx, text, load.Config{Addrs: addrs, Key: "name", Prefix: "pkg:"})
 //
@@ -11,6 +11,9 @@
 //	list      [{...}, {...}], or objects that span lines. The value is the object, on one line
 //	listing   the output of GET /v1/kv. Each record gets its own key and value back, whatever bytes they are. The
 //	          stream is a listing if its first record has exactly a listing's fields, and Key is empty or "key"
+//	CSV       any other text. The header is the row that names Key. The value is a JSON object of the cells, as strings
+//
+// With [Config].Hash, the fields of a record are stored as a hash instead.
 //
 // # What it promises
 //

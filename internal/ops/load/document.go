@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 )
 
@@ -21,21 +20,13 @@ type stream interface {
 // errUnclosed is returned at the end of an input that began with "[" and has no matching "]".
 var errUnclosed = errors.New(`the list that the input began with has no end: "]" is missing`)
 
-// newStream starts reading at a position. If the input begins with "[", or if its first line is only "{", it is JSON
-// that may span lines. Any other input has one record on each line.
-func newStream(in io.Reader, from Position) (stream, error) {
-	buffered := bufio.NewReaderSize(in, textBufferBytes)
-	list, document := looksLikeDocument(buffered)
-	for left := from.Bytes; left > 0; {
-		n, err := buffered.Discard(int(min(left, textBufferBytes)))
-		if left -= int64(n); err != nil {
-			return nil, fmt.Errorf("continue at byte %d: the input has only %d: %w", from.Bytes, from.Bytes-left, err)
-		}
+// newStream returns a stream that starts at a position, to which the caller then skips. If the input begins with "[",
+// or if its first line is only "{", it is JSON that may span lines. Any other input has one record on each line.
+func newStream(in *bufio.Reader, from Position) stream {
+	if list, document := looksLikeDocument(in); document {
+		return &documentReader{in: in, position: from, open: list && from.Bytes > 0}
 	}
-	if document {
-		return &documentReader{in: buffered, position: from, open: list && from.Bytes > 0}, nil
-	}
-	return &lineReader{in: buffered, position: from}, nil
+	return &lineReader{in: in, position: from}
 }
 
 // looksLikeDocument reports whether the input is a JSON list, and whether its JSON may span lines. It reads no more

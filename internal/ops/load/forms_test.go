@@ -27,7 +27,7 @@ func writeText(t *testing.T, text io.Reader, config load.Config) (map[string]str
 	t.Helper()
 	s, addrs := startNodes(t, 1)
 	config.Addrs, config.Connections = addrs, 2
-	in, _, err := load.Text(text)
+	in, _, err := load.Text(text, config.Encoding)
 	if err != nil {
 		return nil, load.Progress{}, err
 	}
@@ -90,8 +90,6 @@ func TestFormsThatAreRefused(t *testing.T) {
 		"line ends of old Macs":     {strings.ReplaceAll(good+good, "\n", "\r"), "CR alone", 1},
 		"a compressed file":         {"\x1f\x8b\x08\x00", "zcat", 0},
 		"a spreadsheet":             {"PK\x03\x04\x14\x00", "save the sheet as CSV", 0},
-		"CSV":                       {"name,n\r\nAlice,1\r\n", "begins with 'n'; CSV", 1},
-		"CSV of a spreadsheet":      {"\ufeff\"name\";\"n\"\r\n", "must be converted first", 1},
 		"a list in another's place": {good + "[" + good + "]", "not a JSON object", 2},
 	} {
 		_, _, err := writeText(t, strings.NewReader(test.text), load.Config{Key: "name"})

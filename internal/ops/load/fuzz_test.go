@@ -100,7 +100,7 @@ func FuzzText(f *testing.F) {
 	f.Add([]byte("\xfe\xff\x00{\xd8"))
 	f.Add([]byte("\xef\xbb\xbf{"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		in, converted, err := Text(iotest.HalfReader(bytes.NewReader(data)))
+		in, converted, err := Text(iotest.HalfReader(bytes.NewReader(data)), "")
 		if err != nil {
 			return
 		}

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +75,7 @@ func isWrongAddress(err error) bool {
 	return errors.As(err, new(*resp.ForeignError)) || prefixOf(err) == "WRONGPASS" || prefixOf(err) == "NOAUTH"
 }
 
-// exchange sends one command for each record, and calls handle with each reply or error reply, in order. Once handle
+// exchange sends the commands of each record, and calls handle with its reply or error reply, in order. Once handle
 // returns false, the other replies are dropped. handled is the number of replies for which it returned true. After an
 // error the connection is closed.
 func (l *link) exchange(
@@ -104,9 +105,9 @@ func (l *link) exchange(
 		l.close()
 		return 0, err
 	}
-	handling := true
+	handling, replies := true, l.conn.Pending()/len(records) // every record has the same number of commands
 	for _, r := range records {
-		value, err := l.conn.Receive(ctx)
+		value, err := l.receive(ctx, replies)
 		var reply *client.ReplyError
 		if err != nil && !errors.As(err, &reply) {
 			l.close()
@@ -120,6 +121,20 @@ func (l *link) exchange(
 		}
 	}
 	return handled, nil
+}
+
+// receive reads the n replies for one record. It returns the last reply and the first error, which may be inside the
+// reply to EXEC.
+func (l *link) receive(ctx context.Context, n int) (value client.Value, first error) {
+	for range n {
+		var err error
+		value, err = l.conn.Receive(ctx)
+		first = cmp.Or(first, err)
+	}
+	for _, element := range value.Elems {
+		first = cmp.Or(first, element.Err())
+	}
+	return value, first
 }
 
 // explain adds to an error reply what to do about it, if retrying does not help.

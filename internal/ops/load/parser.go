@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"unicode/utf8"
 )
 
 // ErrNoKey is returned without Config.Key if the input is not a listing.
@@ -35,8 +34,8 @@ func (p *parser) parse(text []byte, line int64) (record, bool, error) {
 		return record{}, false, nil
 	}
 	p.line = line
-	if !utf8.Valid(text) {
-		return record{}, false, notUTF8(text)
+	if err := checkEncoding(text, p.config.Encoding); err != nil {
+		return record{}, false, err
 	}
 	if !p.formatKnown && (p.config.Key == "" || p.config.Key == listingKey) {
 		_, err := parseListingLine(text)
@@ -55,7 +54,14 @@ func (p *parser) parse(text []byte, line int64) (record, bool, error) {
 func (p *parser) parseText(text []byte) (record, bool, error) {
 	if !p.isListing {
 		r, err := parseRecord(text, p.config.Key, p.config.Prefix)
+		if err == nil && p.config.Hash {
+			r.value = nil
+			r.fields, err = hashFields(text)
+		}
 		return r, err == nil, err
+	}
+	if p.config.Hash {
+		return record{}, false, errListingAsHash
 	}
 	l, err := parseListingLine(text)
 	if err != nil {
@@ -92,18 +98,4 @@ func (p *parser) finish() error {
 	default:
 		return nil // a limit of the request may have left records out on purpose
 	}
-}
-
-// notUTF8 returns an error that names the first invalid byte.
-func notUTF8(text []byte) error {
-	at := 0
-	for {
-		char, size := utf8.DecodeRune(text[at:])
-		if char == utf8.RuneError && size == 1 {
-			break
-		}
-		at += size
-	}
-	return fmt.Errorf("not UTF-8: byte %d of the record is 0x%02x; convert the file first: iconv -f WINDOWS-1252 -t "+
-		"UTF-8, or from whatever encoding it has", at+1, text[at])
 }

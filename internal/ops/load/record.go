@@ -18,6 +18,8 @@ type record struct {
 	line  int64 // number of its first line, from 1
 	key   []byte
 	value []byte
+	// fields replaces value if the record is stored as a hash.
+	fields []field
 	// expires is when the key expires; nil means never.
 	expires *time.Time
 }
@@ -62,8 +64,7 @@ func parseRecord(line []byte, field, prefix string) (record, error) {
 		case bytes.Contains(line, []byte("}\r")):
 			err = errors.New("its lines end with CR alone: convert them first, with tr '\\r' '\\n'")
 		case start != '{':
-			err = fmt.Errorf("it begins with %q; CSV and the like must be converted first, as 'katakv load --help' "+
-				"shows", start)
+			err = fmt.Errorf("it begins with %q; if the input is CSV, pass --delimiter", start)
 		}
 		return record{}, fmt.Errorf("not a JSON object: %w", err)
 	}

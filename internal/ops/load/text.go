@@ -3,9 +3,16 @@ package load
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/ianaindex"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/katakv/katakv/internal/base/textfile"
 )
@@ -23,15 +30,24 @@ var binaryFormats = []struct{ head, advice string }{
 	{"\xfd7z", "the input is compressed with xz: pipe it in with 'xzcat FILE'"},
 	{"BZh", "the input is compressed with bzip2: pipe it in with 'bzcat FILE'"},
 	{"PK\x03", "the input is a ZIP file or a spreadsheet: " +
-		"pipe it in with 'unzip -p FILE', or save the sheet as CSV and convert that, as 'katakv load --help' shows"},
+		"pipe it in with 'unzip -p FILE', or save the sheet as CSV"},
+	{"\xd0\xcf\x11\xe0", "the input is an Excel workbook: save the sheet as CSV"},
+	{"\xff\xfe\x00\x00", utf32Advice},
+	{"\x00\x00\xfe\xff", utf32Advice},
 }
 
-// Text returns a stream as UTF-8 without a byte-order mark. It recognizes UTF-16 by its byte-order mark, or by a zero
-// byte in the first character, which JSON never has; converted then is true. Other encodings cannot be told apart:
-// their lines are refused when they are parsed.
-func Text(in io.Reader) (text io.Reader, converted bool, err error) {
+const utf32Advice = "the input is UTF-32: pipe it in with 'iconv -f UTF-32 -t UTF-8 FILE'"
+
+// Text returns a stream as UTF-8 without a byte-order mark, and reports whether it converts the stream. A byte-order
+// mark, or the zero byte in the first character of UTF-16, determines the encoding. Otherwise it is the named one, by
+// default UTF-8: code pages cannot be told apart reliably, so they are never guessed.
+func Text(in io.Reader, encodingName string) (text io.Reader, converted bool, err error) {
+	named, err := lookupEncoding(encodingName)
+	if err != nil {
+		return nil, false, err
+	}
 	buffered := bufio.NewReaderSize(in, textBufferBytes)
-	head, err := buffered.Peek(len(byteOrderMark))
+	head, err := buffered.Peek(utf8.UTFMax)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, false, fmt.Errorf("read the input: %w", err)
 	}
@@ -40,5 +56,42 @@ func Text(in io.Reader) (text io.Reader, converted bool, err error) {
 			return nil, false, errors.New(p.advice)
 		}
 	}
-	return textfile.NewReader(buffered)
+	marked := bytes.HasPrefix(head, byteOrderMark)
+	if text, converted, err = textfile.NewReader(buffered); err != nil || converted || marked || named == unicode.UTF8 {
+		return text, converted, err
+	}
+	return named.NewDecoder().Reader(text), true, nil
+}
+
+// lookupEncoding accepts the names that browsers use, and the IANA names, which include the DOS code pages.
+func lookupEncoding(name string) (encoding.Encoding, error) {
+	if named, err := htmlindex.Get(cmp.Or(name, "utf-8")); err == nil && named != encoding.Replacement {
+		return named, nil
+	}
+	if named, _ := ianaindex.IANA.Encoding(name); named != nil {
+		return named, nil
+	}
+	return nil, fmt.Errorf("unknown --encoding %q: use a name such as %s", name, encodingExamples)
+}
+
+const encodingExamples = "windows-1252 (Western Excel), windows-1251, macintosh, cp850, shift_jis or gbk"
+
+// checkEncoding returns an error if a record that [Text] has read was not valid in its encoding.
+func checkEncoding(text []byte, encodingName string) error {
+	if encodingName != "" && bytes.Contains(text, []byte("\ufffd")) { // what decoders substitute for invalid bytes
+		if named, _ := lookupEncoding(encodingName); named != unicode.UTF8 {
+			return fmt.Errorf("not valid %s: correct --encoding", encodingName)
+		}
+	}
+	if utf8.Valid(text) {
+		return nil
+	}
+	for at := 0; ; {
+		char, size := utf8.DecodeRune(text[at:])
+		if char == utf8.RuneError && size == 1 {
+			return fmt.Errorf("not UTF-8: byte %d of the record is 0x%02x; name the file's code page with --encoding, "+
+				"such as %s", at+1, text[at], encodingExamples)
+		}
+		at += size
+	}
 }

@@ -68,7 +68,14 @@ type reader struct {
 	verification *verification
 }
 
-var wordGet = []byte("GET")
+var wordGet, wordGetHash = []byte("GET"), []byte("HGETALL")
+
+func sendRead(conn *client.Conn, r record) error {
+	if r.fields != nil {
+		return conn.SendBytes(wordGetHash, r.key)
+	}
+	return conn.SendBytes(wordGet, r.key)
+}
 
 func (r *reader) close() {
 	for _, l := range r.links {
@@ -92,8 +99,7 @@ func (r *reader) process(ctx context.Context, records batch) error {
 func (r *reader) readThrough(ctx context.Context, l *link, records batch) error {
 	for len(records) > 0 {
 		var refused error
-		read, err := l.exchange(ctx, records,
-			func(conn *client.Conn, record record) error { return conn.SendBytes(wordGet, record.key) },
+		read, err := l.exchange(ctx, records, sendRead,
 			func(record record, value client.Value, err error) bool {
 				if refused = err; err == nil {
 					r.verification.compare(l.addr(), record, value)
@@ -122,21 +128,23 @@ func (r *reader) readThrough(ctx context.Context, l *link, records batch) error 
 
 // compare records a difference, if there is one. A key that has expired meanwhile is none.
 func (v *verification) compare(addr string, r record, value client.Value) {
-	if value.Kind == client.KindBulk && bytes.Equal(value.Bytes, r.value) {
-		return
+	problem, missing := "", value.IsNull()
+	if r.fields != nil {
+		problem, missing = describeHash(r.fields, value.Elems), len(value.Elems) == 0
+	} else if value.Kind != client.KindBulk || !bytes.Equal(value.Bytes, r.value) {
+		problem = describe(r.value, value.Bytes)
 	}
-	if value.IsNull() && r.expires != nil && !clock.Wall().Before(*r.expires) {
+	if problem == "" || missing && r.expires != nil && !clock.Wall().Before(*r.expires) {
 		return
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	report := &v.mu.report
-	problem := "missing"
-	if value.IsNull() {
+	if missing {
+		problem = "missing"
 		report.Missing++
 	} else {
 		report.Different++
-		problem = describe(r.value, value.Bytes)
 	}
 	if len(report.Differences) < maxDifferences {
 		report.Differences = append(report.Differences,

@@ -28,6 +28,9 @@ type writer struct {
 var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")
 
 func send(conn *client.Conn, r record) error {
+	if r.fields != nil {
+		return sendHash(conn, r)
+	}
 	if r.expires == nil {
 		return conn.SendBytes(wordSet, r.key, r.value)
 	}
