@@ -70,6 +70,9 @@ linters:
       # Tests tell stories at length, watch real processes, and may wait for them.
       - path: _test\.go$
         linters: [funlen, forbidigo]
+      # Examples are written as users write programs, without internal packages.
+      - path: ^examples/
+        linters: [forbidigo]
       # The owners of real clocks. Real faults take real time.
       - path: ^(internal/base/clock|internal/lab/failover|internal/lab/localcluster|internal/base/require|internal/lab/faultnet|internal/lab/faultfs|internal/lab/powercut|cmd|client|test|bench)/
         linters: [forbidigo]

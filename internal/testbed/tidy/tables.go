@@ -22,6 +22,7 @@ var Layers = []string{
 	"internal/testbed",
 	"bench",
 	"cmd",
+	"examples",
 	"test",
 }
 
@@ -272,6 +273,7 @@ var Owners = []Owner{
 	{"github.com/spf13", []string{"cmd/katakv"}},
 	{"go.yaml.in/yaml", []string{"cmd/katakv/config"}},
 	{"golang.org/x/sync", []string{"internal/node"}},
+	{"golang.org/x/text", []string{"internal/ops/load"}},
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
 		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/parttree",
@@ -297,13 +299,14 @@ var Owners = []Owner{
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon",
 	}},
 	{"net/http", []string{
+		"examples/cdc",
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
 		"internal/ops/archive", // watches the requests of the S3 client
 		"internal/ops/keycopy", // reads a cluster's feed of changes
 		"internal/lab/localcluster", "internal/ops/standby/link",
 	}},
 	// disk uses a file to wait for the kernel's writes in Go's poller.
-	{"os", append([]string{"internal/store/disk", "internal/base/textfile"}, osOwners...)},
+	{"os", append([]string{"internal/store/disk", "internal/base/textfile", "examples/cdc"}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
 	{"testing", []string{"internal/base/require"}},
