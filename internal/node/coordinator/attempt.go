@@ -14,8 +14,10 @@ type attempt struct {
 	id txn.ID
 	// transaction is nil once its client has an answer, or another attempt has begun.
 	transaction *Transaction
-	// locking is the same transaction for as long as the attempt may have locked keys.
-	locking *Transaction
+	// locking has the same transaction, or the members of a group, for as long as the attempt may have locked keys.
+	locking []*Transaction
+	// size is how many those were.
+	size uint64
 	// parts are those of all shards, the anchor first.
 	parts []part
 	// began is when the parts were sent, by the clock that also runs while the machine is suspended.
@@ -50,7 +52,8 @@ const (
 	partAbsent
 )
 
-// begin begins the next attempt of a transaction. It divides it anew, since a shard may have been split.
+// begin begins the next attempt of a transaction, or lets it wait for a group. It divides the transaction anew, since
+// a shard may have been split.
 func (c *Coordinator) begin(t *Transaction) {
 	t.place.waits = false
 	if t.Deadline <= c.now { // Tick has yet to answer it, and the parts would be sent for nobody
@@ -59,6 +62,10 @@ func (c *Coordinator) begin(t *Transaction) {
 	}
 	if t.Barrier {
 		c.answer(t)
+		return
+	}
+	if t.grouped = c.Placement != nil && t.mayJoinGroup(); t.grouped {
+		c.gathering.ready = append(c.gathering.ready, t)
 		return
 	}
 	var err *katakv.Error
@@ -71,12 +78,23 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.answer(t)
 		return
 	}
-	t.place.locking++
+	c.sendParts(t)
+}
+
+// sendParts begins an attempt with the shares of a transaction.
+func (c *Coordinator) sendParts(t *Transaction) {
+	locking := t.Clients()
+	for _, m := range locking {
+		m.place.locking++
+	}
+	if len(t.Members) > 0 {
+		c.preferLocalAnchor(t.shares)
+	}
 	c.number++
 	c.figures.Unfinished++
 	a := &attempt{
-		id:          txn.ID{Node: c.self, Number: c.number},
-		transaction: t, locking: t, began: c.boot, parts: make([]part, len(t.shares)),
+		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)),
+		transaction: t, locking: locking, began: c.boot, parts: make([]part, len(t.shares)),
 	}
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}
 	slots := make([]katakv.Slot, len(t.shares))
@@ -194,6 +212,9 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	for _, answer := range v.locked {
 		c.conflicts.add(answer.DB, answer.Key)
 	}
+	if t != nil {
+		c.blame(t, a, replies)
+	}
 	switch {
 	case v.absent > 0:
 		a.transaction = nil
@@ -277,10 +298,15 @@ func (c *Coordinator) committed(a *attempt) {
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
 	replies := make([][]command.Reply, len(a.parts))
 	for i := range a.parts {
-		if replies[i] = a.parts[i].replies; len(replies[i]) != len(t.shares[i].commands) {
+		if replies[i] = a.parts[i].replies; len(replies[i]) == len(t.shares[i].commands) {
+			continue
+		}
+		if len(t.Members) == 0 {
 			c.fail(t, ErrLostReply)
 			return
 		}
+		// Members without commands in this part still get their replies.
+		replies[i] = slices.Repeat([]command.Reply{command.ErrorReply(ErrLostReply)}, len(t.shares[i].commands))
 	}
 	t.Replies = t.join(replies)
 	c.answer(t)
@@ -301,6 +327,10 @@ func (c *Coordinator) repeat(t *Transaction) {
 }
 
 func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
+	if len(t.Members) > 0 {
+		c.fail(t, errContended) // dissolves the group
+		return
+	}
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
 	c.figures.Repeated++

@@ -25,7 +25,7 @@ type Transaction struct {
 	Barrier bool
 	// Reserved starts the transaction ahead of earlier ones on its keys, which may be waiting for its reservations.
 	Reserved bool
-	// Alone keeps the transaction from being merged with others; see merge.go.
+	// Alone keeps the transaction from being merged or grouped with others; see merge.go and group.go.
 	Alone bool
 	// Caller is for whoever has started the transaction.
 	Caller any
@@ -36,6 +36,8 @@ type Transaction struct {
 	Err     *katakv.Error
 	// Merged are the transactions whose commands follow this one's own, until it is answered.
 	Merged []*Transaction
+	// Members is set if the transaction is a group, which the coordinator has made. A group has no Caller.
+	Members []*Transaction
 
 	shares  []share  // of the latest attempt
 	attempt *attempt // the one under way; nil: the next one waits until repeatAt
@@ -53,8 +55,10 @@ type Transaction struct {
 	// setsAbsent is set for an MSETNX; see msetnx.go.
 	setsAbsent bool
 	place      place
-	// bytes is the size of all commands, if the transaction may be merged with others.
+	// bytes is the size of all commands, if the transaction may be merged or grouped with others.
 	bytes int
+	// grouped is set while it waits for a group or is a member of one. ungrouped keeps it out of further groups.
+	grouped, ungrouped bool
 }
 
 // Request has operations for shards, which may go to their leaders all at once. The replies go to
@@ -98,6 +102,8 @@ type Coordinator struct {
 	Healthy bool
 	// Overtime is how long after its Deadline a transaction still waits for an attempt that is under way.
 	Overtime time.Duration
+	// Placement is needed to form groups; nil: none are formed.
+	Placement Placement
 
 	homeOf func(katakv.Slot) katakv.Slot
 
@@ -121,6 +127,7 @@ type Coordinator struct {
 	// nextTurn is zero until a shard has reported the priority of a lock; see priority.go.
 	nextTurn uint64
 
+	gathering gathering
 	conflicts conflicts
 	figures   Figures
 	out       Effects
@@ -139,6 +146,7 @@ func New(boot katakv.BootID, homeOf func(katakv.Slot) katakv.Slot) *Coordinator 
 
 // Effects returns the effects since the last call.
 func (c *Coordinator) Effects() Effects {
+	c.beginGroups()
 	out := c.out
 	c.out = Effects{}
 	return out
@@ -176,7 +184,7 @@ func (c *Coordinator) admit(t *Transaction) {
 func (c *Coordinator) Tick() {
 	for _, t := range c.waiting { // transactions that are admitted meanwhile are not due yet
 		switch {
-		case t.answered:
+		case t.answered, t.grouped:
 		case t.attempt != nil && c.now < t.Deadline+c.Overtime:
 		case t.Deadline <= c.now:
 			c.expire(t)
@@ -222,6 +230,10 @@ func (c *Coordinator) fail(t *Transaction, err *katakv.Error) {
 
 func (c *Coordinator) answer(t *Transaction) {
 	t.answered, t.attempt, t.place.waits = true, nil, false
+	if len(t.Members) > 0 {
+		c.answerMembers(t)
+		return
+	}
 	if t.Err == nil {
 		c.advanced(t)
 	}

@@ -65,7 +65,7 @@ func (c *Coordinator) discard(a *attempt) {
 // release ends an attempt that only reads, once all its parts are logged. The decision does not matter, so the other
 // shards need not wait for it.
 func (c *Coordinator) release(a *attempt) {
-	c.figures.Committed++
+	c.figures.Committed += a.size
 	a.phase, a.steps = applying, []slotStep{{a.parts[0].slot, txn.StepCommit}}
 	c.spread(a, txn.StepApply)
 }
@@ -142,7 +142,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	switch outcome {
 	case txn.Committed:
 		if !a.takenOver {
-			c.figures.Committed++
+			c.figures.Committed += a.size
 		}
 		c.committed(a)
 		a.phase = applying

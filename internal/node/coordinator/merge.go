@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A key stays locked for two rounds of consensus, so only some hundred transactions a second can use it. Applications
@@ -14,10 +15,11 @@ import (
 // maxMergedBytes is the size up to which commands are merged into a transaction.
 const maxMergedBytes = 1 << 20
 
-// mergedBytes returns the size of a transaction that may be merged with others, or zero. It must have no conditions,
-// and only commands that use the keys which they name.
-func (t *Transaction) mergedBytes() (n int) {
-	if t.Alone || t.Reserved || t.Once != nil || len(t.Watched) > 0 {
+// sharedBytes returns the size of a transaction that may share an attempt with others, or zero. It must use only the
+// keys that it names.
+func (t *Transaction) sharedBytes() (n int) {
+	if t.Alone || t.Reserved || t.Once != nil ||
+		slices.ContainsFunc(t.Watched, func(w txn.WatchedIn) bool { return w.AllKeys }) {
 		return 0
 	}
 	for i := range t.Commands {
@@ -32,11 +34,12 @@ func (t *Transaction) mergedBytes() (n int) {
 
 // merge adds the commands of t to a waiting transaction, and reports whether there is a suitable one.
 func (c *Coordinator) merge(t *Transaction) bool {
-	if t.bytes = t.mergedBytes(); t.bytes == 0 || t.bytes > maxMergedBytes {
+	if t.bytes = t.sharedBytes(); t.bytes == 0 || t.bytes > maxMergedBytes || len(t.Watched) > 0 {
 		return false
 	}
 	into := c.youngestRival(t)
-	if into == nil || !into.place.waits || into.bytes == 0 || into.bytes+t.bytes > maxMergedBytes {
+	if into == nil || !into.place.waits || into.bytes == 0 || into.bytes+t.bytes > maxMergedBytes ||
+		len(into.Watched) > 0 {
 		return false
 	}
 	if len(into.Merged) == 0 {

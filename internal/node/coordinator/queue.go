@@ -116,8 +116,9 @@ func (t *Transaction) waitFor(older *Transaction) {
 // unlocked records that the steps which release the keys of an attempt were sent, or that others have to release them.
 // The parts of the next transaction follow those steps to the leaders, and need not wait for their answers.
 func (c *Coordinator) unlocked(a *attempt) {
-	if t := a.locking; t != nil {
-		a.locking = nil
+	locking := a.locking
+	a.locking = nil
+	for _, t := range locking {
 		t.place.locking--
 		c.dequeue(t)
 	}

@@ -87,7 +87,8 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		return
 	}
 	releases, others := l.releasesIn(watched, writes)
-	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0}
+	// A shard delays a part until its scheduled time only if all its watched keys have that time.
+	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
 	l.send(append(writes, releases...), atomic, func(calls []router.Call) {
 		switch {
 		case atomic.Err != nil:

@@ -158,6 +158,8 @@ func New(timeout time.Duration, boot katakv.BootID) *Router {
 	r.deadlines = deadlines{timeout: timeout, now: &r.now, cluster: &r.cluster, admission: &r.admission}
 	r.trace = tracer{now: &r.now, cluster: &r.cluster}
 	r.transactions.coordinator = coordinator.New(boot, r.cluster.homeOf)
+	r.transactions.availability = availability{cluster: &r.cluster, now: &r.now}
+	r.transactions.coordinator.Placement = &r.transactions.availability
 	return r
 }
 
@@ -176,6 +178,7 @@ func (r *Router) Tick(now time.Duration) {
 	r.now, r.ticked = now, now
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
+	r.abandonSharedParts()
 	r.retryParked(func(g *group) bool { return g.retryAt <= now })
 	r.admission.loads.update(now)
 	r.releaseHeld()
@@ -300,6 +303,13 @@ func (r *Router) redirect(g *group, node katakv.NodeID) {
 func (r *Router) park(g *group) {
 	if g.batch == nil {
 		r.answerForward(g, &wire.ForwardReply{Err: r.cluster.notLeader(g.request.Shard)})
+		return
+	}
+	if g.batch.request != nil {
+		r.transactions.availability.noteOutage()
+	}
+	if g.isSharedPart() {
+		r.fail(g, r.cluster.noLeader(g))
 		return
 	}
 	r.admission.loads.end(g, false)

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -27,6 +28,8 @@ type Atomic struct {
 	Barrier bool
 	// Reserved is set if the caller has reserved keys of the transaction; see [coordinator.Transaction.Reserved].
 	Reserved bool
+	// Alone keeps the transaction from sharing its commit with others.
+	Alone bool
 	// Changed and Err are set by the router. Changed means that a watched key had another revision: nothing was
 	// executed, and the calls have no replies. Err is the error of the whole transaction; then it is also the reply to
 	// each call.
@@ -36,7 +39,8 @@ type Atomic struct {
 
 // transactions connects the router with its coordinator.
 type transactions struct {
-	coordinator *coordinator.Coordinator
+	coordinator  *coordinator.Coordinator
+	availability availability
 	// answered are the batches of the router's own that have all their replies.
 	answered []*Batch
 	// boot is the time by the clock that also runs while the machine is suspended.
@@ -61,7 +65,8 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Alone: b.Journey != nil, Barrier: b.Atomic.Barrier,
+		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Barrier: b.Atomic.Barrier,
+		Alone:       b.Atomic.Alone || b.Journey != nil,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
@@ -121,28 +126,34 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 	for i := range request.Operations {
 		b.Calls[i].Operation = request.Operations[i]
 	}
-	if t := request.Awaited(); t != nil {
+	if t := request.Awaited(); t != nil && len(t.Members) == 0 {
 		b.Journey = t.Caller.(*Batch).Journey
 	}
 	careful := r.now < r.carefulUntil
 	if t := request.Transaction; t != nil {
-		careful = careful || t.Delay > 0 // its client may have given up meanwhile
-		b.Client = transactionClient{t}
-		if outer := t.Caller.(*Batch); t.Once == nil && outer.Received != 0 {
-			b.Received = outer.Received + t.Delay
+		clients := t.Clients()
+		b.Client = transactionClients(clients)
+		for _, m := range clients { // the earliest deadline counts
+			if outer := m.Caller.(*Batch); m.Once == nil && outer.Received != 0 {
+				b.Received = min(b.Received, outer.Received+m.Delay)
+			}
+			// Its client may have given up meanwhile.
+			careful = careful || m.Delay > 0 || r.transactions.boot-b.Received > graceTime
 		}
 	}
 	r.admission.clients++
 	r.begin(b, careful) // it is never held: it ends what holds up others
 }
 
-// transactionClient is the client of a transaction, which may get its answer before a request has ended.
-type transactionClient struct{ *coordinator.Transaction }
+// transactionClients are the clients of an attempt, which may get their answers before a request has ended.
+type transactionClients []*coordinator.Transaction
 
-// Gone implements [Client].
-func (c transactionClient) Gone() bool {
-	b, waits := c.Caller.(*Batch)
-	return !waits || b.Client != nil && b.Client.Gone()
+// Gone reports whether any of them no longer waits.
+func (c transactionClients) Gone() bool {
+	return slices.ContainsFunc(c, func(t *coordinator.Transaction) bool {
+		b, waits := t.Caller.(*Batch)
+		return !waits || b.Client != nil && b.Client.Gone()
+	})
 }
 
 // requestAnswered passes the replies to a request to the coordinator.
@@ -152,13 +163,10 @@ func (r *Router) requestAnswered(b *Batch) {
 		replies[i] = b.Calls[i].Reply
 	}
 	if t := b.request.Transaction; t != nil {
-		if outer, waits := t.Caller.(*Batch); waits {
-			r.recordParts(outer, b)
+		if t.Caller != nil {
 			r.trace.parts(b)
 		}
-		for _, merged := range t.Merged {
-			r.recordParts(merged.Caller.(*Batch), b)
-		}
+		r.recordParts(slices.Concat(t.Clients(), t.Merged), b)
 	}
 	r.transactions.coordinator.Healthy = r.deadlines.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)
@@ -166,19 +174,25 @@ func (r *Router) requestAnswered(b *Batch) {
 
 // recordParts records which replicas have logged the parts of a transaction. Whoever reads there at these indexes finds
 // the keys locked, or changed.
-func (r *Router) recordParts(b, parts *Batch) {
+func (r *Router) recordParts(clients []*coordinator.Transaction, parts *Batch) {
 	var served []katakv.Served
 	for i := range parts.Calls {
 		if s := parts.Calls[i].Served; s.Index != 0 {
 			served = addServed(served, s)
-			if b.Session != nil {
-				b.Session.See(s)
-				b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
-			}
 		}
 	}
-	for i := range b.Calls {
-		b.Calls[i].Parts = served
+	for _, t := range clients {
+		b, waits := t.Caller.(*Batch)
+		if !waits {
+			continue
+		}
+		for i := 0; i < len(served) && b.Session != nil; i++ {
+			b.Session.See(served[i])
+			b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
+		}
+		for i := range b.Calls {
+			b.Calls[i].Parts = slices.Clip(served)
+		}
 	}
 }
 

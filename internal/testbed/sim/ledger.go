@@ -75,6 +75,8 @@ func (l *ledger) open(tag string, firstClient int) {
 type bookkeeper struct {
 	loadClient
 	ledger *ledger
+	// untraced is the [atomicCommands.untraced] of its transactions.
+	untraced bool
 }
 
 func (b *bookkeeper) act() {
@@ -149,7 +151,7 @@ func (l *ledger) record(op *check.Operation, a *requestResult) {
 
 // transfer moves money between two accounts, by a transaction or a script.
 func (b *bookkeeper) transfer() {
-	from, to, amount := workload.DrawTransfer(b.rng, accounts, largestDelta)
+	from, to, amount := workload.DrawTransfer(b.rng, len(b.ledger.accounts), largestDelta)
 	b.execute([]check.Operation{
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[from : from+1], Delta: -amount},
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[to : to+1], Delta: amount},
@@ -161,7 +163,7 @@ func (b *bookkeeper) drawSteps() []check.Operation {
 	l := b.ledger
 	steps := make([]check.Operation, 1+b.rng.IntN(maxSteps))
 	for i := range steps {
-		at := b.rng.IntN(lists)
+		at := b.rng.IntN(len(l.lists))
 		steps[i] = check.Operation{Kind: check.Get, Keys: l.lists[at : at+1]}
 		if b.rng.IntN(2) == 0 {
 			l.tokens++
@@ -173,7 +175,7 @@ func (b *bookkeeper) drawSteps() []check.Operation {
 
 // watch reads two lists, and then executes a transaction if they have not changed.
 func (b *bookkeeper) watch() {
-	l, at := b.ledger, b.rng.IntN(lists-1)
+	l, at := b.ledger, b.rng.IntN(len(b.ledger.lists)-1)
 	records := l.commands("kata|get", l.lists[at:at+2])
 	b.sendTransaction(records, nil, func(a requestResult) {
 		if a.outcome != katakv.OutcomeApplied || len(a.reply.Array) != len(records) {
@@ -241,6 +243,7 @@ func (b *bookkeeper) sendTransaction(
 	commands []command.Operation, watched []check.Watched, ended func(requestResult),
 ) {
 	t, spread := txn.Transaction{DB: b.db, Commands: commands}, &atomicCommands{commands: commands}
+	spread.untraced = b.untraced
 	for _, w := range watched {
 		seen := txn.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)}
 		t.Watched = append(t.Watched, seen)

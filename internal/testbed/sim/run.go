@@ -103,6 +103,7 @@ type run struct {
 	streams     *streams
 	ledger      *ledger
 	spread      *ledger
+	bursts      *ledger
 	evicts      *evicting
 	carriers    *load
 	watchers    *load
@@ -124,7 +125,7 @@ func (r *run) execute() error {
 	r.workers, r.ledger = newWorkers(r.Cluster), newLedger(r.Cluster)
 	r.spread = newSpreadLedger(r.Cluster, r.plan.Workload.Contended)
 	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
-	r.evicts = newEvicting(r.Cluster)
+	r.evicts, r.bursts = newEvicting(r.Cluster), newBursts(r.Cluster)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
 		return err
@@ -167,7 +168,7 @@ func (r *run) checkLiveness() error {
 	}
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
-		&r.caching.load, &r.evicts.load, r.watchers,
+		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load,
 	}
 	for _, l := range loads {
 		l.stop()
@@ -256,6 +257,7 @@ func (r *run) checkHistory() error {
 		r.streams.check(),
 		r.ledger.check(),
 		r.spread.check(),
+		r.bursts.check(),
 		r.evicts.check(),
 		r.cuts.Check(),
 	)

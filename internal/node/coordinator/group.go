@@ -1,0 +1,206 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+)
+
+// Most of a small transaction's cost is the commit protocol. So under load, transactions that are ready to begin wait
+// for the attempts under way, and then share one attempt as a group. Shards see an ordinary transaction.
+//
+// Unlike merged transactions, members have no keys in common, and each keeps its own deadlines and place in the queue.
+// A group is never repeated: if its attempt is aborted, it dissolves and its members are retried.
+
+const (
+	// fewPreparing is how many transactions may be preparing before further ones wait for a group. A few clients thus
+	// get no extra latency.
+	fewPreparing = 4
+	// maxGatherTime is for how long an attempt counts as preparing. A slower one may be waiting for a lock.
+	maxGatherTime = 20 * time.Millisecond
+	// A transaction above maxMemberKeys or maxMemberBytes gains little from a group.
+	maxMemberKeys, maxMemberBytes = 128, 32 << 10
+	// A group takes no further member after maxGroupKeys or maxGroupBytes. Larger ones would conflict too often with
+	// those of other nodes, and delay the shards' other clients.
+	maxGroupKeys, maxGroupBytes = 512, 256 << 10
+	// maxGroups is how many groups a transaction joins before it gets attempts of its own.
+	maxGroups = 3
+)
+
+// Placement says where shards are. The arguments are any of their slots.
+type Placement interface {
+	// Available reports whether all shards have leaders. Otherwise locks may be held for long, also in healthy shards,
+	// and one member could make a whole group wait.
+	Available() bool
+	// SameNodes reports whether two shards have their replicas on the same nodes.
+	SameNodes(a, b katakv.Slot) bool
+	// LeadsHere reports whether this node leads a shard.
+	LeadsHere(katakv.Slot) bool
+}
+
+// gathering holds the transactions that wait for a group.
+type gathering struct {
+	ready []*Transaction
+	// recent are the attempts that were begun for such transactions, and may still be preparing.
+	recent []*attempt
+}
+
+// Clients returns the members of a group, or else the transaction itself.
+func (t *Transaction) Clients() []*Transaction {
+	if len(t.Members) > 0 {
+		return t.Members
+	}
+	return []*Transaction{t}
+}
+
+// mayJoinGroup reports whether the next attempt of a transaction may be shared.
+func (t *Transaction) mayJoinGroup() bool {
+	if t.bytes == 0 || t.bytes > maxMemberBytes || t.ungrouped || t.repeats >= maxGroups || len(t.Merged) > 0 {
+		return false
+	}
+	// It would probably abort the group: an earlier transaction still locks one of its keys, or has changed one.
+	if t.place.ahead > 0 || t.contended && len(t.Watched) > 0 {
+		return false
+	}
+	keys := len(t.Watched)
+	for i := range t.Commands {
+		keys += t.Commands[i].NumKeys()
+	}
+	return keys <= maxMemberKeys
+}
+
+// beginGroups begins the transactions that are ready, unless they should wait for more.
+func (c *Coordinator) beginGroups() {
+	g := &c.gathering
+	for len(g.ready) > 0 {
+		available := c.Placement.Available()
+		if g.preparing(c.boot) >= fewPreparing && available {
+			return
+		}
+		ready := g.ready
+		for g.ready = nil; len(ready) > 0; {
+			t := ready[0]
+			if ready = ready[1:]; available && len(ready) > 0 {
+				t, ready = c.formGroup(t, ready)
+			}
+			t.grouped, t.ungrouped = false, true
+			if c.begin(t); t.attempt != nil {
+				g.recent = append(g.recent, t.attempt)
+			}
+		}
+	}
+}
+
+// preparing counts the transactions in recent attempts whose parts are not all answered.
+func (g *gathering) preparing(boot time.Duration) (n int) {
+	g.recent = slices.DeleteFunc(g.recent, func(a *attempt) bool {
+		return a.phase != preparing || boot-a.began >= maxGatherTime
+	})
+	for _, a := range g.recent {
+		n += len(a.locking)
+	}
+	return n
+}
+
+// formGroup returns a group of first and suitable candidates, or first itself, and the remaining candidates.
+//
+// Shards check all watched keys before they execute any command, so members must not share keys. The queue almost
+// ensures that, but a transaction may leave it early.
+//
+// While the anchor has no quorum, all keys of the group stay locked. So each member must itself need a shard on the
+// anchor's nodes.
+func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (*Transaction, []*Transaction) {
+	group := &Transaction{Deadline: first.Deadline}
+	anchor, used := first.Commands[0].Slot(), make(map[uint32]bool)
+	isUsed := func(hash uint32) bool { return used[hash] }
+	nearAnchor := func(database uint8, key []byte) bool { return c.Placement.SameNodes(anchor, slot.In(database, key)) }
+	add := func(m *Transaction) {
+		group.Members, group.bytes = append(group.Members, m), group.bytes+m.bytes
+		for _, hash := range m.place.keys {
+			used[hash] = true
+		}
+	}
+	add(first)
+	rest := candidates[:0]
+	for _, m := range candidates {
+		if len(used) < maxGroupKeys && group.bytes < maxGroupBytes && !slices.ContainsFunc(m.place.keys, isUsed) &&
+			m.hasKey(nearAnchor) {
+			add(m)
+		} else {
+			rest = append(rest, m)
+		}
+	}
+	if len(group.Members) == 1 {
+		return first, rest
+	}
+	for _, m := range group.Members {
+		group.Commands, group.Watched = append(group.Commands, m.Commands...), append(group.Watched, m.Watched...)
+		group.Deadline, group.repeats = min(group.Deadline, m.Deadline), max(group.repeats, m.repeats)
+	}
+	c.waiting = append(c.waiting, group)
+	return group, rest
+}
+
+func (t *Transaction) hasKey(matches func(database uint8, key []byte) bool) bool {
+	for database, key := range t.keys {
+		if matches(database, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// preferLocalAnchor moves a share that this node leads to the front. The group can then be aborted when another node
+// fails, without waiting for an election.
+func (c *Coordinator) preferLocalAnchor(shares []share) {
+	for i := range shares {
+		if at := shares[i].slot; c.Placement.LeadsHere(at) && c.Placement.SameNodes(shares[0].slot, at) {
+			shares[0], shares[i] = shares[i], shares[0]
+			return
+		}
+	}
+}
+
+// blame keeps the members out of further groups that may be the reason why a shard has not logged its part.
+func (c *Coordinator) blame(group *Transaction, a *attempt, replies []command.Reply) {
+	for i, p := range a.parts {
+		if p.state == partLogged {
+			continue
+		}
+		answer, _ := txn.DecodePartAnswer(&replies[i]) // empty after an error
+		suspect := func(database uint8, key []byte) bool {
+			if len(answer.Key) > 0 {
+				return string(key) == string(answer.Key)
+			}
+			return c.homeOf(slot.In(database, key)) == p.slot
+		}
+		for _, m := range group.Members {
+			m.ungrouped = m.ungrouped || (answer.Outcome != txn.PartChanged || len(m.Watched) > 0) && m.hasKey(suspect)
+		}
+	}
+}
+
+// answerMembers gives each member its replies, or retries it. Only an unknown outcome is shared, and only by writers.
+func (c *Coordinator) answerMembers(group *Transaction) {
+	aborted := group.Changed || group.Err != nil && group.Err.Code.Outcome() == katakv.OutcomeNotApplied
+	rest := group.Replies
+	for _, m := range group.Members {
+		m.grouped = false
+		switch n := len(m.Commands); {
+		case aborted, group.Err != nil && m.onlyReads():
+			c.repeatAfter(m, 0)
+		case group.Err != nil:
+			c.fail(m, group.Err)
+		default:
+			m.Replies, rest = rest[:n:n], rest[n:]
+			if slices.ContainsFunc(m.Replies, func(r command.Reply) bool { return r.Err == ErrLostReply }) {
+				m.Replies, m.Err = nil, ErrLostReply
+			}
+			c.answer(m)
+		}
+	}
+}

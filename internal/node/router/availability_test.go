@@ -1,0 +1,183 @@
+package router_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+)
+
+// burst is a router whose next effects have one group. Its even members need shards 3 and 1, its odd ones 2 and 1.
+type burst struct {
+	*harness
+	members []*router.Batch
+	// silent is a node that answers nothing.
+	silent katakv.NodeID
+	// intercept may replace the answer to a part.
+	intercept func(*txn.Part, *command.Reply)
+	// tookOver makes the anchor report a commit when it is asked to abort.
+	tookOver bool
+	attempts map[txn.ID]bool
+}
+
+func newBurst(t *testing.T) *burst {
+	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool)}
+	for i := range 8 {
+		first := b.key(katakv.ShardID(3-i%2), i)
+		b.members = append(b.members, b.startAtomic(&client{}, set(first), set(b.key(1, i))))
+	}
+	return b
+}
+
+// run answers requests until there are none. No time passes.
+func (b *burst) run() {
+	for fx := b.router.Effects(); len(fx.Submit)+len(fx.Frames) > 0; fx = b.reply(&fx, b.execute) {
+		fx.Frames = slices.DeleteFunc(fx.Frames, func(f router.Frame) bool { return f.To == b.silent })
+	}
+}
+
+// execute answers each command of a part with its key.
+func (b *burst) execute(op *command.Operation) command.Reply {
+	if !txn.IsPart(op) {
+		if _, _, step, _ := txn.ParseStep(op.Args); step == txn.StepAbort && !b.tookOver {
+			return state(txn.Aborted)(op)
+		}
+		return state(txn.Committed)(op)
+	}
+	p, _ := txn.ParsePart(op.Args)
+	b.attempts[p.Transaction] = true
+	answer := txn.PartAnswer{Outcome: txn.PartLogged}
+	for i := range p.Commands {
+		answer.Replies = append(answer.Replies, command.BulkReply(p.Commands[i].Key(0)))
+	}
+	reply := answer.Reply()
+	if b.intercept != nil {
+		b.intercept(p, &reply)
+	}
+	return reply
+}
+
+// want checks the members: + has its own replies, E an error, W a failed watch, and . no answer.
+func (b *burst) want(results string) {
+	b.t.Helper()
+	got := ""
+	for _, m := range b.members {
+		foreign := func(c router.Call) bool { return string(c.Reply.Bulk) != string(c.Operation.Key(0)) }
+		switch {
+		case m.Atomic.Err != nil:
+			got += "E"
+		case m.Atomic.Changed:
+			got += "W"
+		case slices.ContainsFunc(m.Calls, foreign):
+			got += "."
+		default:
+			got += "+"
+		}
+	}
+	if got != results {
+		b.t.Fatalf("got results %s, want %s", got, results)
+	}
+}
+
+// failFirst gives a reply to each part with the first key of the first member.
+func (b *burst) failFirst(with command.Reply) {
+	b.intercept = func(p *txn.Part, reply *command.Reply) {
+		if string(p.Commands[0].Key(0)) == string(b.key(3, 0)) {
+			*reply = with
+		}
+	}
+}
+
+func TestGroupCommitsOnce(t *testing.T) {
+	b := newBurst(t)
+	b.run()
+	b.want("++++++++")
+	if f := b.router.Transactions(); len(b.attempts) != 1 || f.Committed != 8 || f.Unfinished != 0 {
+		t.Errorf("got %d attempts, %+v", len(b.attempts), f)
+	}
+	if index, _ := b.members[7].Session.Seen(2); index != 8 {
+		t.Errorf("the last member's session has seen index %d of shard 2, want 8", index)
+	}
+}
+
+func TestGroupsFormOnlyUnderLoad(t *testing.T) {
+	h := newHarness(t)
+	for i, want := range []int{1, 1, 1, 1, 0, 0} {
+		h.startAtomic(&client{}, set(h.key(1, i)), set(h.key(2, i)))
+		if got := len(h.router.Effects().Submit); got != want {
+			t.Fatalf("transaction %d sends %d local parts, want %d", i, got, want)
+		}
+	}
+	h.tick(100 * time.Millisecond)
+	if got := len(h.router.Effects().Submit); got != 1 {
+		t.Errorf("got %d local parts behind stuck attempts, want that of one group", got)
+	}
+}
+
+func TestGroupMembersFailSeparately(t *testing.T) {
+	changed := txn.PartAnswer{Outcome: txn.PartChanged}
+	for want, reply := range map[string]command.Reply{
+		"E+++++++": command.ErrorReply(katakv.Errorf(katakv.CodeFull, "full")),
+		"W+++++++": changed.Reply(),
+		"E+E+E+E+": command.ErrorReply(katakv.Errorf(katakv.CodeUnknown, "the replies of shard 3 are lost")),
+	} {
+		b := newBurst(t)
+		b.tookOver = reply.Err != nil && reply.Err.Code == katakv.CodeUnknown
+		b.failFirst(reply)
+		b.run()
+		b.want(want)
+	}
+}
+
+func TestGroupDropsADisconnectedMember(t *testing.T) {
+	b := newBurst(t)
+	b.members[3].Client, b.members[3].Received = &client{gone: true}, 1
+	b.router.SetBootTime(time.Second)
+	b.run()
+	b.want("+++E++++")
+}
+
+func TestLeaderlessShardDelaysNoOtherTransaction(t *testing.T) {
+	loseLeader := func(b *burst) { b.router.Leadership([]replica.Leadership{{Shard: 3, Term: 6}}) }
+	for name, fail := range map[string]func(*burst){
+		"before the group forms": loseLeader,
+		"node suspected during the attempt": func(b *burst) {
+			b.run()
+			b.router.Suspect(3)
+		},
+		"election during the attempt": func(b *burst) {
+			b.run()
+			loseLeader(b)
+			b.tick(0)
+		},
+		"part not sent": func(b *burst) {
+			fx := b.router.Effects()
+			at := slices.IndexFunc(fx.Frames, func(f router.Frame) bool { return f.To == 3 })
+			unsent := fx.Frames[at]
+			fx.Frames = slices.Delete(fx.Frames, at, at+1)
+			b.reply(&fx, b.execute)
+			b.router.Unsent(unsent)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBurst(t)
+			b.silent = 3
+			fail(b)
+			b.run()
+			b.want(".+.+.+.+")
+		})
+	}
+}
+
+// The anchor of the first member must not lock the keys of members that survive the loss of its nodes.
+func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
+	b := newBurst(t)
+	b.m.Shard(3).Replicas[0].Node, b.silent = 4, 3
+	b.run()
+	b.want(".+.+.+.+")
+}
