@@ -62,7 +62,8 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.histories = &evictionHistories{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
-		Host: executorHost{h, make(chan struct{}, maxComputingLanes)}, Lock: &sync.Mutex{},
+		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
+		Lock: &sync.Mutex{},
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(),
 	})
 }

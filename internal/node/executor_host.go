@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -16,6 +17,10 @@ import (
 // maxComputingLanes limits how many lanes run commands at a time, because a script may take 128 MiB.
 const maxComputingLanes = 8
 
+// driverLife is for how long a goroutine takes further lanes. Growing a new stack for each would add a tenth to the CPU
+// time of a short script.
+const driverLife = time.Second
+
 var errStopped = katakv.Errorf(katakv.CodeClusterDown,
 	"this node is stopping, and nothing was changed: connect to another one")
 
@@ -23,6 +28,8 @@ var errStopped = katakv.Errorf(katakv.CodeClusterDown,
 type executorHost struct {
 	host
 	computing chan struct{} // has a token for each lane that runs commands
+	// idleDrivers passes a lane to a goroutine that has finished another one.
+	idleDrivers chan *executor.Lane
 }
 
 // ClusterTime returns the time on which the nodes agree.
@@ -48,18 +55,39 @@ func (h executorHost) Compute(run func(engine.Reader)) {
 
 // Drive runs a lane on a goroutine of its own.
 func (h executorHost) Drive(l *executor.Lane) {
-	drive := func() {
-		for batch := l.Next(); batch != nil; batch = l.Next() {
-			select {
-			case <-h.group.Stopped():
-				batch.Refuse(errStopped)
-			default:
-				h.execute(context.Background(), *batch)
-			}
+	select {
+	case h.idleDrivers <- l:
+	default:
+		if !h.group.Start(func() { h.driveLanes(l) }) {
+			h.drive(l)
 		}
 	}
-	if !h.group.Start(drive) {
-		drive()
+}
+
+// driveLanes drives a lane, and further ones until driverLife is over.
+func (h executorHost) driveLanes(l *executor.Lane) {
+	life := clock.NewTimer(driverLife)
+	defer life.Stop()
+	for {
+		h.drive(l)
+		select {
+		case l = <-h.idleDrivers:
+		case <-life.C:
+			return
+		case <-h.group.Stopped():
+			return
+		}
+	}
+}
+
+func (h executorHost) drive(l *executor.Lane) {
+	for batch := l.Next(); batch != nil; batch = l.Next() {
+		select {
+		case <-h.group.Stopped():
+			batch.Refuse(errStopped)
+		default:
+			h.execute(context.Background(), *batch)
+		}
 	}
 }
 

@@ -17,13 +17,14 @@ type share struct {
 	slot     katakv.Slot // the home of the shard
 	watched  []txn.WatchedIn
 	commands []command.Operation
-	pieces   []piece // parallel to commands
+	pieces   []piece
 }
 
 // piece says to which command of the transaction one of a share belongs, and which of its keys it has.
 type piece struct {
 	command int
 	keys    []int // nil: all of them
+	at      int   // position in the commands of the share
 }
 
 // shares collects the shares of a transaction.
@@ -47,6 +48,7 @@ func (s *shares) of(at katakv.Slot) *share {
 }
 
 func (sh *share) add(p piece, op command.Operation) {
+	p.at = len(sh.commands)
 	sh.commands, sh.pieces = append(sh.commands, op), append(sh.pieces, p)
 }
 
@@ -70,6 +72,8 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
 		case t.Once != nil: // each slot remembers the replies for its own keys
 			s.addPieces(i, op, op.KeysBySlot())
+		case len(t.Members) > 0 && op.Spec.Name == "mset":
+			s.addPairs(i, op)
 		default:
 			s.addPieces(i, op, command.GroupKeys(op, homeOf))
 		}
@@ -89,8 +93,35 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 // addPieces divides a command that has keys in several slots.
 func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
 	for _, g := range groups {
-		s.of(g.Of).add(piece{i, g.Keys}, op.Part(g.Keys))
+		s.of(g.Of).add(piece{command: i, keys: g.Keys}, op.Part(g.Keys))
 	}
+}
+
+// addPairs divides an MSET of a group. Consecutive ones become one command for each shard, which would otherwise parse
+// and answer a command for nearly every key.
+func (s *shares) addPairs(i int, op *command.Operation) {
+	noKeys := []int{} // the reply does not depend on them
+	for k := range op.NumKeys() {
+		sh := s.of(op.KeySlot(k))
+		switch {
+		case !sh.endsWithPairsLike(op):
+			sh.add(piece{command: i, keys: noKeys}, op.Part(nil))
+		case sh.pieces[len(sh.pieces)-1].command != i:
+			sh.pieces = append(sh.pieces, piece{command: i, keys: noKeys, at: len(sh.commands) - 1})
+		}
+		last := &sh.commands[len(sh.commands)-1]
+		last.Args = append(last.Args, op.Args[1+2*k:3+2*k]...)
+	}
+}
+
+// endsWithPairsLike reports whether the last command can take the pairs of an MSET. The arguments of an undivided
+// command belong to its client.
+func (sh *share) endsWithPairsLike(op *command.Operation) bool {
+	if len(sh.pieces) == 0 || sh.pieces[len(sh.pieces)-1].keys == nil {
+		return false
+	}
+	last := &sh.commands[len(sh.commands)-1]
+	return last.Spec == op.Spec && last.DB == op.DB && last.AllowOOM == op.AllowOOM
 }
 
 // addFlush gives each shard with some of the slots its range of a flush.
@@ -113,9 +144,9 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 		}
 	}
 	for i := range t.shares {
-		for j, p := range t.shares[i].pieces {
+		for _, p := range t.shares[i].pieces {
 			if p.keys == nil {
-				joined[p.command] = replies[i][j]
+				joined[p.command] = replies[i][p.at]
 				continue
 			}
 			m := merges[p.command]
@@ -123,7 +154,7 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 				m = command.NewJoinedReply(&t.Commands[p.command], 0)
 				merges[p.command] = m
 			}
-			m.Add(p.keys, &replies[i][j])
+			m.Add(p.keys, &replies[i][p.at])
 		}
 	}
 	for i, m := range merges {

@@ -1,6 +1,7 @@
 package router_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -105,6 +106,32 @@ func TestGroupCommitsOnce(t *testing.T) {
 	}
 }
 
+func TestGroupCombinesMSets(t *testing.T) {
+	h := newHarness(t)
+	mset := func(n int) command.Operation {
+		return command.New("mset", h.key(1, n), fmt.Append(nil, n), h.key(2, n), []byte("v"))
+	}
+	members := []*router.Batch{
+		h.startAtomic(&client{}, mset(0)), h.startAtomic(&client{}, mset(1), command.New("get", h.key(1, 2)), mset(2)),
+	}
+	fx := h.router.Effects()
+	p, _ := txn.ParsePart(fx.Submit[0].Operations[0].Args)
+	got := ""
+	for i := range p.Commands {
+		got += fmt.Sprintf("%s", p.Commands[i].Args)
+	}
+	want := fmt.Sprintf("[mset %s 0 %s 1][get %s][mset %[3]s 2]", h.key(1, 0), h.key(1, 1), h.key(1, 2))
+	if got != want {
+		t.Errorf("got commands %s, want %s", got, want)
+	}
+	h.reply(&fx, logged)
+	for i, call := range slices.Concat(members[0].Calls, members[1].Calls) {
+		if call.Reply.Kind != command.ReplyOK {
+			t.Errorf("call %d: got %+v", i, call.Reply)
+		}
+	}
+}
+
 func TestGroupsFormOnlyUnderLoad(t *testing.T) {
 	h := newHarness(t)
 	for i, want := range []int{1, 1, 1, 1, 0, 0} {
@@ -113,6 +140,7 @@ func TestGroupsFormOnlyUnderLoad(t *testing.T) {
 			t.Fatalf("transaction %d sends %d local parts, want %d", i, got, want)
 		}
 	}
+	h.router.SetBootTime(100 * time.Millisecond)
 	h.tick(100 * time.Millisecond)
 	if got := len(h.router.Effects().Submit); got != 1 {
 		t.Errorf("got %d local parts behind stuck attempts, want that of one group", got)

@@ -30,6 +30,7 @@ func newBursts(c *Cluster) *ledger {
 	for i := range burstLists {
 		l.lists = append(l.lists, fmt.Sprint("burst:list:", i))
 	}
+	l.debts = []string{"burst:debt:0", "burst:debt:1", "burst:debt:2", "burst:debt:3"}
 	for i := range burstClients {
 		b := &bookkeeper{ledger: l, loadClient: newLoadClient(&l.load, firstBurstClient+i, 0), untraced: true}
 		b.usesRequestIDs = i%8 == 0 // of these clients, only scripts join groups
@@ -43,7 +44,7 @@ func (b *bookkeeper) burst() {
 	case n == 0:
 		b.spoilGroup()
 	case n < 10:
-		pick(b.rng, b.transfer, b.transfer, b.watch, b.sendPipeline, b.single)()
+		pick(b.rng, b.transfer, b.transfer, b.watch, b.sendPipeline, b.single, b.moveDebt, b.view)()
 	default:
 		b.execute(b.drawSteps(), nil)
 	}

@@ -201,6 +201,7 @@ func ParsePart(args [][]byte) (*Part, *katakv.Error) {
 		p.Watched = append(p.Watched, w)
 		rest = rest[3:]
 	}
+	p.Commands = slices.Grow(p.Commands, countPartCommands(rest))
 	for len(rest) > 0 {
 		var c command.Operation
 		var err *katakv.Error
@@ -228,6 +229,18 @@ func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
 		n -= allowOOMMark
 	}
 	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
+}
+
+// countPartCommands returns the number of commands in args, up to the first malformed one.
+func countPartCommands(args [][]byte) (commands int) {
+	for ; len(args) > 0; commands++ {
+		n, rest, ok := syntax.TakeNumber(args[1:])
+		if !ok || n > len(rest) {
+			break
+		}
+		args = rest[n:]
+	}
+	return commands
 }
 
 // takePartCommand parses one command.
