@@ -16,7 +16,7 @@ type attempt struct {
 	transaction *Transaction
 	// locking has the same transaction, or the members of a group, for as long as the attempt may have locked keys.
 	locking []*Transaction
-	// size is how many those were.
+	// size is the number of transactions that share the attempt.
 	size uint64
 	// parts are those of all shards, the anchor first.
 	parts []part
