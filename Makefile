@@ -17,6 +17,8 @@ COMMANDS := $(wildcard cmd/*/)
 
 # IMAGE builds container images: docker, podman or buildah.
 IMAGE    ?= docker
+# PLATFORM is what the image runs on: linux/amd64, linux/arm64, or both with a comma between them.
+PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 
 .PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
 
@@ -33,10 +35,14 @@ release: build
 package: build
 	rm -rf bin/release && deploy/release bin/katakv bin/release linux_$$($(GO) env GOARCH)
 
-## image: the container image katakv, by IMAGE
-image: build
-	rm -rf bin/image && deploy/stage-image bin/katakv bin/image
-	$(IMAGE) build --tag katakv --file deploy/container/Dockerfile bin/image
+## image: the container image katakv, by IMAGE, for PLATFORM
+image:
+	rm -rf bin/image
+	set -e; for arch in $$(echo $(subst linux/,,$(PLATFORM)) | tr , ' '); do \
+		CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -trimpath -o bin/linux-$$arch/ ./cmd/katakv; \
+		deploy/stage-image bin/linux-$$arch/katakv bin/image $$arch; \
+	done
+	$(IMAGE) build --platform $(PLATFORM) --tag katakv --file deploy/container/Dockerfile bin/image
 
 ## kubernetes: test the Helm chart on a kube-apiserver and as processes; needs root and micromamba
 kubernetes:

@@ -2,11 +2,15 @@
 
 data: /var/lib/katakv
 
+# Run in place of one Redis server, on port 6379. Remote clients need a password; the user katakv must be able to read its file.
+#single: true
+#password-file: /etc/katakv/password
+
 # Listen addresses. In a cluster of several machines, replace 127.0.0.1 with this machine's address.
-peer-listen: 127.0.0.1:7100
-cluster-listen: 127.0.0.1:7200
-plain-listen: 127.0.0.1:7300
-http-listen: 127.0.0.1:7400
+#peer-listen: 127.0.0.1:7100
+#cluster-listen: 127.0.0.1:7200
+#plain-listen: 127.0.0.1:7300
+#http-listen: 127.0.0.1:7400
 
 # For Redis Sentinel clients, which ask for the master "mymaster".
 #sentinel-listen: 127.0.0.1:7500

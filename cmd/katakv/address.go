@@ -86,6 +86,10 @@ func defaultAddress(
 	if address := os.Getenv(config.EnvName(addrVariable)); address != "" {
 		return address
 	}
+	// The HTTP port of a single node leads to its plain port. Port 6379 is not tried, because it may belong to a Redis.
+	if isOpen(ctx, serve.HTTP) {
+		return serve.HTTP
+	}
 	for _, node := range up {
 		if isOpen(ctx, port.In(node)) {
 			return port.In(node)

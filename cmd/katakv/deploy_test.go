@@ -82,7 +82,7 @@ func TestContainerVariables(t *testing.T) {
 			t.Errorf("%s sets nothing", file)
 		}
 		for _, name := range names {
-			if config.Strays([]string{name + "=x"}, passwordFileVariable) != nil {
+			if config.Strays([]string{name + "=x"}, passwordFileVariable, config.ImageVariable) != nil {
 				t.Errorf("%s: %s is no setting", file, name)
 			}
 		}

@@ -18,7 +18,7 @@ const (
 
 	// For signing in: see accessFlags.
 	userVariable         = "user"
-	passwordVariable     = "password"
+	passwordVariable     = config.PasswordVariable
 	passwordFileVariable = "password-file"
 
 	// For signing in to a Redis, to import from it or to export to it.
@@ -28,7 +28,7 @@ const (
 
 // strays returns the environment variables that look like settings of KataKV but that nothing reads.
 func strays() []config.Stray {
-	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable,
+	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
 		sentinelPasswordVariable)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 )
@@ -23,6 +24,9 @@ const (
 
 func main() {
 	ctx := onSignal(func() { os.Exit(exitAborted) })
+	if filepath.Base(os.Args[0]) == redisCLIName {
+		os.Exit(runRedisCLI(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	}
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -68,6 +69,10 @@ func showArguments(cmd *cobra.Command) {
 func redisHint(cmd *cobra.Command, args []string) string {
 	if cmd.HasParent() || len(args) == 0 {
 		return ""
+	}
+	if slices.Contains([]string{"redis-server", "valkey-server", "--requirepass", "--appendonly", "--save"}, args[0]) {
+		return "These are arguments for Redis: run 'katakv serve --single', or remove the container's command. " +
+			"Set the password in $KATAKV_PASSWORD. Writes are always durable.\n"
 	}
 	spec, known := command.Lookup([]byte(args[0]))
 	if !known {

@@ -20,20 +20,25 @@ func newServeCommand() *cobra.Command {
 	var stopOnEOF bool
 	var watchdogFD uint
 	cmd := &cobra.Command{
-		Use:   "serve --data DIR",
+		Use:   "serve {--single | --data DIR}",
 		Short: "Run one node",
-		Long: `Run one node of a cluster. A node with an empty data directory becomes a member in one of three ways:
+		Long: `Run one node of a cluster. A node with an empty data directory becomes a member in one of four ways:
 
+  --single   it forms a cluster of one node, unless --peers or --join is given
   --peers    it forms a cluster with the listed nodes, or joins theirs if they have one
   --join     it joins an existing cluster
-  neither    it waits for 'katakv cluster create'
+  otherwise  it waits for 'katakv cluster create'
+
+With --single, Redis clients use port 6379, and the data is in ./katakv-single by default. Remote clients are refused
+unless a password is set, with $KATAKV_PASSWORD or --password-file.
 
 Each setting is a flag, an environment variable (--peer-listen is KATAKV_PEER_LISTEN) or a key in the YAML file named
 by --config ("peer-listen: 127.0.0.1:7100"), in that order of precedence.
 
 On SIGTERM or Ctrl-C the node fails /readyz, keeps serving for --shutdown-delay, closes connections between commands,
 hands leadership to other nodes, and stops. A second signal stops it at once.`,
-		Example: `  katakv serve --data /var/lib/katakv
+		Example: `  katakv serve --single
+  katakv serve --data /var/lib/katakv
   katakv serve --data /var/lib/katakv --join 10.0.0.1:7100,10.0.0.2:7100
   katakv serve --data n2 --peer-listen 127.0.0.1:7101 --cluster-listen 127.0.0.1:7201 \
     --plain-listen 127.0.0.1:7301 --http-listen 127.0.0.1:7401`,
@@ -43,6 +48,9 @@ hands leadership to other nodes, and stops. A second signal stops it at once.`,
 				file = os.Getenv(config.EnvName(configVariable))
 			}
 			cfg, err := values.Load(file, os.LookupEnv)
+			if err == nil {
+				err = cfg.ReadPasswordFile()
+			}
 			if err != nil {
 				return &settingsError{err}
 			}

@@ -15,18 +15,21 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// formation describes the cluster that the node forms with its peers. It returns nil without --peers.
+// formation describes the cluster that the node forms, alone or with its peers. It returns nil if it forms none.
 func formation(cfg *config.Config) (*bootstrap.Options, error) {
-	if cfg.Formation.Peers == "" {
+	if cfg.Formation.Peers == "" && !cfg.FormsAlone() {
 		return nil, nil
 	}
 	options, err := parseInitialSettings(cfg.Formation.Settings)
 	if err == nil {
 		options.Peers, options.Cluster = cfg.JoinPeers(), bootstrap.NewClusterID(rand.Reader)
-		_, err = bootstrap.Plan(make([]placement.Node, len(options.Peers)), options)
+		_, err = bootstrap.Plan(make([]placement.Node, max(1, len(options.Peers))), options)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("initial-settings: %s", err.Error()) // not wrapped: it is no usage error here
+	}
+	if cfg.Formation.PasswordFile == "" {
+		return &options, setInitialPassword(&options, cfg.Password)
 	}
 	return &options, requirePassword(&options, "initial-password-file", cfg.Formation.PasswordFile)
 }
@@ -54,8 +57,15 @@ func parseInitialSettings(text string) (bootstrap.Options, error) {
 // requirePassword gives a new cluster's default user the password in the file that a flag names, if there is one.
 func requirePassword(options *bootstrap.Options, flag, file string) error {
 	password, err := secure.ReadNewPassword(flag, file)
-	if password == "" || err != nil {
+	if err != nil {
 		return err
+	}
+	return setInitialPassword(options, password)
+}
+
+func setInitialPassword(options *bootstrap.Options, password string) error {
+	if password == "" {
+		return nil
 	}
 	user, err := users.New(katakv.DefaultUser).With(users.FullAccessRules(password))
 	if err != nil {

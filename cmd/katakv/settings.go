@@ -19,7 +19,7 @@ type settingsFlags struct {
 func (f *settingsFlags) add(flags *pflag.FlagSet) {
 	s := &f.settings
 	flags.IntVar(&s.Shards, "shards", 0, "number of data shards (default 12 or four per node, whichever is more; "+
-		"split as nodes join)")
+		"on one node, one per write thread; split as nodes join)")
 	flags.IntVar(&s.Replicas, "replicas", 0, "replication factor (default 3, or the number of nodes if fewer)")
 	flags.StringVar(&f.maxValue, "max-value-bytes", "",
 		"maximum value size, up to 64MiB (default 8MiB)")

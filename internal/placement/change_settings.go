@@ -69,5 +69,11 @@ func (r *SetReplicas) apply(m *Map) (*Map, error) {
 	if err == nil && r.Replicas > m.Settings.Replicas {
 		err = next.checkEnoughNodes()
 	}
+	if errors.Is(err, ErrNoChange) && m.Growth.Replicas != 0 { // choosing the current factor also overrides the default
+		next, err = new(*m), nil
+	}
+	if err == nil {
+		next.Growth.Replicas = 0
+	}
 	return next, err
 }

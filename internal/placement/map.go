@@ -28,6 +28,8 @@ type Map struct {
 	Settings Settings `json:"settings"`
 	// Affinity names the Sentinel master and the preferred node.
 	Affinity Affinity `json:"affinity,omitzero"`
+	// Growth is set if the cluster was created with one node.
+	Growth Growth `json:"growth,omitzero"`
 	// Users are sorted by name. Unless one is called [katakv.DefaultUser], everybody may do everything without signing
 	// in.
 	Users []User `json:"users,omitempty"`

@@ -12,8 +12,15 @@ const coarseLimit = 1.1
 // PlanShares returns the splits that are needed because shards are too coarse for each active node to lead a fair share
 // of the slots, for example after nodes have joined. They halve the largest shards, whatever these hold. This way
 // shards stay similar in size, and leaders can be balanced by their number. Call it again once the splits have
-// finished: it returns nothing in the end, since the largest shards get smaller.
+// finished: it returns nothing in the end, since the largest shards get smaller. A cluster with [Growth.Shards] first
+// gets the shards of a new cluster, which halving would overshoot.
 func PlanShares(m *Map, limits SplitLimits) []SplitShard {
+	if m.keepsFewShards() {
+		return nil
+	}
+	if splits, pending := planGrowth(m); pending {
+		return splits
+	}
 	limits.setDefaults(&m.Settings)
 	largest, nodes := 0, m.ActiveNodes()
 	for i := range m.Shards {

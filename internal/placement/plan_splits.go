@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -74,6 +75,9 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 		total += usage[s.ID].operations()
 	}
 	busy := max(limits.Operations, unbalancedShare*total/float64(max(1, m.ActiveNodes())))
+	if m.keepsFewShards() {
+		busy = math.Inf(1)
+	}
 	type urgent struct {
 		SplitShard
 		excess float64

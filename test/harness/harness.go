@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // Patience bounds every wait: far longer than anything takes on a busy machine.
@@ -41,6 +42,9 @@ func Main(m *testing.M) int {
 func Start(t *testing.T, options localcluster.Options) *localcluster.Cluster {
 	t.Helper()
 	options.Binary = Executable
+	if options.Nodes == 1 { // by default one node may get one shard, which would not cover cross-shard commands
+		options.Shards = cmp.Or(options.Shards, placement.DefaultShards(1))
+	}
 	if options.Dir == "" {
 		options.Dir = t.TempDir()
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -27,14 +28,6 @@ const imageUser = 65532
 func TestImageReachesS3OverHTTPS(t *testing.T) {
 	t.Parallel()
 	require.Root(t)
-	program, err := elf.Open(harness.Executable)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer program.Close()
-	if program.Section(".interp") != nil {
-		require.Available(t, errors.New("the image needs a static binary: set CGO_ENABLED=0"))
-	}
 	var requests atomic.Int64
 	store := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
@@ -60,6 +53,14 @@ func TestImageReachesS3OverHTTPS(t *testing.T) {
 // assembleImage does what `make image` does for the files of the image, and returns their root directory.
 func assembleImage(t *testing.T, bundle string) string {
 	t.Helper()
+	program, err := elf.Open(harness.Executable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer program.Close()
+	if program.Section(".interp") != nil {
+		require.Available(t, errors.New("the image needs a static binary: set CGO_ENABLED=0"))
+	}
 	staged, root := t.TempDir(), t.TempDir()
 	run := func(name string, args ...string) {
 		cmd := exec.CommandContext(t.Context(), name, args...)
@@ -68,13 +69,13 @@ func assembleImage(t *testing.T, bundle string) string {
 			t.Fatalf("%v: %v: %s", cmd.Args, err, out)
 		}
 	}
-	run("../../deploy/stage-image", harness.Executable, staged)
+	run("../../deploy/stage-image", harness.Executable, staged, runtime.GOARCH)
 	dockerfile, err := os.ReadFile("../../deploy/container/Dockerfile")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(dockerfile)) {
-		words := strings.Fields(line)
+		words := strings.Fields(strings.ReplaceAll(line, "${TARGETARCH}", runtime.GOARCH))
 		if len(words) < 3 || words[0] != "COPY" {
 			continue
 		}
@@ -86,4 +87,23 @@ func assembleImage(t *testing.T, bundle string) string {
 		}
 	}
 	return root
+}
+
+// TestMakeImageBuildsForLinux runs `make image` with the Go defaults of a Mac. An empty program takes the place of
+// katakv, which needs minutes to cross-compile, and echo that of the container engine.
+func TestMakeImageBuildsForLinux(t *testing.T) {
+	t.Parallel()
+	require.Tool(t, "make")
+	dir := t.TempDir()
+	wantRun(t, "sh", "-ec", `cp -R ../../Makefile ../../deploy "$0"; cd "$0"; mkdir -p cmd/katakv
+		echo 'module empty' >go.mod; echo 'package main; func main() {}' >cmd/katakv/main.go
+		GOOS=darwin GOARCH=arm64 make -s image IMAGE=echo >engine
+		GOOS=darwin GOARCH=arm64 make -s image IMAGE=echo PLATFORM=linux/amd64,linux/arm64 >>engine`, dir)
+	harness.WantTold(t, "make image", readText(t, filepath.Join(dir, "engine")), "--platform linux/arm64 ", "--platform linux/amd64,linux/arm64 ")
+	for arch, want := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
+		program, err := elf.NewFile(strings.NewReader(readText(t, filepath.Join(dir, "bin/image/linux-"+arch, "katakv"))))
+		if err != nil || program.Machine != want {
+			t.Errorf("%s: got %v, %v, want an ELF file for %v", arch, program, err, want)
+		}
+	}
 }

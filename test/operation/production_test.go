@@ -52,6 +52,7 @@ func TestFromNothingToProduction(t *testing.T) {
 		t.Skip("takes long: left out by -short")
 	}
 	s := install(t)
+	t.Run("single node", func(t *testing.T) { checkInstalled(t, filepath.Join(s.files, "usr/bin/katakv")) })
 	s.create(t)
 	s.addUsers(t)
 	up := s.watch(t)

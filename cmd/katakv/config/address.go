@@ -38,6 +38,9 @@ func (c *Config) validateAddresses() []error {
 				other, endpoint.name, endpoint.listen))
 		}
 		taken[endpoint.listen] = endpoint.name
+		if c.Single && endpoint.name != "peer" && endpoint.advertise == "" {
+			continue // a port on all interfaces is advertised with the host of the peer address
+		}
 		if err := checkAdvertised(host, endpoint.listen, endpoint.advertise); err != nil {
 			errs = append(errs, invalid("advertise-"+endpoint.name, "%w", err))
 		}
@@ -55,6 +58,9 @@ func (c *Config) validateAddresses() []error {
 func (c *Config) checkExposure(name, host, address string) error {
 	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == secure.Require {
 		return nil
+	}
+	if c.Single && c.Protected() && name != "peer" && name != "sentinel" {
+		return nil // as in Redis, a password is enough
 	}
 	why, remedy := "this node has no TLS", "give it a certificate (--tls-cert, --tls-key, --tls-ca)"
 	if c.Secured() {

@@ -47,6 +47,11 @@ type Addresses struct{ Peer, Cluster, Plain, HTTP string }
 type Config struct {
 	// Data is the data directory.
 	Data string
+	// Single makes the node a replacement for one Redis server: see applyMode and FormsAlone.
+	Single bool
+	// PasswordFile has the default user's password on a single node. Password is no setting: it is read from that file
+	// or from PasswordVariable, and is empty unless Single is set.
+	PasswordFile, Password string
 	// Listen are the addresses at which the node accepts connections. Port 0 lets the kernel choose.
 	Listen Addresses
 	// Advertise are the addresses at which others reach the node; an empty one means the same as in Listen.
@@ -122,7 +127,7 @@ func (c *Config) findings() []error {
 	var errs []error
 	finding := func(name, format string, args ...any) { errs = append(errs, invalid(name, format, args...)) }
 	if c.Data == "" {
-		errs = append(errs, errors.New("no data directory given: pass --data DIR"))
+		errs = append(errs, errors.New("no data directory given: pass --data DIR, or --single to run one node"))
 	}
 	if len(c.Zone) > placement.MaxZoneBytes {
 		finding("zone", "%d bytes exceed the limit of %d", len(c.Zone), placement.MaxZoneBytes)
@@ -163,7 +168,7 @@ func (c *Config) findings() []error {
 	if c.Join != "" && c.Formation.Peers != "" {
 		finding("join", "it cannot be combined with --peers, which also joins an existing cluster")
 	}
-	errs = append(errs, c.Formation.findings(cmp.Or(c.Advertise.Peer, c.Listen.Peer))...)
+	errs = append(errs, c.Formation.findings(cmp.Or(c.Advertise.Peer, c.Listen.Peer), c.FormsAlone())...)
 	errs = append(errs, c.Sentinel.findings()...)
 	return append(errs, c.validateAddresses()...)
 }
@@ -188,7 +193,7 @@ func (c *Config) Secured() bool { return c.TLS != secure.Files{} }
 // Protected reports whether clients of other machines are refused while the default user needs no password.
 // A node with an initial password always refuses them, so it is not open before the cluster has formed.
 func (c *Config) Protected() bool {
-	return c.Formation.PasswordFile != "" || !c.InsecureListen && !c.TLSAuthClients
+	return c.Formation.PasswordFile != "" || c.Password != "" || !c.InsecureListen && !c.TLSAuthClients
 }
 
 // JoinPeers returns the addresses in Join or in Formation.Peers.

@@ -18,13 +18,13 @@ type Formation struct {
 }
 
 // findings returns the errors of the settings. self is the node's advertised peer address.
-func (f *Formation) findings(self string) (errs []error) {
+func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 	if f.Peers == "" {
 		if f.PasswordFile != "" {
 			errs = append(errs, invalid("initial-password-file", "it requires --peers"))
 		}
-		if f.Settings != "" {
-			errs = append(errs, invalid("initial-settings", "it requires --peers"))
+		if f.Settings != "" && !formsAlone {
+			errs = append(errs, invalid("initial-settings", "it requires --peers, or --single without --join"))
 		}
 		return errs
 	}

@@ -13,10 +13,10 @@ import (
 // written out as flags it gives the same again.
 func FuzzLoad(f *testing.F) {
 	f.Add("data: /x\nzone: z # comment\ncores: 2\n", uint8(0), "/y", "/z")
-	f.Add("data: /x\ntick-interval: 20ms\nmemory: 1GiB\nlog-level: debug\n", uint8(2), "127.0.0.1:0", "[::1]:80")
-	f.Add("a: &a [x,x,x]\nb: &b [*a,*a,*a]\nc: [*b,*b,*b]\n", uint8(11), "512MiB", "")
-	f.Add("---\ndata: /x\n---\n", uint8(15), "warn+2", "")
-	f.Add("insecure-listen: yes\npeer-listen: :7100\ndata: !!binary eA==\n", uint8(12), "true", "1")
+	f.Add("data: /x\ntick-interval: 20ms\nmemory: 1GiB\nlog-level: debug\n", uint8(4), "127.0.0.1:0", "[::1]:80")
+	f.Add("a: &a [x,x,x]\nb: &b [*a,*a,*a]\nc: [*b,*b,*b]\n", uint8(13), "512MiB", "")
+	f.Add("---\ndata: /x\n---\n", uint8(17), "warn+2", "")
+	f.Add("insecure-listen: yes\npeer-listen: :7100\ndata: !!binary eA==\n", uint8(14), "true", "1")
 	path := filepath.Join(f.TempDir(), "katakv.yaml")
 	f.Fuzz(func(t *testing.T, file string, which uint8, flag, env string) {
 		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {

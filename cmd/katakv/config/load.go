@@ -44,16 +44,17 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 			return Config{}, err
 		}
 	}
-	sources := map[string]string{}
+	sources, origins := map[string]string{}, map[string]origin{}
 	for _, v := range vs.all {
+		name := v.setting.name
 		if v.flagged {
+			origins[name] = originFlag
 			continue
 		}
-		name := v.setting.name
 		text, ok := lookup(EnvName(name))
-		source := "$" + EnvName(name)
+		source, from := "$"+EnvName(name), originEnvironment
 		if !ok || text == "" {
-			source = "file " + file
+			source, from = "file "+file, originFile
 			if text, ok = fromFile[name]; !ok {
 				continue
 			}
@@ -61,9 +62,10 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 		if err := v.setting.set(&vs.config, text); err != nil {
 			return Config{}, &settingError{name, source, err}
 		}
-		sources[name] = source
+		sources[name], origins[name] = source, from
 	}
-	findings := vs.config.findings()
+	modeErr := vs.config.applyMode(origins, lookup)
+	findings := append(vs.config.findings(), modeErr)
 	for _, finding := range findings {
 		// Name the source, because a variable may have been set long ago, or for another program.
 		if e, ok := errors.AsType[*settingError](finding); ok {

@@ -22,6 +22,10 @@ const auto = "auto"
 var settings = []setting{
 	text("data", "DIR", "data directory; created if missing",
 		func(c *Config) *string { return &c.Data }),
+	boolean("single", "run in place of one Redis server: serve port 6379, and form a one-node cluster unless joining",
+		func(c *Config) *bool { return &c.Single }),
+	text("password-file", "FILE", "password of the default user on a single node; overrides KATAKV_PASSWORD",
+		func(c *Config) *string { return &c.PasswordFile }),
 	text("peer-listen", "HOST:PORT", "address for other nodes", func(c *Config) *string { return &c.Listen.Peer }),
 	text("cluster-listen", "HOST:PORT", "address for Redis Cluster clients",
 		func(c *Config) *string { return &c.Listen.Cluster }),
@@ -57,7 +61,7 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Formation.Peers }),
 	text("initial-password-file", "FILE", "password of the default user in a cluster formed from peers",
 		func(c *Config) *string { return &c.Formation.PasswordFile }),
-	list("initial-settings", "NAME=VALUE,...", "creation settings of a cluster formed from peers, such as shards=24",
+	list("initial-settings", "NAME=VALUE,...", "creation settings, with peers or single, such as shards=24",
 		func(c *Config) *string { return &c.Formation.Settings }),
 	{
 		"cores", "N",

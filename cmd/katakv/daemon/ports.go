@@ -52,18 +52,21 @@ func listen(cfg *Config) (*openPorts, error) {
 		opened = append(opened, l)
 		*port.listener, *port.advertised = l, port.advertise
 		if port.advertise == "" {
-			*port.advertised = advertisable(port.listen, l)
+			*port.advertised = advertisable(port.listen, l, d.advertised.Peer)
 		}
 	}
 	return d, nil
 }
 
 // advertisable returns the address to advertise for a listener: the host from the settings, and the actual port, which
-// the kernel chooses if the settings say 0.
-func advertisable(address string, l net.Listener) string {
+// the kernel chooses if the settings say 0. A listener on all interfaces gets the host of the peer address.
+func advertisable(address string, l net.Listener, peer string) string {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return l.Addr().String()
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host, _, _ = net.SplitHostPort(peer)
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String()) // always valid: the kernel's address
 	return net.JoinHostPort(host, port)

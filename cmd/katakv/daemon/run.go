@@ -29,7 +29,7 @@ import (
 type Config struct {
 	config.Config
 	Version string
-	// NewCluster is the cluster that the node forms with its peers; nil without --peers.
+	// NewCluster is the cluster that the node forms, alone or with its peers; nil if it forms none.
 	NewCluster *bootstrap.Options
 }
 
@@ -82,7 +82,12 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
 	})
 
-	startServing(ctx, n, clusterServer, plainServer, sentinelServer, httpServer)
+	if err = startNode(ctx, n, cfg, logger); err != nil || ctx.Err() != nil {
+		ports.closeClientPorts()
+		n.Stop()
+		return err
+	}
+	startAll(clusterServer, plainServer, sentinelServer, httpServer)
 	announce(out.Stdout, n, ports, cfg)
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
@@ -114,10 +119,19 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	return err
 }
 
-// startServing starts the node, and then its client ports once it has the current users and settings.
-func startServing(ctx context.Context, n *node.Node, ports ...interface{ Start() }) {
+// startNode starts the node, and waits until it has the current users and settings.
+func startNode(ctx context.Context, n *node.Node, cfg *Config, logger *slog.Logger) error {
 	n.Start()
 	n.Changes.CatchUp(ctx)
+	if cfg.Single {
+		if err := prepareSingle(ctx, n, cfg, logger); err != nil {
+			return giveUp(n, err)
+		}
+	}
+	return nil
+}
+
+func startAll(ports ...interface{ Start() }) {
 	for _, port := range ports {
 		port.Start()
 	}
@@ -161,6 +175,10 @@ func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node
 		return nil, nil, err
 	}
 	memory := cfg.Memory()
+	formation := cfg.NewCluster
+	if cfg.FormsAlone() {
+		formation = nil // see prepareSingle
+	}
 	n, err := node.Open(node.Config{
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: dial, Advertised: ports.advertised,
 		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
@@ -168,7 +186,7 @@ func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
-		Formation: cfg.NewCluster, Follow: follow, Logger: logger, Version: cfg.Version,
+		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version,
 	})
 	if err != nil {
 		ports.closeClientPorts()
@@ -182,6 +200,10 @@ func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *Config) {
 	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster, a.Plain, a.HTTP)
 	if ports.sentinel != nil {
 		where += ", sentinel " + ports.advertisedSentinel
+	}
+	if m := n.Topology().Map; cfg.Single && m != nil && len(m.Nodes) == 1 {
+		announceSingle(w, n, where, cfg)
+		return
 	}
 	if t := n.Topology(); t.Map != nil {
 		_, _ = fmt.Fprintf(w, "katakv: node %v of cluster %v listens: %s; waiting for leaders\n",

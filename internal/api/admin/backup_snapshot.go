@@ -34,6 +34,9 @@ func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, err
 	for i := range nodes {
 		addresses[nodes[i].ID] = nodes[i].Addresses.HTTP
 	}
+	if len(nodes) == 1 && r.Host != "" { // a single node advertises a loopback address
+		addresses[nodes[0].ID] = r.Host
+	}
 	snapshot := backup.Snapshot{ID: id, Shards: make([]backup.PinnedShard, len(pinned))}
 	for i, p := range pinned {
 		snapshot.Shards[i] = backup.PinnedShard{Shard: p.Shard, Index: p.Index, Address: addresses[p.Node]}

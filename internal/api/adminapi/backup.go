@@ -67,6 +67,9 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 		ID: view.Cluster, Epoch: view.Epoch, FeatureLevel: view.FeatureLevel, Settings: view.Settings,
 		Leaders: make(map[string][]katakv.ShardID),
 	}
+	if len(view.Nodes) == 1 { // a single node advertises a loopback address
+		view.Nodes[0].Addresses.HTTP = c.Address
+	}
 	addresses := make(map[katakv.NodeID]string)
 	for i := range view.Nodes {
 		n := &view.Nodes[i]

@@ -10,8 +10,8 @@ import (
 // ErrRemoteDenied is the error for clients on other machines that [Authenticator.DeniesRemote] refuses.
 var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
 	"protected mode: no password is set, so only local clients are accepted; "+
-		"run CONFIG SET requirepass PASSWORD on the node's machine, "+
-		"or start the nodes with --insecure-listen in a trusted network")
+		"run CONFIG SET requirepass PASSWORD on the node's machine, start a single node with KATAKV_PASSWORD set, "+
+		"or start the nodes with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network")
 
 // DeniesRemote reports whether user is refused to clients on other machines: if a user who may do everything needs no
 // password, anybody who reaches the port could control the cluster. The first refusal is logged.

@@ -186,7 +186,7 @@ const nodesVariable = "KATAKV_LOCAL_NODES"
 // notInherited are the variables with settings that several nodes cannot share, and with the TLS settings of commands
 // such as 'katakv get'. Nodes get theirs as arguments.
 var notInherited = []string{
-	"KATAKV_JOIN", "KATAKV_SENTINEL_LISTEN", "KATAKV_ADVERTISE_SENTINEL",
+	"KATAKV_SINGLE", "KATAKV_JOIN", "KATAKV_SENTINEL_LISTEN", "KATAKV_ADVERTISE_SENTINEL",
 	"KATAKV_ADVERTISE_PEER", "KATAKV_ADVERTISE_CLUSTER", "KATAKV_ADVERTISE_PLAIN", "KATAKV_ADVERTISE_HTTP",
 	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA",
 }

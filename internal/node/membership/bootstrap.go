@@ -101,13 +101,16 @@ func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
 	if err := j.checkNewMap(m); err != nil {
 		return err
 	}
+	m = m.WithShardPerThread(j.cfg.Cores)
 	return j.found(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 
 // found turns the empty data directory into that of a member; fill writes the first contents of the new state engine.
 // The identity is written last: until then the directory counts as empty, also after a crash.
 func (j *Joiner) found(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
-	id := datadir.Identity{Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true}
+	id := datadir.Identity{
+		Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true, Single: j.single.Load(),
+	}
 	if err := j.cfg.Dir.Prepare(id); err != nil {
 		return err
 	}
@@ -138,6 +141,21 @@ func (j *Joiner) activate() error {
 	}
 	j.cfg.Logger.Info("this node is part of a cluster now", "cluster", id.Cluster.String(), "node", id.Node)
 	return nil
+}
+
+// FormAlone creates a cluster of only this node, or finishes an interrupted attempt. It makes no connection, so the
+// node's certificate need not match its peer address.
+func (j *Joiner) FormAlone(options bootstrap.Options) error {
+	j.single.Store(true)
+	options.Peers = []string{j.cfg.Advertised.Peer}
+	askSelf := func(_ context.Context, _ []string, requests []wire.Message) (answers []wire.Message, errs []error) {
+		for _, request := range requests {
+			answers = append(answers, j.Admin(request))
+		}
+		return answers, make([]error, len(requests))
+	}
+	_, err := bootstrap.Create(j.ctx, askSelf, options)
+	return err
 }
 
 // formLogInterval is how often a node logs why it has no cluster yet.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -43,6 +44,7 @@ type Joiner struct {
 	ctx       context.Context
 	cfg       *Config
 	directory *Directory
+	single    atomic.Bool // FormAlone was called
 }
 
 // Run forms or joins the configured cluster. If the node started as a member, Run checks that it is in that cluster.

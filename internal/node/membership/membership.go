@@ -44,6 +44,7 @@ type Config struct {
 	Dial                    transport.DialFunc
 	Advertised              placement.Addresses
 	Sentinel, Zone, Version string
+	Cores                   int
 	Join                    []string
 	Formation               *bootstrap.Options
 }

@@ -100,7 +100,12 @@ func create(ctx context.Context, ask Ask, options Options, steps ...step) (*Resu
 			}
 		}
 	}
-	return result, nil
+	if result.Map.Growth.Shards { // the node has chosen its number of shards
+		if nodes, err = askAll(ctx, ask, options.Peers); err == nil {
+			result.Map, err = placement.Decode(nodes[0].status.Map)
+		}
+	}
+	return result, err
 }
 
 // candidate is a node with the status that it reported.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -69,8 +70,17 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 		shards = placement.DefaultShards(len(nodes))
 	}
 	m, err := placement.Bootstrap(options.Cluster, nodes, shards, settings)
-	if err != nil || options.User == nil {
-		return m, err
+	if err != nil {
+		return nil, err
+	}
+	if len(nodes) == 1 && m.FeatureLevel >= feature.Level12 {
+		m.Growth.Shards = options.Shards == 0
+		if options.Replicas == 0 {
+			m.Growth.Replicas = DefaultReplicas
+		}
+	}
+	if options.User == nil {
+		return m, nil
 	}
 	user := *options.User
 	user.Since, user.Changed = m.Epoch, m.Epoch

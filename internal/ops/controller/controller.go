@@ -135,6 +135,9 @@ func (c *Controller) propose() {
 	if raise := placement.PlanLevel(d.m); raise != nil {
 		d.add(placement.Change{RaiseFeatureLevel: raise})
 	}
+	if replicas := placement.PlanReplicas(d.m); replicas != nil {
+		d.add(placement.Change{SetReplicas: replicas})
+	}
 	if master := affinity.PlanMaster(d.m, c.liveness.Reports); master != nil {
 		d.add(placement.Change{SetMaster: master})
 	}

@@ -191,6 +191,18 @@ func Sized(path string) bool {
 	return errors.Is(err, fs.ErrNotExist) || d.identity.Sized
 }
 
+// Peek returns the identity and the cached map in a directory without locking it. Both are zero for an empty node.
+func Peek(path string) (Identity, *placement.Map, error) {
+	d := &Dir{path: path}
+	if err := d.readIdentity(); errors.Is(err, fs.ErrNotExist) || d.identity.Stage == preparing {
+		return Identity{}, nil, nil
+	} else if err != nil {
+		return Identity{}, nil, err
+	}
+	m, err := d.Map()
+	return d.identity, m, err
+}
+
 // readIdentity reads IDENTITY. The error wraps fs.ErrNotExist if there is none.
 func (d *Dir) readIdentity() error {
 	data, err := os.ReadFile(d.file(identityName))
@@ -251,6 +263,9 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		case name == lockName, name == fsckName, name == identityName, name == identityName+temporarySuffix:
 		case name == joinName, name == joinName+temporarySuffix:
 		case bootstrapStarted && slices.Contains(initialNames, name):
+		case name == "dump.rdb", name == "appendonlydir":
+			return fmt.Errorf("data directory %s contains %q, so it belongs to Redis: choose an empty one, then copy "+
+				"the keys with 'katakv import'", d.path, name)
 		case isDataFile(name):
 			return fmt.Errorf("data directory %s contains %q but no valid %s, so the node's identity is unknown: "+
 				"restore that file, or %s", d.path, name, identityName, katakv.RejoinAdvice)

@@ -59,6 +59,8 @@ type Identity struct {
 	// Sized means that the node's memory follows the machine's, unless it is set. Earlier releases did not write it.
 	Sized bool          `json:"sized,omitempty"`
 	Boot  katakv.BootID `json:"boot"`
+	// Single means that the node created its cluster with 'katakv serve --single'.
+	Single bool `json:"single,omitempty"`
 	// Logs is set when the node has created its logs. From then on none may be missing.
 	Logs bool `json:"logs,omitempty"`
 	// Promise is the longest time for which any process that used the directory has promised not to vote.

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/store/datadir"
+)
+
+// Environment variables that are not settings. [EnvName] returns their full names.
+const (
+	// ImageVariable is set by the container image. Its listen addresses depend on whether the node is single, so the
+	// image cannot set them itself.
+	ImageVariable = "in-image"
+	// PasswordVariable has no flag, because every user of a machine can read the arguments of a process.
+	PasswordVariable = "password"
+)
+
+const (
+	singleData        = "katakv-single" // katakv-data belongs to 'katakv up'
+	singlePlainListen = "0.0.0.0:6379"
+)
+
+// allInterfaces has the default ports on all interfaces.
+var allInterfaces = Addresses{"0.0.0.0:7100", "0.0.0.0:7200", "0.0.0.0:7300", "0.0.0.0:7400"}
+
+// clusterSettings are those with which the image does not default to a single node.
+var clusterSettings = []string{
+	"peers", "join", "peer-listen",
+	"advertise-peer", "advertise-cluster", "advertise-plain", "advertise-http", "advertise-sentinel",
+}
+
+// origin is where a setting got its value, in rising precedence.
+type origin int
+
+const (
+	originDefault origin = iota
+	originFile
+	originEnvironment
+	originFlag
+)
+
+// applyMode decides whether the node is single, and sets the defaults that depend on that.
+func (c *Config) applyMode(origins map[string]origin, lookup func(string) (string, bool)) error {
+	given := func(name string) bool { return origins[name] != originDefault }
+	value, set := lookup(EnvName(ImageVariable))
+	image := set && value == "true"
+	if image && !given("single") {
+		// A single node stays one when it gets cluster settings, because its clients still use port 6379.
+		id, _, err := datadir.Peek(c.Data)
+		c.Single = id.Single || (err != nil || id.Empty()) && !slices.ContainsFunc(clusterSettings, given)
+	}
+	if !c.Single {
+		if image {
+			c.setListen(allInterfaces, origins, originFile) // like variables, they override the file
+		}
+		if origins["password-file"] == originEnvironment { // it is meant for other commands
+			c.PasswordFile = ""
+		}
+		if c.PasswordFile != "" {
+			return invalid("password-file", "it requires --single: with --peers, use --initial-password-file")
+		}
+		return nil
+	}
+	c.Data = cmp.Or(c.Data, singleData)
+	listen := Default().Listen
+	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
+		listen.Peer = allInterfaces.Peer
+	}
+	if image || c.peerPortOpen() { // nodes also use each other's HTTP ports
+		listen.Cluster, listen.HTTP = allInterfaces.Cluster, allInterfaces.HTTP
+	}
+	listen.Plain = singlePlainListen
+	c.setListen(listen, origins, originDefault)
+	if password, set := lookup(EnvName(PasswordVariable)); set {
+		c.Password = password
+	}
+	return c.checkSingleData()
+}
+
+// ReadPasswordFile sets Password from PasswordFile, if there is one.
+func (c *Config) ReadPasswordFile() error {
+	password, err := secure.ReadNewPassword("password-file", c.PasswordFile)
+	c.Password = cmp.Or(password, c.Password)
+	return err
+}
+
+// setListen replaces the listen addresses whose origin has no higher precedence than limit.
+func (c *Config) setListen(to Addresses, origins map[string]origin, limit origin) {
+	set := func(name string, field *string, address string) {
+		if origins[name] <= limit {
+			*field = address
+		}
+	}
+	set("peer-listen", &c.Listen.Peer, to.Peer)
+	set("cluster-listen", &c.Listen.Cluster, to.Cluster)
+	set("plain-listen", &c.Listen.Plain, to.Plain)
+	set("http-listen", &c.Listen.HTTP, to.HTTP)
+}
+
+// checkSingleData protects a cluster that has grown from a single node, if that node loses its data or its settings.
+func (c *Config) checkSingleData() error {
+	id, m, err := datadir.Peek(c.Data)
+	switch {
+	case err != nil: // reported when the node opens the directory
+	case id.Empty() && c.FormsAlone() && c.peerPortOpen():
+		return fmt.Errorf("data directory %s is empty and the peer port is open, so this node may have lost its data: "+
+			"add --join with a member's peer address, or, for a new cluster, start once without --peer-listen and "+
+			"--advertise-peer", c.Data)
+	case m != nil && len(m.Nodes) > 1 && !c.peerPortOpen():
+		if self := m.Node(id.Node); self != nil && !isLoopbackAddress(self.Addresses.Peer) {
+			return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, which reach this node at %s: "+
+				"set --peer-listen or --advertise-peer", c.Data, len(m.Nodes), self.Addresses.Peer)
+		}
+	}
+	return nil
+}
+
+// FormsAlone reports whether an empty node creates a cluster of one node.
+func (c *Config) FormsAlone() bool { return c.Single && c.JoinPeers() == nil }
+
+// peerPortOpen reports whether nodes on other machines can connect.
+func (c *Config) peerPortOpen() bool {
+	return !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))
+}
+
+func isLoopbackAddress(address string) bool {
+	host, _, _ := splitAddress(address) // validateAddresses reports errors
+	return isLoopback(host)
+}
