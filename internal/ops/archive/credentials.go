@@ -18,6 +18,7 @@ const credentialsAge = time.Minute
 // nodeCredentials provides S3 credentials from the first source that is configured: environment variables, a shared
 // credentials file, or a role. Without any, no request is sent.
 type nodeCredentials struct {
+	region string // of the archive; empty: unknown
 	readAt time.Duration
 	read   bool
 	role   roleCache
@@ -27,7 +28,7 @@ type nodeCredentials struct {
 func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	rejected := !c.IsExpired() // the client asks early only after the store has rejected the credentials
 	value, err := localCredentials(cc)
-	if source := configuredRole(); source != nil && errors.Is(err, errNoCredentials) {
+	if source := configuredRole(c.region); source != nil && errors.Is(err, errNoCredentials) {
 		value, err = c.role.get(source, clock.Wall(), rejected)
 		c.readAt, c.read = clock.Monotonic(), err == nil
 		return value, err

@@ -28,10 +28,12 @@ type roleSource func(context.Context) (credentials.Value, error)
 
 // configuredRole returns the source that the environment configures, or nil. The instance metadata service has no
 // default address: on a shared host, its role may belong to somebody else.
-func configuredRole() roleSource {
+func configuredRole(archiveRegion string) roleSource {
 	switch {
 	case os.Getenv(tokenFileVariable) != "":
-		return assumeRoleWithWebIdentity
+		return func(ctx context.Context) (credentials.Value, error) {
+			return assumeRoleWithWebIdentity(ctx, stsEndpoint(os.Getenv, archiveRegion))
+		}
 	case os.Getenv(metadataVariable) != "" && !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true"):
 		return fetchInstanceRole
 	}

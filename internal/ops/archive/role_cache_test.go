@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +45,7 @@ func TestRoleRenewal(t *testing.T) {
 
 // TestRoleNeedsConfiguration only asks which source would be used. It sends no request.
 func TestRoleNeedsConfiguration(t *testing.T) {
-	if configuredRole() != nil {
+	if configuredRole("") != nil {
 		t.Error("an empty environment has a role")
 	}
 }
@@ -56,8 +57,16 @@ func TestRoleEndpoint(t *testing.T) {
 		"eu-west-1": "https://sts.eu-west-1.amazonaws.com", "cn-north-1": "https://sts.cn-north-1.amazonaws.com.cn",
 	} {
 		env := map[string]string{"AWS_REGION": region}
-		if got := stsEndpoint(func(name string) string { return env[name] }); got != want {
+		if got := stsEndpoint(func(name string) string { return env[name] }, ""); got != want {
 			t.Errorf("region %q: got %s, want %s", region, got, want)
+		}
+		for _, l := range []Location{{Region: region}, {Endpoint: strings.Replace(want, "https://sts", "s3", 1)}} {
+			if got := stsEndpoint(func(string) string { return "" }, namedRegion(l)); got != want {
+				t.Errorf("archive %+v: got %s, want %s", l, got, want)
+			}
+		}
+		if got := stsEndpoint(func(name string) string { return env[name] }, "us-west-2"); region != "" && got != want {
+			t.Errorf("region %q, archive elsewhere: got %s, want %s", region, got, want)
 		}
 	}
 }

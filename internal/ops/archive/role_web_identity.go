@@ -17,8 +17,8 @@ const tokenFileVariable = "AWS_WEB_IDENTITY_TOKEN_FILE"
 
 // assumeRoleWithWebIdentity exchanges an OIDC token for credentials at STS. It reads the token each time, because the
 // kubelet rotates it.
-func assumeRoleWithWebIdentity(ctx context.Context) (none credentials.Value, err error) {
-	role, endpoint := os.Getenv("AWS_ROLE_ARN"), stsEndpoint(os.Getenv)
+func assumeRoleWithWebIdentity(ctx context.Context, endpoint string) (none credentials.Value, err error) {
+	role := os.Getenv("AWS_ROLE_ARN")
 	if role == "" {
 		return none, fmt.Errorf("%s is set, but AWS_ROLE_ARN is not", tokenFileVariable)
 	}
@@ -56,12 +56,12 @@ func assumeRoleWithWebIdentity(ctx context.Context) (none credentials.Value, err
 	}, nil
 }
 
-// stsEndpoint returns the URL of the Security Token Service for an environment.
-func stsEndpoint(getenv func(string) string) string {
+// stsEndpoint returns the URL of the Security Token Service in the node's region, or else in the archive's.
+func stsEndpoint(getenv func(string) string, archiveRegion string) string {
 	if custom := getenv("AWS_ENDPOINT_URL_STS"); custom != "" {
 		return custom
 	}
-	switch region := cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION")); {
+	switch region := cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), archiveRegion); {
 	case !awsRegion.MatchString(region):
 		return "https://sts.amazonaws.com"
 	case strings.HasPrefix(region, "cn-"):

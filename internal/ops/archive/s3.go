@@ -48,7 +48,8 @@ func newS3(l Location) (*s3, error) {
 }
 
 func newS3Over(l Location, transport *completeTransport) (*s3, error) {
-	s := &s3{credentials: credentials.New(&nodeCredentials{}), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
+	provider := &nodeCredentials{region: namedRegion(l)}
+	s := &s3{credentials: credentials.New(provider), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
 	styles := map[string]minio.BucketLookupType{
 		"path": minio.BucketLookupPath, "host": minio.BucketLookupDNS, "": minio.BucketLookupAuto,
 	}
@@ -67,11 +68,15 @@ func newS3Over(l Location, transport *completeTransport) (*s3, error) {
 // awsRegion matches the names of AWS regions, and not other parts of host names, such as "accelerate".
 var awsRegion = regexp.MustCompile(`^[a-z]+(-[a-z]+)+-[0-9]+$`)
 
+// namedRegion returns the region in a location's parameters or host name, or "".
+func namedRegion(l Location) string {
+	return cmp.Or(l.Region, awsRegion.FindString(s3utils.GetRegionFromURL(url.URL{Host: l.Endpoint})))
+}
+
 // signingRegion returns the region of a location, or "" if AWS is to be asked for the bucket's region.
 func signingRegion(l Location) string {
 	endpoint := url.URL{Host: l.Endpoint}
-	named := awsRegion.FindString(s3utils.GetRegionFromURL(endpoint))
-	region := cmp.Or(l.Region, named, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	region := cmp.Or(namedRegion(l), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	if region == "" && endpoint.Hostname() != defaultEndpoint {
 		return customRegion
 	}
