@@ -16,6 +16,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: Start the node. After five minutes its replicas are rebuilt on others.
+      - alert: KatakvMemberMissing
+        # A pod that is Pending or deleted is no scrape target, so only its peers report it.
+        expr: |
+          max by (job, namespace, service) (katakv_problem{kind="node-down"}) == 1
+          unless on (job, namespace, service) ALERTS{alertname="KatakvNodeDown", alertstate="firing"}
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: A cluster member is down
+          action: Run katakv status. On Kubernetes, look for a pod that is Pending or missing.
+      - alert: KatakvPodPending
+        # Also for a pod that has never been a member. It needs kube-state-metrics.
+        expr: max by (namespace, pod) (kube_pod_status_phase{phase="Pending", pod=~".*katakv.*-[0-9]+"}) == 1
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: "Pod {{ $labels.pod }} is Pending"
+          action: Run kubectl describe pod. Check free hosts, the volume claim and the image.
+      - alert: KatakvClusterMissing
+        # The first part finds one of several clusters, for a day after it has disappeared.
+        expr: |
+          (group by (job, namespace, service) (last_over_time(up{job="katakv"}[1d]))
+            unless on (job, namespace, service) up{job="katakv"})
+          or on (job) absent(up{job="katakv"})
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: Prometheus finds no node of a cluster
+          action: Check the pods and the scrape configuration. Silence this alert if the cluster was uninstalled.
       - alert: KatakvKeysUnavailable
         expr: katakv_shards_down > 0
         for: 1m

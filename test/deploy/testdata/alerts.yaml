@@ -175,3 +175,28 @@ tests:
             exp_annotations:
               summary: "The cluster reports a problem: read-only"
               action: Run katakv status for the cause and the remedy.
+  - name: a pod crashes and becomes Pending, then all pods of its cluster disappear, then those of another cluster
+    interval: 1m
+    input_series:
+      - { series: 'up{job="katakv",namespace="shop",instance="a"}', values: "1x30 stale" }
+      - { series: 'up{job="katakv",namespace="shop",instance="b"}', values: "1x4 0x5 stale" }
+      - { series: 'up{job="katakv",namespace="blog",instance="c"}', values: "1x40 stale" }
+      - { series: 'katakv_problem{job="katakv",namespace="shop",instance="a",kind="node-down"}', values: "0x4 1x25 stale" }
+      - { series: 'kube_pod_status_phase{namespace="shop",pod="db-katakv-1",phase="Pending"}', values: "0x10 1x20" }
+      - { series: 'kube_pod_status_phase{namespace="shop",pod="other-1",phase="Pending"}', values: "1x30" }
+    promql_expr_test:
+      - { expr: &pages 'count by (alertname, namespace) (ALERTS{alertstate="firing", severity="page"})', eval_time: 4m }
+      - expr: *pages
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="KatakvNodeDown",namespace="shop"}', value: 1 }]
+      - expr: *pages
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="KatakvMemberMissing",namespace="shop"}', value: 1 }
+          - { labels: '{alertname="KatakvPodPending",namespace="shop"}', value: 1 }
+      - expr: *pages
+        eval_time: 39m
+        exp_samples: [{ labels: '{alertname="KatakvClusterMissing",namespace="shop"}', value: 1 }]
+      - expr: *pages
+        eval_time: 25h
+        exp_samples: [{ labels: '{alertname="KatakvClusterMissing"}', value: 1 }]
