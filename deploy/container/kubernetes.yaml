@@ -123,7 +123,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: katakv
-      terminationGracePeriodSeconds: 75
+      # Updates and scale-downs ignore the disruption budget, so a deleted pod keeps running while a quorum needs it.
+      terminationGracePeriodSeconds: 86475
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -159,6 +160,7 @@ spec:
             - { name: KATAKV_INITIAL_PASSWORD_FILE, value: "/secrets/auth/password" }
             - { name: KATAKV_INSECURE_LISTEN, value: "true" }
             - { name: KATAKV_SHUTDOWN_DELAY, value: "5s" }
+            - { name: KATAKV_SHUTDOWN_QUORUM_WAIT, value: "86400s" }
             - { name: KATAKV_PASSWORD_FILE, value: /secrets/auth/password } # for commands run by kubectl exec
           ports:
             - { name: peer, containerPort: 7100 }
@@ -168,12 +170,15 @@ spec:
           startupProbe: # a node replays its log before it answers
             httpGet: { path: /healthz, port: http, scheme: HTTP }
             periodSeconds: 2
+            timeoutSeconds: 2
             failureThreshold: 150
+            terminationGracePeriodSeconds: 75
           livenessProbe: # not /readyz, which depends on other nodes
             httpGet: { path: /healthz, port: http, scheme: HTTP }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 75 # a node that hangs helps no quorum
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTP }
             periodSeconds: 2

@@ -18,12 +18,13 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 )
 
-var slow = flag.Bool("kubernetes", false, "also run the slow tests of the chart, one of which needs kube-apiserver")
+var slow = flag.Bool("kubernetes", false, "also run the slow tests of the chart, some of which need kube-apiserver")
 
-// apiServer is a kube-apiserver with its etcd on loopback. It has no controllers and no nodes.
+// apiServer is a kube-apiserver with its etcd on loopback. It starts without controllers and nodes.
 type apiServer struct {
 	t          *testing.T
 	kubeconfig string
+	url, token string
 }
 
 func startAPIServer(t *testing.T) *apiServer {
@@ -51,7 +52,7 @@ kind: Config
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: test, namespace: %s}}]
 clusters: [{name: test, cluster: {server: "https://127.0.0.1:%s", certificate-authority: apiserver.crt}}]
-users: [{name: test, user: {token: %q}}]`, namespace, port, token))}
+users: [{name: test, user: {token: %q}}]`, namespace, port, token)), "https://127.0.0.1:" + port, token}
 	eventually(t, "the API server", func() error { return s.command("kubectl", "get", "--raw=/readyz").Run() })
 	return s
 }
@@ -71,6 +72,44 @@ func (s *apiServer) kubectl(input string, args ...string) string {
 	cmd := s.command("kubectl", append(args, "--warnings-as-errors")...)
 	cmd.Stdin = strings.NewReader(input)
 	return run(s.t, cmd)
+}
+
+// refuses returns nil if a command fails with a reason.
+func (s *apiServer) refuses(reason, tool string, args ...string) error {
+	out, err := s.command(tool, args...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), reason) {
+		return fmt.Errorf("%s %q: got %s, want a failure with %q", tool, args, out, reason)
+	}
+	return nil
+}
+
+func TestAPIServerScaleDownPolicy(t *testing.T) {
+	if !*slow {
+		t.Skip("run by make kubernetes")
+	}
+	const undrained, set, peers = "needs drained nodes", "statefulset/db-katakv", "configmap/db-katakv"
+	s := startAPIServer(t)
+	s.helm("install", "db", chart, "--create-namespace")
+	s.helm("upgrade", "db", chart, "--set=scaleDownPolicy=true")
+	eventually(t, "the policy", func() error { return s.refuses(undrained, "kubectl", "scale", set, "--replicas=2", "--dry-run=server") })
+	s.kubectl("", "scale", set, "--replicas=0", "--dry-run=server")
+
+	// No pod becomes ready here, so the scale-up times out.
+	must(t, s.refuses(undrained, "helm", "upgrade", "db", chart, "--set=scaleDownPolicy=true,replicas=5", "--atomic", "--timeout=1s"))
+	must(t, s.refuses(undrained, "helm", "rollback", "db", "1")) // to a revision without the policy
+	rendered := filepath.Join(t.TempDir(), "rendered.yaml")      // as Argo CD deploys
+	must(t, os.WriteFile(rendered, []byte(s.helm("template", "db", chart, "--set=auth.existingSecret=db-katakv")), 0o600))
+	must(t, s.refuses(undrained, "kubectl", "apply", "-f", rendered, "--dry-run=server"))
+	if got := s.kubectl("", "get", set, peers, "-o=jsonpath={.items[0].spec.replicas} {.items[1].data}"); !strings.HasPrefix(got, "5 ") || !strings.Contains(got, "db-katakv-4") {
+		t.Fatalf("replicas and peers have changed: %s", got)
+	}
+
+	s.kubectl("", "annotate", set, peers, "katakv/drained-to=4")
+	s.helm("upgrade", "db", chart, "--set=scaleDownPolicy=true,replicas=4")
+	must(t, s.refuses("undoing this scale-up", "helm", "upgrade", "db", chart, "--set=scaleDownPolicy=true,replicas=5"))
+	s.kubectl("", "annotate", set, peers, "katakv/drained-to-")
+	s.helm("upgrade", "db", chart, "--set=scaleDownPolicy=true,replicas=5")
+	s.helm("uninstall", "db")
 }
 
 func TestAPIServer(t *testing.T) {

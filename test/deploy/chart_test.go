@@ -117,6 +117,12 @@ func TestChartObjectsFitTogether(t *testing.T) {
 			t.Errorf("port %s is open to clients: %v", port.Name, open)
 		}
 	}
+	for _, name := range []string{"KATAKV_PEERS", "KATAKV_ADVERTISE_PEER"} {
+		env := render(t, "--set=replicas=1").nodes.Spec.Template.Spec.Containers[0].Env
+		if !slices.ContainsFunc(env, func(v core.EnvVar) bool { return v.Name == name }) {
+			t.Errorf("without %s, the image may start a standalone node", name)
+		}
+	}
 	if headless.Spec.ClusterIP != core.ClusterIPNone || !headless.Spec.PublishNotReadyAddresses {
 		t.Error("pods have no DNS names before they are ready")
 	}
@@ -141,7 +147,7 @@ func TestChartRefusals(t *testing.T) {
 		"nodeSettings.memory=4GiB":              "nodeSettings.memory exceeds",
 		"initialSettings.replicas=5":            "needs at least 5",
 		"clusterSettings.replicas=5":            "needs at least 5",
-		"nodeSettings.tls-auth-clients=true":    "client certificates",
+		"nodeSettings.tls-auth-clients=true":    "requires tls.enabled",
 		"podAnnotations.port=9090":              "string",
 		"replicas=0":                            "replicas",
 		"tls.enable=true":                       "enable",

@@ -62,9 +62,9 @@ func (k *kubelet) hosts() string {
 }
 
 // mount adds what is missing to the file system of a pod.
-func (k *kubelet) mount(name string, pod *core.PodSpec, c *core.Container) string {
+func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container) string {
 	dir := filepath.Join(k.dir, name)
-	files := map[string]string{"etc/hosts": k.hosts(), "etc/nsswitch.conf": "hosts: files\n"} // no DNS queries
+	files := map[string]string{"etc/hosts": k.hosts() + k.podIP(i) + " localhost\n", "etc/nsswitch.conf": "hosts: files\n"} // no DNS queries
 	for _, m := range c.VolumeMounts {
 		if m.Name == k.nodes.Spec.VolumeClaimTemplates[0].Name {
 			must(k.t, os.MkdirAll(filepath.Join(dir, m.MountPath, "lost+found"), 0o755))
@@ -124,7 +124,7 @@ func (k *kubelet) command(ctx context.Context, name string, i int, pod *core.Pod
 	cmd := exec.CommandContext(ctx, "/katakv", c.Args...)
 	cmd.Dir, cmd.Env = "/", k.environment(i, &c)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Chroot: k.mount(name, pod, &c), Pdeathsig: syscall.SIGKILL,
+		Chroot: k.mount(name, i, pod, &c), Pdeathsig: syscall.SIGKILL,
 		Credential: &syscall.Credential{Uid: uint32(*pod.SecurityContext.RunAsUser), Gid: uint32(*pod.SecurityContext.RunAsGroup)},
 	}
 	return cmd
@@ -198,8 +198,16 @@ func (k *kubelet) address(i int, port string) string {
 	return fmt.Sprintf("%s:%d", k.podIP(i), named.ContainerPort)
 }
 
-// probe runs a probe once. Like the kubelet, it sends no password and verifies no certificate.
+// probe runs a probe once. Like the kubelet, it sends no password and verifies no certificate over HTTP.
 func (k *kubelet) probe(i int, probe *core.Probe) error {
+	if probe.Exec != nil {
+		c := k.container()
+		c.Args = slices.Concat(probe.Exec.Command[1:], []string{"--addr=localhost:7400"}) // in place of 127.0.0.1
+		if out, err := k.command(k.t.Context(), k.podName(i), i, &k.nodes.Spec.Template.Spec, c).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	}
 	get := probe.HTTPGet
 	return fetch(string(get.Scheme)+"://"+k.address(i, get.Port.StrVal)+get.Path, &tls.Config{InsecureSkipVerify: true})
 }
@@ -222,7 +230,7 @@ func (k *kubelet) awaitReady(pods ...int) {
 	c := k.container()
 	for _, i := range pods {
 		for _, probe := range []*core.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
-			eventually(k.t, k.podName(i)+probe.HTTPGet.Path, func() error { return k.probe(i, probe) })
+			eventually(k.t, "the probes of "+k.podName(i), func() error { return k.probe(i, probe) })
 		}
 	}
 }

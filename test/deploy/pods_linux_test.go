@@ -120,6 +120,17 @@ func TestPodsLifeCycle(t *testing.T) {
 	k.rollOut()
 	check("restarted", 0)
 
+	// The controller deletes a pod although another one is down.
+	k.kill(0)
+	must(t, k.running[2].cmd.Process.Signal(syscall.SIGTERM))
+	k.awaitLog(2, "shutdown is postponed")
+	check("postponed", 1)
+	k.start(0)
+	k.awaitLog(2, "msg=stopped")
+	<-k.running[2].done
+	k.start(2)
+	k.awaitReady(0, 1, 2)
+
 	k.kill(1, 2)
 	k.loseVolume(0)
 	k.start(0)
@@ -255,4 +266,25 @@ func TestPodsWithOptions(t *testing.T) {
 		replies, _ := io.ReadAll(conn)
 		return contains(string(replies), ".db-katakv-nodes.shop.svc\r\n$4\r\n7300\r\n")
 	})
+}
+
+func TestPodsWithClientCertificates(t *testing.T) {
+	t.Parallel()
+	k := newKubelet(t, render(t, "--set=replicas=2,tls.enabled=true,nodeSettings.tls-auth-clients=true",
+		"--set=auth.password=secret,serviceMonitor.enabled=true,initialSettings.shards=1,clusterSettings.dead-after=10m"))
+	k.start(0)
+	eventually(t, "the startup probe", func() error { return k.probe(0, k.container().StartupProbe) })
+	k.wantNoCluster(0, "every peer must answer")
+	k.start(1)
+	k.runJob()
+	k.awaitReady(0, 1)
+
+	scrape, url := k.monitor.Spec.Endpoints[0].TLSConfig, "https://default:secret@"+k.address(0, "http")+"/metrics"
+	secret := func(s *core.SecretKeySelector) []byte { return k.secrets[s.Name].Data[s.Key] }
+	certificate, err := tls.X509KeyPair(secret(scrape.Cert.Secret), secret(scrape.KeySecret))
+	must(t, err)
+	must(t, fetch(url, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{certificate}}))
+	if fetch(url, &tls.Config{InsecureSkipVerify: true}) == nil {
+		t.Error("a client without a certificate was served")
+	}
 }

@@ -27,18 +27,24 @@ func eventually(t *testing.T, what string, check func() error) {
 
 // process is a server that ends with the test.
 type process struct {
-	cmd *exec.Cmd
-	log string // path
+	cmd  *exec.Cmd
+	log  string        // path
+	done chan struct{} // closed once the process has exited with err
+	err  error
 }
 
 func startProcess(t *testing.T, name string, cmd *exec.Cmd) *process {
 	t.Helper()
-	p := &process{cmd, filepath.Join(t.TempDir(), "log")}
+	p := &process{cmd: cmd, log: filepath.Join(t.TempDir(), "log"), done: make(chan struct{})}
 	log, err := os.Create(p.log)
 	must(t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
 	must(t, cmd.Start())
+	go func() {
+		p.err = cmd.Wait()
+		close(p.done)
+	}()
 	t.Cleanup(func() {
 		_ = p.stop(os.Kill)
 		if text := read(t, p.log); t.Failed() {
@@ -51,5 +57,15 @@ func startProcess(t *testing.T, name string, cmd *exec.Cmd) *process {
 // stop sends a signal and returns the result of the process.
 func (p *process) stop(signal os.Signal) error {
 	_ = p.cmd.Process.Signal(signal)
-	return p.cmd.Wait()
+	<-p.done
+	return p.err
+}
+
+func (p *process) exited() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
 }

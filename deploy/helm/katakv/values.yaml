@@ -9,6 +9,9 @@ image:
 
 # Number of nodes; high availability needs three. Drain a node before you lower it.
 replicas: 3
+# Have the API server reject an unconfirmed scale-down, also by a rollback or Argo CD. Recommended. It needs
+# Kubernetes 1.30 and the cluster-wide permission to create a ValidatingAdmissionPolicy.
+scaleDownPolicy: false
 
 auth:
   # Password of the default user when the cluster forms. Empty: a random one.
@@ -58,7 +61,7 @@ archive:
   webIdentity:
     roleArn: ""
     audience: sts.amazonaws.com
-    stsEndpoint: "" # empty: AWS
+    stsEndpoint: "" # empty: AWS, in the region of the archive
   # Use the role of the host. Disabled unless you set the URL of its metadata service.
   instanceRole:
     endpoint: ""
@@ -71,6 +74,8 @@ serviceMonitor:
   labels: {}
   # A Secret with `username` and `password` of a user that may run INFO. Empty: the default user.
   existingSecret: ""
+  # With tls-auth-clients: a Secret with the tls.crt and tls.key of Prometheus. Empty: those of the nodes.
+  tlsSecret: ""
 
 networkPolicy:
   # Without TLS, only this policy protects the peer port.
@@ -93,6 +98,8 @@ clusterSettings: {} # applied after each install and upgrade, such as {dead-afte
 
 # How long a stopping pod keeps serving, until Services no longer route to it.
 shutdownDelaySeconds: 5
+# How long a deleted pod keeps running while a quorum depends on it. A day leaves time to repair a host. 0: no wait.
+quorumWaitSeconds: 86400
 
 podSecurityContext:
   runAsNonRoot: true

@@ -8,6 +8,7 @@
   "advertise-plain" (printf "%s:7300" $host)
   "advertise-http" (printf "%s:7400" $host)
   "initial-password-file" "/secrets/auth/password"
+  "shutdown-quorum-wait" (printf "%ss" (include "katakv.quorumWait" .))
   "shutdown-delay" (printf "%ds" (int .Values.shutdownDelaySeconds)) -}}
 {{- if .Values.tls.enabled -}}
   {{- $_ := merge $settings (dict "tls-mode" .Values.tls.mode
@@ -30,7 +31,9 @@
 {{- end -}}
 {{- range $key, $value := .Values.nodeSettings -}}
   {{- if eq $key "tls-auth-clients" -}}
-    {{- fail "nodeSettings.tls-auth-clients is not supported: the probes have no client certificates" -}}
+    {{- if and (include "katakv.mutualTLS" $) (not $.Values.tls.enabled) -}}
+      {{- fail "nodeSettings.tls-auth-clients requires tls.enabled=true" -}}
+    {{- end -}}
   {{- else if or (hasKey $settings $key) (regexMatch "^(peers|join|zone|data|tls-.*|.*-listen)$" $key) -}}
     {{- fail (printf "nodeSettings.%s is managed by the chart: see values.yaml" $key) -}}
   {{- end -}}

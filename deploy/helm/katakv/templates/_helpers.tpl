@@ -58,3 +58,13 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 {{- end }}
+
+{{/* The default is repeated here because `helm upgrade --reuse-values` ignores the defaults of a new chart. */}}
+{{- define "katakv.quorumWait" -}}
+{{ ternary .Values.quorumWaitSeconds 86400 (hasKey .Values "quorumWaitSeconds") | int }}
+{{- end }}
+
+{{/* Not empty if clients need certificates. It accepts the spellings of true that a node accepts. */}}
+{{- define "katakv.mutualTLS" -}}
+{{ get (.Values.nodeSettings | default dict) "tls-auth-clients" | toString | regexFind "^(?i:1|t|true)$" }}
+{{- end }}

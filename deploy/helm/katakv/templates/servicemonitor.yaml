@@ -24,6 +24,12 @@ spec:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
         ca:
           secret: { name: {{ include "katakv.tlsSecret" . | quote }}, key: ca.crt }
+        {{- if include "katakv.mutualTLS" . }}
+        {{- $client := .Values.serviceMonitor.tlsSecret | default (include "katakv.tlsSecret" .) | quote }}
+        cert:
+          secret: { name: {{ $client }}, key: tls.crt }
+        keySecret: { name: {{ $client }}, key: tls.key }
+        {{- end }}
       {{- end }}
 {{- if not $secret }}
 ---

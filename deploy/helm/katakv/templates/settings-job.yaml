@@ -6,6 +6,8 @@
 {{- $access := list (printf "--addr=%s:7400" $name) "--password-file=/secrets/auth/password" }}
 {{- $tls := and .Values.tls.enabled (eq .Values.tls.mode "require") }}
 {{- if $tls }}{{ $access = append $access "--tls-ca=/secrets/tls/ca.crt" }}{{ end }}
+{{- $mutual := and $tls (include "katakv.mutualTLS" .) }}
+{{- if $mutual }}{{ $access = concat $access (list "--tls-cert=/secrets/tls/tls.crt" "--tls-key=/secrets/tls/tls.key") }}{{ end }}
 {{- /* An upgrade does not wait: rebalancing can take longer than Helm's timeout. */}}
 {{- $steps := ternary (list (list "wait" "status" "--wait" "--timeout=10m")) list .Release.IsInstall }}
 {{- range $key, $value := $settings }}
@@ -49,6 +51,10 @@ spec:
         - { name: auth, secret: { secretName: {{ include "katakv.passwordSecret" . | quote }} } }
         {{- if $tls }}
         - name: tls
-          secret: { secretName: {{ include "katakv.tlsSecret" . | quote }}, items: [{ key: ca.crt, path: ca.crt }] }
+          secret:
+            secretName: {{ include "katakv.tlsSecret" . | quote }}
+            {{- if not $mutual }}
+            items: [{ key: ca.crt, path: ca.crt }]
+            {{- end }}
         {{- end }}
 {{- end }}

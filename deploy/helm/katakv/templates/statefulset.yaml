@@ -1,6 +1,15 @@
 {{- $name := include "katakv.name" . }}
 {{- $selector := include "katakv.selector" . }}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled }}
+{{- $alive := printf "httpGet: { path: /healthz, port: http, scheme: %s }" $scheme }}
+{{- $ready := printf "httpGet: { path: /readyz, port: http, scheme: %s }" $scheme }}
+{{- if include "katakv.mutualTLS" . }}
+  {{- /* The kubelet has no client certificate. The command takes the node's from the environment. */}}
+  {{- $alive = "exec: { command: [katakv, health, --password-file=] }" }}
+  {{- $ready = "exec: { command: [katakv, health, --password-file=, --ready] }" }}
+{{- end }}
+{{- $stopSeconds := add .Values.shutdownDelaySeconds 70 }}
+{{- $quorumWait := include "katakv.quorumWait" . | int }}
 {{- $secrets := dict "auth" (include "katakv.passwordSecret" .) }}
 {{- if .Values.tls.enabled }}
   {{- $_ := set $secrets "tls" (include "katakv.tlsSecret" .) }}
@@ -12,7 +21,13 @@
 {{- if and (hasPrefix "/" .Values.archive.url) (not .Values.extraVolumeMounts) }}
   {{- fail "archive.url is a directory: mount a shared volume there with extraVolumes and extraVolumeMounts" }}
 {{- end }}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- /* These two checks see nothing in a rollback or in `helm template`. The pods and scaleDownPolicy cover those. */}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $running := dig "spec" "replicas" 0 $live | int }}
+{{- $serving := dig "status" "readyReplicas" 0 $live | int }}
+{{- if and $quorumWait $serving (lt $serving $running) (not (contains "KATAKV_SHUTDOWN_QUORUM_WAIT" (toJson $live.spec))) }}
+  {{- fail "a pod is not ready, and the running pods do not wait for a quorum before they stop: repair it first, or accept an outage with quorumWaitSeconds=0" }}
+{{- end }}
 {{- if gt (sub $running .Values.replicas) 1 }}
   {{- fail (printf "going from %v to %v replicas at once can lose a quorum: drain and remove one node at a time" $running .Values.replicas) }}
 {{- end -}}
@@ -44,7 +59,8 @@ spec:
       {{- if .Values.sentinel.enabled }}
       shareProcessNamespace: true # the Sentinel watchdog cannot kill process 1
       {{- end }}
-      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds 70 }}
+      # Updates and scale-downs ignore the disruption budget, so a deleted pod keeps running while a quorum needs it.
+      terminationGracePeriodSeconds: {{ add $stopSeconds $quorumWait }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -83,16 +99,19 @@ spec:
             - { name: sentinel, containerPort: 7500 }
             {{- end }}
           startupProbe: # a node replays its log before it answers
-            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            {{ $alive }}
             periodSeconds: 2
+            timeoutSeconds: 2
             failureThreshold: 150
+            terminationGracePeriodSeconds: {{ $stopSeconds }}
           livenessProbe: # not /readyz, which depends on other nodes
-            httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+            {{ $alive }}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ $stopSeconds }} # a node that hangs helps no quorum
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
+            {{ $ready }}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
