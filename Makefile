@@ -44,11 +44,11 @@ image:
 	done
 	$(IMAGE) build --platform $(PLATFORM) --tag katakv --file deploy/container/Dockerfile bin/image
 
-## kubernetes: test the Helm chart on a kube-apiserver and as processes; needs root and micromamba
+## kubernetes: test the Helm chart on a Kubernetes control plane, with pods as processes; needs root and micromamba
 kubernetes:
 	test -e .bin/kubernetes/bin/kube-apiserver || micromamba create -y -q -p ./.bin/kubernetes -c conda-forge \
 		kubernetes-helm kubernetes-server kubernetes-client etcd
-	KATAKV_REQUIRE=1 $(GO) -C test/deploy test -count=1 -run 'Chart|Pods|APIServer' . -kubernetes
+	KATAKV_REQUIRE=1 $(GO) -C test/deploy test -count=1 -run 'Chart|Pods|APIServer|Controller' -timeout 20m . -kubernetes
 
 ## check: formatter, linters and the first tier of tests, fastest first
 check: format vet tidy lint test
