@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/store/kv/partcache"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -49,6 +50,8 @@ type Config struct {
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes bounds the log entries kept in memory for followers; zero means the default.
 	WindowBytes int
+	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
+	PartCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
 	// Boot counts the node's starts.
@@ -127,6 +130,7 @@ type member struct {
 type Core struct {
 	cfg    Config
 	writer *kv.Writer
+	parts  *partcache.Pool
 
 	members map[katakv.ShardID]*member
 	ordered []*member // by shard, so that nothing depends on map order
@@ -200,6 +204,7 @@ func New(cfg Config) *Core {
 	c := &Core{
 		cfg:        cfg,
 		writer:     kv.NewWriter(cfg.Engine),
+		parts:      partcache.NewPool(cmp.Or(cfg.PartCacheBytes, partcache.MaxBytes)),
 		members:    make(map[katakv.ShardID]*member),
 		nodeOf:     make(map[katakv.ReplicaID]katakv.NodeID),
 		replicasOn: make(map[katakv.NodeID][]raftlog.ReplicaKey),
@@ -249,6 +254,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Seed:           c.cfg.Seed,
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
+		PartCache:      c.parts,
 		Now:            &c.now,
 		Promises:       &c.promises,
 		AwaitWalls:     c.cfg.AwaitWalls,

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/partcache"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -58,6 +59,8 @@ type Config struct {
 	Warn func(message string)
 	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
 	Busy func()
+	// PartCache is where a leader caches parts of collections; nil: it caches none.
+	PartCache *partcache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Promises are the promises between this node and others not to vote against leaders.

@@ -64,6 +64,12 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 		})
 		return name, value, found
 	}
+	// Below feature level 12 an older leader may have to repeat the draw, so it must use that leader's method.
+	if m.isSet && m.store.Budget() != nil {
+		if m.store.Skim(func() { name, found = m.randomMember(random) }); found {
+			return name, nil, true
+		}
+	}
 	// The range of hashes is divided into about as many windows as there are elements. A window with n elements is
 	// accepted n times as often as one with a single element, so that each element has the same chance.
 	shift := HashBits + 1 - min(bits.Len(uint(m.size)), HashBits)
@@ -92,4 +98,26 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 		return false
 	})
 	return name, value, found
+}
+
+// wideWindow is how many members a window of randomMember has on average. It hardly ever has twice as many.
+const wideWindow = 12
+
+// randomMember is Random for a set with parts, in two scans on average. It draws a window of hashes and a position in
+// it, until a member is there. Every member lies in equally many windows, and at one position in each.
+func (m *Map) randomMember(random func() uint64) (name []byte, found bool) {
+	width := max(wideWindow*Hashes/uint64(m.size), 1)
+	for tries := 0; tries < maxWindows && !found; tries++ {
+		end, skip := random()%(Hashes+width), int(random()%(2*wideWindow))
+		m.ascend(uint32(max(end, width)-width), func(hash uint32, e element) bool {
+			if uint64(hash) >= end {
+				return false
+			}
+			if skip--; skip < 0 {
+				name, found = bytes.Clone(e.Name), true
+			}
+			return !found
+		})
+	}
+	return name, found
 }

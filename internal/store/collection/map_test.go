@@ -273,6 +273,35 @@ func TestRandomElementsAreFair(t *testing.T) {
 	}
 }
 
+// TestPopsAreFair pops a quarter of the same set again and again, as a leader at feature level 12 does.
+func TestPopsAreFair(t *testing.T) {
+	const size, rounds = 400, 800
+	r, full, popped := rand.New(rand.NewPCG(1, 0)), collectiontest.New(), map[string]float64{}
+	s := collection.OpenSet(full)
+	for i := range size {
+		s.Set(fmt.Append(nil, i), nil)
+	}
+	s.Save()
+	for range rounds {
+		store := full.Clone()
+		store.Removals = &collection.Budget{}
+		for s := collection.OpenSet(store); s.Len() > size*3/4; {
+			name, _, _ := s.Random(r.Uint64)
+			if popped[string(name)]++; !s.Delete(name) {
+				t.Fatalf("drew %q, which is no member", name)
+			}
+		}
+	}
+	chiSquared := 0.0
+	for i := range size {
+		off := popped[fmt.Sprint(i)] - rounds/4
+		chiSquared += off * off / (rounds * 3 / 16)
+	}
+	if chiSquared > size+4*28 { // four standard deviations
+		t.Errorf("chi-squared is %.0f, want about %d", chiSquared, size)
+	}
+}
+
 // TestNamesThatResembleLongOnes has a short name that is what stands for a long one, as far as it can.
 func TestNamesThatResembleLongOnes(t *testing.T) {
 	store := collectiontest.New()

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/partcache"
 )
 
 const (
@@ -135,7 +136,9 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 		value, found = append([]byte{}, p.value...), p.present
 	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
 	default:
-		value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
+		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
+			value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
+		}
 	}
 	if !t.meter.mayReadMore(len(value)) {
 		return nil, false
@@ -285,12 +288,29 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 	if r.Written == 0 || t.refusal != nil {
 		return
 	}
-	span, prefixBytes := c.spanOf(from, to)
+	// After any look-up the draft merges the writes of each part, so an entry has each node of a tree only once.
+	t.view.drafted([]byte{layout.PrefixPart})
+	// A list bounds its scans of elements by its ends. Beyond them lie deleted ones, which the engine skips slowly.
+	scan := partcache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
+	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")
+}
+
+// cache returns the evaluator's cache for the types whose writes scan short parts, and nil otherwise.
+func (c *elements) cache() *partcache.Cache {
+	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
+		return nil
+	}
+	return c.tx.writer.draft.cache
+}
+
+// scanView is a [partcache.Source].
+func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
+	span, prefixBytes := c.spanOf(r.From, r.To)
 	if string(span.Start) >= string(span.End) {
-		return
+		return nil
 	}
 	take := func(key, value []byte) bool { return visit(key[prefixBytes:], value) }
-	t.fail(t.view.merge(span, down, r.Creation.Index(), take), "read a collection")
+	return c.tx.view.merge(span, r.Down, c.record.Creation.Index(), take)
 }
 
 // spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede

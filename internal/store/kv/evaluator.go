@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
+	"github.com/katakv/katakv/internal/store/kv/partcache"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -135,10 +136,18 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	return e
 }
 
+// CacheParts makes the evaluator cache parts of collections in a pool; nil: it caches none.
+func (e *Evaluator) CacheParts(pool *partcache.Pool) {
+	e.draft.cache, e.draft.view = pool.NewCache(), &e.tx.view
+}
+
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	d := &e.draft
+	if !d.empty() {
+		d.cache.Clear()
+	}
 	d.clear()
 	d.expired.clear()
 	e.expiries.visited = nil

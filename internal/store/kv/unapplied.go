@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -13,7 +12,7 @@ import (
 // ordered returns the parts that the entry being made has written or deleted, sorted.
 func (w *writes) ordered() *parttree.Tree {
 	if w.unapplied == nil {
-		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, gaps{}
+		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, parttree.Gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
 		if next := &w.list[w.inOrder]; layout.IsPart(next.Key) && next.Effect != layout.EffectDeleteRange {
@@ -63,13 +62,13 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		return v.reader.Scan(span, visit)
 	}
 	drafted, known := v.draft.ordered(), &v.draft.gaps
-	rest, passed, found := known.trim(span, down), known.passed, false
+	rest, passed, found := known.Trim(span, down), known.Passed, false
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
 		return nil
 	}
 	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
-		if !found && known.passed-passed >= minGapParts && v.refusal == nil { // a refused workspace lacks parts
-			known.add(span, down, key)
+		if !found && known.Passed-passed >= parttree.MinGapParts && v.refusal == nil { // else parts may be missing
+			known.Add(span, down, key)
 		}
 		found = true
 		return visit(key, value)
@@ -93,7 +92,7 @@ func (v *view) mergeAhead(
 		// The draft replaces writes in place, so its tree only has their positions.
 		w := &v.draft.list[p.At]
 		if p.Present, p.Value = w.Effect == layout.EffectPut, w.Value; !p.Present {
-			v.draft.gaps.passed++
+			v.draft.gaps.Passed++
 		}
 		return p
 	}
@@ -166,17 +165,5 @@ func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine
 	for _, c := range all {
 		deleted = append(deleted, c.spans...)
 	}
-	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
-	for _, d := range append(deleted, engine.Span{Start: span.End}) {
-		if bytes.Compare(span.Start, d.Start) < 0 {
-			pieces = append(pieces, engine.Span{Start: span.Start, End: d.Start})
-		}
-		if bytes.Compare(span.Start, d.End) < 0 {
-			span.Start = d.End
-		}
-	}
-	if down {
-		slices.Reverse(pieces)
-	}
-	return pieces
+	return parttree.Remainder(span, deleted, down)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/store/kv/partcache"
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
@@ -35,7 +36,7 @@ type writes struct {
 	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
 	unapplied *parttree.Tree
 	inOrder   int
-	gaps      gaps // valid as long as unapplied is
+	gaps      parttree.Gaps // valid as long as unapplied is
 	bytes     int
 	changes   int             // number of calls that wrote something, even if later ones replaced it
 	keys      []byte          // buffer for engine keys
@@ -52,6 +53,9 @@ type writes struct {
 	// sealed is the length of list after the last annotated part. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
+	// cache receives every write. Invariant: it agrees with view, which includes these writes.
+	cache *partcache.Cache
+	view  *view
 }
 
 // index maps keys to the positions of their writes, for the first upTo writes. It is empty until the first look-up.
@@ -76,7 +80,7 @@ const maxKeptWrites = 1 << 12
 
 func (w *writes) clear() {
 	if cap(w.list) > maxKeptWrites {
-		*w = writes{}
+		*w = writes{cache: w.cache, view: w.view}
 		return
 	}
 	clear(w.list)
@@ -94,6 +98,7 @@ func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 // clearRanges deletes everything in some ranges.
 func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
+	w.cache.Clear()
 	w.changes++
 	for _, span := range spans {
 		w.noteCleared(span)
@@ -161,6 +166,7 @@ func (w *writes) mark() savepoint {
 func (w *writes) decide(before savepoint, counts bool) {
 	switch {
 	case !counts:
+		undone := w.undoneBy(&before)
 		w.parts.clear()
 		w.others.clear()
 		before.parts, before.others, before.keys, before.unapplied, before.replaced =
@@ -169,9 +175,27 @@ func (w *writes) decide(before savepoint, counts bool) {
 		w.putBack(before.replacements)
 		clear(w.replaced[before.replacements:])
 		w.replaced = w.replaced[:before.replacements]
+		for i := range undone {
+			w.cache.Undo(&undone[i], w.view.raw)
+		}
+		w.parts.clear() // which writes are merged must not depend on the cache's look-ups
 	case w.kept > 0: // it is zero if clearRanges has copied the list
 		w.kept = before.kept
 	}
+}
+
+// undoneBy returns the writes that a rollback must undo in the cache. If they are too many, or a flush has rewritten
+// the list, it clears the cache instead.
+func (w *writes) undoneBy(before *savepoint) []layout.Write {
+	if w.cache == nil || len(w.cleared) > len(before.cleared) || len(w.list)-len(before.list) > maxKeptWrites {
+		w.cache.Clear()
+		return nil
+	}
+	undone := slices.Clip(w.list[len(before.list):])
+	for _, r := range w.replaced[before.replacements:] {
+		undone = append(undone, r.was)
+	}
+	return undone
 }
 
 // recordKey returns the engine key for a client's key, valid until the next clear.
@@ -223,8 +247,9 @@ func (w *writes) put(next layout.Write) {
 	w.bytes += next.Size()
 	w.changes++
 	w.noteChanged(next.Key)
+	w.cache.Write(&next)
 	if w.unapplied != nil && next.Effect == layout.EffectPut {
-		w.gaps.fill(next.Key)
+		w.gaps.Fill(next.Key)
 	}
 	appends := next.Effect == layout.EffectDeleteRange // it must follow the writes in its range
 	if appends && layout.IsPart(next.Key) {

@@ -37,6 +37,8 @@ const (
 	maxHashFields = 250
 	// maxBatchCommands is the largest number of commands in a batch, maxCommandElements that of elements in a command.
 	maxBatchCommands, maxCommandElements = 6, 60
+	// rolledBack is a script that changes the list and fails. It also stands for its own reply.
+	rolledBack = "for i = 1, 30 do redis.call('lpop', KEYS[1]) end redis.call('rpush', KEYS[1], 'x') error('undo')"
 )
 
 // newCollectionClients draws whether the run has clients that use hashes and lists, and starts them.
@@ -82,6 +84,11 @@ func (g *collectionClient) sendBatch() {
 	for range 1 + g.rng.IntN(maxBatchCommands) {
 		op, want := g.drawCommand()
 		op.DB = g.db
+		if n.savedMap.FeatureLevel >= feature.Level11 && g.rng.IntN(4) == 0 {
+			script := command.New("eval", []byte(rolledBack), []byte("1"), []byte(g.tag+"list"))
+			script.DB = g.db
+			batch.Calls, wants = append(batch.Calls, router.Call{Operation: script}), append(wants, rolledBack)
+		}
 		batch.Calls, wants = append(batch.Calls, router.Call{Operation: op}), append(wants, want)
 	}
 	g.attempt++
@@ -96,6 +103,9 @@ func (g *collectionClient) sendBatch() {
 			if reply.Kind == command.ReplyError && !wasExecuted(reply.Err) {
 				g.giveUp(attempt)
 				return
+			}
+			if wants[i] == rolledBack && reply.Kind == command.ReplyError {
+				continue
 			}
 			if got := renderReply(reply); got != wants[i] {
 				c.fail(fmt.Errorf("%.60q of database %d answers %.3000s by %+v, want %.3000s",

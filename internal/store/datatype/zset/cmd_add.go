@@ -112,7 +112,7 @@ func (o *sortedAddOptions) add(tx command.Tx, key []byte) command.Reply {
 		case score != old:
 			changed++
 		}
-		s.Set(member, score)
+		s.replace(member, score, old, found)
 		if o.increment {
 			s.Save()
 			if added+changed > 0 {

@@ -130,6 +130,11 @@ func (s *SortedSet) Score(member []byte) (score float64, found bool) {
 // Set adds a member or changes its score, which must not be NaN.
 func (s *SortedSet) Set(member []byte, score float64) {
 	old, found := s.Score(member)
+	s.replace(member, score, old, found)
+}
+
+// replace is Set for a caller that has the results of Score.
+func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 	if found && old == score {
 		return
 	}

@@ -1,0 +1,104 @@
+package partcache
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// Cache holds parts as one evaluator sees them, including its unapplied writes. A nil Cache holds nothing.
+type Cache struct {
+	pool       *Pool
+	generation uint64
+	credit     int // see loadCost
+}
+
+// NewCache returns an empty cache, or nil if the pool is nil.
+func (m *Pool) NewCache() *Cache {
+	if m == nil {
+		return nil
+	}
+	c := &Cache{pool: m}
+	c.Clear()
+	return c
+}
+
+// Clear forgets everything.
+func (c *Cache) Clear() {
+	if c != nil {
+		c.pool.generations++
+		c.generation = c.pool.generations
+	}
+}
+
+func (c *Cache) pagesOf(of layout.ValueID) []*page {
+	if c == nil {
+		return nil
+	}
+	return c.pool.pages[collectionID{c.generation, of}]
+}
+
+// Get returns a copy of a part's value. known reports whether the cache can tell if the part exists.
+func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known bool) {
+	_, p := locate(c.pagesOf(of), name, false)
+	if p == nil {
+		return nil, false, false
+	}
+	i, found := p.search(name)
+	if found {
+		_, value = p.part(i)
+	}
+	return slices.Clone(value), found, true
+}
+
+// Write must be called with each write. A deleted range of parts must lie within one collection.
+func (c *Cache) Write(w *layout.Write) {
+	if i, p, name := c.affected(w); p != nil {
+		c.update(i, p, name, w.Value, w.Effect == layout.EffectPut)
+	}
+}
+
+// Undo must be called with each write that was rolled back. read returns what an engine key holds after the rollback.
+// An undo log would not do: a page may have been loaded after the write.
+func (c *Cache) Undo(w *layout.Write, read func(key []byte) (value []byte, present bool)) {
+	if i, p, name := c.affected(w); p != nil {
+		value, present := read(w.Key)
+		c.update(i, p, name, value, present)
+	}
+}
+
+// affected returns the page that a write changes, if any. For a range deletion it drops the collection instead.
+func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
+	if c == nil || !layout.IsPart(w.Key) {
+		return 0, nil, nil
+	}
+	of, name := layout.SplitPartKey(w.Key)
+	pages := c.pagesOf(of)
+	for ; w.Effect == layout.EffectDeleteRange && len(pages) > 0; pages = c.pagesOf(of) {
+		c.pool.remove(pages[len(pages)-1])
+	}
+	i, p = locate(pages, name, false)
+	return i, p, name
+}
+
+// update sets or deletes a part in the page at an index.
+func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
+	m := c.pool
+	switch {
+	case !present:
+		if at, found := p.search(name); found {
+			p.remove(at)
+			m.absorb(p.of, i)
+		}
+	case len(name)+len(value) > maxPartBytes:
+		m.remove(p)
+	default:
+		if p.set(name, value); len(p.cells) > maxPageParts || p.live > maxPageBytes {
+			upper := p.split()
+			upper.use = m.recent.InsertAfter(upper, p.use)
+			m.add(i+1, upper)
+		}
+		m.charge(p)
+	}
+	m.evict()
+}

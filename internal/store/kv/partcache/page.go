@@ -1,0 +1,123 @@
+package partcache
+
+import (
+	"bytes"
+	"container/list"
+	"slices"
+	"sort"
+)
+
+const (
+	// maxPartBytes is the size of the largest part that is cached. Few larger ones would share the cost of a load.
+	maxPartBytes = 2 << 10
+	// A page is split beyond maxPageParts or maxPageBytes, which bound what one write moves.
+	maxPageParts, maxPageBytes = 256, 32 << 10
+	// pageOverhead covers a page's struct and its places in the pool. cellBytes is the size of a cell.
+	pageOverhead, cellBytes = 384, 8
+)
+
+// page holds all parts of a collection whose names lie in [from, to). The parts have no pointers of their own for the
+// garbage collector to follow.
+type page struct {
+	from, to []byte
+	cells    []cell // sorted by name
+	data     []byte // names and values, including those of replaced parts
+	live     int    // bytes of data that cells refer to
+
+	of      collectionID
+	use     *list.Element // in Pool.recent
+	charged int           // share of Pool.bytes
+}
+
+// cell locates a name, and the value that follows it, in a page's data.
+type cell struct {
+	at                    uint32
+	nameBytes, valueBytes uint16
+}
+
+func (p *page) part(i int) (name, value []byte) {
+	c := p.cells[i]
+	middle := c.at + uint32(c.nameBytes)
+	end := middle + uint32(c.valueBytes)
+	return p.data[c.at:middle:middle], p.data[middle:end:end]
+}
+
+// search returns how many parts have smaller names, and whether the next one has this name.
+func (p *page) search(name []byte) (i int, found bool) {
+	return sort.Find(len(p.cells), func(i int) int {
+		other, _ := p.part(i)
+		return bytes.Compare(name, other)
+	})
+}
+
+func (p *page) set(name, value []byte) {
+	i, found := p.search(name)
+	if found {
+		if _, old := p.part(i); len(old) == len(value) {
+			copy(old, value)
+			return
+		}
+		p.remove(i)
+	}
+	p.insert(i, name, value)
+}
+
+func (p *page) insert(i int, name, value []byte) {
+	size := len(name) + len(value)
+	if len(p.data)+size > cap(p.data) {
+		p.compact(size + p.live/2)
+	}
+	p.cells = slices.Insert(p.cells, i, cell{uint32(len(p.data)), uint16(len(name)), uint16(len(value))})
+	p.data, p.live = append(append(p.data, name...), value...), p.live+size
+}
+
+func (p *page) remove(i int) {
+	p.live -= int(p.cells[i].nameBytes + p.cells[i].valueBytes)
+	p.cells = slices.Delete(p.cells, i, i+1)
+}
+
+// compact copies the parts to new memory with some spare bytes.
+func (p *page) compact(spare int) {
+	p.live = 0
+	for _, c := range p.cells {
+		p.live += int(c.nameBytes + c.valueBytes)
+	}
+	data := slices.Grow([]byte{}, p.live+spare)
+	for i := range p.cells {
+		name, value := p.part(i)
+		p.cells[i].at, data = uint32(len(data)), append(append(data, name...), value...)
+	}
+	p.data = data
+}
+
+// split moves the upper half of the parts to a new page.
+func (p *page) split() *page {
+	half := len(p.cells) / 2
+	name, _ := p.part(half)
+	upper := &page{of: p.of, from: bytes.Clone(name), to: p.to, cells: slices.Clone(p.cells[half:]), data: p.data}
+	p.to, p.cells = upper.from, slices.Clone(p.cells[:half])
+	p.compact(0)
+	upper.compact(0)
+	return upper
+}
+
+// scan visits the page's parts in a range, and returns false as soon as visit does.
+func (p *page) scan(r Range, visit Visitor) bool {
+	i, _ := p.search(r.start())
+	step := 1
+	if r.Down {
+		i, step = i-1, -1
+	}
+	for ; i >= 0 && i < len(p.cells); i += step {
+		name, value := p.part(i)
+		if r.Down && less(name, r.From) || !r.Down && !less(name, r.To) {
+			break
+		}
+		if !visit(name, value) {
+			return false
+		}
+	}
+	return true
+}
+
+func less(a, b []byte) bool { return bytes.Compare(a, b) < 0 }

@@ -1,0 +1,102 @@
+package partcache
+
+import (
+	"bytes"
+	"container/list"
+	"slices"
+	"sort"
+
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// Pool is the memory that some caches share. When it is full, it evicts the least recently scanned pages. That also
+// frees the pages of caches that were cleared or abandoned.
+type Pool struct {
+	maxBytes, bytes int
+	// pages are sorted and disjoint. An empty page adjoins no other one, so a scan never passes a series of them.
+	pages       map[collectionID][]*page
+	recent      list.List // of all pages, the most recently scanned first
+	generations uint64
+	scratch     page // buffers for loads
+}
+
+// collectionID names a collection in one generation of one cache.
+type collectionID struct {
+	generation uint64
+	value      layout.ValueID
+}
+
+// MaxBytes is the size of the largest pool. It holds a set of over a million short members, and keeps the list of a
+// collection's pages, which every load shifts, short.
+const MaxBytes = 64 << 20
+
+// NewPool returns a pool of a size, or of MaxBytes if that is less.
+func NewPool(maxBytes int) *Pool {
+	return &Pool{maxBytes: min(maxBytes, MaxBytes), pages: make(map[collectionID][]*page)}
+}
+
+// locate returns the page that covers a name, or the names just below it if below is set. If there is none, p is nil
+// and i is where it belongs.
+func locate(pages []*page, name []byte, below bool) (i int, p *page) {
+	beyond := 1
+	if below {
+		beyond = 0
+	}
+	i = sort.Search(len(pages), func(i int) bool { return bytes.Compare(pages[i].to, name) >= beyond })
+	if i == len(pages) || bytes.Compare(pages[i].from, name) >= beyond {
+		return i, nil
+	}
+	return i, pages[i]
+}
+
+// add inserts a page, which is already in recent, at an index of its collection.
+func (m *Pool) add(i int, p *page) {
+	m.pages[p.of] = slices.Insert(m.pages[p.of], i, p)
+	m.charge(p)
+}
+
+func (m *Pool) remove(p *page) {
+	pages := m.pages[p.of]
+	i, _ := locate(pages, p.from, false)
+	switch pages = slices.Delete(pages, i, i+1); {
+	case len(pages) == 0:
+		delete(m.pages, p.of)
+	case len(pages) < cap(pages)/4: // spare capacity is not charged
+		m.pages[p.of] = slices.Clone(pages)
+	default:
+		m.pages[p.of] = pages
+	}
+	m.recent.Remove(p.use)
+	m.bytes -= p.charged
+}
+
+// absorb removes the page at an index if it is empty and a neighbour can take over its range.
+func (m *Pool) absorb(of collectionID, i int) {
+	pages := m.pages[of]
+	if i < 0 || i >= len(pages) || len(pages[i].cells) > 0 {
+		return
+	}
+	if p := pages[i]; i > 0 && bytes.Equal(pages[i-1].to, p.from) {
+		lower := pages[i-1]
+		m.remove(p)
+		lower.to = p.to
+		m.charge(lower)
+	} else if i+1 < len(pages) && bytes.Equal(pages[i+1].from, p.to) {
+		upper := pages[i+1]
+		m.remove(p)
+		upper.from = p.from
+		m.charge(upper)
+	}
+}
+
+// charge accounts for the present size of a page.
+func (m *Pool) charge(p *page) {
+	size := pageOverhead + cap(p.from) + cap(p.to) + cap(p.data) + cellBytes*cap(p.cells)
+	m.bytes, p.charged = m.bytes+size-p.charged, size
+}
+
+func (m *Pool) evict() {
+	for m.bytes > m.maxBytes {
+		m.remove(m.recent.Back().Value.(*page))
+	}
+}

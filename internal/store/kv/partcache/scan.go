@@ -1,0 +1,134 @@
+package partcache
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+const (
+	// A load reads up to loadParts or loadBytes on each side of the name that a scan has missed.
+	loadParts, loadBytes = 96, 12 << 10
+	// A load takes as long as several plain scans, and is wasted if the working set exceeds the pool. So scans earn
+	// credit, more for a hit than for a miss, and loads spend it. maxCredit bounds what one long scan can evict.
+	missCredit, hitCredit, loadCost, maxCredit = 1, 4, 24, 32 * 24
+)
+
+// Range is a scan of the parts whose names lie in [From, To). A nil To means no upper bound.
+type Range struct {
+	From, To []byte
+	Down     bool
+	// Tight forbids reading outside the range. Otherwise a load may include all names that have the same first byte as
+	// a bound, such as one level of a tree of counts.
+	Tight bool
+}
+
+func (r Range) start() []byte {
+	if r.Down {
+		return r.To
+	}
+	return r.From
+}
+
+// Visitor receives a part, which is valid during the call, and returns whether the scan continues. It may use the
+// cache, but must not write to the scanned collection.
+type Visitor = func(name, value []byte) bool
+
+// Source scans a collection without the cache.
+type Source func(Range, Visitor) error
+
+// Scan visits the same parts as source would.
+func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) error {
+	if c == nil || len(r.From) == 0 || r.To == nil {
+		return source(r, visit)
+	}
+	for less(r.From, r.To) {
+		i, p := locate(c.pagesOf(of), r.start(), r.Down)
+		if p == nil && c.credit >= loadCost && len(r.From)+len(r.To) <= maxPartBytes {
+			if err := c.load(of, i, r, source); err != nil {
+				return err
+			}
+			_, p = locate(c.pagesOf(of), r.start(), r.Down)
+		}
+		if p == nil {
+			c.credit = min(c.credit+missCredit, maxCredit)
+			return source(r, visit)
+		}
+		c.pool.recent.MoveToFront(p.use)
+		if !p.scan(r, visit) {
+			break
+		}
+		if r.Down {
+			r.To = p.from
+		} else {
+			r.From = p.to
+		}
+	}
+	c.credit = min(c.credit+hitCredit, maxCredit)
+	return nil
+}
+
+// load reads a page around the start of a range, and inserts it at an index.
+func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
+	m, pages, from, to := c.pool, c.pagesOf(of), r.From, r.To
+	if !r.Tight {
+		if from = from[:1]; len(to) > 1 && to[0] < math.MaxUint8 {
+			to = []byte{to[0] + 1}
+		}
+	}
+	if i > 0 && less(from, pages[i-1].to) {
+		from = pages[i-1].to
+	}
+	if i < len(pages) && less(pages[i].from, to) {
+		to = pages[i].from
+	}
+	c.credit -= loadCost
+	m.scratch = page{cells: m.scratch.cells[:0], data: m.scratch.data[:0]}
+	from, err := c.read(Range{From: from, To: r.start(), Down: true}, from, source)
+	if err != nil {
+		return err
+	}
+	slices.Reverse(m.scratch.cells)
+	if to, err = c.read(Range{From: r.start(), To: to}, to, source); err != nil || !less(from, to) {
+		return err
+	}
+	p := &page{
+		of: collectionID{c.generation, of}, from: bytes.Clone(from), to: bytes.Clone(to),
+		cells: slices.Clone(m.scratch.cells), data: m.scratch.data,
+	}
+	p.compact(0)
+	p.use = m.recent.PushFront(p)
+	m.add(i, p)
+	for at := i + 1; at >= i-1; at-- {
+		m.absorb(p.of, at)
+	}
+	m.evict()
+	return nil
+}
+
+// read appends the first parts of a range to the scratch page. It returns the bound up to which they are complete:
+// end, unless it has stopped early.
+func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err error) {
+	p := &c.pool.scratch
+	parts, live, complete := len(p.cells), p.live, true
+	err = source(r, func(name, value []byte) bool {
+		size := len(name) + len(value)
+		c.credit = max(c.credit-size/maxPartBytes, -maxCredit) // a large part was read in vain
+		if complete = size <= maxPartBytes && len(p.cells)-parts < loadParts && p.live-live < loadBytes; complete {
+			p.insert(len(p.cells), name, value)
+		}
+		return complete
+	})
+	switch {
+	case complete:
+		return end, err
+	case len(p.cells) == parts:
+		return r.start(), err
+	}
+	if bound, _ = p.part(len(p.cells) - 1); !r.Down {
+		bound = append(bound, 0)
+	}
+	return bound, err
+}

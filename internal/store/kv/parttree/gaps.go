@@ -1,0 +1,69 @@
+package parttree
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+const (
+	// MinGapParts is how many deleted parts an iteration must have passed before their span is worth remembering.
+	MinGapParts = 8
+	// maxGaps covers both ends of a few collections. Every write of a part is compared with all gaps.
+	maxGaps = 8
+)
+
+// Gaps are spans that the entry being made has emptied. Without them, each ZPOPMIN of a script would pass all elements
+// that the earlier ones have removed.
+type Gaps struct {
+	spans []engine.Span
+	// Passed counts the entry's deletions that iterations have passed.
+	Passed int
+}
+
+// Trim removes the known gap from the beginning of an iteration. The result may end before it starts.
+func (g *Gaps) Trim(span engine.Span, down bool) engine.Span {
+	for _, gap := range g.spans {
+		switch {
+		case !down && gap.Contains(span.Start):
+			span.Start = gap.End
+		case down && bytes.Compare(gap.Start, span.End) < 0 && bytes.Compare(span.End, gap.End) <= 0:
+			span.End = gap.Start
+		}
+	}
+	return span
+}
+
+// Add records that an iteration through a span has found no part before first.
+func (g *Gaps) Add(span engine.Span, down bool, first []byte) {
+	gap := engine.Span{Start: bytes.Clone(span.Start), End: bytes.Clone(first)}
+	if down {
+		gap = engine.Span{Start: slices.Concat(first, []byte{0}), End: bytes.Clone(span.End)}
+	}
+	g.spans = slices.DeleteFunc(g.spans, func(old engine.Span) bool { return gap.Contains(old.Start) })
+	g.spans = append(g.spans[max(len(g.spans)+1-maxGaps, 0):], gap)
+}
+
+// Fill forgets the gaps in which a part is written.
+func (g *Gaps) Fill(key []byte) {
+	g.spans = slices.DeleteFunc(g.spans, func(gap engine.Span) bool { return gap.Contains(key) })
+}
+
+// Remainder returns the pieces of a span outside the deleted ones, in the order of an iteration. It sorts deleted,
+// which must all overlap the span.
+func Remainder(span engine.Span, deleted []engine.Span, down bool) (pieces []engine.Span) {
+	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
+	for _, d := range append(deleted, engine.Span{Start: span.End}) {
+		if bytes.Compare(span.Start, d.Start) < 0 {
+			pieces = append(pieces, engine.Span{Start: span.Start, End: d.Start})
+		}
+		if bytes.Compare(span.Start, d.End) < 0 {
+			span.Start = d.End
+		}
+	}
+	if down {
+		slices.Reverse(pieces)
+	}
+	return pieces
+}
