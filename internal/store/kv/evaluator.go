@@ -95,7 +95,7 @@ type draft struct {
 	// expiring are the expiry notes among the writes. expired are the records that the entry deletes because they have
 	// expired.
 	expiring []expiring
-	expired  expired
+	expired  layout.Expired
 	growth   *growth // of the databases with a limit; nil if there are none
 	// trial is set while a part of a transaction is applied: its writes get the revisions of its trial.
 	trial *locks.Trial
@@ -149,7 +149,7 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 		d.cache.Clear()
 	}
 	d.clear()
-	d.expired.clear()
+	d.expired.Clear()
 	e.expiries.visited = nil
 	if e.limited != nil {
 		e.limited.beginEntry()
@@ -244,7 +244,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if e.limited != nil && sweeps {
 		e.evict()
 	}
-	empty := d.empty() && d.expired.empty()
+	empty := d.empty() && d.expired.Empty()
 	if sweeps && !empty && e.requests.sweepDue() {
 		e.tx.begin()
 		e.requests.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
@@ -279,9 +279,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
 		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
 	}
-	size := len(head.Annotations) + d.bytes + d.expired.size() + entryHeadBytes
+	size := len(head.Annotations) + d.bytes + d.expired.Size() + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)
-	return d.expired.appendTo(d.appendTo(data)), nil
+	return d.expired.AppendTo(d.appendTo(data)), nil
 }
 
 // entryHeadBytes is the capacity reserved for an entry's head, which precedes the effects.
@@ -295,7 +295,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	d := &e.draft
 	effects := head.Data
 	if e.limited == nil { // else the old size of a key must be known that is written again
-		effects = effects[:len(effects)-d.expired.bytes]
+		effects = effects[:len(effects)-d.expired.Bytes]
 	}
 	events := d.events
 	e.damageAudited = e.damageAudited || d.auditsDamage
@@ -308,7 +308,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	}
 	e.expiries.settle()
 	d.clear()
-	d.expired.clear()
+	d.expired.Clear()
 	return events
 }
 

@@ -252,7 +252,7 @@ func (e *Evaluator) expireIn(at int, left *int) {
 		if err != nil {
 			return false
 		}
-		if expireAt > now || *left <= 0 || e.draft.bytes+e.draft.expired.size() > maxSweptBytes {
+		if expireAt > now || *left <= 0 || e.draft.bytes+e.draft.expired.Size() > maxSweptBytes {
 			next.first = cmp.Or(locked, expireAt)
 			return false
 		}
@@ -314,7 +314,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 		e.tx.Delete(bytes.Clone(key))
 		return true
 	}
-	e.draft.expired.add(database, key, note)
+	e.draft.expired.Add(database, key, note)
 	e.tx.database = database
 	e.tx.Event(keyevent.Expired, "expired", key)
 	return true

@@ -189,7 +189,7 @@ func (e *Evaluator) endGrowth() *growth {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}
 	}
-	for _, key := range e.draft.expired.records {
+	for _, key := range e.draft.expired.Records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
 			if old, present := e.tx.view.readBeforeDraft(key, engine.Reader.Get); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))

@@ -1,0 +1,53 @@
+package layout
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// Expired collects the records that the entry deletes because they have expired, and their expiry notes.
+//
+// A leader's overlay leaves out these effects, of which there may be many. Later requests need not see them before the
+// engine does: the records count as absent anyway, and a write to such a key deletes the note again.
+type Expired struct {
+	Records, notes [][]byte // engine keys
+	room           []byte   // buffer that holds the keys
+	Bytes          int      // length of the encoded effects
+}
+
+// Clear forgets all records and keeps the memory.
+func (x *Expired) Clear() {
+	clear(x.Records)
+	clear(x.notes)
+	x.Records, x.notes, x.room, x.Bytes = x.Records[:0], x.notes[:0], x.room[:0], 0
+}
+
+// Empty reports whether there are no records.
+func (x *Expired) Empty() bool { return len(x.notes) == 0 }
+
+// Add deletes the record of a client's key, and its expiry note, whose engine key is note.
+func (x *Expired) Add(database uint8, key, note []byte) {
+	from := len(x.room)
+	x.room = AppendRecordKey(x.room, database, key)
+	middle := len(x.room)
+	x.room = append(x.room, note...)
+	x.Records = append(x.Records, x.room[from:middle:middle])
+	x.notes = append(x.notes, x.room[middle:len(x.room):len(x.room)])
+}
+
+// Size returns the approximate size of the encoded effects.
+func (x *Expired) Size() int { return len(x.room) + len(x.notes)*2*(1+binary.MaxVarintLen16) }
+
+// AppendTo appends the encoded effects, sorted by key: the engine applies neighbouring keys faster.
+func (x *Expired) AppendTo(dst []byte) []byte {
+	from := len(dst)
+	for _, keys := range [][][]byte{x.Records, x.notes} {
+		slices.SortFunc(keys, bytes.Compare)
+		for _, key := range keys {
+			dst = AppendEffect(dst, EffectDelete, key, nil)
+		}
+	}
+	x.Bytes = len(dst) - from
+	return dst
+}
