@@ -113,6 +113,7 @@ var Packages = map[string]Rule{
 	"internal/store/kv/layout":              {Pure: true},
 	"internal/store/kv/locks":               {Pure: true},
 	"internal/store/kv/logical":             {Pure: true},
+	"internal/store/kv/partcache":           {Pure: true},
 	"internal/store/kv/parttree":            {Pure: true},
 	"internal/store/kv/snapshot":            {Pure: true},
 	"internal/store/kv/workspace":           {Pure: true},
