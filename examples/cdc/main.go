@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 	"net/url"
@@ -23,7 +24,7 @@ const maxSilence = 30 * time.Second
 type message struct {
 	Event, Key, Value string
 	Position          string
-	Error             *struct{ Code, Message string }
+	Error             *struct{ Message string }
 }
 
 func main() {
@@ -62,6 +63,13 @@ func follow(addr, prefix, state string) error {
 		return err
 	}
 	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		problem, _ := io.ReadAll(response.Body)
+		if response.StatusCode == http.StatusConflict || response.StatusCode == http.StatusGone {
+			log.Fatalf("%s", problem) // the feed is disabled, or the position has expired
+		}
+		return fmt.Errorf("%s: %s", response.Status, problem)
+	}
 
 	var events []message // held until their position arrives, because the next node would send them again
 	for feed := json.NewDecoder(response.Body); ; watchdog.Reset(maxSilence) {
@@ -69,8 +77,6 @@ func follow(addr, prefix, state string) error {
 		switch err := feed.Decode(&m); {
 		case err != nil:
 			return err
-		case m.Error != nil && (m.Error.Code == "gone" || m.Error.Code == "no-feed"):
-			log.Fatal(m.Error.Message)
 		case m.Error != nil:
 			return errors.New(m.Error.Message)
 		case m.Position == "":

@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,7 +27,6 @@ func TestExamples(t *testing.T) {
 		t.Fatalf("build the examples: %v: %s", err, out)
 	}
 	harness.SpreadLeaders(t, c)
-	harness.Change(t, c, "set", "feed=true")
 	var victim, survivor *localcluster.Node
 	harness.Eventually(t, func() (err error) {
 		for i, n := range c.Nodes { // only the leader's cluster port accepts the write
@@ -53,6 +53,17 @@ func TestExamples(t *testing.T) {
 		}
 	}
 
+	if out, err := example("cdc").CombinedOutput(); err == nil || !strings.Contains(string(out), "feed=true") {
+		t.Errorf("cdc without a feed: got %v, %s, want advice to enable it", err, out)
+	}
+	harness.Change(t, c, "set", "feed=true")
+	harness.Eventually(t, func() error {
+		answer, err := harness.HTTPDo("GET", victim.HTTP, "/v1/changes?follow=false", nil)
+		if err == nil && answer.Status != http.StatusOK {
+			return fmt.Errorf("the feed answers with status %d", answer.Status)
+		}
+		return err
+	})
 	consumer := startExample(t, example("cdc", "-prefix", "account:bob"))
 	harness.Eventually(t, func() error { _, err := os.Stat(filepath.Join(dir, "cdc.position")); return err })
 
