@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/raft/replica"
 )
 
@@ -24,7 +25,7 @@ func TestOverdueWritesAreNotProposed(t *testing.T) {
 		if (d.Err != nil) != (d.Request == late) {
 			t.Errorf("until %v: got %+v, %v", d.Request.Until, d.Replies, d.Err)
 		}
-		if d.Err != nil && d.Err.Code != katakv.CodeClusterDown {
+		if d.Err != nil && d.Err.Code != subcode.Overdue {
 			t.Errorf("got %v", d.Err)
 		}
 	}
