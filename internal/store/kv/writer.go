@@ -208,6 +208,10 @@ func (w *Writer) applyEntry(
 	return true, w.applyEffects(m, index, e.Data)
 }
 
+// maxPrecachedBytes is the largest record that is cached before anybody has read it. A larger one would displace many
+// small ones, and its copy costs about as much as the cache miss that it might save.
+const maxPrecachedBytes = 8 << 10
+
 // applyEffects adds the writes of an entry to the batch. A write of the cluster map is also kept for MapChanged.
 func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) error {
 	for len(data) > 0 {
@@ -221,10 +225,8 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		m.censuses.note(kind, key)
 		switch kind {
 		case layout.EffectPut:
-			k, v := w.batch.SetDeferred(len(key), len(value))
-			copy(k, key)
-			copy(v, value)
-			if w.expectReads && layout.IsRecordKey(key) {
+			w.batch.Set(key, value)
+			if w.expectReads && layout.IsRecordKey(key) && len(value) <= maxPrecachedBytes {
 				w.batch.ExpectReads()
 			}
 			if key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubMap {

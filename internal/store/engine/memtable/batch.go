@@ -1,6 +1,7 @@
 package memtable
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/katakv/katakv/internal/base/prefetch"
@@ -40,7 +41,9 @@ func (b *Batch) Set(key, value []byte) { b.add(changeSet, key, value) }
 
 // SetDeferred implements [engine.Batch].
 func (b *Batch) SetDeferred(keyBytes, valueBytes int) (key, value []byte) {
-	return b.allocate(changeSet, keyBytes, valueBytes)
+	data := make([]byte, keyBytes+valueBytes)
+	b.addOwned(changeSet, data, keyBytes)
+	return data[:keyBytes:keyBytes], data[keyBytes:]
 }
 
 // SetShared implements [engine.Batch].
@@ -69,21 +72,16 @@ func (b *Batch) Empty() bool { return len(b.changes) == 0 }
 func (b *Batch) Bytes() int { return b.bytes }
 
 func (b *Batch) add(kind changeKind, key, value []byte) {
-	k, v := b.allocate(kind, len(key), len(value))
-	copy(k, key)
-	copy(v, value)
+	b.addOwned(kind, bytes.Join([][]byte{key, value}, nil), len(key)) // unlike make, Join does not zero its memory
 }
 
-// allocate adds a change and returns memory for its key and value, which the caller fills.
-func (b *Batch) allocate(kind changeKind, keyBytes, valueBytes int) (key, value []byte) {
-	n := keyBytes + valueBytes
-	data := make([]byte, n) // one allocation for each change, so that it is freed when the key is overwritten
+// addOwned adds a change. data is an allocation of its own, so that it is freed when the key is overwritten.
+func (b *Batch) addOwned(kind changeKind, data []byte, keyBytes int) {
 	if len(b.changes) == cap(b.changes) {
 		b.changes = slices.Grow(b.changes, len(b.changes)+1) // append would copy a long batch five times over
 	}
 	b.changes = append(b.changes, change{kind: kind, keyBytes: keyBytes, data: data})
-	b.bytes += n + recordBytes
-	return data[:keyBytes:keyBytes], data[keyBytes:]
+	b.bytes += len(data) + recordBytes
 }
 
 // Cache is what a batch tells of its changes.

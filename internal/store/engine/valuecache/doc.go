@@ -15,7 +15,8 @@
 //	         version
 //
 // The cache grows with what is read, and with what the leaders of shards write, as clients will ask them for it. What a
-// node writes as a follower is not kept, so that its memory is left for what it is asked for.
+// node writes as a follower is not kept, so that its memory is left for what it is asked for. Large values are kept
+// only once they have been read.
 //
 // Entries are appended to chunks of memory without pointers. So the garbage collector spends no time on them, and the
 // cache may be as large as the machine allows. The oldest chunk is dropped for a new one; values that were read since
