@@ -20,7 +20,7 @@ IMAGE    ?= docker
 # PLATFORM is what the image runs on: linux/amd64, linux/arm64, or both with a comma between them.
 PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 
-.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -178,6 +178,11 @@ bench-collections: build
 ## bench-caches: how often a key is there, in caches of 16 MiB beside Redis with the same limit and policy; two minutes
 bench-caches: build
 	$(GO) run ./bench/compare -katakv bin/katakv -caches 16
+
+## bench-churn: queues, a leaderboard and expiring cache entries on one node, minute by minute; half an hour.
+## ARGS overrides, as in ARGS='-duration 1m -interval 10s -nodes 3'
+bench-churn: build
+	$(GO) run ./bench/compare -katakv bin/katakv -churn 100000 -duration 30m $(ARGS)
 
 ## bench: benchmarks of PKGS at OLD and here, ten rounds in turn, then benchstat
 bench: $(BIN)/benchstat
