@@ -100,6 +100,9 @@ func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container
 // environment returns the variables of the image, then those of the container in pod i.
 func (k *kubelet) environment(i int, c *core.Container) []string {
 	env := regexp.MustCompile(`KATAKV_\w+=\S+`).FindAllString(string(read(k.t, root+"/deploy/container/Dockerfile")), -1)
+	for port, name := range []string{"PEER", "CLUSTER", "PLAIN", "HTTP"} { // the image would listen on all interfaces
+		env = append(env, fmt.Sprintf("KATAKV_%s_LISTEN=%s:%d", name, k.podIP(i), 7100+100*port))
+	}
 	fields := map[string]string{
 		"metadata.name": k.podName(i), "metadata.namespace": namespace,
 		"metadata.labels['topology.kubernetes.io/zone']": fmt.Sprint("zone-", i%3),
