@@ -30,17 +30,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("compare", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	options := bench.PeersOptions{Progress: stderr}
-	flags.StringVar(&options.Binary, "katakv", "", "path of a built katakv; without it Redis is measured alone")
-	flags.IntVar(&options.Rounds, "rounds", 3, "measurements of each system with each load")
-	flags.DurationVar(&options.Warmup, "warmup", 2*time.Second, "time before each measurement")
-	flags.DurationVar(&options.Duration, "duration", 5*time.Second, "of each measurement")
-	flags.StringVar(&options.Dir, "dir", "", "where all keep their data (default: here)")
+	bindOptions(flags, &options)
 	reads := flags.Bool("reads", false, "measure reads only")
 	asJSON := flags.Bool("json", false, "print the whole report as JSON")
 	peers := flags.Bool("peers", false, "measure more loads, and Redis that syncs every second as well")
 	oneAddress := flags.Bool("one-address", false, "measure only the part of -peers that uses one plain port")
-	flags.StringVar(&options.Redis, "redis", "", "path of the redis-server for -peers and -one-address (default: the one in PATH)")
-	flags.StringVar(&options.Valkey, "valkey", "", "path of a valkey-server that -peers measures, too")
 	etcd := flags.String("etcd", "", "paths of an etcd server and of the program that loads it, with a comma between them, which -peers measures, too")
 	plot := flags.String("svg", "", "file for a plot of what -peers or -scale measures")
 	collections := flags.String("collections", "", "measure single collections of these sizes instead, such as 10,1000,1000000")
@@ -87,6 +81,16 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+func bindOptions(flags *flag.FlagSet, options *bench.PeersOptions) {
+	flags.StringVar(&options.Binary, "katakv", "", "path of a built katakv; without it Redis is measured alone")
+	flags.IntVar(&options.Rounds, "rounds", 3, "measurements of each system with each load")
+	flags.DurationVar(&options.Warmup, "warmup", 2*time.Second, "time before each measurement")
+	flags.DurationVar(&options.Duration, "duration", 5*time.Second, "of each measurement")
+	flags.StringVar(&options.Dir, "dir", "", "where all keep their data (default: here)")
+	flags.StringVar(&options.Redis, "redis", "", "path of the redis-server for -peers and -one-address (default: the one in PATH)")
+	flags.StringVar(&options.Valkey, "valkey", "", "path of a valkey-server that -peers measures, too")
 }
 
 func compareWithRedis(ctx context.Context, options bench.PeersOptions, reads, asJSON bool, stdout io.Writer) error {

@@ -45,8 +45,10 @@ func Explain(err error) error {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return &Error{"its certificate has expired or is not yet valid: renew it, or correct the clock", err}
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return &Error{"its certificate is not a node certificate: it must allow both server and client authentication",
-			err}
+		return &Error{
+			"its certificate is not a node certificate: it must allow both server and client authentication",
+			err,
+		}
 	case errors.As(err, &host):
 		return &Error{"its certificate is for other addresses: " + host.Error(), err}
 	case errors.As(err, &verify):

@@ -108,7 +108,7 @@ func (s *Standby) openAfterPromotion() error {
 		return err
 	}
 	if err := s.cfg.Changes.AwaitEpoch(s.ctx, opened.Epoch); err != nil {
-		if s.cfg.Host.Topology().Map.Epoch < opened.Epoch {
+		if s.cfg.Topology().Map.Epoch < opened.Epoch {
 			return err
 		}
 		s.cfg.Logger.Warn("the cluster is promoted, but some nodes still reject writes: repair or stop them",

@@ -26,7 +26,8 @@ import (
 //	       | 0x80 | u64 when it is | name of the element's part |
 //	       +------+----------------+----------------------------+
 const (
-	HashBits, HashBytes = 31, 4
+	HashBits  = 31
+	HashBytes = 4
 	// MaxShortName is the longest name that is stored in full in the part's name: engines keep the keys of parts in
 	// their indexes.
 	MaxShortName = 64

@@ -7,8 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
+// The limits of a piece, so that a shard applies it within milliseconds.
 const (
-	// maxPieceBytes and MaxPieceWords bound a piece, so that a shard takes it within milliseconds.
 	maxPieceBytes = 128 << 10
 	MaxPieceWords = 4000
 )

@@ -351,7 +351,7 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 	d := command.Decoder{Data: l[2:]}
 	c.Index = katakv.Index(d.Number(math.MaxInt64))
 	if l[0]&hasCrossShard != 0 {
-		c.CrossShard.ID = txn.ID{katakv.NodeID(d.Number(math.MaxUint64)), d.Number(math.MaxUint64)}
+		c.CrossShard.ID = txn.ID{Node: katakv.NodeID(d.Number(math.MaxUint64)), Number: d.Number(math.MaxUint64)}
 		if c.CrossShard.Shards = int(d.Number(katakv.SlotCount)); c.CrossShard.Shards == 0 {
 			return c, nil, command.Malformed("change of a transaction without shards")
 		}
