@@ -59,7 +59,8 @@ func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; start a cluster with 'katakv up', or name a running node with --addr", err)
+		return nil, fmt.Errorf("%w; start your node ('katakv serve') or a local cluster ('katakv up'), "+
+			"or name a running node with --addr", err)
 	}
 	err = f.choose(ctx, conn)
 	if err == nil && f.database != 0 {

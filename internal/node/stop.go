@@ -51,7 +51,7 @@ func (n *Node) Fail(err error) {
 		if _, planned := errors.AsType[*membership.RemovedError](err); planned {
 			n.cfg.Logger.Info("the node stops", "reason", err.Error())
 		} else {
-			n.cfg.Logger.Error("the node cannot go on", "error", err.Error())
+			n.cfg.Logger.Error("the node is stopping after a fatal error", "error", err.Error())
 		}
 	default:
 	}

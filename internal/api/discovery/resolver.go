@@ -98,7 +98,8 @@ func (r Resolver) resolve(ctx context.Context, given string, a answer, want Port
 		}
 	}
 	return given, fmt.Errorf("%s is the %s port of a node whose %s port is not reachable at %s: "+
-		"give the address of the %[3]s port", given, a.Port, want, strings.Join(tried, " or "))
+		"give the address of the %[3]s port, and check that it listens beyond loopback (--%[3]s-listen)",
+		given, a.Port, want, strings.Join(tried, " or "))
 }
 
 func (r Resolver) same(a, b Announcement) bool {

@@ -13,7 +13,7 @@ import (
 
 // fullDiskStop matches the lines by which a node reports that it begins to stop, or exits, because its disk is full.
 var fullDiskStop = regexp.MustCompile(
-	`(?m)(the node cannot go on|^katakv: ).*(free space, then start the node again|no space left on device)`)
+	`(?m)(after a fatal error|^katakv: ).*(free space, then start the node again|no space left on device)`)
 
 // processEnded is called for each process that starts or ends. One that ends by itself, without a fault that explains
 // it, is a violation.

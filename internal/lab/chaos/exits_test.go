@@ -65,7 +65,7 @@ func TestExitAfterHealing(t *testing.T) {
 			defer st.cluster.Stop()
 			n := st.cluster.Nodes[0]
 			check(st.kill(n))
-			script = fmt.Sprintf("read x <&3; echo 'the node cannot go on: %s'; read x <&3; %s", test.reason, test.exit)
+			script = fmt.Sprintf("read x <&3; echo 'the node is stopping after a fatal error: %s'; read x <&3; %s", test.reason, test.exit)
 			check(st.start(n))
 			if test.filled {
 				st.allowFullDiskExit(n)

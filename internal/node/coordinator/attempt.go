@@ -347,7 +347,7 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 
 var (
 	errContended = katakv.Errorf(katakv.CodeTryAgain,
-		"the transaction kept conflicting with others; nothing was changed: try again")
+		"the transaction timed out on conflicts or an unavailable shard; nothing was changed: try again")
 	errForgotten = katakv.Errorf(katakv.CodeUnknown,
 		"the shards were unreachable; the transaction may or may not take effect: read before you retry")
 )
