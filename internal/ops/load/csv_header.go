@@ -127,6 +127,10 @@ func chooseHeader(rows []header, config *Config) (header, bool) {
 			h.rival = rows[i].line
 		}
 	}
+	// The same holds if the wider table calls its key column otherwise.
+	if next := first + 1; h.rival == 0 && next < len(rows) && afterBlank(next) && rows[next].filled > h.filled {
+		h.rival = rows[next].line
+	}
 	return h, true
 }
 

@@ -113,6 +113,7 @@ func TestCSVRefusals(t *testing.T) {
 		"UTF-32":                                {"\xff\xfe\x00\x00i\x00\x00\x00", skip},
 		"unknown --encoding":                    {"id\n", Config{Encoding: "ansi"}},
 		"line 2: not valid shift_jis":           {"id\n\xe9 \n", Config{Encoding: "shift_jis"}},
+		"the header could be line 1 or line 3":  {"Sorted by,ID,\n,,\nCustomer ID,n,m\n1,a,b\n", Config{}},
 		"check the file and --header-line":      {"id\n", Config{CSV: CSV{HeaderLine: 9}}},
 		"--columns names 3":                     {"1,2\n", Config{CSV: CSV{Columns: []string{"id", "a", "b"}}}},
 	} {
