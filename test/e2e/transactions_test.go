@@ -76,6 +76,25 @@ var transactionScripts = map[string]string{
 		1 MULTI
 		1 MSETNX a 1 b
 		1 EXEC`,
+	"watch, and one MSETNX in several slots": `
+		1 SELECT 0
+		1 WATCH nx1
+		2 SELECT 0
+		2 SET nx1 0
+		2 DEL nx1
+		1 MULTI
+		1 MSETNX nx1 1 nx2 2
+		1 EXEC
+		1 WATCH nx1
+		1 MULTI
+		1 MSETNX nx1 1 nx2 2
+		1 EXEC
+		1 WATCH nx3
+		1 MULTI
+		1 MSETNX nx2 3 nx3 3
+		1 EXEC
+		1 MGET nx1 nx2 nx3
+		1 DEL nx1 nx2`,
 	"watch": `
 		1 SET a 1
 		1 WATCH a b

@@ -22,7 +22,7 @@ func Needed(batch *router.Batch) bool {
 	if batch.Atomic == nil {
 		return false
 	}
-	mayUseOtherKeys := false
+	mayUseOtherKeys, alone := false, len(batch.Calls) == 1 && len(batch.Atomic.Watched) == 0
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
 		_, _, flushes := keyspace.Flushes(op)
@@ -30,7 +30,7 @@ func Needed(batch *router.Batch) bool {
 		case flushes:
 		case op.NumKeys() == 0, keyspace.IsTransfer(op), txn.Of(op) != nil:
 			return true
-		case op.Spec.Join == command.JoinNone && !op.OneSlot() && (len(batch.Calls) > 1 || op.Spec.Name != "msetnx"):
+		case op.Spec.Join == command.JoinNone && !op.OneSlot() && (!alone || op.Spec.Name != "msetnx"):
 			return true // the coordinator divides an MSETNX that is alone
 		case pipeline.MayUseOtherKeys(op):
 			mayUseOtherKeys = true
