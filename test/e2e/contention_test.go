@@ -237,7 +237,7 @@ func TestMultiKeyBenchmark(t *testing.T) {
 	current := harness.Start(t, localcluster.Options{})
 	// The workloads with one client could attract the leaders of only one cluster, which would distort the later rows.
 	for _, c := range []*localcluster.Cluster{old, current} {
-		if r := harness.RunKatakv(t, "set", "leader-placement=even", "--addr", c.Nodes[0].Addresses.HTTP); r.Code != 0 {
+		if r := harness.RunKatakv(t, "set", "leader-placement=even", "--addr", c.Nodes[0].HTTP); r.Code != 0 {
 			t.Log(r.Stderr) // releases before 0.4.0 always spread their leaders
 		}
 	}
