@@ -56,6 +56,29 @@ metadata:
 data:
   peers: "katakv-0.katakv-nodes:7100,katakv-1.katakv-nodes:7100,katakv-2.katakv-nodes:7100"
 ---
+# When all running pods are deleted, they read these two objects to distinguish an update from an uninstall.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: katakv
+  labels:
+    app.kubernetes.io/part-of: katakv
+    app.kubernetes.io/instance: "katakv"
+rules:
+  - { verbs: [get], apiGroups: [apps], resources: [statefulsets], resourceNames: [katakv] }
+  - { verbs: [get], apiGroups: [""], resources: [namespaces] } # a Role covers only its own namespace
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: katakv
+  labels:
+    app.kubernetes.io/part-of: katakv
+    app.kubernetes.io/instance: "katakv"
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: katakv }
+subjects:
+  - { kind: ServiceAccount, name: katakv }
+---
 # Gives each pod a DNS name.
 apiVersion: v1
 kind: Service
@@ -113,7 +136,6 @@ spec:
         app.kubernetes.io/name: katakv
     spec:
       enableServiceLinks: false
-      automountServiceAccountToken: false
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -123,6 +145,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: katakv
+      automountServiceAccountToken: true
       # Updates and scale-downs ignore the disruption budget, so a deleted pod keeps running while a quorum needs it.
       terminationGracePeriodSeconds: 86475
       affinity:
@@ -161,6 +184,7 @@ spec:
             - { name: KATAKV_INSECURE_LISTEN, value: "true" }
             - { name: KATAKV_SHUTDOWN_DELAY, value: "5s" }
             - { name: KATAKV_SHUTDOWN_QUORUM_WAIT, value: "86400s" }
+            - { name: KATAKV_STATEFULSET, value: "katakv" }
             - { name: KATAKV_PASSWORD_FILE, value: /secrets/auth/password } # for commands run by kubectl exec
           ports:
             - { name: peer, containerPort: 7100 }

@@ -14,6 +14,7 @@ import (
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
+	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
@@ -70,6 +71,7 @@ func render(t *testing.T, args ...string) *release {
 		into := map[string]any{
 			"StatefulSet": &r.nodes, "ConfigMap": &r.peers, "PodDisruptionBudget": &r.budget, "NetworkPolicy": &r.policy, "Job": &r.job,
 			"ServiceMonitor": &r.monitor, "Service": &core.Service{}, "Secret": &core.Secret{}, "ServiceAccount": &core.ServiceAccount{},
+			"Role": &rbac.Role{}, "RoleBinding": &rbac.RoleBinding{},
 		}[head.Kind]
 		switch object := into.(type) {
 		case nil:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -26,6 +27,9 @@ type controlledPods struct {
 	*kubelet
 	api    *apiServer
 	client http.Client
+	ca     []byte
+	// programs has the binaries of other releases, by image.
+	programs map[string]string
 
 	unschedulable, ready, terminating [maxPods]bool
 }
@@ -40,11 +44,12 @@ func startControlledPods(t *testing.T) *controlledPods {
 	t.Parallel()
 	c := &controlledPods{kubelet: newKubelet(t, render(t, smallCluster)), api: startAPIServer(t)}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(read(t, filepath.Join(filepath.Dir(c.api.kubeconfig), "apiserver.crt")))
+	c.ca = read(t, filepath.Join(filepath.Dir(c.api.kubeconfig), "apiserver.crt"))
+	roots.AppendCertsFromPEM(c.ca)
 	c.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
 	c.api.kubectl("", "create", "namespace", namespace)
 	startProcess(t, "kube-controller-manager", c.api.command("kube-controller-manager", "--secure-port=0",
-		"--leader-elect=false", "--controllers=statefulset,garbagecollector",
+		"--leader-elect=false", "--controllers=statefulset,garbagecollector,namespace", "--namespace-sync-period=10s",
 		"--feature-gates=MaxUnavailableStatefulSet=false"))
 	return c
 }
@@ -73,6 +78,29 @@ func (c *controlledPods) request(method, path, body string, into any) {
 	}
 }
 
+// startPod starts a pod with its image, a token of its service account, and the address of the API server.
+func (c *controlledPods) startPod(i int, pod *core.Pod) {
+	c.request("GET", "configmaps/"+c.peers.Name, "", &c.peers)
+	container := pod.Spec.Containers[0]
+	cmd := c.command(c.t.Context(), pod.Name, i, &pod.Spec, container)
+	cmd.Env = append(cmd.Env, "KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT="+strings.TrimPrefix(c.api.url, "https://127.0.0.1:"))
+	if program, ok := c.programs[container.Image]; ok {
+		cmd.Path = "/other-release"
+		run(c.t, exec.Command("cp", program, cmd.SysProcAttr.Chroot+cmd.Path))
+	}
+	if slices.ContainsFunc(container.VolumeMounts, func(m core.VolumeMount) bool { return m.MountPath == accountDir }) {
+		var issued struct{ Status struct{ Token string } }
+		c.request("POST", "serviceaccounts/"+pod.Spec.ServiceAccountName+"/token",
+			fmt.Sprintf(`{"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": %q}}}`, pod.Name), &issued)
+		dir := cmd.SysProcAttr.Chroot + accountDir
+		must(c.t, os.MkdirAll(dir, 0o755))
+		for name, text := range map[string]string{"token": issued.Status.Token, "ca.crt": string(c.ca), "namespace": namespace} {
+			must(c.t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+		}
+	}
+	c.running[i] = startProcess(c.t, pod.Name, cmd)
+}
+
 // syncPod takes the next step of scheduler and kubelet for a pod.
 func (c *controlledPods) syncPod(pod *core.Pod) {
 	i, err := strconv.Atoi(pod.Labels[apps.PodIndexLabel])
@@ -81,8 +109,7 @@ func (c *controlledPods) syncPod(pod *core.Pod) {
 	case pod.Spec.NodeName == "" && c.unschedulable[i]:
 	case pod.Spec.NodeName == "":
 		c.request("POST", path+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "host"}}`, pod.Name), nil)
-		c.request("GET", "configmaps/"+c.peers.Name, "", &c.peers)
-		c.running[i] = startProcess(c.t, pod.Name, c.command(c.t.Context(), pod.Name, i, &pod.Spec, pod.Spec.Containers[0]))
+		c.startPod(i, pod)
 	case c.running[i].exited():
 		c.request("DELETE", path+"?gracePeriodSeconds=0", "", nil)
 		c.ready[i], c.terminating[i] = false, false
@@ -142,6 +169,32 @@ func (c *controlledPods) holdsQuorum(p *process) bool {
 	return !p.exited() && strings.Contains(string(read(c.t, p.log)), "shutdown is postponed")
 }
 
+// wantRunningUntil runs the pods until pod i logs a text, and fails if it stops before.
+func (c *controlledPods) wantRunningUntil(i int, text string) {
+	c.t.Helper()
+	p := c.running[i]
+	c.until(text, func() bool { return p.exited() || strings.Contains(string(read(c.t, p.log)), text) })
+	if p.exited() {
+		c.t.Fatalf("pod %d has stopped although a quorum depends on it", i)
+	}
+}
+
+// awaitSuccessor runs the pods until pod i has been replaced. The controller does not see it ready yet.
+func (c *controlledPods) awaitSuccessor(i int) {
+	c.t.Helper()
+	outdated := c.running[i]
+	c.until("a new pod", func() bool { return c.running[i] != outdated })
+}
+
+func (c *controlledPods) awaitNoPods() {
+	c.t.Helper()
+	c.until("all pods to stop", func() bool {
+		var pods core.PodList
+		c.request("GET", "pods", "", &pods)
+		return len(pods.Items) == 0
+	})
+}
+
 func (c *controlledPods) shareShard(a, b int) bool {
 	type replica struct{ Node int }
 	type shard struct{ Replicas []replica }
@@ -152,33 +205,93 @@ func (c *controlledPods) shareShard(a, b int) bool {
 	})
 }
 
-func TestControllerUpdateKeepsQuorum(t *testing.T) {
-	c := startControlledPods(t)
-	earlier := t.TempDir() // the chart 0.4.0
-	run(t, exec.Command("sh", "-c", `git -C "$0" archive ec684568:deploy/helm/katakv | tar -xC "$1"`, root, earlier))
-	c.api.helm("install", "db", earlier, smallCluster)
+// TestControllerFirstUpdate starts from the chart and the program of 0.4.0, whose pods do not wait for a quorum.
+func TestControllerFirstUpdate(t *testing.T) {
+	c, earlier := startControlledPods(t), t.TempDir()
+	run(t, exec.Command("sh", "-ec", `git -C "$0" archive ec684568 | tar -xC "$1"
+		CGO_ENABLED=0 go -C "$1" build -trimpath -buildvcs=false -o program ./cmd/katakv`, root, earlier))
+	c.programs = map[string]string{"katakv:earlier": earlier + "/program"}
+	c.api.helm("install", "db", earlier+"/deploy/helm/katakv", smallCluster, "--set=image.tag=earlier")
 	c.awaitRollout(3)
 	c.loseHost(0)
-	must(t, c.api.refuses("a pod is not ready", "helm", "upgrade", "db", chart, "--reuse-values"))
+	upgrade := []string{"upgrade", "db", chart, "--reuse-values", "--set=image.tag=next"}
+	must(t, c.api.refuses("a pod is not ready", "helm", upgrade...))
 	c.unschedulable[0] = false
 	c.awaitRollout(3)
-	c.api.helm("upgrade", "db", chart, "--reuse-values")
-	c.awaitRollout(3)
 
-	c.loseHost(0)
-	outdated := c.running[2]
-	c.api.helm("upgrade", "db", chart, smallCluster, "--set=image.tag=next")
-	c.until("the deletion of pod 2", func() bool { return outdated.exited() || c.holdsQuorum(outdated) })
-	if outdated.exited() {
-		t.Fatal("the update has stopped pod 2 while pod 0 is Pending")
+	// A host fails after the check. Once pod 2 is ready, the controller deletes pod 1.
+	c.api.helm(upgrade...)
+	c.awaitSuccessor(2)
+	c.unschedulable[0] = true
+	c.kill(0)
+	c.exec(2, "put", "key", "stored")
+	c.until("pod 2 to catch up", func() bool {
+		return c.ready[2] || contains(fmt.Sprint(c.probe(2, c.container().ReadinessProbe)), "the update is paused") == nil
+	})
+	if c.ready[2] {
+		t.Fatal("the update proceeds to pod 1 while pod 0 is down")
 	}
-	c.exec(1, "put", "key", "stored")
 	c.unschedulable[0] = false
 	c.awaitRollout(3)
 	must(t, contains(c.exec(0, "get", "key"), "stored"))
+}
+
+func TestControllerUpdateKeepsQuorum(t *testing.T) {
+	c := startControlledPods(t)
+	c.api.helm("install", "db", chart, smallCluster)
+	c.awaitRollout(3)
+	c.api.helm("upgrade", "db", chart, smallCluster, "--set=image.tag=next")
+	c.awaitSuccessor(2)
+	c.awaitReady(2)
+	c.unschedulable[0] = true
+	c.kill(0)
+	c.wantRunningUntil(1, "shutdown is postponed")
+	c.exec(2, "put", "key", "paused")
+
+	c.api.helm("rollback", "db", "1") // deletes pod 2 as well
+	for i := 1; i <= 2; i++ {
+		c.wantRunningUntil(i, "they take turns")
+		c.wantRunningUntil(i, "shutdown is postponed")
+	}
+	c.awaitReady(1, 2) // the Service has no other pods
+	c.exec(1, "put", "key", "rolled back")
+
+	a, b := c.running[1], c.running[2]
+	c.unschedulable[0] = false
+	c.until("a pod to stop", func() bool { return a.exited() || b.exited() })
+	must(t, contains(c.exec(0, "get", "key"), "rolled back")) // no successor is started meanwhile
+	if a.exited() && b.exited() {
+		t.Fatal("both pods have stopped at once")
+	}
+	c.awaitRollout(3)
 
 	c.api.helm("uninstall", "db")
-	c.until("all pods to stop", func() bool { return c.running[0].exited() && c.running[1].exited() && c.running[2].exited() })
+	c.awaitNoPods()
+}
+
+// TestControllerTeardown removes a cluster in which a quorum depends on each running pod.
+func TestControllerTeardown(t *testing.T) {
+	c := startControlledPods(t)
+	c.api.helm("install", "db", chart, smallCluster)
+	c.awaitRollout(3)
+	c.loseHost(0)
+	for _, command := range []string{
+		"kubectl scale statefulset/db-katakv --replicas=0",
+		"helm uninstall db",
+		"kubectl delete statefulset/db-katakv --wait=false",
+		"kubectl delete statefulset/db-katakv --wait=false --cascade=foreground", // as Argo CD does
+		"kubectl delete --wait=false namespace/" + namespace,
+	} {
+		c.api.helm("upgrade", "--install", "db", chart, smallCluster)
+		c.awaitRollout(2)
+		words, start := strings.Fields(command), time.Now()
+		run(t, c.api.command(words[0], words[1:]...))
+		c.awaitNoPods()
+		t.Logf("%s: the pods stopped in %v", command, time.Since(start).Round(time.Second))
+		if words[1] == "delete" {
+			c.api.kubectl("", "wait", "--for=delete", "statefulset/db-katakv", "--timeout="+patience.String())
+		}
+	}
 }
 
 func TestControllerRollbackKeepsQuorum(t *testing.T) {

@@ -24,6 +24,9 @@ import (
 // maxPods is how many pods have host names.
 const maxPods = 5
 
+// accountDir is where the API server has the service account mounted.
+const accountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+
 // kubelet runs the containers of a release as processes. Each runs as the pod's user, in a read-only chroot with the
 // binary, its volumes and a hosts file. The only change to the rendered text is that the pod's own loopback address
 // replaces 0.0.0.0.
@@ -73,6 +76,9 @@ func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container
 			continue
 		}
 		volume := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == m.Name })]
+		if m.MountPath == accountDir { // see controlledPods.startPod
+			continue
+		}
 		if volume.Projected != nil {
 			token := volume.Projected.Sources[0].ServiceAccountToken
 			files[m.MountPath+"/"+token.Path] = "token for " + token.Audience

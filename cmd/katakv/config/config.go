@@ -98,6 +98,8 @@ type Config struct {
 	ShutdownDelay time.Duration
 	// ShutdownQuorumWait is how much longer it keeps serving while a quorum depends on it.
 	ShutdownQuorumWait time.Duration
+	// StatefulSet is the name of the Kubernetes StatefulSet that runs the node; empty: the API server is not used.
+	StatefulSet string
 	// LogLevel is the least severe level that is logged.
 	LogLevel slog.Level
 	// LogFormat is "text" or "json".

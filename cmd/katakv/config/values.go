@@ -135,6 +135,8 @@ var settings = []setting{
 		func(c *Config) *time.Duration { return &c.ShutdownDelay }),
 	duration("shutdown-quorum-wait", "how long the node postpones a shutdown that would cost a shard its quorum",
 		func(c *Config) *time.Duration { return &c.ShutdownQuorumWait }),
+	text("statefulset", "NAME", "the node's Kubernetes StatefulSet, whose removal ends shutdown-quorum-wait",
+		func(c *Config) *string { return &c.StatefulSet }),
 	{
 		"log-level", "LEVEL", "minimum log level: debug, info, warn or error",
 		func(c *Config) string { return strings.ToLower(c.LogLevel.String()) },

@@ -75,6 +75,9 @@ type backend struct {
 	series     metrics.Source
 }
 
+// Readiness implements admin.Backend.
+func (b *backend) Readiness() error { return b.Steering.Readiness(b.config.ShutdownQuorumWait > 0) }
+
 // Metrics implements admin.Backend.
 func (b *backend) Metrics() []admin.Metric { return b.series.Metrics() }
 

@@ -101,7 +101,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	case <-ctx.Done():
 		logger.Info("stopping")
 		notify(notifyStopping, logger)
-		err = leave(n, plainServer, cfg)
+		err = leave(n, plainServer, cfg, logger)
 	case err = <-n.Failed():
 		err = giveUp(n, err)
 		notify(notifyStopping, logger)

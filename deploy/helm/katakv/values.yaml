@@ -100,6 +100,8 @@ clusterSettings: {} # applied after each install and upgrade, such as {dead-afte
 shutdownDelaySeconds: 5
 # How long a deleted pod keeps running while a quorum depends on it. A day leaves time to repair a host. 0: no wait.
 quorumWaitSeconds: 86400
+# Lets the pods read their StatefulSet and namespace, so that an uninstall ends that wait. It creates a Role.
+apiAccess: true
 
 podSecurityContext:
   runAsNonRoot: true

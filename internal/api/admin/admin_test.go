@@ -52,6 +52,11 @@ func (b *fakeBackend) Health() machine.Health {
 	return machine.Health{Map: b.clusterMap, Down: b.down, Leaderless: b.down, Suspects: b.silent, Lagging: b.lagging, Locked: b.locked}
 }
 
+func (b *fakeBackend) Readiness() error {
+	health := b.Health()
+	return health.NodeProblem(b.Topology().Self)
+}
+
 func (b *fakeBackend) Topology() *router.Topology {
 	return router.NewTopology(2, b.clusterMap, func(s katakv.ShardID) katakv.NodeID {
 		if s == 1 {

@@ -24,6 +24,9 @@ type Backend interface {
 	// Health returns which shards and nodes do not answer, as far as this node knows.
 	Health() machine.Health
 
+	// Readiness returns why the node is not ready, or nil.
+	Readiness() error
+
 	// Topology returns the node's present view of the cluster, never nil.
 	Topology() *router.Topology
 

@@ -177,8 +177,7 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
-	health := h.backend.Health()
-	if err := health.NodeProblem(h.backend.Topology().Self); err != nil {
+	if err := h.backend.Readiness(); err != nil {
 		body := status{Status: "waiting", Reason: err.Error()}
 		if errors.Is(err, machine.ErrDrained) {
 			body.Detail = adminapi.DetailDrained

@@ -29,7 +29,8 @@ type Health struct {
 	Suspects []katakv.NodeID
 	// Slow are the nodes that answer, but are much slower than their peers.
 	Slow []SlowNode
-	// Leaving are the nodes whose graceful shutdown has begun.
+	// Leaving are the nodes whose graceful shutdown has begun. A node that has postponed it is ready again, because
+	// clients may have no other node.
 	Leaving []katakv.NodeID
 	// SentinelUsed says that the cluster has Sentinel clients.
 	SentinelUsed bool
@@ -66,7 +67,7 @@ func (m *Machine) Health() Health {
 		if g.Latency.Slow() {
 			h.Slow = append(h.Slow, SlowNode{Node: node, Latency: g.Latency})
 		}
-		if g.Clients.Leaving {
+		if g.Clients.Leaving && !g.Clients.Postponed {
 			h.Leaving = append(h.Leaving, node)
 		}
 		if g.Clients.SentinelUsed && g.Clients.Sentinel != "" && t.Map.Settings.Follow == "" {

@@ -1,40 +1,94 @@
 package steering
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/affinity"
 )
 
-// AwaitDispensable waits, after Leave, until the node can stop without costing a shard its quorum, but no longer than
-// limit. It returns early with an error from failed.
-func (d *Director) AwaitDispensable(limit time.Duration, failed <-chan error) error {
+// ShutdownOptions configure [Director.AwaitShutdown].
+type ShutdownOptions struct {
+	// Delay is how long load balancers get to notice that the node is not ready.
+	Delay time.Duration
+	// QuorumWait is how much longer the node keeps running while a quorum depends on it.
+	QuorumWait time.Duration
+	// Intent asks the orchestrator, and may block briefly; nil: there is none.
+	Intent func() affinity.Intent
+	// Failed ends the wait with an error.
+	Failed <-chan error
+}
+
+// AwaitShutdown waits, after Leave, until the node should close its ports.
+func (d *Director) AwaitShutdown(o ShutdownOptions) error {
+	if o.QuorumWait > 0 {
+		return d.awaitDispensable(o)
+	}
+	select {
+	case <-clock.After(o.Delay):
+	case err := <-o.Failed:
+		return err
+	}
+	m, reports := d.Members()
+	if m != nil && !affinity.AllLeave(reports) && !affinity.Dispensable(m, reports, d.cfg.Topology().Self) {
+		d.cfg.Logger.Warn("this shutdown leaves shards without a quorum until nodes return: " +
+			"check katakv status before you stop a node, or set shutdown-quorum-wait")
+	}
+	return nil
+}
+
+// awaitDispensable waits until the node can stop without costing a shard its quorum.
+func (d *Director) awaitDispensable(o ShutdownOptions) error {
 	defer d.postponed.Store(false)
-	shutdown, logged := affinity.Shutdown{Self: d.cfg.Topology().Self}, false
-	for start, claim := clock.Monotonic(), d.cfg.Machine.Announce(); clock.Monotonic()-start < limit; {
-		select {
-		case <-clock.After(affinity.ShutdownInterval):
-		case err := <-failed:
-			return err
-		}
+	shutdown, logged := affinity.Shutdown{Self: d.cfg.Topology().Self, Delay: o.Delay}, false
+	start, claim := clock.Monotonic(), d.cfg.Machine.Announce()
+	for now := time.Duration(0); ; now = clock.Monotonic() - start {
 		// Confirmations are read before the reports, which then include the claim of any peer that has missed ours.
 		behind := d.cfg.Machine.Unconfirmed(claim)
 		for _, l := range d.cfg.Machine.Health().Lagging {
 			behind = append(behind, l.Node)
 		}
-		if m, reports := d.Members(); shutdown.Step(m, reports, behind) {
+		m, reports := d.Members()
+		if o.Intent != nil && len(reports) > 1 && affinity.NoneStays(reports) {
+			shutdown.Intent = cmp.Or(o.Intent(), shutdown.Intent)
+		}
+		if shutdown.Step(now, m, reports, behind) {
+			return nil
+		}
+		if now-o.Delay >= o.QuorumWait {
+			d.cfg.Logger.Error("shutdown-quorum-wait has expired: shards may be unavailable until nodes return")
 			return nil
 		}
 		if d.postponed.Swap(shutdown.Postponed) != shutdown.Postponed {
 			claim = d.cfg.Machine.Announce()
 		}
-		if !logged {
+		if shutdown.Postponed && !logged {
 			logged = true
 			d.cfg.Logger.Warn("shutdown is postponed because a quorum depends on this node: "+
-				"run katakv status, and restore the nodes that are down", "limit", limit)
+				"run katakv status, and restore the nodes that are down", "limit", o.QuorumWait)
+		}
+		select {
+		case <-clock.After(affinity.ShutdownInterval):
+		case err := <-o.Failed:
+			return err
 		}
 	}
-	d.cfg.Logger.Error("shutdown-quorum-wait has expired: shards may be unavailable until nodes return")
+}
+
+// Readiness returns why the node is not ready, or nil. A rolling update stops the next node once this one is ready. So
+// with protectPeers, the node first becomes ready only when peers that cannot wait for a quorum are safe to stop.
+func (d *Director) Readiness(protectPeers bool) error {
+	health, self := d.cfg.Machine.Health(), d.cfg.Topology().Self
+	if err := health.NodeProblem(self); err != nil || !protectPeers || d.wasReady.Load() {
+		return err
+	}
+	m, reports := d.Members()
+	if peer := affinity.Unprotected(m, reports, self); peer != 0 {
+		return fmt.Errorf("the update is paused because a quorum depends on %v, whose release would stop at once: "+
+			"restore the nodes that are down", peer)
+	}
+	d.wasReady.Store(true)
 	return nil
 }

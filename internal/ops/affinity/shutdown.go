@@ -5,17 +5,28 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 const (
 	// ShutdownInterval is the time between two steps of a [Shutdown]. Peers normally confirm gossip within it.
 	ShutdownInterval = time.Second
-	// abandonedSteps is how long a node waits while it hears only nodes that shut down too. It outlasts a brief network
-	// partition, and lets a degraded cluster be stopped.
-	abandonedSteps = 30
+	// settleTime outlasts a brief network partition, and the exit of a peer that has decided to stop.
+	settleTime = 30 * time.Second
 	// minTolerantReplicas is the least number of replicas that keeps a quorum when one stops.
 	minTolerantReplicas = 3
+)
+
+// Intent is why all running nodes were asked to stop. Only the orchestrator knows: to the nodes, an update of a
+// degraded cluster looks the same as its removal.
+type Intent int
+
+// The intents of an orchestrator.
+const (
+	IntentUnknown  Intent = iota
+	IntentRestart         // the nodes will be replaced, and the cluster must stay available
+	IntentTeardown        // the whole cluster is to stop
 )
 
 // Shutdown decides when a node that was asked to stop can do so without costing a shard its quorum.
@@ -25,23 +36,55 @@ const (
 // two nodes that need each other, at least one sees the other's claim and withdraws its own.
 type Shutdown struct {
 	Self katakv.NodeID
+	// Delay is how long the node keeps serving after each claim, while load balancers notice that it is not ready.
+	Delay time.Duration
+	// Intent is the orchestrator's latest answer. It matters only while [NoneStays].
+	Intent Intent
 	// Postponed must be gossiped before the next step.
 	Postponed bool
 
-	safe, abandoned int // consecutive steps
+	degraded            bool          // a member was down at the first step
+	claimedAt, neededAt time.Duration // the latest claim, and the latest step at which the node was of use
+	safe                int           // consecutive steps
 }
 
-// Step reports whether the node may stop now. behind are the nodes that have lagging replicas, or have not confirmed
-// the current value of Postponed.
-func (s *Shutdown) Step(m *placement.Map, reports []Report, behind []katakv.NodeID) (stop bool) {
-	if m == nil || min(m.Settings.Replicas, len(m.Nodes)) < minTolerantReplicas || s.clusterStops(reports) {
+// Step reports whether the node may stop. now is the time since the first step. behind are the nodes that have lagging
+// replicas, or have not confirmed the current value of Postponed.
+func (s *Shutdown) Step(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) (stop bool) {
+	if m == nil || !tolerant(m) {
+		return now >= s.Delay
+	}
+	if now == 0 {
+		s.degraded = slices.ContainsFunc(reports, func(r Report) bool { return !r.Heard })
+	}
+	noneStays := NoneStays(reports)
+	if !noneStays || inQuorum(m, reports, s.Self) {
+		s.neededAt = now
+	}
+	switch {
+	case noneStays && s.Intent == IntentTeardown:
+		return true
+	case now-s.claimedAt < max(s.Delay, ShutdownInterval):
+		return false
+	case s.Intent == IntentUnknown && !s.degraded && AllLeave(reports): // all members were stopped together
+		return true
+	case now-s.neededAt > settleTime: // no quorum is left to protect, and a restart may be the repair
 		return true
 	}
-	reports, ahead := slices.Clone(reports), 0
+	return s.takeTurn(now, m, slices.Clone(reports), behind)
+}
+
+// takeTurn makes or withdraws the node's claim, and reports whether the claim has succeeded. It modifies reports.
+func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) bool {
+	// Below level 12, withdrawals are not gossiped. A peer that still runs by now has seen our claim and waits for us,
+	// so the lowest id goes first.
+	byID := m.FeatureLevel < feature.Level12 && now > s.Delay+settleTime
+	ahead := 0
 	for i := range reports {
 		r := &reports[i]
-		r.Leaving = r.Leaving && !r.Postponed || slices.Contains(behind, r.Node)
-		if r.Heard && r.Postponed && r.Node < s.Self {
+		waits := r.Postponed || byID && r.Node > s.Self
+		r.Leaving = r.Leaving && !waits || slices.Contains(behind, r.Node)
+		if r.Heard && waits && r.Node < s.Self {
 			ahead++
 		}
 	}
@@ -52,17 +95,50 @@ func (s *Shutdown) Step(m *placement.Map, reports []Report, behind []katakv.Node
 		return true
 	default:
 		// Waiting nodes claim in the order of their ids, two steps apart, so that their claims do not collide again.
-		s.safe++
-		s.Postponed = s.safe <= 2*ahead
+		if s.safe++; s.safe > 2*ahead {
+			s.Postponed, s.claimedAt = false, now
+		}
 	}
 	return false
 }
 
-// clusterStops reports whether no node remains for which to keep a quorum.
-func (s *Shutdown) clusterStops(reports []Report) bool {
-	s.abandoned++
-	if slices.ContainsFunc(reports, func(r Report) bool { return r.Heard && !r.Leaving }) {
-		s.abandoned = 0
+// NoneStays reports whether every node that is heard is shutting down.
+func NoneStays(reports []Report) bool {
+	return !slices.ContainsFunc(reports, func(r Report) bool { return r.Heard && !r.Leaving })
+}
+
+// AllLeave reports whether every member is shutting down, or has shut down gracefully.
+func AllLeave(reports []Report) bool {
+	return !slices.ContainsFunc(reports, func(r Report) bool { return !r.Leaving })
+}
+
+// Unprotected returns a peer on which a quorum depends, but whose release is too old to postpone its shutdown, or zero.
+func Unprotected(m *placement.Map, reports []Report, self katakv.NodeID) katakv.NodeID {
+	for i := range m.Nodes {
+		n := &m.Nodes[i]
+		if tolerant(m) && n.ID != self && max(n.FeatureLevel, m.FeatureLevel) < feature.Level12 &&
+			find(reports, n.ID).eligible() && !Dispensable(m, reports, n.ID) {
+			return n.ID
+		}
 	}
-	return s.abandoned > abandonedSteps || !slices.ContainsFunc(reports, func(r Report) bool { return !r.Leaving })
+	return 0
+}
+
+// tolerant reports whether a cluster can keep its quorums when a node stops.
+func tolerant(m *placement.Map) bool {
+	return min(m.Settings.Replicas, len(m.Nodes)) >= minTolerantReplicas
+}
+
+// inQuorum reports whether a majority of the voters is heard in some shard with a replica on a node.
+func inQuorum(m *placement.Map, reports []Report, node katakv.NodeID) bool {
+	return slices.ContainsFunc(m.Shards, func(s placement.Shard) bool {
+		heard := 0
+		for _, replica := range s.Replicas { // during a move, a learner of the map may already vote
+			if find(reports, replica.Node).Heard {
+				heard++
+			}
+		}
+		_, member := s.ReplicaOn(node)
+		return member && 2*heard > len(s.Voters())
+	})
 }

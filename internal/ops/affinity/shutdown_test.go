@@ -1,53 +1,111 @@
 package affinity_test
 
 import (
+	"cmp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
 
+type ids = []katakv.NodeID
+
 // TestShutdown steps nodes in lockstep, which is when their claims collide. Every node has a replica of each shard.
 func TestShutdown(t *testing.T) {
-	type ids = []katakv.NodeID
+	const restart, teardown, delay = affinity.IntentRestart, affinity.IntentTeardown, 5 * time.Second
 	for _, test := range []struct {
 		name                        string
 		nodes, steps                int
 		leaving, down, behind, want ids
+		intent                      affinity.Intent
+		delay                       time.Duration
+		level                       katakv.FeatureLevel
+		repair                      int // the step at which the nodes that are down return
 	}{
 		{name: "healthy", nodes: 3, steps: 1, leaving: ids{3}, want: ids{3}},
 		{name: "a peer is down", nodes: 3, steps: 100, leaving: ids{3}, down: ids{1}},
 		{name: "a peer is behind", nodes: 3, steps: 100, leaving: ids{3}, behind: ids{1}},
 		{name: "two of three", nodes: 3, steps: 100, leaving: ids{2, 3}, want: ids{2}},
-		{name: "four of five", nodes: 5, steps: 100, leaving: ids{2, 3, 4, 5}, want: ids{2, 3}},
+		{name: "two of three at level 11", nodes: 3, steps: 100, leaving: ids{2, 3}, level: feature.Level11, want: ids{2}},
+		{name: "four of five", nodes: 5, steps: 100, leaving: ids{2, 3, 4, 5}, delay: delay, want: ids{2, 3}},
 		{name: "all nodes", nodes: 3, steps: 1, leaving: ids{1, 2, 3}, want: ids{1, 2, 3}},
-		{name: "all running nodes", nodes: 3, steps: 31, leaving: ids{2, 3}, down: ids{1}, want: ids{2, 3}},
+		{name: "all nodes restart", nodes: 3, steps: 100, leaving: ids{1, 2, 3}, intent: restart, want: ids{1}},
+		{name: "all running nodes", nodes: 3, steps: 100, leaving: ids{2, 3}, down: ids{1}},
+		{name: "all nodes, one long ago", nodes: 3, steps: 100, leaving: ids{1, 2, 3}, down: ids{1}},
+		{name: "rollback", nodes: 3, steps: 100, leaving: ids{2, 3}, down: ids{1}, intent: restart},
+		{name: "rollback and repair", nodes: 3, steps: 100, leaving: ids{2, 3}, down: ids{1}, intent: restart, repair: 50, want: ids{2}},
+		{name: "teardown", nodes: 3, leaving: ids{2, 3}, down: ids{1}, intent: teardown, delay: delay, want: ids{2, 3}},
+		{name: "orphaned pods stay", nodes: 3, steps: 100, leaving: ids{3}, down: ids{1}, intent: teardown},
 		{name: "brief partition", nodes: 3, steps: 30, leaving: ids{3}, down: ids{1, 2}},
-		{name: "no fault tolerance", nodes: 2, steps: 1, leaving: ids{2}, want: ids{2}},
+		{name: "no quorum is left", nodes: 3, steps: 31, leaving: ids{3}, down: ids{1, 2}, intent: restart, want: ids{3}},
+		{name: "no fault tolerance", nodes: 2, leaving: ids{2}, want: ids{2}},
+		{name: "delay without fault tolerance", nodes: 2, steps: 4, leaving: ids{2}, delay: delay},
+		{name: "during the delay", nodes: 3, steps: 4, leaving: ids{3}, delay: delay},
+		{name: "during the second delay", nodes: 3, steps: 54, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay},
+		{name: "after the second delay", nodes: 3, steps: 55, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay, want: ids{3}},
 	} {
-		m, err := placement.Bootstrap(1, make([]placement.Node, test.nodes), 1, placement.Settings{Replicas: test.nodes})
-		if err != nil {
-			t.Fatal(err)
-		}
-		reports, shutdowns := make([]affinity.Report, test.nodes), make([]affinity.Shutdown, test.nodes)
+		m, reports := replicatedEverywhere(t, test.nodes, cmp.Or(test.level, feature.Level12), test.down)
+		shutdowns := make([]affinity.Shutdown, test.nodes)
 		for i, n := range m.Nodes {
-			reports[i] = affinity.Report{Node: n.ID, Heard: !slices.Contains(test.down, n.ID)}
-			reports[i].Leaving, shutdowns[i].Self = slices.Contains(test.leaving, n.ID), n.ID
+			reports[i].Leaving = slices.Contains(test.leaving, n.ID)
+			shutdowns[i] = affinity.Shutdown{Self: n.ID, Delay: test.delay, Intent: test.intent}
 		}
 		var stopped ids
-		for range test.steps {
-			gossiped := slices.Clone(reports)
+		for step := range test.steps + 1 {
+			for _, id := range test.down {
+				reports[id-1].Heard = test.repair > 0 && step >= test.repair
+			}
+			gossiped, now := slices.Clone(reports), time.Duration(step)*affinity.ShutdownInterval
 			for i, r := range gossiped {
-				if r.Heard && r.Leaving && shutdowns[i].Step(m, gossiped, test.behind) {
+				if r.Heard && r.Leaving && shutdowns[i].Step(now, m, gossiped, test.behind) {
 					stopped, reports[i].Heard = append(stopped, r.Node), false
 				}
-				reports[i].Postponed = shutdowns[i].Postponed
+				reports[i].Postponed = shutdowns[i].Postponed && m.FeatureLevel >= feature.Level12
 			}
 		}
 		if !slices.Equal(stopped, test.want) {
 			t.Errorf("%s: %v have stopped, want %v", test.name, stopped, test.want)
 		}
 	}
+}
+
+func TestUnprotected(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes         int
+		updated, down ids
+		want          katakv.NodeID
+	}{
+		"healthy":                {nodes: 3},
+		"a peer is down":         {nodes: 3, down: ids{2}, want: 3},
+		"the running peer waits": {nodes: 3, down: ids{2}, updated: ids{3}},
+		"a replica to spare":     {nodes: 5, down: ids{2}},
+		"no fault tolerance":     {nodes: 2},
+	} {
+		m, reports := replicatedEverywhere(t, test.nodes, feature.Level11, test.down)
+		for _, id := range test.updated {
+			m.Nodes[id-1].FeatureLevel = feature.Level12
+		}
+		if got := affinity.Unprotected(m, reports, 1); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func replicatedEverywhere(t *testing.T, nodes int, level katakv.FeatureLevel, down ids) (*placement.Map, []affinity.Report) {
+	t.Helper()
+	m, err := placement.Bootstrap(1, make([]placement.Node, nodes), 1, placement.Settings{Replicas: nodes})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.FeatureLevel = level
+	reports := make([]affinity.Report, nodes)
+	for i, n := range m.Nodes {
+		m.Nodes[i].FeatureLevel = level
+		reports[i] = affinity.Report{Node: n.ID, Active: true, Heard: !slices.Contains(down, n.ID)}
+	}
+	return m, reports
 }

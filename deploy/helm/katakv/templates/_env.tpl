@@ -10,6 +10,9 @@
   "initial-password-file" "/secrets/auth/password"
   "shutdown-quorum-wait" (printf "%ss" (include "katakv.quorumWait" .))
   "shutdown-delay" (printf "%ds" (int .Values.shutdownDelaySeconds)) -}}
+{{- if include "katakv.apiAccess" . -}}
+  {{- $_ := set $settings "statefulset" $name -}}
+{{- end -}}
 {{- if .Values.tls.enabled -}}
   {{- $_ := merge $settings (dict "tls-mode" .Values.tls.mode
     "tls-cert" "/secrets/tls/tls.crt" "tls-key" "/secrets/tls/tls.key" "tls-ca" "/secrets/tls/ca.crt") -}}

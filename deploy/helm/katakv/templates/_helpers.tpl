@@ -33,7 +33,6 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{/* Fields of every pod. */}}
 {{- define "katakv.pod" -}}
 enableServiceLinks: false
-automountServiceAccountToken: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
@@ -62,6 +61,11 @@ securityContext:
 {{/* The default is repeated here because `helm upgrade --reuse-values` ignores the defaults of a new chart. */}}
 {{- define "katakv.quorumWait" -}}
 {{ ternary .Values.quorumWaitSeconds 86400 (hasKey .Values "quorumWaitSeconds") | int }}
+{{- end }}
+
+{{/* Not empty if the nodes use the API server. */}}
+{{- define "katakv.apiAccess" -}}
+{{ if and (include "katakv.quorumWait" . | int) (ternary .Values.apiAccess true (hasKey .Values "apiAccess")) }}true{{ end }}
 {{- end }}
 
 {{/* Not empty if clients need certificates. It accepts the spellings of true that a node accepts. */}}

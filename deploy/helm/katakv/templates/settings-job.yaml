@@ -30,6 +30,7 @@ spec:
       labels: {{- include "katakv.labels" . | nindent 8 }}
     spec:
       {{- include "katakv.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
       restartPolicy: Never # the Job retries with a new pod, so the logs of failures remain
       {{- range $field, $list := dict "initContainers" (initial $steps) "containers" (list (last $steps)) }}
       {{ $field }}: {{- if not $list }} []{{ end }}

@@ -56,6 +56,7 @@ spec:
     spec:
       {{- include "katakv.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
+      automountServiceAccountToken: {{ include "katakv.apiAccess" . | default "false" }}
       {{- if .Values.sentinel.enabled }}
       shareProcessNamespace: true # the Sentinel watchdog cannot kill process 1
       {{- end }}

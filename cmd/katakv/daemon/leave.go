@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/cmd/katakv/kubernetes"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/steering"
+	"github.com/katakv/katakv/internal/ops/affinity"
+)
+
+// switchTime is how long clients get to react to +switch-master before the old master executes commands again.
+const switchTime = 200 * time.Millisecond
+
+// kubernetesTimeout bounds a query, which delays the shutdown if a firewall drops it. A failed query is repeated.
+const kubernetesTimeout = 3 * time.Second
+
+// leave is the first step of a graceful shutdown. It sends load balancers and Sentinel clients elsewhere, and returns
+// after the shutdown delay and the wait for a quorum, or when the node fails.
+func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger) error {
+	if n.Steering.ServesSentinelClients() {
+		// Some clients react to +switch-master by closing their connections and repeating what had no reply. No write
+		// may be running then.
+		resume := plain.Suspend()
+		n.Steering.Leave()
+		time.Sleep(switchTime)
+		resume()
+	} else {
+		n.Steering.Leave()
+	}
+	options := steering.ShutdownOptions{
+		Delay: cfg.ShutdownDelay, QuorumWait: cfg.ShutdownQuorumWait, Failed: n.Failed(),
+	}
+	if cfg.StatefulSet != "" {
+		options.Intent = intentOf(kubernetes.InPod(cfg.StatefulSet), logger)
+	}
+	if err := n.Steering.AwaitShutdown(options); err != nil {
+		return giveUp(n, err)
+	}
+	return nil
+}
+
+// intentOf returns a function that asks Kubernetes why all pods are stopping.
+func intentOf(set kubernetes.StatefulSet, logger *slog.Logger) func() affinity.Intent {
+	var failure, restart sync.Once
+	return func() affinity.Intent {
+		ctx, cancel := context.WithTimeout(context.Background(), kubernetesTimeout)
+		defer cancel()
+		switch wanted, err := set.WantsPods(ctx); {
+		case err != nil:
+			failure.Do(func() {
+				logger.Warn("cannot ask Kubernetes whether the cluster is being removed: "+
+					"if this pod outlasts an uninstall, delete it with --grace-period=1", "error", err)
+			})
+			return affinity.IntentUnknown
+		case wanted:
+			restart.Do(func() { logger.Info("all running pods are deleted, but will be replaced: they take turns") })
+			return affinity.IntentRestart
+		default:
+			return affinity.IntentTeardown
+		}
+	}
+}
