@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,6 +30,7 @@ type host struct {
 	env     []string
 	chroot  *syscall.SysProcAttr // for a container
 	node    *exec.Cmd
+	log     string // the path of the node's output
 }
 
 func newHost(t *testing.T, network *faultnet.Network, id int, env ...string) *host {
@@ -85,8 +87,8 @@ func (h *host) want(code int, text, program string, args ...string) {
 func (h *host) serve(flags ...string) {
 	h.t.Helper()
 	h.kill()
-	var log string
-	h.node, log = h.start(h.program, append([]string{"serve"}, flags...)...)
+	node, log := h.start(h.program, append([]string{"serve"}, flags...)...)
+	h.node, h.log = node, log
 	h.t.Cleanup(func() {
 		if h.kill(); h.t.Failed() {
 			text := readText(h.t, log)
@@ -106,6 +108,15 @@ func (h *host) kill() {
 		_ = h.node.Process.Kill()
 		_ = h.node.Wait()
 	}
+}
+
+// terminate stops the node gracefully, and returns its output.
+func (h *host) terminate() string {
+	h.t.Helper()
+	if err := errors.Join(h.node.Process.Signal(syscall.SIGTERM), h.node.Wait()); err != nil {
+		h.t.Fatal(err)
+	}
+	return readText(h.t, h.log)
 }
 
 // wantRemote sends a command to port 6379 from another machine.
@@ -256,6 +267,47 @@ func TestSingleGrowsUnderLoad(t *testing.T) {
 		}
 	}
 	first.want(78, "cluster of 3 nodes", first.program, "serve", "--single")
+}
+
+// TestSingleGrowsWithTLS grows a container that began without TLS, and then stops nodes until the quorum is lost.
+func TestSingleGrowsWithTLS(t *testing.T) {
+	t.Parallel()
+	const redisCLI, warning = "/usr/bin/redis-cli", "this shutdown leaves shards without a quorum"
+	network, certs := harness.NewNetwork(t, 3), filepath.Join(t.TempDir(), "certs")
+	wantSuccess(t, "cert", "ca", "--dir", certs)
+	var nodes []*host
+	for id := 1; id <= 3; id++ {
+		c := newContainer(t, network, id)
+		nodes, c.env = append(nodes, c), append(c.env, "KATAKV_PASSWORD=secret")
+		if id == 1 {
+			c.serve("--initial-settings", "shards=1")
+			c.wantRemote("OK", "-a", "secret", "SET", "early", "kept")
+			c.want(0, "1 key, ", c.program, "backup", "/data/backup")
+			if strings.Contains(c.terminate(), warning) {
+				t.Error("a single node warns about its quorum")
+			}
+		} else {
+			c.env = append(c.env, "KATAKV_SINGLE=true", "KATAKV_JOIN="+nodes[0].address(7100))
+		}
+		wantSuccess(t, "cert", "node", "node", fmt.Sprint(network.Addr(id)), "--dir", certs)
+		wantRun(t, "install", "-o", fmt.Sprint(imageUser), "-m", "400", certs+"/node.crt", certs+"/node.key", certs+"/ca.crt", c.chroot.Chroot)
+		c.env = append(c.env, "KATAKV_ADVERTISE_PEER="+c.address(7100),
+			"KATAKV_TLS_CERT=/node.crt", "KATAKV_TLS_KEY=/node.key", "KATAKV_TLS_CA=/ca.crt")
+		c.serve()
+		c.want(0, "", c.program, "status", "--wait")
+	}
+	first, last := nodes[0], nodes[2]
+	first.want(0, "replication factor 3", first.program, "status", "--wait")
+	first.want(0, "", first.program, "backup", "/data/grown")
+	first.want(0, "", first.program, "health")
+	first.want(0, "PONG", redisCLI, "-a", "secret", "ping")
+	first.wantRemote("TLS only", "PING")
+
+	if strings.Contains(first.terminate(), warning) {
+		t.Error("the first of three nodes warns about a quorum")
+	}
+	last.wantRemote("kept", "--tls", "--cacert", certs+"/ca.crt", "-a", "secret", "GET", "early")
+	harness.WantTold(t, "the second node that stops", last.terminate(), warning)
 }
 
 func TestOneNodeHasAShardPerThread(t *testing.T) {
