@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/archive"
 )
 
@@ -46,9 +47,9 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), v)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is intact: %d shards restored as of %s. "+
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is intact: %s restored as of %s. "+
 				"Base copies that match the replayed changes: %d\n",
-				v.Shards, v.Moment.Local().Format(momentFormat), v.Copies)
+				english.Count(v.Shards, "shard"), v.Moment.Local().Format(momentFormat), v.Copies)
 			return err
 		},
 	}

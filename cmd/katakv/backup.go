@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 )
@@ -65,9 +66,9 @@ to start over.`,
 				return writeJSON(cmd.OutOrStdout(), m.Public())
 			}
 			writeLeftOut(cmd.OutOrStdout(), m.LeftOut)
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys, %s, in %v: %d shards as they were at %s, %s\n",
-				m.Records, sizeText(m.Bytes), m.Done.Sub(m.From).Round(time.Millisecond), len(m.Files),
-				m.To.Format(time.RFC3339), consistencyText(m))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s, %s, in %v: %s as of %s, %s\n",
+				english.Count(m.Records, "key"), sizeText(m.Bytes), m.Done.Sub(m.From).Round(time.Millisecond),
+				english.Count(len(m.Files), "shard"), m.To.Format(time.RFC3339), consistencyText(m))
 			return err
 		},
 	}
@@ -157,11 +158,12 @@ func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJ
 	}
 	verdict := "all files are intact"
 	if len(damaged) > 0 {
-		verdict = fmt.Sprintf("%d of %d files are damaged: use another copy of them, or another backup",
-			len(damaged), len(m.Files))
+		verdict = fmt.Sprintf("%d of %s %s damaged: use another copy, or another backup",
+			len(damaged), english.Count(len(m.Files), "file"), english.Plural(len(damaged), "is", "are"))
 	}
-	if _, err := fmt.Fprintf(w, "Backup of cluster %s at %s, %s, %d keys, %s: %s\n",
-		m.Cluster, m.To.Format(time.RFC3339), consistencyText(m), m.Records, sizeText(m.Bytes), verdict); err != nil {
+	if _, err := fmt.Fprintf(w, "Backup of cluster %s at %s, %s, %s, %s: %s\n",
+		m.Cluster, m.To.Format(time.RFC3339), consistencyText(m), english.Count(m.Records, "key"),
+		sizeText(m.Bytes), verdict); err != nil {
 		return fmt.Errorf("write the output: %w", err)
 	}
 	return nil

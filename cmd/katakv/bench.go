@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
@@ -101,7 +102,7 @@ func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	}
 	if f.fill {
 		if !f.asJSON {
-			_, _ = fmt.Fprintf(stderr, "Writing %d keys ...\n", f.config.Keys)
+			_, _ = fmt.Fprintf(stderr, "Writing %s ...\n", english.Count(f.config.Keys, "key"))
 		}
 		if err := bench.Fill(ctx, f.config); err != nil {
 			return err

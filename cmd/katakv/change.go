@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -140,8 +141,8 @@ func describeCost(plan *adminapi.Plan) string {
 			copies++
 		}
 	}
-	text := fmt.Sprintf("%d replicas will be copied and %d removed. The minimum is %d moves.",
-		copies, len(plan.Moves)-copies, plan.Least)
+	text := fmt.Sprintf("%s will be copied and %d removed. The minimum is %s.",
+		english.Count(copies, "replica"), len(plan.Moves)-copies, english.Count(plan.Least, "move"))
 	switch cost := plan.Cost; {
 	case copies == 0:
 		return text

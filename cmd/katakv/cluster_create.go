@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 )
 
@@ -66,7 +67,7 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
-		question := fmt.Sprintf("Create a cluster of %d nodes?", len(f.peers))
+		question := fmt.Sprintf("Create a cluster of %s?", english.Count(len(f.peers), "node"))
 		if err := askYes(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {
 			return err
 		}
@@ -96,9 +97,10 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	case result.Resumed:
 		outcome = "created by completing an earlier attempt"
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Cluster %v %s: %d nodes, %d shards, %d replicas each.\n"+
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Cluster %v %s: %s, %s, %s each.\n"+
 		"Try: katakv cluster status --addr %s%s\n",
-		m.Cluster, outcome, len(m.Nodes), len(m.Shards)-1, m.Settings.Replicas,
+		m.Cluster, outcome, english.Count(len(m.Nodes), "node"), english.Count(len(m.Shards)-1, "shard"),
+		english.Count(m.Settings.Replicas, "replica"),
 		m.Nodes[0].Addresses.HTTP, f.accessArgs(cmd))
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 )
 
@@ -108,8 +109,8 @@ func (f *copyFlags) confirmation(ctx context.Context, target string) func(keycop
 		return nil
 	}
 	return func(o keycopy.Overwriting) error {
-		question := fmt.Sprintf("%s has %d keys. --overwrite will DELETE %d of them, which the source lacks, "+
-			"and replace the other %d. Continue?", target, o.Keys, o.Deleted, o.Keys-o.Deleted)
+		question := fmt.Sprintf("%s has %s. --overwrite will DELETE %d of them, which the source lacks, "+
+			"and replace the other %d. Continue?", target, english.Count(o.Keys, "key"), o.Deleted, o.Keys-o.Deleted)
 		answered := make(chan error, 1)
 		go func() { answered <- askYes(f.stdin, f.stderr, question) }() // Ctrl-C does not end a read
 		select {
@@ -133,7 +134,7 @@ type importAnswer struct {
 func (f *copyFlags) report(s *keycopy.Switch, p keycopy.Progress, err error) error {
 	f.display.end()
 	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {
-		err = fmt.Errorf("%d keys were rejected", p.Refused)
+		err = fmt.Errorf("%s %s rejected", english.Count(p.Refused, "key"), english.Plural(p.Refused, "was", "were"))
 	}
 	if errors.Is(err, keycopy.ErrInUse) {
 		err = fmt.Errorf("%w; --overwrite allows that", err)

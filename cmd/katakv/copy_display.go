@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/english"
 )
 
 // plainProgressInterval is the time between two lines of progress where the output is not a terminal.
@@ -27,7 +29,7 @@ func newCopyDisplay(out io.Writer, total int64, quiet bool) *copyDisplay {
 	return &copyDisplay{out: out, terminal: isTerminal(out), quiet: quiet, total: total, began: now, last: now}
 }
 
-func (d *copyDisplay) show(records, bytes int64) { d.showAs(fmt.Sprintf("%d keys, ", records), bytes) }
+func (d *copyDisplay) show(records, bytes int64) { d.showAs(english.Count(records, "key")+", ", bytes) }
 
 // showAs shows how many bytes are done, behind a text.
 func (d *copyDisplay) showAs(what string, bytes int64) {

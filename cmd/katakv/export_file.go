@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/exporter"
@@ -47,7 +48,8 @@ func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	if !e.SnapshotTime.IsZero() {
 		snapshot = "consistent snapshot at " + e.SnapshotTime.Format(time.RFC3339)
 	}
-	_, err = fmt.Fprintf(f.stdout, "Wrote %s: %d keys, %d bytes, %s\n", e.Name, e.Keys, e.Size, snapshot)
+	_, err = fmt.Fprintf(f.stdout, "Wrote %s: %s, %d bytes, %s\n",
+		e.Name, english.Count(e.Keys, "key"), e.Size, snapshot)
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 )
@@ -61,7 +62,7 @@ func (d *importDisplay) show(p keycopy.Progress) {
 			text += fmt.Sprintf(", %s left", secondsText(time.Since(d.since).Seconds()*(1-done)/done))
 		}
 	}
-	text += fmt.Sprintf("  %d keys read, %s, %.0f/s", p.Keys, sizeText(p.Bytes),
+	text += fmt.Sprintf("  %s read, %s, %.0f/s", english.Count(p.Keys, "key"), sizeText(p.Bytes),
 		float64(p.Keys)/max(time.Since(d.began).Seconds(), 1e-9))
 	if p.Phase == keycopy.PhaseFollowing {
 		text += fmt.Sprintf(", %.1f s behind", p.Lag.Seconds())
@@ -78,9 +79,9 @@ func (d *importDisplay) show(p keycopy.Progress) {
 // surveyText describes what a source holds. rate is that of copying, in bytes a second; 0: no bound.
 func surveyText(s *importer.Survey, rate int64) string {
 	var b strings.Builder
-	_, _ = fmt.Fprintf(&b, "%s: %d keys, %s in memory\n", s.Server, s.Keys(), sizeText(s.Bytes))
+	_, _ = fmt.Fprintf(&b, "%s: %s, %s in memory\n", s.Server, english.Count(s.Keys(), "key"), sizeText(s.Bytes))
 	for _, d := range s.Databases {
-		_, _ = fmt.Fprintf(&b, "  database %-2d %12d keys\n", d.Number, d.Keys)
+		_, _ = fmt.Fprintf(&b, "  database %-2d %12d %s\n", d.Number, d.Keys, english.Plural(d.Keys, "key", "keys"))
 	}
 	if len(s.Types) > 0 {
 		about := ""
@@ -90,7 +91,8 @@ func surveyText(s *importer.Survey, rate int64) string {
 		_, _ = fmt.Fprintf(&b, "By type%s:\n", about)
 	}
 	for _, t := range s.Types {
-		_, _ = fmt.Fprintf(&b, "  %-11s %12d keys  %s\n", t.Type, t.Keys, sizeText(t.Bytes))
+		_, _ = fmt.Fprintf(&b, "  %-11s %12d %-4s  %s\n",
+			t.Type, t.Keys, english.Plural(t.Keys, "key", "keys"), sizeText(t.Bytes))
 	}
 	if rate > 0 && s.Bytes > rate {
 		_, _ = fmt.Fprintf(&b, "Copying takes at least %s at --rate %s, and comparing as long again.\n",
@@ -123,8 +125,8 @@ func importText(command string, s *keycopy.Switch, p keycopy.Progress) string {
 	for _, problem := range p.Problems {
 		_, _ = fmt.Fprintf(&b, "%q in database %d: %s\n", problem.Key, problem.Database, problem.Problem)
 	}
-	_, _ = fmt.Fprintf(&b, "%d keys read, %d compared: %d refused, %d differed and were copied again\n",
-		p.Keys, p.Compared, p.Refused, p.Differed)
+	_, _ = fmt.Fprintf(&b, "%s read, %d compared: %d refused, %d differed and were copied again\n",
+		english.Count(p.Keys, "key"), p.Compared, p.Refused, p.Differed)
 	if s == nil || s.Closed == 0 {
 		return b.String()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 )
@@ -126,18 +127,18 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 		return writeJSON(cmd.OutOrStdout(), restoreAnswer{written, took.Seconds()})
 	}
 	if written.Damaged > 0 {
-		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%d keys are LOST, as the backup is damaged: "+
+		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%s %s LOST, as the backup is damaged: "+
 			"katakv backup verify names the files\n",
-			written.Damaged)
+			english.Count(written.Damaged, "key"), english.Plural(written.Damaged, "is", "are"))
 	}
 	writeLeftOut(cmd.OutOrStdout(), written.LeftOut)
 	if written.Users > 0 {
 		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Users restored: %d. Clients authenticate as in the old cluster\n",
 			written.Users)
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d keys restored in %v, key count verified; %d had expired since the "+
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s restored in %v, key count verified; %d had expired since the "+
 		"backup\n",
-		written.Records, took.Round(time.Millisecond), written.Expired)
+		english.Count(written.Records, "key"), took.Round(time.Millisecond), written.Expired)
 	return err
 }
 
@@ -146,7 +147,7 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 ) (*backup.Written, error) {
 	defer display.end()
 	f.options.OnResume = func(w backup.Written) {
-		display.say("Resuming after %d restored keys (use --restart to start over).", w.Records)
+		display.say("Resuming after %s (use --restart to start over).", english.Count(w.Records, "restored key"))
 		display.from = w.Bytes
 	}
 	f.options.OnProgress = func(w backup.Written) { display.show(w.Records, w.Bytes) }

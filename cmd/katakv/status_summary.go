@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/archive"
 )
@@ -32,7 +33,7 @@ func describeProblems(view *adminapi.ClusterView, now time.Time) string {
 	if len(view.Problems) == 0 {
 		return b.String() + "\nNo problems detected.\n"
 	}
-	fmt.Fprintf(&b, ", %s\n\n", problems.Count(len(view.Problems), "problem"))
+	fmt.Fprintf(&b, ", %s\n\n", english.Count(len(view.Problems), "problem"))
 	for i := range view.Problems {
 		p := &view.Problems[i]
 		fmt.Fprintf(&b, "%s: %s%s\n", strings.ToUpper(string(p.Severity)), p.Summary, describeSince(p, now))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/english"
 )
 
 const (
@@ -43,15 +44,15 @@ func waitSettled(cmd *cobra.Command,
 		refused, _ := adminapi.Refused(err)
 		switch {
 		case err == nil && view.Settings.Hold && view.Moving == 0 && view.Planned > 0:
-			return nil, fmt.Errorf("%d replica moves are planned, but moves are paused: "+
-				"resume them with 'katakv set hold=false'", view.Planned)
+			return nil, fmt.Errorf("moves are paused, with %s planned: "+
+				"resume them with 'katakv set hold=false'", english.Count(view.Planned, "replica move"))
 		case err == nil:
 			answered, reason = time.Now(), awaited(view)
 			if err := p.show(view); err != nil || reason == "" && view.Moving+view.Planned == 0 {
 				return view, err
 			}
 			if reason == "" {
-				ready, reason = answered, fmt.Sprintf("%d replica moves remain", view.Moving+view.Planned)
+				ready, reason = answered, english.Count(view.Moving+view.Planned, "replica move")+" remaining"
 			} else if answered.Sub(ready) > waitNotice {
 				p.say("Waiting: " + reason + ".")
 			}

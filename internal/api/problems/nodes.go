@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -26,9 +27,9 @@ func nodeDown(c *cluster) *Problem {
 		return nil
 	}
 	p := &Problem{
-		Summary: fmt.Sprintf(plural(len(nodes), "Node %s is down", "Nodes %s are down"), List(nodes)),
+		Summary: fmt.Sprintf(english.Plural(len(nodes), "Node %s is down", "Nodes %s are down"), List(nodes)),
 		Risk:    c.nextFailure(),
-		Action:  plural(len(nodes), "Restart the node", "Restart the nodes"),
+		Action:  english.Plural(len(nodes), "Restart the node", "Restart the nodes"),
 		Nodes:   nodes,
 	}
 	undeclared := c.nodes(func(n *Node) bool { return n.Unreachable && !n.Dead })
@@ -68,7 +69,7 @@ func (c *cluster) nextFailure() string {
 	}
 	switch {
 	case worst > 0:
-		return fmt.Sprintf("One more node failure can make %s unavailable.", Count(worst, "shard"))
+		return fmt.Sprintf("One more node failure can make %s unavailable.", english.Count(worst, "shard"))
 	case c.quorumLost():
 		return "Shards without a quorum stay unavailable until enough nodes return."
 	default:
@@ -109,7 +110,8 @@ func slowNode(c *cluster) *Problem {
 	}
 	disks := c.groupNodes(func(n *Node) string { return n.SlowDisk.describe("disk") })
 	networks := c.groupNodes(func(n *Node) string { return n.SlowNetwork.describe("network") })
-	summary := plural(len(nodes), "Node %s is much slower than its peers", "Nodes %s are much slower than their peers")
+	summary := english.Plural(len(nodes),
+		"Node %s is much slower than its peers", "Nodes %s are much slower than their peers")
 	return &Problem{
 		Summary: fmt.Sprintf(summary, List(nodes)),
 		Cause:   join(append(disks, networks...), "; "),

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -15,7 +16,7 @@ func shardsUnavailable(c *cluster) *Problem {
 	}
 	p := &Problem{
 		Summary: fmt.Sprintf("%d of %d shards %s unavailable: %s",
-			len(shards), len(c.Shards), plural(len(shards), "is", "are"), List(shards)),
+			len(shards), len(c.Shards), english.Plural(len(shards), "is", "are"), List(shards)),
 		Cause:  "No leader is elected.",
 		Risk:   "Writes and strong reads of their keys fail.",
 		Action: "If this lasts more than a few seconds, check the network and the CPU load of the nodes.",
@@ -67,10 +68,11 @@ func underReplicated(c *cluster) *Problem {
 		return nil
 	}
 	p := &Problem{
-		Summary: Count(len(shards), "shard") + plural(len(shards), " is", " are") + " under-replicated",
-		Risk:    fmt.Sprintf("Losing %s can leave a shard without a healthy replica.", Count(fewest, "more disk")),
-		Action:  c.rebuildAction(),
-		Shards:  shards,
+		Summary: english.Count(len(shards), "shard") + english.Plural(len(shards), " is", " are") + " under-replicated",
+		Risk: fmt.Sprintf("Losing %s can leave a shard without a healthy replica.",
+			english.Count(fewest, "more disk")),
+		Action: c.rebuildAction(),
+		Shards: shards,
 	}
 	if fewest == 0 {
 		p.Risk = "Some shards have no healthy replica. Their data is lost unless a node returns."
@@ -91,7 +93,8 @@ func (c *cluster) rebuildAction() string {
 	case missing > 0 && len(c.down) > 0:
 		return fmt.Sprintf("Restart or replace %s: there are too few nodes to rebuild on.", List(c.nodes((*Node).down)))
 	case missing > 0:
-		return fmt.Sprintf("Start %s: the replication factor is %d.", Count(missing, "more node"), c.Settings.Replicas)
+		return fmt.Sprintf("Start %s: the replication factor is %d.",
+			english.Count(missing, "more node"), c.Settings.Replicas)
 	case c.Settings.Hold:
 		return "Replica moves are paused. Resume them with 'katakv set hold=false'."
 	}
@@ -141,9 +144,10 @@ func databaseFull(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: fmt.Sprintf(plural(len(databases), "Database %s is full", "Databases %s are full"), List(databases)),
-		Cause:   "Writes were rejected with OOM in the last minute.",
-		Risk:    "Commands that add data keep failing.",
-		Action:  "Raise max-bytes, delete keys, or set an eviction policy.",
+		Summary: fmt.Sprintf(english.Plural(len(databases), "Database %s is full", "Databases %s are full"),
+			List(databases)),
+		Cause:  "Writes were rejected with OOM in the last minute.",
+		Risk:   "Commands that add data keep failing.",
+		Action: "Raise max-bytes, delete keys, or set an eviction policy.",
 	}
 }

@@ -26,16 +26,6 @@ func join[T any](items []T, separator string) string {
 	return text
 }
 
-// Count formats a number with a noun whose plural is regular: "1 shard", "2 shards".
-func Count(n int, noun string) string { return fmt.Sprintf("%d %s%s", n, noun, plural(n, "", "s")) }
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}
-
 // groupNodes returns a line such as "n1, n3: text" for each distinct text, except the empty one.
 func (c *cluster) groupNodes(textOf func(*Node) string) []string {
 	var lines []string

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -177,7 +178,8 @@ func (h *Health) NodeProblem(node katakv.NodeID) error {
 	case len(waiting) > 0:
 		return fmt.Errorf("%d of this node's shards have no leader yet: %s", len(waiting), nameShards(waiting))
 	case len(lagging) > 0:
-		return fmt.Errorf("%d replicas of this node lack the latest writes: %s", len(lagging), nameShards(lagging))
+		return fmt.Errorf("%s of this node %s the latest writes: %s", english.Count(len(lagging), "replica"),
+			english.Plural(len(lagging), "lacks", "lack"), nameShards(lagging))
 	}
 	return nil
 }

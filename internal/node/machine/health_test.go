@@ -45,7 +45,7 @@ func TestReadiness(t *testing.T) {
 		{"its own waits for a leader", machine.Health{Map: m, Down: []katakv.ShardID{own.ID}, Leaderless: []katakv.ShardID{own.ID}, Suspects: away[:1]}, "1 of 11", "1 of this node's shards"},
 		{"its own is lost", machine.Health{Map: m, Down: []katakv.ShardID{own.ID}, Leaderless: []katakv.ShardID{own.ID}, Suspects: away}, "1 of 11", ""},
 		{"nothing works", machine.Health{Map: m, Down: all, Leaderless: all, Suspects: []katakv.NodeID{2, 3, 4, 5}}, "11 of 11", "no shard has a leader"},
-		{"it lags", machine.Health{Map: m, Lagging: []wire.Lagging{{Shard: own.ID, Node: 1}}}, "", "1 replicas of this node lack"},
+		{"it lags", machine.Health{Map: m, Lagging: []wire.Lagging{{Shard: own.ID, Node: 1}}}, "", "1 replica of this node lacks"},
 		{"another node lags", machine.Health{Map: m, Lagging: []wire.Lagging{{Shard: own.ID, Node: away[0]}}}, "", ""},
 		{"its own leader's disk is full", machine.Health{Map: m, Down: []katakv.ShardID{own.ID}}, "1 of 11", ""},
 	} {

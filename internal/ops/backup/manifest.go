@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
@@ -79,7 +80,7 @@ type File struct {
 
 // String describes the file for messages.
 func (f *File) String() string {
-	return fmt.Sprintf("%s (%v, slots %v, %d records)", f.Name, f.Shard, f.Slots, f.Records)
+	return fmt.Sprintf("%s (%v, slots %v, %s)", f.Name, f.Shard, f.Slots, english.Count(f.Records, "record"))
 }
 
 // checksumLine is the beginning of the manifest. It has the checksum of everything after it.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -105,8 +106,8 @@ func (e *export) write(file *os.File, nodes *streams) error {
 		return err
 	}
 	if e.hidden > 0 {
-		e.done.LeftOut = append(e.done.LeftOut, fmt.Sprintf("%d keys of the sharded database 0: the file has the "+
-			"plain port's database 0, because plain-database-0 is single", e.hidden))
+		e.done.LeftOut = append(e.done.LeftOut, fmt.Sprintf("%s of the sharded database 0: the file has the "+
+			"plain port's database 0, because plain-database-0 is single", english.Count(e.hidden, "key")))
 	}
 	return final(errors.Join(e.out.Close(), buffer.Flush()))
 }

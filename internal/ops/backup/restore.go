@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -144,8 +145,9 @@ func Restore(ctx context.Context, dir string, target Target, options RestoreOpti
 	}
 	if missing := m.Records - f.written.Records - f.written.Expired; !options.One && missing != 0 {
 		if !options.SkipDamaged {
-			return &f.written, fmt.Errorf("the backup is damaged: %d keys are missing: "+
-				"run katakv backup verify for details", missing)
+			return &f.written, fmt.Errorf("the backup is damaged: %s %s missing: "+
+				"run katakv backup verify for details",
+				english.Count(missing, "key"), english.Plural(missing, "is", "are"))
 		}
 		f.written.Damaged = missing
 	}
@@ -199,12 +201,12 @@ func CheckEmpty(ctx context.Context, target Target, choice Choice) error {
 		switch n := keys[database]; {
 		case n == 0:
 		case !choice.One:
-			return fmt.Errorf("the cluster holds %d keys in database %d, and the target must be empty: "+
+			return fmt.Errorf("the cluster holds %s in database %d, and the target must be empty: "+
 				"restore into a new cluster, or one database into an empty one with --database %d --into N",
-				n, database, database)
+				english.Count(n, "key"), database, database)
 		case choice.Into == database:
-			return fmt.Errorf("database %d holds %d keys, and the target must be empty: "+
-				"choose an empty database with --into", database, n)
+			return fmt.Errorf("database %d holds %s, and the target must be empty: "+
+				"choose an empty database with --into", database, english.Count(n, "key"))
 		}
 	}
 	return nil
@@ -220,8 +222,8 @@ func checkCounts(ctx context.Context, target Target, written *Written, choice Ch
 		most := written.Databases[database]
 		least := most - written.Expiring[database]
 		if n := keys[database]; (!choice.One || choice.Into == database) && (n < least || n > most) {
-			return fmt.Errorf("%d keys were written to database %d, but it holds %d: "+
-				"check whether clients wrote to it during the restore", most, database, n)
+			return fmt.Errorf("the restore wrote %s to database %d, but it holds %d: "+
+				"check whether clients wrote to it during the restore", english.Count(most, "key"), database, n)
 		}
 	}
 	return nil

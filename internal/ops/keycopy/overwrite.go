@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
@@ -70,7 +71,8 @@ func checkUnused(ctx context.Context, target Target, database int) error {
 	case err != nil:
 		return fmt.Errorf("count the keys of %s: %w", target.Name(), err)
 	case keys > 0:
-		return remote.Permanentf("%w: %s has %d keys in database %d", ErrInUse, target.Name(), keys, database)
+		return remote.Permanentf("%w: %s has %s in database %d",
+			ErrInUse, target.Name(), english.Count(keys, "key"), database)
 	}
 	return nil
 }

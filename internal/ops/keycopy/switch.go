@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
@@ -130,8 +131,8 @@ func (r *run) checkRefused() error {
 	if refused > maxNamed {
 		names = append(names, "...")
 	}
-	return fmt.Errorf("no cutover, because %s rejected %d keys: %s. Change or delete them at the source, or skip "+
-		"them with --without-refused", r.config.Target.Name(), refused, strings.Join(names, ", "))
+	return fmt.Errorf("no cutover, because %s rejected %s: %s. Change or delete them at the source, or skip "+
+		"them with --without-refused", r.config.Target.Name(), english.Count(refused, "key"), strings.Join(names, ", "))
 }
 
 // finish closes the source, brings the last changes to the cluster and compares them.

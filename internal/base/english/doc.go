@@ -1,0 +1,6 @@
+// Package english formats counts for messages.
+//
+// # Concurrency
+//
+// None: the package is pure.
+package english
