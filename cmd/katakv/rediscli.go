@@ -10,6 +10,8 @@ import (
 	"os"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/secure"
 )
 
 // redisCLIName is the name of a link to this program in the container image. Compose files that were written for Redis
@@ -42,7 +44,7 @@ func runRedisCLI(ctx context.Context, args []string, stdout, stderr io.Writer) i
 		command = append(command, arg)
 	}
 	var reply client.Value
-	conn, err := client.Dial(ctx, net.JoinHostPort(*host, *port), options)
+	conn, err := dialWithNodeTLS(ctx, net.JoinHostPort(*host, *port), options)
 	if err == nil {
 		defer conn.Close()
 		reply, err = conn.Do(ctx, command...)
@@ -56,6 +58,18 @@ func runRedisCLI(ctx context.Context, args []string, stdout, stderr io.Writer) i
 		return exitOK
 	}
 	return exitFailure
+}
+
+// dialWithNodeTLS uses TLS if the environment configures it for the node, so enabling TLS breaks no health check.
+func dialWithNodeTLS(ctx context.Context, address string, options client.Options) (conn *client.Conn, err error) {
+	variable := func(name string) string { return os.Getenv(config.EnvName(name)) }
+	files := secure.Files{CA: variable("tls-ca"), Cert: variable("tls-cert"), Key: variable("tls-key")}
+	if files.CA != "" {
+		if options.TLS, err = secure.ReadClientConfig(files, "tls-"); err != nil {
+			return nil, err
+		}
+	}
+	return client.Dial(ctx, address, options)
 }
 
 // printRaw writes each string or number of a reply on its own line.
