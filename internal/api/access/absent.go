@@ -15,7 +15,7 @@ import (
 
 // absentCategories are those of Redis's arrays and of its bundled modules.
 var absentCategories = []string{
-	"@array", "@bloom", "@cms", "@cuckoo", "@json", "@search", "@tdigest", "@timeseries", "@topk",
+	"@array", "@bloom", "@cms", "@cuckoo", "@search", "@tdigest", "@timeseries", "@topk",
 }
 
 // hiddenCommands occur in saved rules, but not in applications: Redis 6 has the first three, and modules use the
@@ -48,7 +48,7 @@ func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
 	}
 	for i := range u.selectors {
 		for _, rule := range u.selectors[i].commands.rules {
-			if rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
+			if rule == "-@json" || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
 				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
 					"omit it, or finish upgrading the cluster", rule, feature.Level12)
 			}

@@ -155,7 +155,7 @@ func (r *request) writeHello() {
 	r.W.Strings("mode", r.server.modeName())
 	r.W.Strings("role", r.server.info.RoleName())
 	r.W.BulkString("modules")
-	r.W.ArrayHeader(0)
+	r.server.info.ListModules(&r.Request)
 }
 
 // setProtocol changes the protocol for this reply and all that follow.

@@ -101,7 +101,7 @@ var handlerNames = map[string]func(*request){
 	"debug|set-active-expire":          (*request).OK,
 	"debug|quicklist-packed-threshold": (*request).OK,
 
-	"module|list": func(r *request) { r.W.ArrayHeader(0) },
+	"module|list": func(r *request) { r.server.info.ListModules(&r.Request) },
 
 	"acl|setuser": (*request).aclSetUser,
 	"acl|getuser": (*request).aclGetUser,

@@ -86,7 +86,7 @@ type ReplyLimits struct {
 // reasonably.
 func DefaultReplyLimits() ReplyLimits {
 	return ReplyLimits{
-		MaxDepth:      32,
+		MaxDepth:      160, // JSON.RESP returns the 128 levels of a document
 		MaxElements:   4 << 20,
 		MaxBulkBytes:  defaultMaxSkipBytes,
 		MaxReplyBytes: maxDeclaredBytes,

@@ -26,11 +26,14 @@ import (
 //	bool   13 varint, 1 or 0
 //	publishing 14 uvarint reply*
 //	map of pairs 15 uvarint reply*
+//	by protocol 16 2 reply reply
 
 const (
-	// MaxReplyDepth limits how deeply arrays are nested, because decoding is recursive. Replies of Redis's commands
-	// have up to seven levels, a transaction adds one, and scripts put them into tables of their own.
-	MaxReplyDepth = 16
+	// MaxReplyDepth limits how deeply arrays are nested, because decoding is recursive. JSON.RESP returns the 128
+	// levels of a document, a transaction adds one, and scripts put them into tables of their own.
+	MaxReplyDepth = 144
+	// StreamReplyDepth is the limit of nodes below feature level 12. Replies about streams have up to seven levels.
+	StreamReplyDepth = 16
 	// OldReplyDepth is the limit of nodes below feature level 8.
 	OldReplyDepth = 8
 
@@ -64,7 +67,7 @@ func appendReply(dst []byte, r *Reply, depth int, subcodes bool) []byte {
 		dst = binary.AppendVarint(dst, r.Int)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
 		dst = AppendBytes(dst, r.Bulk)
-	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
+	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol:
 		dst = binary.AppendUvarint(dst, uint64(len(r.Array)))
 		for i := range r.Array {
 			dst = appendReply(dst, &r.Array[i], depth+1, subcodes)
@@ -113,7 +116,7 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 		r.Int, data, ok = takeVarint(data)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
 		r.Bulk, data, ok = TakeBytes(data, len(data))
-	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap:
+	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol:
 		return decodeArray(r, data, depth)
 	case ReplyError:
 		return decodeError(r, data)
@@ -131,7 +134,7 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 		return nil, Malformed("reply nested deeper than %d", MaxReplyDepth)
 	}
 	n, data, ok := TakeUvarint(data)
-	if !ok || n > maxReplyElements || n > uint64(len(data)) {
+	if !ok || n > maxReplyElements || n > uint64(len(data)) || r.Kind == ReplyByProtocol && n != 2 {
 		return nil, Malformed("number of array elements")
 	}
 	r.Array = make([]Reply, 0, min(n, firstArrayRoom))

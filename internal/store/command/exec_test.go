@@ -89,6 +89,14 @@ var examples = map[string][]string{
 	"increx":     {"", "BYFLOAT 1.5 UBOUND 2 SATURATE", "BYINT -3 LBOUND 0 PERSIST", "EX 9 ENX"},
 	"xautoclaim": {"a 1 0 -", "a or 1 1-1 COUNT 1 JUSTID"},
 
+	"json.set":   {`$ {"a":[1,true,"s"],"b":{"a":2}}`, `. {"a":[[],"s",false,1.5]}`, "$.c 1 NX", "$..a [1,2] XX FPHA FP16", "$ {"},
+	"json.mset":  {`$ {"a":[1,true,"s"]}`, "$.c 1 l $ [1]", "$ 1 l $[9] 2"},
+	"json.merge": {`$ {"b":null,"c":{"d":1}}`, "$.* true"}, "json.mget": {"$..a", "l .a"}, "json.get": {"", "INDENT x $..* .a", "FORMAT EXPAND $"},
+	"json.del": {"$.b", "$..[0]"}, "json.forget": {"$.c", "$.a[9]"}, "json.clear": {"$.b", "$.a[0]"}, "json.toggle": {"$..*", ".a[1]"},
+	"json.numincrby": {"$..* 1", ".c 1e308"}, "json.nummultby": {"$..* 2"}, "json.numpowby": {"$..* 2"}, "json.strappend": {`$..* "x"`, `"x"`},
+	"json.arrappend": {"$..a 1 true", ".a {}"}, "json.arrinsert": {"$..* 1 2", ".a 0 1"}, "json.arrindex": {"$..a 1", ".a true 1 -1"},
+	"json.arrpop": {"$..a", ".a 0"}, "json.arrtrim": {"$..a 0 3", ".a 1 -1"},
+
 	"xreadgroup": {"GROUP a or STREAMS stream >", "GROUP a 1 COUNT 2 STREAMS stream >", "GROUP or 1 NOACK STREAMS stream k > 0", "GROUP a or STREAMS stream 0"},
 
 	"xgroup|create": {"a $ MKSTREAM", "a 0", "or 1-2 ENTRIESREAD 3"}, "xgroup|setid": {"a 0", "or $ ENTRIESREAD 1"},

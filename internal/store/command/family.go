@@ -15,6 +15,8 @@ type Family struct {
 	Group Group
 	// Category is the ACL category of the group's commands, such as "@hash", if they work on a data type.
 	Category string
+	// Module is the name of the Redis module that has the commands, if any.
+	Module string
 	// FeatureLevel is the lowest level of the commands for clients.
 	FeatureLevel katakv.FeatureLevel
 

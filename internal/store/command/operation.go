@@ -157,6 +157,7 @@ func (op *Operation) Part(keys []int) Operation {
 		at := s.FirstKey + k*s.Step
 		part.Args = append(part.Args, op.Args[at:at+s.Step]...)
 	}
+	part.Args = append(part.Args, op.Args[min(s.FirstKey+op.NumKeys()*s.Step, len(op.Args)):]...) // JSON.MGET's path
 	return part
 }
 

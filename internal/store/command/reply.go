@@ -30,6 +30,8 @@ const (
 	// [scripting.Reads].
 	ReplyPublishing
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
+	// ReplyByProtocol holds the reply for RESP2 and that for RESP3 in Array. It needs feature level 12.
+	ReplyByProtocol
 )
 
 // Reply is the result of one operation. Its slices belong to the receiver.
@@ -63,6 +65,23 @@ func TextsReply(texts [][]byte) Reply {
 		array[i] = BulkReply(text)
 	}
 	return Reply{Kind: ReplyArray, Array: array}
+}
+
+// ProtocolReply returns the reply of a command that answers differently in RESP2 and RESP3. Shards do not know the
+// client's protocol.
+func ProtocolReply(resp2, resp3 Reply) Reply {
+	return Reply{Kind: ReplyByProtocol, Array: []Reply{resp2, resp3}}
+}
+
+// In returns the reply for version 2 or 3 of RESP: r itself, unless it is a [ProtocolReply].
+func (r *Reply) In(protocol int) *Reply {
+	switch {
+	case r.Kind != ReplyByProtocol:
+		return r
+	case protocol > 2:
+		return &r.Array[1]
+	}
+	return &r.Array[0]
 }
 
 // RevisionReply returns a revision. Clients get it as text, or nil if it is zero.

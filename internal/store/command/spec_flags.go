@@ -52,6 +52,7 @@ const (
 	GroupSortedSet   Group = "sorted-set"
 	GroupGeo         Group = "geo"
 	GroupStream      Group = "stream"
+	GroupJSON        Group = "json"
 	GroupKeyspace    Group = "generic"
 	GroupConnection  Group = "connection"
 	GroupServer      Group = "server"

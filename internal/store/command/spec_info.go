@@ -24,6 +24,7 @@ var infoFlags = []struct {
 		name: "denyoom", derive: hasFlag(SpecDenyOOM),
 		also: "function|load function|restore psubscribe ssubscribe subscribe",
 	},
+	{name: "module", derive: func(s *Spec) bool { return s.Module() != "" }},
 	{name: "admin", derive: hasFlag(SpecAdmin), also: refusedAdminCommands, except: "lastsave role"},
 	{name: "pubsub", derive: func(s *Spec) bool { return s.Group == GroupPubSub }, except: "pubsub|help"},
 	{

@@ -74,8 +74,8 @@ func checkKeys(t *testing.T, s *command.Spec) {
 		t.Errorf("%s: bad key positions", s.FullName())
 	case !several && s.Join != command.JoinNone:
 		t.Errorf("%s has one key, and joins replies", s.FullName())
-	case s.Join != command.JoinNone && s.LastKey != -1:
-		t.Errorf("%s cannot be divided: arguments follow the keys", s.FullName())
+	case s.Join != command.JoinNone && s.LastKey >= 0:
+		t.Errorf("%s cannot be divided: it has a fixed number of keys", s.FullName())
 	}
 }
 
@@ -154,7 +154,7 @@ func TestResolve(t *testing.T) {
 		{"cluster info x", "", "ERR wrong number of arguments for 'cluster|info' command"},
 		{"cluster nope", "", "ERR unknown subcommand 'nope'. Try CLUSTER HELP."},
 		{"cluster meet 1.2.3.4 1", "", "ERR CLUSTER MEET is not supported: the cluster manages itself; use `katakv cluster`"},
-		{"module unload x", "", "ERR MODULE UNLOAD is not supported: there are no modules"},
+		{"module unload x", "", "ERR MODULE UNLOAD is not supported: modules are built in"},
 		{"command", "command", ""},
 		{"command count", "command|count", ""},
 		{"config get", "", "ERR wrong number of arguments for 'config|get' command"},

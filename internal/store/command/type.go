@@ -53,7 +53,7 @@ type DataType struct {
 
 	// The other fields are optional.
 
-	// Valid reports whether Restore can store a value that a client has sent.
+	// Valid reports whether Restore can store a value that a client has sent. It may normalize the value.
 	Valid func(v *rdb.Value) bool
 	// HeadLevel returns the feature level that a value needs, if it may use features that are newer than the type.
 	HeadLevel func(head []byte) katakv.FeatureLevel

@@ -9,7 +9,7 @@ import (
 // Unsupported names commands of Redis, Valkey or their modules that have no row in the table. Their error starts with
 // "unknown command", by which clients detect a missing feature, and continues with the reason.
 type Unsupported struct {
-	// Names are in lower case, separated by spaces. "json.*" stands for all commands with that prefix.
+	// Names are in lower case, separated by spaces. "bf.*" stands for all commands with that prefix.
 	Names, Reason string
 }
 
@@ -25,8 +25,8 @@ var UnsupportedCommands = []Unsupported{
 		"KataKV does not support vector sets",
 	},
 	{
-		"bf.* cf.* cms.* ft.* json.* tdigest.* topk.* ts.*",
-		"KataKV does not support modules such as JSON, search, time series and probabilistic types",
+		"bf.* cf.* cms.* ft.* tdigest.* topk.* ts.*",
+		"KataKV does not support modules such as search, time series and probabilistic types",
 	},
 	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},
 	{"pfdebug pfselftest", "it tests the internals of Redis"},

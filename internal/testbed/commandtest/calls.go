@@ -163,6 +163,7 @@ func Replies() []command.Reply {
 		{Kind: command.ReplyPairs, Array: []command.Reply{command.BulkReply([]byte("a")), command.IntReply(7)}},
 		{Kind: command.ReplyNilArray},
 		{Kind: command.ReplyDouble, Bulk: []byte("1.5")},
+		command.ProtocolReply(command.BulkReply([]byte("1")), command.IntReply(1)),
 		command.ErrorReply(&katakv.Error{}),
 		RecordReply(katakv.MaxRevision, "v"),
 		kata.Change{Applied: true, Revision: 7}.Reply(),

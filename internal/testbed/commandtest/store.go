@@ -375,7 +375,7 @@ func (s *Store) Flush(w command.Walk, all bool) int {
 
 // Show writes a reply as redis-cli does, in one line.
 func Show(r *command.Reply) string {
-	switch r.Kind {
+	switch r = r.In(2); r.Kind {
 	case command.ReplyNil, command.ReplyNilArray:
 		return "nil"
 	case command.ReplyOK:

@@ -93,6 +93,10 @@ var Packages = map[string]Rule{
 	"internal/store/command/txn":               {Pure: true},
 	"internal/store/datatype":                  {Pure: true},
 	"internal/store/datatype/hash":             {Pure: true},
+	"internal/store/datatype/json":             {Pure: true},
+	"internal/store/datatype/json/document":    {Pure: true},
+	"internal/store/datatype/json/jsonpath":    {Pure: true},
+	"internal/store/datatype/json/value":       {Pure: true},
 	"internal/store/datatype/list":             {Pure: true},
 	"internal/store/datatype/set":              {Pure: true},
 	"internal/store/datatype/str":              {Pure: true},
@@ -287,7 +291,7 @@ var Owners = []Owner{
 	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
 	{"github.com/zeebo/xxh3", []string{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
-		"internal/store/kv/workspace",
+		"internal/store/kv/workspace", "internal/store/datatype/json/document", "internal/store/datatype/json/value",
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one

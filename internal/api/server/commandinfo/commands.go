@@ -61,7 +61,7 @@ func commandFilter(args [][]byte) (keep func(*command.Spec) bool, ok bool) {
 	value := strings.ToLower(string(args[2]))
 	switch strings.ToLower(string(args[1])) {
 	case "module":
-		return func(*command.Spec) bool { return false }, true
+		return func(s *command.Spec) bool { return value != "" && strings.EqualFold(s.Module(), value) }, true
 	case "aclcat":
 		return func(s *command.Spec) bool { return slices.Contains(s.Categories(), "@"+value) }, true
 	case "pattern":

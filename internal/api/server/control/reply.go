@@ -55,6 +55,8 @@ func WriteReply(w *resp.Writer, topology *router.Topology, reply *command.Reply)
 		} else {
 			writePairs(w, topology, reply.Array, true)
 		}
+	case command.ReplyByProtocol:
+		WriteReply(w, topology, reply.In(w.Protocol()))
 	case command.ReplyError:
 		WriteError(w, topology, reply.Err)
 	default:

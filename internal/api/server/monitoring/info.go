@@ -147,6 +147,7 @@ func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string
 		{"Stats", s.statsInfo},
 		{"Replication", func() []InfoField { return s.replicationInfo(offset) }},
 		{"CPU", processorInfo},
+		{"Modules", s.modulesInfo},
 		{"Commandstats", s.commandStats},
 		{"Errorstats", s.errorStats},
 		{"Latencystats", s.latencyStats},

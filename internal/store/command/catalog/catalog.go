@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/datatype/hash"
+	"github.com/katakv/katakv/internal/store/datatype/json"
 	"github.com/katakv/katakv/internal/store/datatype/list"
 	"github.com/katakv/katakv/internal/store/datatype/set"
 	"github.com/katakv/katakv/internal/store/datatype/str"
@@ -25,6 +26,7 @@ var types = []*command.DataType{
 	set.Type,
 	zset.Type,
 	stream.Type,
+	json.Type,
 }
 
 // The commands that the server answers without a shard.

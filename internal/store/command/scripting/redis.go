@@ -248,8 +248,10 @@ func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte)
 	if op.Writes() && (reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeFull) {
 		r.allowOOM = true
 	}
-	r.hasReadStream = r.hasReadStream || spec.Group == command.GroupStream && len(reply.Array) > 0
-	return reply
+	if len(reply.Array) > 0 {
+		r.replyDepth = max(r.replyDepth, decodableDepth[spec.Group])
+	}
+	return *reply.In(r.protocol)
 }
 
 // scriptCommand returns the row of the command that a script calls. Its errors are in Redis's words.

@@ -17,13 +17,13 @@ var (
 		lua.Constant("string"), lua.Constant("OK")
 )
 
-// maxScriptDepth limits how deeply tables are nested in the result of a script that has read a stream, oldScriptDepth
-// in that of others, which nodes without streams may have to decode. Both are lower than what can be decoded, because
-// the result may be within the array of a transaction.
-const (
-	maxScriptDepth = command.MaxReplyDepth - 3
-	oldScriptDepth = command.OldReplyDepth - 3
-)
+// envelopeDepth is how many levels of a reply may surround the result of a script, as in a transaction.
+const envelopeDepth = 3
+
+// decodableDepth has how deep a reply all nodes can decode, once a command of the group has returned an array.
+var decodableDepth = map[command.Group]int{
+	command.GroupStream: command.StreamReplyDepth, command.GroupJSON: command.MaxReplyDepth,
+}
 
 var errDeepReply = &katakv.Error{Code: katakv.CodeScript, Message: "ERR reached lua stack limit"}
 
@@ -50,7 +50,7 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	if t == nil {
 		return command.Reply{}
 	}
-	if depth == oldScriptDepth && !s.Host.(*scriptRun).hasReadStream || depth == maxScriptDepth {
+	if depth+envelopeDepth == max(s.Host.(*scriptRun).replyDepth, command.OldReplyDepth) {
 		return command.ErrorReply(errDeepReply)
 	}
 	if reply, ok := taggedReply(s, t, depth); ok {

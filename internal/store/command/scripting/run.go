@@ -49,8 +49,8 @@ type scriptRun struct {
 	slot katakv.Slot
 	// protocol is the version of RESP (2 or 3) whose types the script gets as replies.
 	protocol int
-	// hasReadStream is set once a command has returned something of a stream.
-	hasReadStream bool
+	// replyDepth is the highest decodableDepth of the commands so far.
+	replyDepth int
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []command.Reply
 	matching  command.MatchBudget

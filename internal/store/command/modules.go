@@ -1,0 +1,27 @@
+package command
+
+import "github.com/katakv/katakv"
+
+// ModuleVersion is the version of the modules that are bundled with Redis 8.8.0.
+const ModuleVersion = 80800
+
+// Modules returns the names of the Redis modules whose commands work at a feature level. Clients detect features by
+// them.
+func Modules(level katakv.FeatureLevel) (names []string) {
+	for _, f := range families {
+		if f.Module != "" && f.FeatureLevel <= level {
+			names = append(names, f.Module)
+		}
+	}
+	return names
+}
+
+// Module returns the name of the Redis module that has the command, if any.
+func (s *Spec) Module() string {
+	for _, f := range families {
+		if f.Group == s.Group && f.Module != "" {
+			return f.Module
+		}
+	}
+	return ""
+}

@@ -1,0 +1,129 @@
+package document
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+)
+
+// fill returns the size and capacity of a settled page: in bytes for a leaf, and otherwise in links.
+func (p *page) fill() (size, capacity int) {
+	if p.height == 0 {
+		return len(p.text), sizes.leaf
+	}
+	return len(p.links), sizes.links
+}
+
+// settle stages everything below a page, and gives the page its final text or links. The page itself may then be empty,
+// or have any size. It reports whether the page has shrunk.
+func (d *Document) settle(p *page) (shrunk bool) {
+	before, _ := p.fill()
+	if p.height == 0 {
+		const spare = 32 // for a small change
+		p.text = p.appendStoredLeaf(make([]byte, 0, len(p.text)+spare))
+		p.entries, p.scanned = nil, false
+		return len(p.text) < before
+	}
+	links := make([]link, 0, len(p.links))
+	var sparse *page // a child that has become too small, and absorbs the next one
+	for i, l := range p.links {
+		if l.page == nil && sparse == nil {
+			links = append(links, l)
+			continue
+		}
+		child := d.scannedChild(p, i)
+		mayMerge := d.settle(child)
+		if sparse != nil {
+			d.deletePage(child)
+			sparse.text, sparse.links = append(sparse.text, child.text...), append(sparse.links, child.links...)
+			sparse.count += child.count
+			child, sparse, mayMerge = sparse, nil, true
+		}
+		switch size, capacity := child.fill(); {
+		case size == 0:
+			d.deletePage(child)
+		case mayMerge && size < capacity/4 && i+1 < len(p.links):
+			sparse = child
+		default:
+			pieces := child.split()
+			pieces[0].id, pieces[0].stored = child.id, child.stored
+			links = d.stagePages(links, pieces)
+		}
+	}
+	p.links = links
+	return len(links) < before
+}
+
+// shorten removes the levels of a settled tree that have a single page.
+func (d *Document) shorten(root *page) {
+	for len(root.links) == 1 {
+		child := d.child(root, 0)
+		d.deletePage(child)
+		root.height, root.links, root.text = child.height, child.links, child.text
+	}
+	if len(root.links) == 0 {
+		root.height = 0
+	}
+}
+
+// stageRoot stages a settled root page. If that is too large, its content moves into new levels below it.
+func (d *Document) stageRoot(root *page) reference {
+	for pieces := root.split(); len(pieces) > 1; pieces = root.split() {
+		if root.height == 0 && root.kind == value.Object {
+			d.buildIndex(d.scan(root)).stage()
+		}
+		root.height, root.links, root.text = root.height+1, d.stagePages(nil, pieces), nil
+	}
+	d.stage(partName{page: root.id}, root.stored, root.encode())
+	return reference{root.kind, root.id}
+}
+
+// stagePages stages pages, and appends links to them.
+func (d *Document) stagePages(links []link, pages []*page) []link {
+	for _, p := range pages {
+		if p.id == 0 {
+			p.id = d.newID()
+		}
+		d.stage(partName{page: p.id}, p.stored, p.encode())
+		links = append(links, link{id: p.id, count: p.count})
+	}
+	return links
+}
+
+// split returns a settled page if it fits, and otherwise its content in new pages that are up to two thirds full.
+func (p *page) split() (pieces []*page) {
+	size, capacity := p.fill()
+	if size <= capacity {
+		return []*page{p}
+	}
+	target := 1 + size/(1+size/(capacity*2/3))
+	for links := range slices.Chunk(p.links, target) {
+		piece := &page{height: p.height, links: links}
+		for _, l := range links {
+			piece.count += l.count
+		}
+		pieces = append(pieces, piece)
+	}
+	cut := cutEntries
+	if p.kind == value.String {
+		cut = value.CutEscaped
+	}
+	for text := p.text; len(text) > 0; {
+		end, count := cut(text, target)
+		pieces, text = append(pieces, &page{text: text[:end], count: count}), text[end:]
+	}
+	return pieces
+}
+
+// cutEntries returns the end and the number of the entries in about the first size bytes of a leaf. A member whose name
+// exceeds the capacity gets a leaf of its own.
+func cutEntries(text []byte, size int) (end, count int) {
+	for ; end < min(size, len(text)); count++ {
+		next := min(value.EntryEnd(text, end)+1, len(text))
+		if next > sizes.leaf && count > 0 {
+			break
+		}
+		end = next
+	}
+	return end, count
+}

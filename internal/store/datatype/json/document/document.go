@@ -1,0 +1,148 @@
+package document
+
+import (
+	"encoding/binary"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+)
+
+// Work is counted in units of about one byte scanned or allocated, so one limit bounds both time and memory.
+const (
+	// maxWork allows a command to visit some three million values, which takes about a second.
+	maxWork = 384 << 20
+	// partWork is how much work counts as one part for the store, which limits whole transactions and scripts, and
+	// moves long reads off the core.
+	partWork = 512
+
+	nodeWork, entryWork, pageWork = 80, 16, 192
+)
+
+var (
+	errTooMuchWork = katakv.Errorf(katakv.CodeTooLarge, "the command visits or copies too many JSON values: "+
+		"nothing was changed; use a more specific path, or several commands")
+	errTooDeep = katakv.Errorf(katakv.CodeInvalid,
+		"recursion limit exceeded: a document can nest at most %d arrays and objects", value.MaxDepth)
+	// errUnreadable does not reach clients: the store refuses the command with the cause.
+	errUnreadable = katakv.Errorf(katakv.CodeDamagedValue, "the JSON document cannot be read")
+)
+
+// Document is the value of one key during one command.
+type Document struct {
+	store collection.Store
+	root  Node
+	err   *katakv.Error
+	work  int
+
+	// paged is set while the root refers to stored pages. lastID is the highest page ID that was ever used, and
+	// pagedBytes is how much of the text is in pages.
+	paged      bool
+	lastID     pageID
+	pagedBytes int
+
+	changed bool
+	// clears is set if Commit must delete all old parts.
+	clears bool
+	// dropped has the references in values that were replaced or removed.
+	dropped []reference
+	// head and staged are what Commit writes. A nil part is deleted.
+	head   []byte
+	staged map[partName][]byte
+}
+
+// Open returns the document in a store, which may be empty.
+func Open(store collection.Store) *Document {
+	d := &Document{store: store}
+	head := collection.HeadOf(store)
+	d.root = Node{doc: d, text: head}
+	if len(head) > 0 && head[0] == pagedHead {
+		id, n := binary.Uvarint(head[1:])
+		if n <= 0 || 1+n == len(head) {
+			d.damaged("its head is truncated")
+			return d
+		}
+		d.paged, d.lastID, d.root.text = true, pageID(id), head[1+n:]
+		d.pagedBytes = store.Size() - textBytes(d.root.text)
+	}
+	return d
+}
+
+// Text returns the canonical text of a stored document. It reports failures to the store.
+func Text(store collection.Store) []byte {
+	d := Open(store)
+	text := d.root.Text()
+	if d.err != nil || len(text) != store.Size() {
+		store.Damaged("its text is incomplete")
+	}
+	return text
+}
+
+// Inline returns the text of a document that has no parts.
+func Inline(head []byte) (text []byte, ok bool) {
+	if len(head) == 0 || head[0] == pagedHead {
+		return nil, false
+	}
+	return head, true
+}
+
+// Exists reports whether there is a document. Setting the root creates one.
+func (d *Document) Exists() bool { return len(d.root.text) > 0 }
+
+// Root returns the outermost value.
+func (d *Document) Root() *Node { return &d.root }
+
+// Literal returns a read-only node for a canonical text that is not part of the document.
+func (d *Document) Literal(text []byte) *Node { return &Node{doc: d, text: text} }
+
+// Delete removes the whole document.
+func (d *Document) Delete() { d.root.Set(nil) }
+
+// Changed reports whether there is something to commit.
+func (d *Document) Changed() bool { return d.changed }
+
+// Err returns the first error.
+func (d *Document) Err() *katakv.Error { return d.err }
+
+// Fail records an error, unless there is one already.
+func (d *Document) Fail(err *katakv.Error) {
+	if d.err == nil {
+		d.err = err
+	}
+}
+
+func (d *Document) damaged(what string) {
+	if d.err == nil {
+		d.store.Damaged(what)
+		d.err = errUnreadable
+	}
+}
+
+// Spend counts work, and reports whether the command may continue.
+func (d *Document) Spend(work int) bool {
+	parts := (d.work+work)/partWork - d.work/partWork
+	if d.work += work; d.work > maxWork {
+		d.Fail(errTooMuchWork)
+	}
+	for ; parts > 0 && d.err == nil; parts-- {
+		if !d.store.MayRead(0) {
+			d.err = errUnreadable
+		}
+	}
+	return d.err == nil
+}
+
+// read returns a part that must exist.
+func (d *Document) read(name partName) []byte {
+	if data := d.staged[name]; data != nil || d.err != nil {
+		return data
+	}
+	var data []byte
+	// The parts of the largest document exceed the store's usual read limit. Spend bounds them instead.
+	d.store.Skim(func() { data, _ = d.store.Part(name.encode()) })
+	if len(data) == 0 {
+		d.damaged("a part is missing")
+	}
+	d.Spend(pageWork + len(data))
+	return data
+}

@@ -1,0 +1,128 @@
+package document
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"strconv"
+
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+)
+
+// The stored formats. Numbers are uvarints unless a width is given; those are big-endian.
+//
+//	head         text, or:  0  last page ID  text with references
+//	reference    1  'a', 'o' or 's'  decimal ID of the root page
+//	page name    'p'  ID(8 B)
+//	leaf         0  { element or member  ',' }, or:  0  piece of an escaped string
+//	inner page   height(1 B)  { ID  count }
+//	bucket name  'x'  ID of the object's root page(8 B)  number(4 B)
+//	bucket       0xff  { hash of the quoted name(4 B)  position(4 B) }
+//
+// Canonical text has no control characters, so the marks are unambiguous. A root page keeps its ID, so a change within
+// a large value does not change the text that refers to it.
+const (
+	pagedHead, referenceMark, bucketMark = 0, 1, 0xff
+
+	// referenceKinds has the letters for value.String, value.Array and value.Object.
+	referenceKinds = "sao"
+	// maxHeight is far above the height of any tree; a higher page is damaged.
+	maxHeight = 32
+)
+
+// sizes determines how documents are divided. Readers do not depend on it. It is a variable so that tests can build
+// tall trees from small documents.
+var sizes = struct {
+	// head is the longest document without parts, and inline the longest value within a page, in bytes.
+	head, inline int
+	// leaf is the capacity of a leaf in bytes, and links that of an inner page.
+	leaf, links int
+}{head: 4 << 10, inline: 1 << 10, leaf: 3 << 10, links: 96}
+
+// pageID numbers the pages of a document from 1.
+type pageID uint64
+
+// partName names a page, or with a bucket from 1 on, a bucket of the index of the object with that root page.
+type partName struct {
+	page   pageID
+	bucket int
+}
+
+func (n partName) encode() []byte {
+	name := binary.BigEndian.AppendUint64(append(make([]byte, 0, 16), 'p'), uint64(n.page))
+	if n.bucket == 0 {
+		return name
+	}
+	name[0] = 'x'
+	return binary.BigEndian.AppendUint32(name, uint32(n.bucket))
+}
+
+// reference stands for a non-empty string, array or object that is stored in pages.
+type reference struct {
+	kind value.Kind
+	root pageID
+}
+
+func (r reference) append(dst []byte) []byte {
+	return strconv.AppendUint(append(dst, referenceMark, referenceKinds[r.kind-value.String]), uint64(r.root), 10)
+}
+
+func isReference(text []byte) bool { return len(text) > 0 && text[0] == referenceMark }
+
+// cutReference finds the first reference in a text. A damaged one names a page that does not exist.
+func cutReference(text []byte) (before []byte, r reference, after []byte, found bool) {
+	at := bytes.IndexByte(text, referenceMark)
+	if at < 0 {
+		return text, r, nil, false
+	}
+	r.kind, after = value.String, text[at+1:]
+	if len(after) > 0 {
+		r.kind += value.Kind(max(bytes.IndexByte([]byte(referenceKinds), after[0]), 0))
+		for after = after[1:]; len(after) > 0 && after[0]-'0' <= 9; after = after[1:] {
+			r.root = 10*r.root + pageID(after[0]-'0')
+		}
+	}
+	return text[:at], r, after, true
+}
+
+func references(text []byte) iter.Seq[reference] {
+	return func(yield func(reference) bool) {
+		_, r, rest, found := cutReference(text)
+		for found && yield(r) {
+			_, r, rest, found = cutReference(rest)
+		}
+	}
+}
+
+// textBytes returns what a stored text adds to the length of the document. A reference adds the two quotes of a string,
+// or one bracket: the comma after the last entry in the leaves accounts for the other.
+func textBytes(text []byte) (n int) {
+	for {
+		before, r, after, found := cutReference(text)
+		if n += len(before); !found {
+			return n
+		}
+		if n, text = n+1, after; r.kind == value.String {
+			n++
+		}
+	}
+}
+
+// partBytes is textBytes for any part.
+func partBytes(data []byte) int {
+	if len(data) == 0 || data[0] != 0 {
+		return 0
+	}
+	return textBytes(data[1:])
+}
+
+// appendOpening appends the opening quote or bracket.
+func appendOpening(dst []byte, kind value.Kind) []byte { return append(dst, `"[{`[kind-value.String]) }
+
+// appendClosing appends the closing quote, or replaces the comma after the last entry by the closing bracket.
+func appendClosing(dst []byte, kind value.Kind) []byte {
+	if kind != value.String && dst[len(dst)-1] == ',' {
+		dst = dst[:len(dst)-1]
+	}
+	return append(dst, `"]}`[kind-value.String])
+}

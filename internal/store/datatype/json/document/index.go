@@ -1,0 +1,190 @@
+package document
+
+import (
+	"encoding/binary"
+	"iter"
+	"math/bits"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+)
+
+const (
+	// bucketMembers is the average size of a bucket. It is part of the stored format.
+	bucketMembers = 96
+	slotBytes     = 8
+	// maxUnindexed is up to how many members a single leaf is searched. One that has grown further during a command
+	// gets a temporary index.
+	maxUnindexed = 512
+)
+
+// index maps the names of an object's members to their positions, by linear hashing: the number of buckets follows from
+// the number of members, and changes by splitting or merging one bucket. It is stored for every object with more than
+// one leaf.
+type index struct {
+	doc     *Document
+	root    pageID
+	members int
+	// stored is the number of buckets in the store. changed has the slots of those that differ from it.
+	stored  int
+	changed map[int][]byte
+	// read caches the slots of the other buckets.
+	read map[int][]byte
+}
+
+func bucketsFor(members int) int { return 1 + members/bucketMembers }
+
+func hashOf(name []byte) uint32 { return uint32(xxh3.Hash(name)) }
+
+func appendSlot(dst []byte, hash uint32, position int) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, hash), uint32(position))
+}
+
+// storedIndex returns the index for a root page that was just read, or nil if it has none.
+func (d *Document) storedIndex(root *page) *index {
+	if root.kind != value.Object || root.height == 0 {
+		return nil
+	}
+	return &index{
+		doc: d, root: root.id, members: root.count, stored: bucketsFor(root.count),
+		changed: map[int][]byte{}, read: map[int][]byte{},
+	}
+}
+
+// buildIndex indexes an object that consists of one scanned leaf.
+func (d *Document) buildIndex(leaf *page) *index {
+	x := &index{doc: d, root: leaf.id, members: len(leaf.entries), changed: map[int][]byte{}}
+	buckets := make([][]byte, bucketsFor(x.members))
+	for i := range leaf.entries {
+		name, _ := leaf.splitEntry(i)
+		hash := hashOf(name)
+		b := x.bucketOf(hash)
+		buckets[b] = appendSlot(buckets[b], hash, i)
+	}
+	for b, slots := range buckets {
+		x.changed[b] = slots
+	}
+	return x
+}
+
+// parentBucket returns the bucket from which another one is split off.
+func parentBucket(b int) int { return b &^ (1 << (bits.Len(uint(b)) - 1)) }
+
+func (x *index) bucketOf(hash uint32) int {
+	buckets := bucketsFor(x.members)
+	b := int(hash & (1<<bits.Len(uint(buckets-1)) - 1))
+	if b >= buckets {
+		return parentBucket(b)
+	}
+	return b
+}
+
+func (x *index) slots(b int) []byte {
+	slots, known := x.changed[b]
+	if !known {
+		slots, known = x.read[b]
+	}
+	if !known {
+		data := x.doc.read(partName{x.root, 1 + b})
+		if len(data)%slotBytes != 1 {
+			x.doc.damaged("a bucket is truncated")
+			return nil
+		}
+		slots, x.read[b] = data[1:], data[1:]
+	}
+	x.doc.Spend(len(slots) / slotBytes)
+	return slots
+}
+
+// edit returns the slots of a bucket for changing.
+func (x *index) edit(b int) []byte {
+	if _, known := x.changed[b]; !known {
+		x.changed[b] = slices.Clone(x.slots(b))
+	}
+	return x.changed[b]
+}
+
+// candidates yields the positions of the members whose names have the same hash as name.
+func (x *index) candidates(name []byte) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		hash := hashOf(name)
+		for slots := x.slots(x.bucketOf(hash)); len(slots) > 0; slots = slots[slotBytes:] {
+			if binary.BigEndian.Uint32(slots) != hash {
+				continue
+			}
+			position := int(binary.BigEndian.Uint32(slots[4:]))
+			if position >= x.members {
+				x.doc.damaged("its index names a missing member")
+			}
+			if !x.doc.Spend(entryWork+len(name)) || !yield(position) {
+				return
+			}
+		}
+	}
+}
+
+// add indexes a new last member.
+func (x *index) add(name []byte) {
+	x.link(name, x.members)
+	if x.members++; x.members%bucketMembers != 0 {
+		return
+	}
+	last := bucketsFor(x.members) - 1
+	slots := x.slots(parentBucket(last))
+	x.changed[last], x.changed[parentBucket(last)] = nil, nil
+	for slot := range slices.Chunk(slots, slotBytes) {
+		b := x.bucketOf(binary.BigEndian.Uint32(slot))
+		x.changed[b] = append(x.changed[b], slot...)
+	}
+}
+
+// remove forgets the member at a position, and gives that position to the last member.
+func (x *index) remove(name []byte, position int, lastName []byte) {
+	if x.unlink(name, position); position < x.members-1 {
+		x.unlink(lastName, x.members-1)
+		x.link(lastName, position)
+	}
+	if x.members%bucketMembers == 0 {
+		last := bucketsFor(x.members) - 1
+		x.changed[parentBucket(last)] = append(x.edit(parentBucket(last)), x.slots(last)...)
+		delete(x.changed, last)
+	}
+	x.members--
+}
+
+func (x *index) link(name []byte, position int) {
+	hash := hashOf(name)
+	b := x.bucketOf(hash)
+	x.changed[b] = appendSlot(x.edit(b), hash, position)
+}
+
+func (x *index) unlink(name []byte, position int) {
+	hash := hashOf(name)
+	b := x.bucketOf(hash)
+	slots := x.edit(b)
+	x.doc.Spend(len(name) + len(slots)/slotBytes)
+	for at := 0; at < len(slots); at += slotBytes {
+		if binary.BigEndian.Uint64(slots[at:]) == uint64(hash)<<32|uint64(position) {
+			x.changed[b] = slices.Delete(slots, at, at+slotBytes)
+			return
+		}
+	}
+	x.doc.damaged("its index lacks a member")
+}
+
+// stage stages the changes of the index.
+func (x *index) stage() {
+	for b, slots := range x.changed {
+		x.doc.stage(partName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))
+	}
+	x.deleteFrom(bucketsFor(x.members))
+}
+
+// deleteFrom stages the deletion of the stored buckets from a number on.
+func (x *index) deleteFrom(first int) {
+	for b := first; b < x.stored; b++ {
+		x.doc.stage(partName{x.root, 1 + b}, nil, nil)
+	}
+}

@@ -1,0 +1,204 @@
+package document
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+)
+
+// page is a node of the B-tree of one string, array or object. An inline value has a single leaf without an ID. In
+// memory a page may have any size; [Document.Prepare] splits and merges pages.
+type page struct {
+	id     pageID
+	kind   value.Kind
+	height uint8 // zero for a leaf
+	// count is the number of entries below the page, or of a string's bytes without escapes. For a leaf, count and
+	// entries are valid once scanned is set.
+	scanned bool
+	count   int
+	stored  []byte // the part as it was read
+
+	links   []link
+	text    []byte
+	entries []entry
+}
+
+// link leads to a child page, which is nil until it is read.
+type link struct {
+	id    pageID
+	count int
+	page  *page
+}
+
+// entry is an element or a member: its node if it has one, and otherwise a range of the leaf's text.
+type entry struct {
+	start, end int32
+	node       *Node
+}
+
+// readPage returns a stored page, or an empty leaf after an error.
+func (d *Document) readPage(kind value.Kind, id pageID) *page {
+	p := &page{id: id, kind: kind, stored: d.read(partName{page: id})}
+	if d.err != nil {
+		return p
+	}
+	data := p.stored[1:]
+	if p.height = p.stored[0]; p.height == 0 {
+		p.text = slices.Clip(data)
+		return p
+	}
+	p.links = make([]link, 0, len(data)/2)
+	for len(data) > 0 {
+		child, n := binary.Uvarint(data)
+		count, m := binary.Uvarint(data[max(n, 0):])
+		if n <= 0 || m <= 0 || count == 0 || count > katakv.MaxValueBytes {
+			break
+		}
+		p.links, data = append(p.links, link{id: pageID(child), count: int(count)}), data[n+m:]
+		p.count += int(count)
+	}
+	if len(data) > 0 || p.count == 0 || p.count > katakv.MaxValueBytes || p.height > maxHeight {
+		d.damaged("an inner page is malformed")
+		return &page{kind: kind}
+	}
+	return p
+}
+
+func (p *page) encode() []byte {
+	data := append(make([]byte, 0, 1+len(p.text)+4*len(p.links)), p.height)
+	for _, l := range p.links {
+		data = binary.AppendUvarint(binary.AppendUvarint(data, uint64(l.id)), uint64(l.count))
+	}
+	return append(data, p.text...)
+}
+
+// child returns the i-th child of an inner page, without scanning it.
+func (d *Document) child(p *page, i int) *page {
+	l := &p.links[i]
+	if l.page == nil {
+		if l.page = d.readPage(p.kind, l.id); l.page.height != p.height-1 {
+			d.damaged("a page has the wrong height")
+			l.page = &page{kind: p.kind}
+		}
+	}
+	return l.page
+}
+
+// scannedChild returns a child whose count is that of its link, unless the document has failed.
+func (d *Document) scannedChild(p *page, i int) *page {
+	child := d.scan(d.child(p, i))
+	if child.count != p.links[i].count {
+		d.damaged("a page has the wrong count")
+	}
+	return child
+}
+
+// scan finds the entries of a leaf.
+func (d *Document) scan(p *page) *page {
+	if p.height > 0 || p.scanned || !d.Spend(len(p.text)) {
+		return p
+	}
+	if p.scanned = true; p.kind == value.String {
+		_, p.count = value.CutEscaped(p.text, len(p.text))
+		return p
+	}
+	ends := make([]int32, 0, 128) // mostly on the stack, so that the entries are allocated once
+	for i := 0; i < len(p.text); i++ {
+		i = value.EntryEnd(p.text, i)
+		ends = append(ends, int32(i))
+	}
+	if d.Spend(entryWork * len(ends)) {
+		p.entries, p.count = make([]entry, len(ends)), len(ends)
+		start := int32(0)
+		for i, end := range ends {
+			p.entries[i].start, p.entries[i].end, start = start, end, end+1
+		}
+	}
+	return p
+}
+
+// seek returns the leaf with a position, which may be the end, and the position within that leaf. It adds growth to the
+// counts on the way. The leaf is nil after an error.
+func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
+	for d.err == nil {
+		if p.count += growth; p.height == 0 {
+			return p, at
+		}
+		i := 0
+		for ; i < len(p.links)-1 && at >= p.links[i].count; i++ {
+			at -= p.links[i].count
+		}
+		d.Spend(i)
+		child := d.scannedChild(p, i)
+		p.links[i].count += growth
+		p = child
+	}
+	return nil, 0
+}
+
+// cut removes the entries in [from, to) below a page.
+func (d *Document) cut(p *page, from, to int) {
+	if !d.Spend(len(p.links) + len(p.entries)/4) {
+		return
+	}
+	if p.count -= to - from; p.height == 0 {
+		for _, e := range p.entries[from:to] {
+			if e.node != nil {
+				d.drop(e.node.text)
+			} else {
+				d.drop(p.text[e.start:e.end])
+			}
+		}
+		p.entries = slices.Delete(p.entries, from, to)
+		return
+	}
+	for i := 0; i < len(p.links) && to > 0; i++ {
+		count := p.links[i].count
+		if first, end := max(from, 0), min(to, count); first < end {
+			d.cut(d.scannedChild(p, i), first, end)
+			p.links[i].count -= end - first
+		}
+		from, to = from-count, to-count
+	}
+}
+
+// drop schedules the pages of a value for deletion.
+func (d *Document) drop(text []byte) {
+	for r := range references(text) {
+		d.dropped = append(d.dropped, r)
+	}
+}
+
+// hasName reports whether a leaf's i-th member has a quoted name.
+func (p *page) hasName(i int, name []byte) bool {
+	if n := p.entries[i].node; n != nil {
+		return bytes.Equal(n.name, name)
+	}
+	return bytes.HasPrefix(p.text[p.entries[i].start:], name)
+}
+
+// appendLeaf appends the content of a leaf, with a comma after each entry. The functions append stored text, and the
+// value of a node.
+func (p *page) appendLeaf(dst []byte, text func(dst, text []byte) []byte, node func(*Node, []byte) []byte) []byte {
+	if !p.scanned || p.kind == value.String {
+		return text(dst, p.text)
+	}
+	for rest := p.entries; len(rest) > 0; dst = append(dst, ',') {
+		e := rest[0]
+		if rest = rest[1:]; e.node == nil {
+			for ; len(rest) > 0 && rest[0].node == nil && rest[0].start == e.end+1; rest = rest[1:] {
+				e.end = rest[0].end
+			}
+			dst = text(dst, p.text[e.start:e.end])
+			continue
+		}
+		if p.kind == value.Object {
+			dst = append(text(dst, e.node.name), ':')
+		}
+		dst = node(e.node, dst)
+	}
+	return dst
+}

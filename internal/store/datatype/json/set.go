@@ -1,0 +1,242 @@
+package json
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/json/document"
+	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+var _ = commands.Add(&command.Spec{
+	Name: "json.set", Syntax: "key path value [NX | XX] [FPHA <BF16 | FP16 | FP32 | FP64>]", Arity: -4, Flags: grows,
+	Since: "1.0.0", Complexity: perByte, Exec: writing("json.set", set),
+	Summary: "Creates a document, replaces the values at a path, or adds a member to an object",
+})
+
+// condition is NX, XX or neither.
+type condition uint8
+
+const (
+	always condition = iota
+	ifAbsent
+	ifPresent
+)
+
+func set(c call) command.Reply {
+	path, text, when := c.path(2), c.value(3), always
+	for options := c.args[4:]; len(options) > 0 && c.Err() == nil; options = options[1:] {
+		switch {
+		case syntax.EqualFold(options[0], "nx") && when == always:
+			when = ifAbsent
+		case syntax.EqualFold(options[0], "xx") && when == always:
+			when = ifPresent
+		case syntax.EqualFold(options[0], "fpha") && len(options) > 1:
+			text, options = c.round(text, options[1]), options[1:]
+		default:
+			if c.Fail(checkInputFormat(options[:min(len(options), 2)])); c.Err() == nil {
+				options = options[1:]
+			}
+		}
+	}
+	return okIf(c.put(path, text, when))
+}
+
+func okIf(done bool) command.Reply {
+	if done {
+		return command.OKReply()
+	}
+	return command.Reply{}
+}
+
+// checkInputFormat accepts the option FORMAT with the names for JSON text.
+func checkInputFormat(option [][]byte) *katakv.Error {
+	switch {
+	case len(option) != 2 || !syntax.EqualFold(option[0], "format"):
+		return syntax.ErrSyntax
+	case syntax.EqualFold(option[1], "bson"):
+		return katakv.Errorf(katakv.CodeUnsupported, "FORMAT BSON is not supported: send JSON text")
+	case !syntax.EqualFold(option[1], "json") && !syntax.EqualFold(option[1], "string"):
+		return syntax.Invalidf("wrong format")
+	}
+	return nil
+}
+
+var precisions = map[string]value.Precision{
+	"BF16": value.BFloat16, "FP16": value.Float16, "FP32": value.Float32, "FP64": value.Float64,
+}
+
+// round applies the option FPHA.
+func (c call) round(text, option []byte) []byte {
+	const numberWork = 256
+	name := strings.ToUpper(string(option))
+	precision, ok := precisions[name]
+	if !ok {
+		c.Fail(syntax.Invalidf("invalid FPHA type"))
+	}
+	if c.Spend(len(text) + numberWork*bytes.Count(text, []byte(","))) {
+		if text, ok = precision.RoundArrays(text); !ok {
+			c.Fail(syntax.Invalidf("value out of range for %s", strings.Replace(name, "FP", "F", 1)))
+		}
+	}
+	return text
+}
+
+// put replaces the matches of a path, or creates the value if there are none. It reports whether it did either.
+func (c call) put(path *jsonpath.Path, text []byte, when condition) bool {
+	if c.Exists() && when != ifAbsent {
+		if matches := c.matches(path); len(matches) > 0 {
+			for _, n := range document.Outermost(matches) {
+				n.Set(text)
+			}
+			return true
+		}
+	}
+	return when != ifPresent && c.create(path, text)
+}
+
+// create creates the document, or a member of an existing object, and reports whether it did.
+func (c call) create(path *jsonpath.Path, text []byte) bool {
+	switch parent, name, static := path.Split(); {
+	case path.IsRoot():
+		if !c.Exists() {
+			c.Root().Set(text)
+			return true
+		}
+	case !c.Exists():
+		c.Fail(syntax.Invalidf("new objects must be created at the root"))
+	case !static:
+		c.Fail(syntax.Invalidf("wrong static path"))
+	case len(c.matches(path)) > 0:
+	case name == nil:
+		c.Fail(syntax.Invalidf("array index out of range"))
+	default:
+		if found := c.matches(parent); len(found) > 0 && found[0].Kind() == value.Object {
+			found[0].Add(name, text)
+			return true
+		}
+	}
+	return false
+}
+
+// JSON.MSET has no Join, because one key can make it fail: with keys in several shards, the executor runs it.
+var _ = commands.Add(&command.Spec{
+	Name: "json.mset", Syntax: "key path value [key path value ...]", Arity: -4, FirstKey: 1, LastKey: -1, Step: 3,
+	Flags: grows, Since: "2.6.0", Complexity: perByte, Exec: setMany, Options: checkTriplets,
+	Summary: "Sets values in several documents, atomically",
+})
+
+func checkTriplets(args [][]byte) *katakv.Error {
+	if len(args)%3 != 1 {
+		return errArity("json.mset")
+	}
+	return nil
+}
+
+func setMany(tx command.Tx, args [][]byte) command.Reply {
+	documents := map[string]*document.Document{}
+	var keys, updated [][]byte
+	// All keys are opened before the first error, so that the executor fetches them in one round.
+	for triplet := range slices.Chunk(args[1:], 3) {
+		if key := triplet[0]; documents[string(key)] == nil {
+			d, err := open(tx, key)
+			if err != nil {
+				return command.ErrorReply(err)
+			}
+			documents[string(key)], keys = d, append(keys, key)
+		}
+	}
+	for triplet := range slices.Chunk(args[1:], 3) {
+		if c := (call{documents[string(triplet[0])], triplet}); c.Err() == nil && c.put(c.path(1), c.value(2), always) {
+			updated = append(updated, triplet[0])
+		}
+	}
+	for _, key := range keys {
+		if err := prepare(tx, key, documents[string(key)]); err != nil {
+			return command.ErrorReply(err)
+		}
+	}
+	for _, key := range keys {
+		if d := documents[string(key)]; d.Changed() {
+			d.Commit()
+		}
+	}
+	for _, key := range updated {
+		tx.Event(keyevent.Module, "json.mset", key)
+	}
+	return command.OKReply()
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "json.merge", Syntax: "key path value [FORMAT JSON]", Arity: -4, Flags: grows, Since: "2.6.0",
+	Complexity: perByte, Exec: writing("json.merge", merge),
+	Summary: "Applies a JSON merge patch (RFC 7396) to the values at a path",
+})
+
+func merge(c call) command.Reply {
+	path, text := c.path(2), c.value(3)
+	if len(c.args) > 4 {
+		c.Fail(checkInputFormat(c.args[4:]))
+	}
+	var matches []*document.Node
+	if c.Exists() {
+		matches = c.matches(path)
+	}
+	patch := c.Literal(text)
+	for i := 0; i < len(matches) && c.Spend(len(text)); i++ {
+		matches[i].Merge(patch)
+	}
+	return okIf(len(matches) > 0 || c.create(path, text))
+}
+
+var _ = commands.Add(
+	deleteSpec("json.del", "Deletes the values at a path, and the key if that leaves the document empty"),
+	deleteSpec("json.forget", "Like JSON.DEL"),
+)
+
+func deleteSpec(name, summary string) *command.Spec {
+	return &command.Spec{
+		Name: name, Syntax: "key [path]", Arity: -2, Flags: command.SpecWrite, Since: "1.0.0", Complexity: perByte,
+		Exec: writing("json.del", deleteValues), Summary: summary,
+	}
+}
+
+func deleteValues(c call) command.Reply {
+	path := c.path(2)
+	if !c.Exists() {
+		return command.IntReply(0)
+	}
+	removed := c.Remove(c.matches(path))
+	if removed > 0 && c.Root().Len() == 0 {
+		c.Delete()
+	}
+	return command.IntReply(int64(removed))
+}
+
+var _ = commands.Add(&command.Spec{
+	Name: "json.clear", Syntax: "key [path]", Arity: -2, Flags: command.SpecWrite, Since: "2.0.0",
+	Complexity: perByte, Exec: writing("json.clear", clearValues),
+	Summary: "Empties the arrays and objects at a path, and sets the numbers to 0",
+})
+
+var clearedValues = map[value.Kind][]byte{
+	value.Integer: []byte("0"), value.Float: []byte("0"), value.Array: []byte("[]"), value.Object: []byte("{}"),
+}
+
+func clearValues(c call) command.Reply {
+	cleared := int64(0)
+	for _, n := range document.Outermost(c.matches(c.path(2))) {
+		kind := n.Kind()
+		if kind.IsContainer() && n.Len() > 0 || kind.IsNumber() && value.ParseNumber(n.Text()).Float != 0 {
+			n.Set(clearedValues[kind])
+			cleared++
+		}
+	}
+	return command.IntReply(cleared)
+}

@@ -1,0 +1,59 @@
+package json
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/json/document"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// ID is the stored number of the type.
+const ID command.Type = 7
+
+// Module and ModuleVersion identify RedisJSON's RDB encoding that consists of one string of JSON text.
+const (
+	Module        = "ReJSON-RL"
+	ModuleVersion = 3
+)
+
+// Type defines the data type. The size of a value is the length of its canonical text.
+var Type = &command.DataType{
+	ID: ID, Name: Module, Noun: "a JSON document", ReadCommand: "JSON.GET", Commands: []*command.Family{&commands},
+	RDB: rdb.ModuleType, Module: Module, Dump: dump, Valid: validDump, Restore: restore, SharesParts: true,
+	Encoding: func(collection.Store) string { return "raw" },
+	Bytes:    func(s collection.Store, _ int) int { return s.Size() },
+}
+
+var commands = command.Family{
+	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.Level12,
+	Evidence:     map[string]string{"ok": "json.merge json.set", "positive": "json.clear json.del json.forget"},
+	ReturnValues: "json.arrpop",
+}
+
+func dump(s collection.Store) *rdb.Encoder {
+	return rdb.NewModule(Module, ModuleVersion, document.Text(s))
+}
+
+// validDump also makes the text canonical.
+func validDump(v *rdb.Value) bool {
+	if v.ModuleVersion != ModuleVersion || len(v.Elements) != 1 {
+		return false
+	}
+	text, err := value.Compact(v.Elements[0])
+	if err == nil {
+		v.Elements[0] = text
+	}
+	return err == nil && len(text) <= katakv.MaxValueBytes
+}
+
+func restore(s collection.Store, v *rdb.Value) {
+	d := document.Open(s)
+	d.Root().Set(v.Elements[0])
+	if d.Prepare(); d.Err() != nil {
+		s.Damaged(d.Err().Message)
+	}
+	d.Commit()
+}

@@ -1,0 +1,121 @@
+package value
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"strconv"
+)
+
+const (
+	// Any integer with exactIntegerDigits fits into an int64. Any decimal with exactFloatDigits is the shortest form of
+	// its nearest float64.
+	exactIntegerDigits, exactFloatDigits = 18, 15
+	// Floats of a magnitude from minPlainFloat to below maxPlainFloat are written without an exponent.
+	minPlainFloat, maxPlainFloat = 1e-5, 1e16
+)
+
+func isDigit(b byte) bool { return b-'0' <= 9 }
+
+func (c *compactor) digits(start int) int {
+	i := start
+	for isDigit(c.peek(i)) {
+		i++
+	}
+	if i == start {
+		return c.fail(i, "invalid number")
+	}
+	return i
+}
+
+func (c *compactor) number(start int) int {
+	first := start
+	if c.in[first] == '-' {
+		first++
+	}
+	i := c.digits(first)
+	if c.peek(first) == '0' && i > first+1 {
+		return c.fail(first+1, "invalid number")
+	}
+	var canonical bool
+	if c.peek(i) == '.' {
+		i = c.digits(i + 1)
+		canonical = isShortDecimal(c.in[first:i])
+	} else {
+		canonical = i-first <= exactIntegerDigits && string(c.in[start:i]) != "-0" || isLongInteger(c.in[start:i])
+	}
+	if b := c.peek(i); b == 'e' || b == 'E' {
+		if i++; c.peek(i) == '+' || c.peek(i) == '-' {
+			i++
+		}
+		i, canonical = c.digits(i), false
+	}
+	if canonical || c.err != nil {
+		return i
+	}
+	f, err := strconv.ParseFloat(string(c.in[start:i]), 64)
+	if err != nil {
+		return c.fail(i-1, "number out of range")
+	}
+	c.omit(start, i)
+	c.out = AppendFloat(c.out, f)
+	return i
+}
+
+// isShortDecimal reports whether digits with a decimal point are certain to be canonical.
+func isShortDecimal(text []byte) bool {
+	n := len(text)
+	return n-1 <= exactFloatDigits && (text[n-1] != '0' || text[n-2] == '.') &&
+		!bytes.HasPrefix(text, []byte("0.00000"))
+}
+
+// isLongInteger reports whether text is a negative int64 or a uint64.
+func isLongInteger(text []byte) bool {
+	if text[0] == '-' {
+		n, err := strconv.ParseInt(string(text), 10, 64)
+		return err == nil && n != 0
+	}
+	_, err := strconv.ParseUint(string(text), 10, 64)
+	return err == nil
+}
+
+// AppendFloat appends the canonical form of a finite float, which has a decimal point or an exponent.
+func AppendFloat(dst []byte, f float64) []byte {
+	if size := math.Abs(f); size == 0 || size >= minPlainFloat && size < maxPlainFloat {
+		if dst = strconv.AppendFloat(dst, f, 'f', -1, 64); f == math.Trunc(f) {
+			dst = append(dst, ".0"...)
+		}
+		return dst
+	}
+	dst = strconv.AppendFloat(dst, f, 'e', -1, 64)
+	at := bytes.LastIndexByte(dst, 'e') + 1
+	exponent, _ := strconv.ParseInt(string(dst[at:]), 10, 64)
+	return strconv.AppendInt(dst[:at], exponent, 10) // without a plus sign or leading zero
+}
+
+// Number is a decoded number. As in Redis, an integer beyond int64 counts as a float in calculations.
+type Number struct {
+	Float float64
+	// Int is valid if IsInt is set.
+	Int   int64
+	IsInt bool
+}
+
+// ParseNumber decodes a value of the kind [Integer] or [Float].
+func ParseNumber(text []byte) Number {
+	if KindOf(text) == Integer {
+		if n, err := strconv.ParseInt(string(text), 10, 64); err == nil {
+			return Number{Float: float64(n), Int: n, IsInt: true}
+		}
+	}
+	f, _ := strconv.ParseFloat(string(text), 64)
+	return Number{Float: f}
+}
+
+// Compare orders two numbers like [cmp.Compare].
+func (n Number) Compare(other Number) int {
+	if n.IsInt && other.IsInt {
+		return cmp.Compare(n.Int, other.Int)
+	}
+	return cmp.Compare(n.Float, other.Float)
+}
