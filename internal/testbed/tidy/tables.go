@@ -52,6 +52,7 @@ var Packages = map[string]Rule{
 
 	"internal/base/backoff":       {Pure: true},
 	"internal/base/cast":          {Pure: true},
+	"internal/base/english":       {Pure: true},
 	"internal/base/feature":       {Pure: true},
 	"internal/base/journey":       {Pure: true},
 	"internal/base/keyevent":      {Pure: true},
@@ -241,7 +242,7 @@ const (
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
 	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
-	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon",
+	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
@@ -301,10 +302,10 @@ var Owners = []Owner{
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
-		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon",
+		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 	}},
 	{"net/http", []string{
-		"examples/cdc",
+		"examples/cdc", "cmd/katakv/kubernetes",
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
 		"internal/ops/archive", // watches the requests of the S3 client
 		"internal/ops/keycopy", // reads a cluster's feed of changes
