@@ -172,7 +172,10 @@ func (m *Map) withNode(id katakv.NodeID, change func(*Node)) (*Map, error) {
 
 // checkEnoughNodes returns an error if the map has fewer active nodes than a shard should have replicas.
 func (m *Map) checkEnoughNodes() error {
-	if active := m.ActiveNodes(); active < m.Settings.Replicas {
+	switch active := m.ActiveNodes(); {
+	case active == 0:
+		return errors.New("no active node would remain: add a node first")
+	case active < m.Settings.Replicas:
 		return fmt.Errorf(
 			"%d replicas need as many active nodes, and there would be %d: add a node or ask for fewer replicas",
 			m.Settings.Replicas, active)
