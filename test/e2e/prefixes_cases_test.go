@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -31,6 +32,7 @@ var fixtures = map[command.Group][]string{
 	"sorted-set":  {"ZADD K 1 a 1 1 1 2", "ZRANGE K 0 -1 WITHSCORES"},
 	"geo":         {"GEOADD K 15 37 a 13 38 1", "ZRANGE K 0 -1 WITHSCORES"},
 	"hyperloglog": {"PFADD K a b", "PFCOUNT K"},
+	"json":        {`JSON.SET K $ {"n":2,"a":[1,2,3],"s":"x","t":true}`, "JSON.GET K"},
 	"stream": {
 		"XADD K 1-1 f v", "XADD K 1-2 f w", "XGROUP CREATE K g 0", "XREADGROUP GROUP g a COUNT 1 STREAMS K >", "XRANGE K - +",
 	},
@@ -168,6 +170,15 @@ func drawPrefixCases(t *testing.T, addr string) (cases []*prefixCase) {
 	return append(cases, specialPrefixCases()...)
 }
 
+// jsonArguments has what follows the first key of a JSON command, if that is more than a path.
+var jsonArguments = command.ByCommand(map[string]string{
+	"$.* 2":          "json.set json.merge json.numincrby json.nummultby json.numpowby json.arrappend json.arrindex",
+	"$.* 0 1":        "json.arrinsert json.arrtrim",
+	`$.* "y"`:        "json.strappend",
+	"l $.*":          "json.mget",
+	"$.n 3 l $.a []": "json.mset",
+})
+
 // drawPrefixCase returns a call that succeeds on its fixture, with several keys if the command takes several.
 func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	t.Helper()
@@ -176,6 +187,10 @@ func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	several := s.LastKey < 0 || s.CountAt > 0 || s.StreamsAt > 0
 	if s.Name == "xidmprecord" { // the drawer gives it ids that the fixture lacks
 		return newPrefixCase(s.Name, s.Name, "p", "i", "1-1")
+	}
+	if s.Group == command.GroupJSON {
+		line := strings.ReplaceAll(s.FullName(), "|", " ") + " k " + cmp.Or(jsonArguments[s.Name], "$.*")
+		return newPrefixCase(strings.Fields(line)...).withKeys("{" + s.FullName() + "}")
 	}
 	for range maxPrefixDraws {
 		drawn := d.step(r)

@@ -98,6 +98,9 @@ func parsePath(text []byte) (*jsonpath.Path, *katakv.Error) {
 
 // value returns the canonical form of an argument.
 func (c call) value(at int) []byte {
+	if !c.Spend(len(c.args[at])) {
+		return nil
+	}
 	text, err := value.Compact(c.args[at])
 	if err != nil {
 		c.Fail(syntax.Invalidf("%v", err))

@@ -50,6 +50,9 @@ func Parse(text []byte) (*Path, error) {
 	if !utf8.Valid(text) {
 		p.fail("UTF-8")
 	}
+	if bytes.HasPrefix(text, []byte(" ")) {
+		p.fail("'$', '.' or a name")
+	}
 	if path.steps = p.steps(); p.at < len(text) || len(path.steps) == 0 {
 		p.fail("'.' or '['")
 	}
