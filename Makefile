@@ -20,7 +20,7 @@ IMAGE    ?= docker
 # PLATFORM is what the image runs on: linux/amd64, linux/arm64, or both with a comma between them.
 PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 
-.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -128,6 +128,10 @@ compat:
 ## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'
 bench-commands:
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands $(ARGS)
+
+## bench-json: JSON.SET and JSON.GET compared with SET and GET, and JSON.NUMINCRBY in a large and a small document; two minutes
+bench-json:
+	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestJSONBenchmark . -bench-json -servers 1,3 $(ARGS)
 
 ## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with durable Redis; ten minutes. ARGS selects, as in
 ## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'

@@ -114,7 +114,7 @@ func TestConnectionCommands(t *testing.T) {
 func TestHelloChoosesProtocol(t *testing.T) {
 	n := startNode(t, router.Redirect, nil)
 	c := connect(t, n.address())
-	const fields = `"server": "redis" "version": "8.8.0" "proto": :3 "id": :1 "mode": "cluster" "role": "master" "modules": []`
+	const fields = `"server": "redis" "version": "8.8.0" "proto": :3 "id": :1 "mode": "cluster" "role": "master" "modules": ` + moduleList
 	if got := c.do("HELLO", "3", "SETNAME", "me"); got != "{"+fields+"}" {
 		t.Errorf("got %s", got)
 	}

@@ -248,10 +248,9 @@ func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte)
 	if op.Writes() && (reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeFull) {
 		r.allowOOM = true
 	}
-	if len(reply.Array) > 0 {
-		r.replyDepth = max(r.replyDepth, decodableDepth[spec.Group])
-	}
-	return *reply.In(r.protocol)
+	reply = *reply.In(r.protocol)
+	r.replyDepth = max(r.replyDepth, decodableDepth(spec.Group, &reply))
+	return reply
 }
 
 // scriptCommand returns the row of the command that a script calls. Its errors are in Redis's words.

@@ -20,9 +20,17 @@ var (
 // envelopeDepth is how many levels of a reply may surround the result of a script, as in a transaction.
 const envelopeDepth = 3
 
-// decodableDepth has how deep a reply all nodes can decode, once a command of the group has returned an array.
-var decodableDepth = map[command.Group]int{
-	command.GroupStream: command.StreamReplyDepth, command.GroupJSON: command.MaxReplyDepth,
+// decodableDepth returns how deep a reply all nodes can decode. A read-only script does not know the feature level, but
+// a reply with the content of a stream or document proves that the cluster has the level of that type.
+func decodableDepth(group command.Group, reply *command.Reply) int {
+	switch {
+	case group == command.GroupStream && len(reply.Array) > 0:
+		return command.StreamReplyDepth
+	case group == command.GroupJSON &&
+		slices.ContainsFunc(reply.Array, func(r command.Reply) bool { return len(r.Array) > 0 }):
+		return command.MaxReplyDepth
+	}
+	return command.OldReplyDepth
 }
 
 var errDeepReply = &katakv.Error{Code: katakv.CodeScript, Message: "ERR reached lua stack limit"}
