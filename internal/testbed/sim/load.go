@@ -25,8 +25,8 @@ const defaultThink = 400 * time.Millisecond
 // LoadNames returns the valid elements of [Options.Loads].
 func LoadNames() []string {
 	return []string{
-		"bursts", "caching", "collections", "evicting", "expiring", "jobs", "leaderboard", "ledger", "spread-ledger",
-		"streams", "watching", "workers",
+		"bursts", "caching", "collections", "documents", "evicting", "expiring", "jobs", "leaderboard", "ledger",
+		"spread-ledger", "streams", "watching", "workers",
 	}
 }
 

@@ -109,6 +109,7 @@ type run struct {
 	watchers    *load
 	workers     *load
 	caching     *caching
+	documents   *documents
 }
 
 // execute runs the safety phase, ends the faults, and runs the liveness phase and the checkers of histories.
@@ -126,6 +127,7 @@ func (r *run) execute() error {
 	r.spread = newSpreadLedger(r.Cluster, r.plan.Workload.Contended)
 	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
 	r.evicts, r.bursts = newEvicting(r.Cluster), newBursts(r.Cluster)
+	r.documents = newDocuments(r.Cluster)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
 		return err
@@ -168,7 +170,7 @@ func (r *run) checkLiveness() error {
 	}
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
-		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load,
+		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load, &r.documents.load,
 	}
 	for _, l := range loads {
 		l.stop()
@@ -259,6 +261,7 @@ func (r *run) checkHistory() error {
 		r.spread.check(),
 		r.bursts.check(),
 		r.evicts.check(),
+		r.documents.check(),
 		r.cuts.Check(),
 	)
 }
