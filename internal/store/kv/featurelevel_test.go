@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // During an upgrade older nodes apply the same entries: a stream would stop them, whichever command writes it.
@@ -26,6 +27,18 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 	}
 	if data, replies := l.propose(t, noon, do("sadd", "t", "a")); data == nil {
 		t.Errorf("a set: got %s and no entry", replies)
+	}
+}
+
+func TestNoDocumentsBelowTheirFeatureLevel(t *testing.T) {
+	l := newLeader(t)
+	l.evaluator.FeatureLevel = feature.Level11
+	payload := string(rdb.NewModule("ReJSON-RL", 3, []byte("1")).Payload())
+	for _, call := range [][]string{{"json.set", "k", "$", "1"}, {"restore", "k", "0", payload}} {
+		args := append([]string{"return redis.pcall(unpack(ARGV))", "1", "k"}, call...)
+		if data, replies := l.propose(t, noon, do("eval", args...)); data != nil || !strings.Contains(replies, "needs feature level 12") {
+			t.Errorf("%s: got %s and an entry of %d bytes", call[0], replies, len(data))
+		}
 	}
 }
 

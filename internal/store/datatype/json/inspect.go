@@ -12,7 +12,7 @@ import (
 // These commands differ in what they reply for a missing key or path, as they do in Redis.
 var _ = commands.Add(
 	inspectSpec("json.type", perMatch, typeOf, "Returns the types of the values at a path"),
-	inspectSpec("json.strlen", perMatch, lengthOf(value.String), "Returns the lengths in bytes of the strings at a path"),
+	inspectSpec("json.strlen", perMatch, lengthOf(value.String), "Returns the byte lengths of the strings at a path"),
 	inspectSpec("json.arrlen", perMatch, lengthOf(value.Array), "Returns the lengths of the arrays at a path"),
 	inspectSpec("json.objlen", perMatch, objectLength, "Returns the numbers of members of the objects at a path"),
 	inspectSpec("json.objkeys", perByte, objectKeys, "Returns the member names of the objects at a path"),

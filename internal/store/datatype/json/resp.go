@@ -32,7 +32,8 @@ func (c call) parseFormat(name []byte, textName string) replyFormat {
 
 func (c call) formatter(format replyFormat, style value.Style) func(*document.Node) command.Reply {
 	return func(n *document.Node) command.Reply {
-		if kind := n.Kind(); format == asText || format == expandScalars && (kind == value.String || kind.IsContainer()) {
+		kind := n.Kind()
+		if format == asText || format == expandScalars && (kind == value.String || kind.IsContainer()) {
 			return c.textReply(n.Text(), style)
 		}
 		return c.expand(n, format)

@@ -10,7 +10,7 @@ import (
 
 // Work is counted in units of about one byte scanned or allocated, so one limit bounds both time and memory.
 const (
-	// maxWork allows a command to visit some three million values, which takes about a second.
+	// maxWork allows a command to visit about two million values, which takes about a second.
 	maxWork = 384 << 20
 	// partWork is how much work counts as one part for the store, which limits whole transactions and scripts, and
 	// moves long reads off the core.

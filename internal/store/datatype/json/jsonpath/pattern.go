@@ -11,7 +11,8 @@ import (
 
 // Package regexp cannot be interrupted, so its worst case is paid for in advance; see [document.Document.Spend].
 const (
-	// compileWork is for each byte of a pattern and each instruction, and matchWork for each instruction and byte of text.
+	// compileWork is for each byte of a pattern and each instruction, and matchWork for each instruction and byte of
+	// text.
 	compileWork, matchWork = 512, 3
 	// classWork is for a Unicode class, and foldWork for a range that is case-folded one code point at a time.
 	classWork, foldWork = 256 << 10, 8 << 20
