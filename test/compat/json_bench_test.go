@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 )
 
 var benchJSON = flag.Bool("bench-json", false, "run TestJSONBenchmark")
