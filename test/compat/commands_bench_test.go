@@ -2,6 +2,7 @@ package compat
 
 import (
 	"encoding/csv"
+	"errors"
 	"flag"
 	"fmt"
 	"math"
@@ -10,8 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -84,11 +87,82 @@ func TestCommandBenchmark(t *testing.T) {
 	if name := "BullMQ, 4 workers"; selected.MatchString(name) {
 		table.addRow(name, startBullMQ(t, servers))
 	}
-	fmt.Print("| geometric mean | |")
-	for _, sum := range table.logSums[1:] {
-		fmt.Printf(" %.2fx |", math.Exp(sum/float64(table.rows)))
+	if table.rows > 0 {
+		fmt.Print("| geometric mean | |")
+		for _, sum := range table.logSums[1:] {
+			fmt.Printf(" %.2fx |", math.Exp(sum/float64(table.rows)))
+		}
+		fmt.Println()
 	}
-	fmt.Println()
+	for _, row := range latencyRows {
+		if selected.MatchString(row.name) {
+			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
+		}
+	}
+}
+
+// latencyRows have one write under way at a time, so they measure latency. The geometric mean leaves them out.
+var latencyRows = []struct {
+	name    string
+	measure func(*testing.T, target) sample
+}{
+	{"serial BullMQ add", func(t *testing.T, to target) sample { return addSerially(t, to, "serial") }},
+	{"serial BullMQ add, hash tag", func(t *testing.T, to target) sample { return addSerially(t, to, "{serial}") }},
+	{"WATCH of one key by 10 clients", incrementWatched},
+}
+
+// addSerially adds jobs to a queue without workers, each after the reply to the previous one.
+func addSerially(t *testing.T, to target, queue string) sample {
+	const warmUp, jobs = 200, 400
+	if err := installNode(); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("node", "queues/bullmq_add.mjs", "redis://"+to.plain[0], queue, fmt.Sprint(warmUp), fmt.Sprint(jobs))
+	cmd.Stderr = t.Output()
+	before := cpuTime(t, to.pids)
+	out, err := cmd.Output()
+	perSecond, malformed := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+	if err := errors.Join(err, malformed); err != nil {
+		t.Fatal(err)
+	}
+	return sample{perSecond, float64((cpuTime(t, to.pids) - before).Microseconds()) / (warmUp + jobs)}
+}
+
+// incrementWatched increments a counter with WATCH, GET, MULTI and SET, and retries after each conflict.
+func incrementWatched(t *testing.T, to target) sample {
+	const clients, each, key = 10, 50, "watched"
+	ctx, client := t.Context(), redis.NewClient(&redis.Options{Addr: to.plain[0], PoolSize: clients})
+	defer func() { _ = client.Close() }()
+	if err := client.Set(ctx, key, 0, 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	increment := func(tx *redis.Tx) error {
+		n, err := tx.Get(ctx, key).Int()
+		if err == nil {
+			_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, key, n+1, 0).Err() })
+		}
+		return err
+	}
+	var running sync.WaitGroup
+	before, began := cpuTime(t, to.pids), time.Now()
+	for range clients {
+		running.Go(func() {
+			for done := 0; done < each; {
+				if err := client.Watch(ctx, increment, key); err == nil {
+					done++
+				} else if !errors.Is(err, redis.TxFailedErr) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
+	elapsed, cpu := time.Since(began), cpuTime(t, to.pids)-before
+	if n, err := client.Get(ctx, key).Int(); n != clients*each {
+		t.Fatalf("the counter is %d, want %d: %v", n, clients*each, err)
+	}
+	return sample{clients * each / elapsed.Seconds(), float64(cpu.Microseconds()) / (clients * each)}
 }
 
 // startBenchServer starts one entry of -servers.
