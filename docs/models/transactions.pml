@@ -24,7 +24,7 @@
 #define ALL ((1 << SLOTS) - 1)
 
 /* What a slot has of a transaction. The log only tells LOGGED and REFUSED from the others: a part that has been applied or
- * dropped leaves nothing behind. */
+ * dropped leaves nothing behind, except for RECORD. */
 #define NONE    0
 #define LOGGED  1         /* the part, and with it the locks */
 #define REFUSED 2         /* a note that the part must not be logged any more */
@@ -35,6 +35,10 @@
 #define PART(t, s) part[(t) * SLOTS + (s)]
 #define THERE(t, s) (PART(t, s) == LOGGED || PART(t, s) == HELD || PART(t, s) == LOST)
 byte part[TRANSACTIONS * SLOTS];
+
+/* The "applied" record of a part that was applied without waiting for the anchor's decision. */
+#define RECORD(t, s) record[(t) * SLOTS + (s)]
+byte record[TRANSACTIONS * SLOTS];
 
 /* What the anchor has logged, and what the client was told. UNDECIDED also stands for a decision that was deleted. */
 #define UNDECIDED 0
@@ -118,12 +122,12 @@ inline resolve(t) {
 #ifdef NO_SLOTS
 			:: moved && s == 1 -> wanted = ABORTED
 #endif
-			:: THERE(t, s)
+			:: THERE(t, s) || RECORD(t, s)
 			:: PART(t, s) == NONE -> wanted = ABORTED;
 #ifndef NO_REFUSAL
 				PART(t, s) = REFUSED
 #endif
-			:: !THERE(t, s) && PART(t, s) != NONE -> wanted = ABORTED
+			:: !THERE(t, s) && !RECORD(t, s) && PART(t, s) != NONE -> wanted = ABORTED
 			fi;
 			s++
 		}
@@ -172,9 +176,7 @@ proctype coordinator(byte t) {
 	byte s, result;
 	if
 	:: atomic { DONE(t) && IN_TIME(t) -> told[t] = COMMITTED; s = 1; result = COMMITTED }
-#ifndef NO_DECISION
 		atomic { decide(t, COMMITTED) }
-#endif
 	:: true ->                /* a part was refused, or an answer is lost */
 		s = 1;
 #ifdef NO_ASKING
@@ -191,6 +193,26 @@ proctype coordinator(byte t) {
 	fi;
 	spread(t);
 	ended[t] = 1
+}
+
+/* When an "applied" record is deleted. The anchor may have forgotten its decision by then. */
+#ifdef NO_KEPT_RECORD
+#define DECIDED(t) true
+#else
+#define DECIDED(t) (!THERE(t, 0))
+#endif
+
+/* Once the client has its reply, each slot may apply its part, before or after the anchor. The next transaction can
+ * then lock the slot. Below feature level 12 this step is never taken. */
+proctype early(byte t; byte s) {
+end:	atomic { told[t] == COMMITTED && THERE(t, s) ->
+		assert(!(s == 1 && written));
+#ifndef NO_RECORD
+		RECORD(t, s) = 1;
+#endif
+		PART(t, s) = APPLIED
+	}
+end1:	atomic { DECIDED(t) -> RECORD(t, s) = 0 }
 }
 
 proctype finisher(byte t) {
@@ -330,6 +352,11 @@ init {
 			s = 0;
 			do
 			:: s < SLOTS -> run send(t, s); s++
+			:: else -> break
+			od;
+			s = 1;
+			do
+			:: s < SLOTS -> run early(t, s); s++
 			:: else -> break
 			od;
 			s = 0;

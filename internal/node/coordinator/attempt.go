@@ -27,6 +27,8 @@ type attempt struct {
 	takenOver bool
 	// answered is set if the client was told that the transaction is committed, before the anchor has logged it.
 	answered bool
+	// appliedEarly is set if the other shards do not wait for that. followed is [Transaction.Followed].
+	appliedEarly, followed bool
 	// steps are those that the shards have to take in this phase; see finish.go. They are sent again at retryAt.
 	phase   phase
 	steps   []slotStep
@@ -60,11 +62,7 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.fail(t, errContended)
 		return
 	}
-	if t.Barrier {
-		c.answer(t)
-		return
-	}
-	if t.grouped = c.Placement != nil && t.mayJoinGroup(); t.grouped {
+	if t.grouped = c.Placement != nil && !c.gathering.contended() && t.mayJoinGroup(); t.grouped {
 		c.gathering.ready = append(c.gathering.ready, t)
 		return
 	}
@@ -212,8 +210,13 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	for _, answer := range v.locked {
 		c.conflicts.add(answer.DB, answer.Key)
 	}
-	if t != nil {
-		c.blame(t, a, replies)
+	c.gathering.record(a, len(v.locked) > 0)
+	switch {
+	case t == nil:
+	case len(t.Members) > 0:
+		c.blame(t.Members, a, replies)
+	case v.err != nil:
+		c.blame(t.Merged, a, replies)
 	}
 	switch {
 	case v.absent > 0:
@@ -224,8 +227,9 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		}
 	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
 		c.decide(a, txn.StepAbort)
-	case t.onlyReads() && c.boot-a.began <= finishTime:
-		c.committed(a)
+	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
+		// Merged writers wait for the anchor instead. That round lets their clients join the next merged transaction,
+		// which would otherwise be half as large.
 		c.release(a)
 	default:
 		// The transaction is committed. But after a long time somebody may have aborted it, and all shards may have

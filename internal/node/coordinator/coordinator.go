@@ -20,9 +20,8 @@ type Transaction struct {
 	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest. The coordinator moves
 	// both while the transaction waits for others that commit, in all by Delay.
 	RepeatUntil, Deadline, Delay time.Duration
-	// Barrier makes the transaction execute nothing. It is answered once the earlier transactions of this coordinator
-	// have released its watched keys.
-	Barrier bool
+	// Followed is set if the caller expects to start another transaction on these keys right after this one.
+	Followed bool
 	// Reserved starts the transaction ahead of earlier ones on its keys, which may be waiting for its reservations.
 	Reserved bool
 	// Alone keeps the transaction from being merged or grouped with others; see merge.go and group.go.
@@ -68,6 +67,9 @@ type Request struct {
 	// Transaction is the one whose parts these are. The request must not be repeated after an unknown outcome. It is
 	// nil for steps of transactions that have begun: those make room, and should not wait behind others.
 	Transaction *Transaction
+	// MayWait is set for steps that should briefly wait for the parts of the next transaction, to share their log
+	// entries. No later request may overtake them.
+	MayWait bool
 
 	attempt *attempt
 }
@@ -98,6 +100,8 @@ type Figures struct {
 type Coordinator struct {
 	// CountsWriters makes parts carry [txn.Part.Writers].
 	CountsWriters bool
+	// AppliesEarly is set if all nodes support [txn.StepApplyEarly].
+	AppliesEarly bool
 	// Healthy is set while no node is suspected or overloaded. Slow attempts are then repeated after RepeatUntil too.
 	Healthy bool
 	// Overtime is how long after its Deadline a transaction still waits for an attempt that is under way.
@@ -117,6 +121,8 @@ type Coordinator struct {
 	waiting []*Transaction
 	// paused are the attempts with steps to send again.
 	paused []*attempt
+	// cleanup collects the steps that delete the records of finished attempts; nil if there are none.
+	cleanup *attempt
 	// takenOver are the transactions that this node finishes for lost coordinators.
 	takenOver map[txn.ID]bool
 
@@ -194,6 +200,7 @@ func (c *Coordinator) Tick() {
 	}
 	c.waiting = slices.DeleteFunc(c.waiting, func(t *Transaction) bool { return t.answered })
 	c.resumeSteps()
+	c.forgetIfDue()
 }
 
 // expire answers a client whose deadline has passed.
@@ -210,7 +217,7 @@ func (c *Coordinator) expire(t *Transaction) {
 // refused handles a refusal of a transaction. If the cause may be a command that was merged into it, it is repeated
 // without those.
 func (c *Coordinator) refused(t *Transaction, err *katakv.Error) {
-	if len(t.Merged) == 0 || err.Code == katakv.CodeTryAgain || err.Code == katakv.CodeClusterDown {
+	if len(t.Merged) == 0 {
 		c.fail(t, err)
 		return
 	}

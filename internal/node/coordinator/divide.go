@@ -139,6 +139,9 @@ func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	joined, merges := make([]command.Reply, len(t.Commands)), make(map[int]*command.JoinedReply)
 	for i := range t.Commands {
+		if t.Commands[i].OneSlot() { // its shard has checked it
+			continue
+		}
 		if err := t.Commands[i].CheckOptions(); err != nil {
 			joined[i] = command.ErrorReply(err)
 		}

@@ -15,17 +15,18 @@ type phase uint8
 const (
 	preparing  phase = iota // the shards log their parts
 	deciding                // the anchor logs the decision
-	applying                // the other shards apply their parts
+	applying                // the shards apply their parts
 	dropping                // the shards drop their parts
-	forgetting              // the anchor deletes the decision
+	forgetting              // the shards delete the decision and their applied records
 
 	// Who takes over a transaction begins with two phases more.
 	asking   // the anchor says what it has
 	counting // the other shards say whether they have their parts
 )
 
-// slotStep is a step that a shard has to take, and its home slot.
+// slotStep is a step that a shard has to take, with the attempt's id and the shard's home slot.
 type slotStep struct {
+	id   txn.ID
 	slot katakv.Slot
 	step txn.Step
 }
@@ -37,11 +38,14 @@ const (
 	// After twice that time the anchor may have forgotten that it was committed: its clock may run twice as fast. Other
 	// nodes finish the attempt.
 	finishTime = txn.AnswerTime
+	// The records of finished attempts are deleted together, after forgetDelay or once there are maxForgotten. That is
+	// long before a leader would report them as unfinished, and leaves few behind if the coordinator is lost.
+	forgetDelay, maxForgotten = 100 * time.Millisecond, 256
 )
 
 // decide asks the anchor to log a decision. If it has one already, that counts.
 func (c *Coordinator) decide(a *attempt, step txn.Step) {
-	a.phase, a.steps = deciding, []slotStep{{a.parts[0].slot, step}}
+	a.phase, a.steps = deciding, []slotStep{{a.id, a.parts[0].slot, step}}
 	c.sendSteps(a)
 }
 
@@ -53,43 +57,78 @@ func (c *Coordinator) discard(a *attempt) {
 		switch {
 		case p.state == partAbsent:
 		case i == 0:
-			a.steps = append(a.steps, slotStep{p.slot, txn.StepAbort})
+			a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAbort})
 		default:
-			a.steps = append(a.steps, slotStep{p.slot, txn.StepDrop})
+			a.addStep(p, txn.StepDrop)
 		}
 	}
 	c.sendSteps(a)
 	c.unlocked(a)
 }
 
-// release ends an attempt that only reads, once all its parts are logged. The decision does not matter, so the other
-// shards need not wait for it.
+// addStep adds a step for a shard other than the anchor. A part without an answer may still be waiting for a lock.
+// StepAsk refuses it, so that it cannot lock its keys after StepDrop.
+func (a *attempt) addStep(p part, step txn.Step) {
+	if step == txn.StepDrop && p.state == partDoubtful && !a.takenOver {
+		a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAsk})
+	}
+	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
+}
+
+// release answers the client of an attempt whose parts were all logged in time, and ends those parts in one round. The
+// shards need applied records unless the attempt only reads, which makes the anchor's decision irrelevant.
 func (c *Coordinator) release(a *attempt) {
+	step := txn.StepApply
+	if !a.transaction.onlyReads() {
+		step, a.appliedEarly, a.answered = txn.StepApplyEarly, true, true
+	}
 	c.figures.Committed += a.size
-	a.phase, a.steps = applying, []slotStep{{a.parts[0].slot, txn.StepCommit}}
-	c.spread(a, txn.StepApply)
+	a.followed = a.transaction.Followed
+	c.committed(a)
+	a.phase, a.steps = applying, []slotStep{{a.id, a.parts[0].slot, txn.StepCommit}}
+	c.spread(a, step)
 }
 
 // sendSteps asks the shards to take the steps of the current phase. If there are none, the phase is over.
 func (c *Coordinator) sendSteps(a *attempt) {
 	switch {
 	case len(a.steps) > 0:
-		r := &Request{attempt: a, Operations: make([]command.Operation, len(a.steps))}
+		r := &Request{attempt: a, MayWait: a.followed, Operations: make([]command.Operation, len(a.steps))}
 		for i, s := range a.steps {
-			r.Operations[i] = txn.StepOf(a.id, s.slot, s.step)
+			r.Operations[i] = txn.StepOf(s.id, s.slot, s.step)
 		}
 		c.out.Requests = append(c.out.Requests, r)
 	case a.phase == counting: // all parts are there
 		c.decide(a, txn.StepCommit)
-	case a.phase == applying:
-		step := txn.StepForget
-		if a.takenOver { // its coordinator may still ask
-			step = txn.StepForgetOld
-		}
-		a.phase, a.steps = forgetting, []slotStep{{a.parts[0].slot, step}}
+	case a.phase == applying && a.takenOver: // its coordinator may still ask
+		a.phase, a.steps = forgetting, []slotStep{{a.id, a.parts[0].slot, txn.StepForgetOld}}
 		c.sendSteps(a)
+	case a.phase == applying:
+		c.forgetLater(a)
+		c.end(a)
 	default:
 		c.end(a)
+	}
+}
+
+// forgetLater schedules the deletion of the records of an attempt that all shards have applied.
+func (c *Coordinator) forgetLater(a *attempt) {
+	if c.cleanup == nil {
+		c.cleanup = &attempt{phase: forgetting, began: c.boot, retryAt: c.now + forgetDelay}
+		c.figures.Unfinished++
+	}
+	for i, p := range a.parts {
+		if i == 0 || a.appliedEarly {
+			c.cleanup.steps = append(c.cleanup.steps, slotStep{a.id, p.slot, txn.StepForget})
+		}
+	}
+	c.forgetIfDue()
+}
+
+func (c *Coordinator) forgetIfDue() {
+	if a := c.cleanup; a != nil && (a.retryAt <= c.now || len(a.steps) >= maxForgotten) {
+		c.cleanup = nil
+		c.sendSteps(a)
 	}
 }
 
@@ -113,7 +152,10 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 		if err != nil || a.phase == deciding && state.Outcome == txn.Logged {
 			failed = append(failed, s)
 		}
-		missing = missing || err == nil && state.Outcome != txn.Logged
+		missing = missing || err == nil && state.Outcome != txn.Logged && state.Outcome != txn.Committed
+		if s.step == txn.StepCommit && state.Outcome == txn.Aborted && c.boot-a.began <= finishTime {
+			invariant.Check(!a.answered, "the client knows that transaction %v is committed, but it was aborted", a.id)
+		}
 	}
 	a.steps = failed
 	switch {
@@ -148,7 +190,6 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 		a.phase = applying
 		c.spread(a, txn.StepApply)
 	case txn.Aborted:
-		invariant.Check(!a.answered, "the client knows that transaction %v is committed, but it was aborted", a.id)
 		a.phase = dropping
 		c.spread(a, txn.StepDrop)
 		if t := a.transaction; t != nil {
@@ -168,7 +209,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 // spread asks all shards but the anchor to take a step.
 func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	for _, p := range a.parts[1:] {
-		a.steps = append(a.steps, slotStep{p.slot, step})
+		a.addStep(p, step)
 	}
 	c.sendSteps(a)
 	c.unlocked(a)

@@ -29,6 +29,9 @@ const (
 	maxGroupKeys, maxGroupBytes = 512, 256 << 10
 	// maxGroups is how many groups a transaction joins before it gets attempts of its own.
 	maxGroups = 3
+	// A lock conflict aborts a whole group. So groups pause while there is more than about one for conflictCost
+	// transactions, and resume after maxContention/2 transactions without any.
+	conflictCost, maxContention = 16, 256
 )
 
 // Placement says where shards are. The arguments are any of their slots.
@@ -47,7 +50,19 @@ type gathering struct {
 	ready []*Transaction
 	// recent are the attempts that were begun for such transactions, and may still be preparing.
 	recent []*attempt
+	// contention rises with each lock conflict, and falls with each transaction that has none.
+	contention int
 }
+
+func (g *gathering) record(a *attempt, conflict bool) {
+	if conflict {
+		g.contention = min(g.contention+conflictCost, maxContention)
+	} else {
+		g.contention = max(g.contention-int(a.size), 0)
+	}
+}
+
+func (g *gathering) contended() bool { return g.contention > maxContention/2 }
 
 // Clients returns the members of a group, or else the transaction itself.
 func (t *Transaction) Clients() []*Transaction {
@@ -166,7 +181,7 @@ func (c *Coordinator) preferLocalAnchor(shares []share) {
 }
 
 // blame keeps the members out of further groups that may be the reason why a shard has not logged its part.
-func (c *Coordinator) blame(group *Transaction, a *attempt, replies []command.Reply) {
+func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []command.Reply) {
 	for i, p := range a.parts {
 		if p.state == partLogged {
 			continue
@@ -178,7 +193,7 @@ func (c *Coordinator) blame(group *Transaction, a *attempt, replies []command.Re
 			}
 			return c.homeOf(slot.In(database, key)) == p.slot
 		}
-		for _, m := range group.Members {
+		for _, m := range members {
 			m.ungrouped = m.ungrouped || (answer.Outcome != txn.PartChanged || len(m.Watched) > 0) && m.hasKey(suspect)
 		}
 	}

@@ -80,11 +80,17 @@ func (t *Transaction) separate() []*Transaction {
 	return merged
 }
 
-// retrySingly gives each transaction that was merged into t an attempt of its own.
+// retrySingly gives each transaction that was merged into t an attempt of its own. Blamed ones queue last, because they
+// may wait for an election while they lock the common keys.
 func (c *Coordinator) retrySingly(t *Transaction) {
-	for _, m := range t.separate() {
-		m.Alone = true
-		c.admit(m)
+	merged := t.separate()
+	for _, blamed := range [...]bool{false, true} {
+		for _, m := range merged {
+			if m.ungrouped == blamed {
+				m.Alone = true
+				c.admit(m)
+			}
+		}
 	}
 }
 

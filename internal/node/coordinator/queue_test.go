@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 func setBoth(a, b string, until time.Duration) *coordinator.Transaction {
@@ -88,11 +87,10 @@ func TestMerged(t *testing.T) {
 	}
 }
 
-// TestMergedIntoRefused gives each command an attempt of its own if a shard refuses the merged transaction. If the
-// shard is unavailable, that is the answer for the transaction whose time is up first.
+// TestMergedIntoRefused gives each command an attempt of its own if a shard refuses the merged transaction.
 func TestMergedIntoRefused(t *testing.T) {
 	errFull := katakv.Errorf(katakv.CodeFull, "full")
-	for err, attempts := range map[*katakv.Error][]int{errRefused: {0, 1, 2}, errFull: {0, 1, 1, 2}} {
+	for _, err := range []*katakv.Error{errRefused, errFull} {
 		c := coordinator.New(1, ownHome)
 		all := []*coordinator.Transaction{
 			setBoth("a", "b", time.Hour), setBoth("a", "b", time.Hour), setBoth("a", "c", time.Hour),
@@ -100,7 +98,7 @@ func TestMergedIntoRefused(t *testing.T) {
 		for _, tx := range all {
 			c.Start(1, tx)
 		}
-		for i, n := range attempts {
+		for i, n := range []int{0, 1, 1, 2} {
 			fx := c.Effects()
 			if len(fx.Requests) != 1 || fx.Requests[0].Transaction != all[n] {
 				t.Fatalf("%v, attempt %d: %+v", err, i, fx)
@@ -142,20 +140,5 @@ func TestContention(t *testing.T) {
 	}
 	if committed != clients*rounds {
 		t.Errorf("%d transactions were committed, want %d", committed, clients*rounds)
-	}
-}
-
-// TestBarrier is answered when the steps that release its keys are sent, and sends nothing itself.
-func TestBarrier(t *testing.T) {
-	w := newWorld(1, 1)
-	n, order := w.nodes[0], ""
-	w.start(n, setBoth("a", "b", time.Hour), func() { order += "write " })
-	barrier := &coordinator.Transaction{
-		Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("b")}}}, Barrier: true,
-		RepeatUntil: time.Hour, Deadline: time.Hour,
-	}
-	w.start(n, barrier, func() { order += "barrier" })
-	if !w.runUntil(time.Minute, w.settled) || order != "write barrier" || n.c.Figures().Committed != 1 {
-		t.Errorf("got %q, %+v", order, n.c.Figures())
 	}
 }

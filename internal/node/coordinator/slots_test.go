@@ -169,6 +169,11 @@ func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 		}
 	case txn.StepApply:
 		end(true)
+	case txn.StepApplyEarly:
+		if s.parts[id] != nil {
+			s.decisions[id] = txn.Committed
+			end(true)
+		}
 	case txn.StepDrop:
 		end(false)
 	case txn.StepForget:

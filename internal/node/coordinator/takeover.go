@@ -18,13 +18,17 @@ const maxTakeOverRetries = 3
 // coordinator that is only slow. If a shard cannot be asked, the attempt ends, and the replicas that have reported the
 // transaction do so again.
 func (c *Coordinator) TakeOver(t kv.Transaction) {
-	if len(c.takenOver) >= maxTakenOver || c.takenOver[t.ID] {
+	limit := maxTakenOver
+	if !t.Locks { // leftover records must not delay the release of keys
+		limit /= 2
+	}
+	if len(c.takenOver) >= limit || c.takenOver[t.ID] {
 		return
 	}
 	c.takenOver[t.ID] = true
 	c.figures.Unfinished++
 	a := &attempt{
-		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.Anchor, txn.StepAsk}},
+		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Anchor, txn.StepAsk}},
 	}
 	a.setSlots(t.Anchor, t.Slots)
 	c.sendSteps(a)

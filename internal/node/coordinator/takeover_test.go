@@ -153,6 +153,25 @@ func TestTakeOver(t *testing.T) {
 	}
 }
 
+// An applied record stands for its part while the anchor is undecided, and is deleted afterwards.
+func TestTakeOverAfterEarlyApply(t *testing.T) {
+	for _, anchorSteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
+		a := newAbandoned(t)
+		for i := range a.keys {
+			a.log(i)
+		}
+		a.step(1, txn.StepApplyEarly)
+		for _, step := range anchorSteps {
+			a.step(2, txn.StepApplyEarly)
+			a.step(0, step)
+		}
+		a.finish(1, 100)
+		if got, record := a.written(), a.step(1, txn.StepAsk); got != 3 || record.Outcome == txn.Committed {
+			t.Errorf("after steps %v: %d keys are written, want 3; the shard still has %+v", anchorSteps, got, record)
+		}
+	}
+}
+
 // TestTakeOverRepeatsLostSteps: the next report of the transaction would come seconds later.
 func TestTakeOverRepeatsLostSteps(t *testing.T) {
 	a := newAbandoned(t)

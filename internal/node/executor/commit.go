@@ -89,6 +89,10 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 	releases, others := l.releasesIn(watched, writes)
 	// A shard delays a part until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
+	// If this group has closely followed the previous one, the next probably will too. Reservations mean that other
+	// writers are waiting for the keys.
+	atomic.Followed = l.committedAt != 0 && l.host.Monotonic()-l.committedAt < router.MaxDecisionDelay &&
+		len(l.reservation.keys) == 0
 	l.send(append(writes, releases...), atomic, func(calls []router.Call) {
 		switch {
 		case atomic.Err != nil:
@@ -97,7 +101,7 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 			l.conflicted(watched)
 		default:
 			l.workspace.Committed(repliesOf(calls))
-			l.locked, l.reservation.keys = slices.Clone(watched[:min(len(watched), maxLaneKeys)]), others
+			l.committedAt, l.reservation.keys = l.host.Monotonic(), others
 			l.succeeded(calls[0].Parts)
 		}
 	})

@@ -47,7 +47,7 @@ func newFixture(t *testing.T) *fixture {
 				f.reserved = append(f.reserved, string(op.Key(0)))
 			}
 		}
-		if b.Atomic == nil || b.Atomic.Barrier {
+		if b.Atomic == nil {
 			return false
 		}
 		f.commits++

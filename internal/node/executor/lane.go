@@ -2,6 +2,7 @@ package executor
 
 import (
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/panics"
@@ -9,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
@@ -36,9 +36,9 @@ type Lane struct {
 
 	workspace *workspace.Workspace
 	limits    kv.SandboxLimits
-	// locked are keys that the previous group's transaction may not have released yet.
-	locked     []txn.WatchedIn
-	contention contention
+	// committedAt is when the previous group has committed; zero if none has.
+	committedAt time.Duration
+	contention  contention
 	attempt
 }
 
@@ -65,16 +65,9 @@ func (l *Lane) Next() *router.Batch {
 		if l.executor.rest(l) {
 			return nil
 		}
-		l.awaitUnlocked()
+		l.step = l.begin
 	}
 	return l.out
-}
-
-// awaitUnlocked delays the next group until it could commit, so that the clients of the previous one can join it.
-func (l *Lane) awaitUnlocked() {
-	if l.step = l.begin; len(l.locked) > 0 {
-		l.out, l.locked = &router.Batch{Atomic: &router.Atomic{Barrier: true, Watched: l.locked}}, nil
-	}
 }
 
 // begin starts an attempt with the members that wait.
@@ -104,7 +97,26 @@ func (l *Lane) begin() {
 	if l.workspace == nil || limits != l.limits {
 		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
-	l.reserve(l.recall)
+	l.reserve(func() {
+		if len(l.reservation.keys) > 0 { // the clients of the previous group have had time to send more
+			l.takeArrivals()
+		}
+		l.recall()
+	})
+}
+
+// takeArrivals adds waiting members to the group, up to the first that needs reservations of its own.
+func (l *Lane) takeArrivals() {
+	l.executor.locked(func() {
+		q, before := &l.queue, len(l.members)
+		for _, m := range q.waiting {
+			if len(l.members) == maxMembers || m.conflicts > 0 || !mayJoin(m, l.members) {
+				break
+			}
+			l.members = append(l.members, m)
+		}
+		q.waiting = slices.Delete(q.waiting, 0, len(l.members)-before)
+	})
 }
 
 // take removes the members of the next group from the queue.

@@ -94,6 +94,12 @@ func (m *Machine) carryRoutes(fx *router.Effects) {
 	for _, b := range fx.Done {
 		m.host.Answer(b)
 	}
+	if delayed := fx.Delayed; delayed != nil {
+		m.host.Cores()[0].PutLater(router.MaxDecisionDelay, Event{Do: func(*core.Core) error {
+			m.Route(func(r *router.Router) { r.SendDelayed(delayed) })
+			return nil
+		}})
+	}
 	if len(unsent) > 0 {
 		m.Route(func(r *router.Router) {
 			for _, f := range unsent {

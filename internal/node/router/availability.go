@@ -14,6 +14,13 @@ const (
 	// outageLinger is for how long after the last sign of a missing leader the coordinator forms no groups. It spans
 	// several ticks, each of which renews it during an outage.
 	outageLinger = 300 * time.Millisecond
+	// A part of a group is late once it has taken lateFactor times as long as the slowest answered part, plus
+	// lateMargin, which exceeds the pause for a restore point.
+	lateFactor, lateMargin = 4, 50 * time.Millisecond
+	// maxLateAfter keeps the abort well ahead of a takeover, which could commit the group without its replies.
+	maxLateAfter = 500 * time.Millisecond
+	// lateLinger is how long a late shard that stays silent suspends groups. By then its failure is detected.
+	lateLinger = 2 * time.Second
 )
 
 // availability implements [coordinator.Placement].
@@ -22,6 +29,21 @@ type availability struct {
 	now     *time.Duration
 
 	checkAt, outageUntil time.Duration
+	// late is the last shard whose part was abandoned. It suspends groups until it answers, or until lateUntil.
+	late      katakv.ShardID
+	lateUntil time.Duration
+}
+
+// noteAnswer records that a shard has answered a request of the coordinator. No part is late before the anchor's has
+// its answer, because only the anchor can abort the group.
+func (a *availability) noteAnswer(g *group, sent time.Duration) {
+	if g.request.Shard == a.late {
+		a.lateUntil = 0
+	}
+	b, t := g.batch, g.batch.request.Transaction
+	if t != nil && len(t.Members) > 0 && b.Calls[0].Served.Index != 0 {
+		b.lateAt = sent + lateFactor*(*a.now-sent) + lateMargin
+	}
 }
 
 func (a *availability) noteOutage() { a.outageUntil = *a.now + outageLinger }
@@ -36,7 +58,7 @@ func (a *availability) Available() bool {
 			a.noteOutage()
 		}
 	}
-	return *a.now >= a.outageUntil
+	return *a.now >= max(a.outageUntil, a.lateUntil)
 }
 
 // SameNodes implements [coordinator.Placement].
@@ -57,20 +79,26 @@ func (a *availability) LeadsHere(s katakv.Slot) bool {
 	return a.cluster.liveLeader(shard.ID) == a.cluster.self
 }
 
-// isSharedPart reports whether g carries a part of several grouped transactions. Such a part never waits for an
+// isSharedPart reports whether g carries a part of grouped or merged transactions. Such a part never waits for an
 // election, because some of them may not need its shard.
 func (g *group) isSharedPart() bool {
 	if g.batch == nil || g.batch.request == nil {
 		return false
 	}
 	t := g.batch.request.Transaction
-	return t != nil && len(t.Members) > 0
+	return t != nil && len(t.Members)+len(t.Merged) > 0
 }
 
-// abandonSharedParts stops waiting for shared parts whose shard has lost its leader since they were sent.
+// abandonSharedParts stops waiting for shared parts that are late, or whose shard has lost its leader.
 func (r *Router) abandonSharedParts() {
+	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {
-		if g.state != answered && g.isSharedPart() && r.cluster.liveLeader(g.request.Shard) == 0 {
+		switch {
+		case g.state == answered || !g.isSharedPart():
+		case r.cluster.liveLeader(g.request.Shard) == 0:
+			r.timeOut(g)
+		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-r.deadlines.startOf(g) <= maxLateAfter:
+			a.late, a.lateUntil = g.request.Shard, r.now+lateLinger
 			r.timeOut(g)
 		}
 	}

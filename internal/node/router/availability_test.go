@@ -98,6 +98,8 @@ func TestGroupCommitsOnce(t *testing.T) {
 	b := newBurst(t)
 	b.run()
 	b.want("++++++++")
+	b.tick(100 * time.Millisecond)
+	b.run()
 	if f := b.router.Transactions(); len(b.attempts) != 1 || f.Committed != 8 || f.Unfinished != 0 {
 		t.Errorf("got %d attempts, %+v", len(b.attempts), f)
 	}
@@ -183,6 +185,10 @@ func TestLeaderlessShardDelaysNoOtherTransaction(t *testing.T) {
 			loseLeader(b)
 			b.tick(0)
 		},
+		"before the failure is detected": func(b *burst) {
+			b.run()
+			b.tick(75 * time.Millisecond)
+		},
 		"part not sent": func(b *burst) {
 			fx := b.router.Effects()
 			at := slices.IndexFunc(fx.Frames, func(f router.Frame) bool { return f.To == 3 })
@@ -199,6 +205,68 @@ func TestLeaderlessShardDelaysNoOtherTransaction(t *testing.T) {
 			b.run()
 			b.want(".+.+.+.+")
 		})
+	}
+}
+
+func TestNoGroupsWhileAShardIsLate(t *testing.T) {
+	b := newBurst(t)
+	b.silent = 3
+	b.run()
+	for _, wait := range []time.Duration{75 * time.Millisecond, 400 * time.Millisecond} {
+		b.tick(wait)
+		b.run()
+	}
+	b.members = nil
+	for i := 10; i < 14; i++ {
+		b.members = append(b.members, b.startAtomic(&client{}, set(b.key(katakv.ShardID(3-i%2), i)), set(b.key(1, i))))
+	}
+	b.run()
+	b.want(".+.+")
+}
+
+func TestSlowClusterKeepsItsGroups(t *testing.T) {
+	b := newBurst(t)
+	fx := b.router.Effects()
+	b.tick(100 * time.Millisecond)
+	b.reply(&router.Effects{Submit: fx.Submit}, b.execute)
+	b.tick(200 * time.Millisecond)
+	b.reply(&router.Effects{Frames: fx.Frames}, b.execute)
+	b.want("++++++++")
+}
+
+// Transactions with a common key are merged, and only one of them needs the shard without a leader.
+func TestMergedTransactionsDoNotShareAnOutage(t *testing.T) {
+	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool)}
+	b.router.Leadership([]replica.Leadership{{Shard: 3, Term: 6}})
+	for i, shard := range []katakv.ShardID{2, 2, 3, 2} {
+		b.members = append(b.members, b.startAtomic(&client{}, set(b.key(1, 0)), set(b.key(shard, i))))
+	}
+	b.run()
+	b.want("++.+")
+}
+
+func TestConflictsSuspendGroups(t *testing.T) {
+	b := newBurst(t)
+	conflict := txn.PartAnswer{Outcome: txn.PartConflict, Key: []byte("hot"), HasPriority: true}
+	b.intercept = func(_ *txn.Part, reply *command.Reply) {
+		if len(b.attempts) <= 11 { // three groups, and each member alone
+			*reply = conflict.Reply()
+		}
+	}
+	b.run()
+	b.want("++++++++")
+	b.intercept = nil
+	var attempts []int
+	for range 20 {
+		clear(b.attempts)
+		for i := range 8 {
+			b.startAtomic(&client{}, set(b.key(1, i)), set(b.key(2, i)))
+		}
+		b.run()
+		attempts = append(attempts, len(b.attempts))
+	}
+	if attempts[0] != 8 || attempts[19] != 1 {
+		t.Errorf("bursts take %v attempts, want 8 after the conflicts and 1 in the end", attempts)
 	}
 }
 

@@ -60,6 +60,8 @@ type Batch struct {
 
 	// request is set if the router has made the batch, for a transaction over several slots.
 	request *coordinator.Request
+	// lateAt is when the unanswered parts of a group of transactions are abandoned; zero: never.
+	lateAt time.Duration
 
 	held    time.Duration // since when the batch is held back because of too much load; zero: it is not
 	brief   bool          // other messages of the peer wait behind it, so long reads must go to the router
@@ -110,6 +112,8 @@ type Effects struct {
 	Done []*Batch
 	// Topology is the new view of the cluster; nil: it has not changed.
 	Topology *Topology
+	// Delayed, unless nil, must be passed to SendDelayed after MaxDecisionDelay.
+	Delayed *coordinator.Request
 }
 
 // Router is the state machine. See the package comment.
@@ -179,6 +183,7 @@ func (r *Router) Tick(now time.Duration) {
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
 	r.abandonSharedParts()
+	r.SendDelayed(r.transactions.delayed) // the core that has the timer may be busy
 	r.retryParked(func(g *group) bool { return g.retryAt <= now })
 	r.admission.loads.update(now)
 	r.releaseHeld()
@@ -224,6 +229,7 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 
 // begin routes the operations of a batch. With careful, those whose client has disconnected are not executed.
 func (r *Router) begin(b *Batch, careful bool) {
+	r.SendDelayed(r.transactions.delayed)
 	if b.Atomic != nil {
 		r.beginTransaction(b)
 		return

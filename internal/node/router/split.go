@@ -152,6 +152,9 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	for _, p := range parts {
 		g.recordServed(p)
 	}
+	if b.request != nil && g.served.Index != 0 {
+		r.transactions.availability.noteAnswer(g, r.deadlines.startOf(g))
+	}
 	r.endGroup(g)
 	if g.doubtful {
 		g.hideRefusals(replies)

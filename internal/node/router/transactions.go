@@ -23,9 +23,8 @@ type Atomic struct {
 	Watched []txn.WatchedIn
 	// Once is the request id of the transaction; nil: it has none. The operations have none of their own.
 	Once *command.Once
-	// Barrier makes the batch execute nothing. It is done once the earlier transactions of this node have released the
-	// watched keys.
-	Barrier bool
+	// Followed is [coordinator.Transaction.Followed].
+	Followed bool
 	// Reserved is set if the caller has reserved keys of the transaction; see [coordinator.Transaction.Reserved].
 	Reserved bool
 	// Alone keeps the transaction from sharing its commit with others.
@@ -43,6 +42,8 @@ type transactions struct {
 	availability availability
 	// answered are the batches of the router's own that have all their replies.
 	answered []*Batch
+	// delayed is a decision that waits for the next batch, for MaxDecisionDelay at most.
+	delayed *coordinator.Request
 	// boot is the time by the clock that also runs while the machine is suspended.
 	boot time.Duration
 }
@@ -65,7 +66,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Barrier: b.Atomic.Barrier,
+		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Followed: b.Atomic.Followed,
 		Alone:       b.Atomic.Alone || b.Journey != nil,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
@@ -83,6 +84,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
 	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Level11 && m.KeptHistoryBytes() > 0
+	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.Level12
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
@@ -115,8 +117,24 @@ func (r *Router) coordinate() {
 			r.endTransaction(done)
 		}
 		for _, request := range fx.Requests {
-			r.beginRequest(request)
+			if request.MayWait && t.delayed == nil {
+				t.delayed, r.out.Delayed = request, request
+			} else {
+				r.beginRequest(request)
+			}
 		}
+	}
+}
+
+// MaxDecisionDelay is how long a decision waits for the next transaction of its lane. It covers the round trip to a
+// nearby client. Meanwhile the keys stay locked for the clients of other nodes.
+const MaxDecisionDelay = 2 * time.Millisecond
+
+// SendDelayed sends the decision of [Effects.Delayed], unless a later batch has already done so.
+func (r *Router) SendDelayed(request *coordinator.Request) {
+	if request != nil && request == r.transactions.delayed {
+		r.transactions.delayed = nil
+		r.beginRequest(request)
 	}
 }
 
@@ -166,7 +184,7 @@ func (r *Router) requestAnswered(b *Batch) {
 		if t.Caller != nil {
 			r.trace.parts(b)
 		}
-		r.recordParts(slices.Concat(t.Clients(), t.Merged), b)
+		r.recordParts(append(t.Clients(), t.Merged...), b) // a group has no merged transactions
 	}
 	r.transactions.coordinator.Healthy = r.deadlines.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)

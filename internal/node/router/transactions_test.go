@@ -1,7 +1,9 @@
 package router_test
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -95,6 +97,7 @@ func (h *harness) startAtomic(from router.Client, ops ...command.Operation) *rou
 
 func TestTransactionOverShards(t *testing.T) {
 	h := newHarness(t)
+	h.setLevel(feature.Level11)
 	mset := command.New("mset", h.key(1, 0), []byte("v"), h.key(2, 0), []byte("v"))
 	b := h.startAtomic(&client{}, mset)
 	fx := h.router.Effects()
@@ -111,12 +114,48 @@ func TestTransactionOverShards(t *testing.T) {
 	h.wantSteps(&fx, txn.StepCommit)
 	fx = h.reply(&fx, state(txn.Committed))
 	h.wantSteps(&fx, txn.StepApply)
-	fx = h.reply(&fx, state(txn.Unknown))
+	h.reply(&fx, state(txn.Unknown))
+	h.tick(100 * time.Millisecond)
+	fx = h.router.Effects()
 	h.wantSteps(&fx, txn.StepForget)
 	fx = h.reply(&fx, state(txn.Unknown))
 	h.wantSteps(&fx)
 	if h.router.Transactions().Unfinished > 0 {
 		t.Errorf("%+v after all steps", h.router.Transactions())
+	}
+}
+
+// Each decision of a chain leaves with the next parts, the last one by the timer, and one request per shard deletes all
+// records.
+func TestDependentTransactionsTakeOneRound(t *testing.T) {
+	const chain = 5
+	h := newHarness(t)
+	h.setLevel(feature.Level12)
+	shards := &burst{harness: h, attempts: make(map[txn.ID]bool)}
+	var fx router.Effects
+	for i := range chain {
+		calls := []router.Call{{Operation: set(h.key(1, 0))}, {Operation: set(h.key(2, 0))}}
+		h.router.Start(h.now, &router.Batch{Atomic: &router.Atomic{Followed: true}, Calls: calls})
+		h.router.SendDelayed(fx.Delayed) // the timer comes too late
+		fx = h.router.Effects()
+		last := min(i, 1)
+		if len(fx.Submit) != last+1 || len(fx.Frames) != last+1 || !txn.IsPart(&fx.Submit[last].Operations[0]) {
+			t.Fatalf("transaction %d begins with %+v", i, fx)
+		}
+		if fx = h.reply(&fx, shards.execute); len(fx.Done) != 1 {
+			t.Fatalf("transaction %d has no answer after one round", i)
+		}
+		h.wantSteps(&fx)
+	}
+	h.router.SendDelayed(fx.Delayed)
+	fx = h.router.Effects()
+	h.wantSteps(&fx, txn.StepCommit, txn.StepApplyEarly)
+	h.reply(&fx, shards.execute)
+	h.tick(100 * time.Millisecond)
+	fx = h.router.Effects()
+	h.wantSteps(&fx, slices.Repeat([]txn.Step{txn.StepForget}, 2*chain)...)
+	if h.reply(&fx, shards.execute); len(fx.Submit)+len(fx.Frames) != 2 || h.router.Coordinates() {
+		t.Errorf("the cleanup sends %+v, and leaves %+v", fx, h.router.Transactions())
 	}
 }
 

@@ -121,7 +121,7 @@ func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From
 type Transaction struct {
 	ID     txn.ID
 	Anchor katakv.Slot // the slot that decides it
-	// Slots are those of the shard that have a part or the decision.
+	// Slots are those of the shard that have a part, an applied record or the decision.
 	Slots []katakv.Slot
 	// Locks is set if it locks keys here. After the decision, the anchor's keys are free again.
 	Locks bool
@@ -140,6 +140,10 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 			var p locks.Prepared
 			p, failure = locks.DecodePrepared(key, value)
 			t.Anchor = p.Anchor
+		} else {
+			var d locks.Decision
+			d, failure = locks.DecodeDecision(value)
+			t.Anchor = d.Anchor(s)
 		}
 		at, found := known[t.ID]
 		if !found {

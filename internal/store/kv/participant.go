@@ -36,7 +36,9 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
 		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
-		if step == txn.StepForget || step == txn.StepForgetOld && old {
+		// An anchor that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
+		anchorDecided := made.Anchor(s) != s && (step == txn.StepApply || step == txn.StepDrop)
+		if step == txn.StepForget || step == txn.StepForgetOld && old || anchorDecided {
 			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
 			x.draft.transactions--
 			return txn.State{}
@@ -60,13 +62,16 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 			return x.decide(id, s, &logged, step == txn.StepCommit)
 		}
 		x.refuse(errNotAnchor)
-	case txn.StepApply, txn.StepDrop:
+	case txn.StepApply, txn.StepApplyEarly, txn.StepDrop:
 		if isAnchor {
 			x.refuse(errNotAnchor)
 			break
 		}
-		commit := step == txn.StepApply
+		commit := step != txn.StepDrop
 		x.endPart(s, id, &logged, commit)
+		if step == txn.StepApplyEarly {
+			x.recordCommit(id, s, []katakv.Slot{logged.Anchor})
+		}
 		if commit {
 			return txn.State{Outcome: txn.Committed}
 		}
@@ -97,10 +102,16 @@ func (x *participant) decide(
 		x.refusePart(id, s)
 		return txn.State{Outcome: txn.Aborted}
 	}
-	made := locks.Decision{Clock: x.draft.state.Clock, Slots: x.slotsOf(logged)}
+	slots := x.slotsOf(logged)
+	x.recordCommit(id, s, slots)
+	return txn.State{Outcome: txn.Committed, Slots: slots}
+}
+
+// recordCommit stores the anchor's decision, or the applied record of another shard.
+func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot) {
+	made := locks.Decision{Clock: x.draft.state.Clock, Slots: slots}
 	x.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
 	x.draft.transactions++
-	return txn.State{Outcome: txn.Committed, Slots: made.Slots}
 }
 
 // refusePart remembers that the transaction was aborted, or that its part is not accepted any more.

@@ -180,7 +180,7 @@ func (r *Replay) FinishTransactions() error {
 	return nil
 }
 
-// finish applies or drops all parts of a transaction. t.Slots are the slots that have one.
+// finish applies or drops all parts of a transaction. t.Slots are the slots that have one, or its applied record.
 func (r *Replay) finish(t Transaction) error {
 	state, err := r.step(t.ID, t.Anchor, txn.StepAsk)
 	if err != nil {

@@ -19,6 +19,9 @@ func TestReplayFinishesTransactions(t *testing.T) {
 	p.prepare(partOf(attempt(4), "{a}4", set("{a}4", "committed")))
 	p.prepare(partOf(attempt(4), "{b}4", set("{b}4", "committed")))
 	p.step(attempt(4), "a", txn.StepCommit)
+	p.prepare(partOf(attempt(5), "{a}5", set("{a}5", "applied early")))
+	p.prepare(partOf(attempt(5), "{b}5", set("{b}5", "applied early")))
+	p.step(attempt(5), "b", txn.StepApplyEarly)
 
 	e := engine.NewMemory()
 	replay := kv.NewReplay(e)
@@ -31,7 +34,7 @@ func TestReplayFinishesTransactions(t *testing.T) {
 	m := openState(t, e, 1)
 	for key, want := range map[string]string{
 		"a": `"all parts are there"`, "b": `"all parts are there"`, "{a}2": "nil", "{b}3": "nil",
-		"{a}4": `"committed"`, "{b}4": `"committed"`,
+		"{a}4": `"committed"`, "{b}4": `"committed"`, "{a}5": `"applied early"`, "{b}5": `"applied early"`,
 	} {
 		if got := text(read(m, e, get(key))); got != want {
 			t.Errorf("%s: got %s, want %s", key, got, want)

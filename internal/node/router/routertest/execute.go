@@ -23,7 +23,6 @@ var boots atomic.Uint64
 func Execute(store Shards, b router.Batch) {
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Once: b.Atomic.Once, RepeatUntil: time.Minute, Deadline: time.Minute,
-		Barrier: b.Atomic.Barrier,
 	}
 	if t.Once != nil {
 		t.Once.Retention = katakv.DefaultRequestRetention
@@ -47,6 +46,7 @@ func Execute(store Shards, b router.Batch) {
 // drive executes a transaction, and returns which shards have logged its parts.
 func drive(store Shards, t *coordinator.Transaction) (served []katakv.Served) {
 	c := coordinator.New(katakv.BootID(boots.Add(1)), store.HomeOf)
+	c.AppliesEarly = true
 	c.Start(1, t)
 	for now := time.Duration(0); c.Busy(); now += time.Second {
 		for fx := c.Effects(); len(fx.Requests) > 0; fx = c.Effects() {

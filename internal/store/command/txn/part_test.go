@@ -87,7 +87,7 @@ func TestPartAnswers(t *testing.T) {
 
 func TestSteps(t *testing.T) {
 	id := txn.ID{Node: 5, Number: 1<<63 - 1}
-	for step := txn.StepAsk; step <= txn.StepForgetOld; step++ {
+	for step := txn.StepAsk; step <= txn.StepApplyEarly; step++ {
 		op := txn.StepOf(id, 77, step)
 		sent, _, err := command.DecodeOperation(command.AppendOperation(nil, &op))
 		if err != nil || sent.Slot() != 77 {

@@ -34,14 +34,18 @@ const (
 	StepApply
 	// StepDrop drops the part if it is there, once the anchor has answered that the transaction is aborted.
 	StepDrop
-	// StepForget deletes the decision at the anchor. Only the coordinator may send it, when all other shards have
-	// answered StepApply, and when it will not ask again.
+	// StepForget deletes the decision at the anchor, or an applied record. Only the coordinator may send it, when all
+	// shards have applied their parts, and when it will not ask again.
 	StepForget
 	// StepForgetOld is StepForget for others who have finished the transaction. The decision stays until it is older
 	// than Retention, because the coordinator may still ask.
 	StepForgetOld
+	// StepApplyEarly is StepApply for a coordinator that has seen all parts logged within AnswerTime, and does not wait
+	// for the anchor. The shard keeps an applied record, and answers StepAsk with Committed, until another step implies
+	// that the anchor has decided. It needs feature level 12.
+	StepApplyEarly
 
-	lastStep = StepForgetOld
+	lastStep = StepApplyEarly
 )
 
 // StepOf returns the operation that asks a shard for a step. Its reply is that of [DecodeState].

@@ -16,7 +16,7 @@ import (
 
 // What a shard stores of transactions over several slots lies under 't' keys: first the slot, then the kind of record.
 //
-//	't' slot(u16) 1 node(u64) number(u64)    the decision that this transaction is committed, at its anchor
+//	't' slot(u16) 1 node(u64) number(u64)    the decision that this transaction is committed; see Decision
 //	't' slot(u16) 2 node(u64) number(u64)    a part that was logged and is neither applied nor dropped
 //
 // That a transaction was aborted, or that its part is refused, is kept like a remembered request: see AbortedID.
@@ -155,12 +155,21 @@ func (p *Prepared) Part() (*command.Operation, *txn.Part, error) {
 }
 
 // Decision is the value under the key of a decision: when it was made, by the shard's clock, and all slots of the
-// transaction.
+// transaction. A shard that applies its part without waiting for the anchor stores an applied record: a Decision that
+// lists only the anchor's slot.
 //
 //	clock(u64) { slot(u16) }
 type Decision struct {
 	Clock int64
 	Slots []katakv.Slot
+}
+
+// Anchor returns the anchor of a transaction whose decision or applied record is stored in a slot.
+func (d *Decision) Anchor(stored katakv.Slot) katakv.Slot {
+	if len(d.Slots) == 1 {
+		return d.Slots[0]
+	}
+	return stored
 }
 
 // Encode returns the stored form.
