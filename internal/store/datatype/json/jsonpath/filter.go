@@ -52,7 +52,6 @@ var operators = []struct {
 	accepts ordering
 }{
 	{"==", equal | identical},
-	{"!=", less | greater | unrelated},
 	{"<=", less | equal},
 	{">=", greater | equal},
 	{"<", less},
@@ -87,6 +86,9 @@ func (p *parser) test() condition {
 	left := p.operand()
 	if p.take("=~") {
 		return regexMatch{left, p.operand()}
+	}
+	if p.take("!=") { // also holds if an operand has no value
+		return negation{comparison{left, p.operand(), equal | identical}}
 	}
 	for _, o := range operators {
 		if p.take(o.token) {
@@ -125,55 +127,64 @@ func (c negation) holds(e *evaluation, n *document.Node) bool {
 	return e.doc.Spend(stepWork) && !c.condition.holds(e, n)
 }
 
-func (c existence) holds(e *evaluation, n *document.Node) bool { return c.value(e, n) != nil }
+func (c existence) holds(e *evaluation, n *document.Node) bool {
+	defer e.truncate(len(e.matches))
+	return len(c.values(e, n)) > 0
+}
 
 func (c comparison) holds(e *evaluation, n *document.Node) bool {
-	return c.accepts&compare(c.left.value(e, n), c.right.value(e, n)) != 0
+	return e.anyPair(n, c.left, c.right, func(a, b *document.Node) bool { return c.accepts&compare(a, b) != 0 })
 }
 
 func (c regexMatch) holds(e *evaluation, n *document.Node) bool {
-	text, pattern := c.text.value(e, n), c.pattern.value(e, n)
-	return text != nil && pattern != nil && text.Kind() == value.String && pattern.Kind() == value.String &&
-		e.matchPattern(pattern.Text(), value.Unquote(text.Text()))
+	return e.anyPair(n, c.text, c.pattern, func(text, pattern *document.Node) bool {
+		return text.Kind() == value.String && pattern.Kind() == value.String &&
+			e.matchPattern(pattern.Text(), value.Unquote(text.Text()))
+	})
 }
 
-// value returns the value of the operand when n is tested. A path has none unless it matches exactly one.
-func (o *operand) value(e *evaluation, n *document.Node) *document.Node {
+// anyPair reports whether some value of left and some value of right pass the test.
+func (e *evaluation) anyPair(n *document.Node, left, right *operand, test func(a, b *document.Node) bool) bool {
+	defer e.truncate(len(e.matches))
+	lefts, rights := left.values(e, n), right.values(e, n)
+	for i := 0; i < len(lefts)*len(rights) && e.doc.Spend(stepWork); i++ {
+		if test(lefts[i/len(rights)], rights[i%len(rights)]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (e *evaluation) truncate(matches int) { e.matches = e.matches[:matches] }
+
+// values returns the values of the operand when n is tested. It may add them to e.matches, which the caller truncates.
+func (o *operand) values(e *evaluation, n *document.Node) []*document.Node {
 	if !e.doc.Spend(stepWork) {
 		return nil
 	}
+	before := len(e.matches)
 	if o.relative {
-		return e.only(n, o.steps)
+		e.follow(n, o.steps)
+		return e.matches[before:]
 	}
 	constant, known := e.constants[o]
 	if known {
 		return constant
 	}
 	if o.literal != nil {
-		constant = e.doc.Literal(o.literal)
+		constant = []*document.Node{e.doc.Literal(o.literal)}
 	} else {
-		constant = e.only(e.doc.Root(), o.steps)
+		e.follow(e.doc.Root(), o.steps)
+		constant = slices.Clone(e.matches[before:])
 	}
 	if e.constants == nil {
-		e.constants = map[*operand]*document.Node{}
+		e.constants = map[*operand][]*document.Node{}
 	}
 	e.constants[o] = constant
 	return constant
 }
 
-func (e *evaluation) only(start *document.Node, steps []step) (match *document.Node) {
-	before := len(e.matches)
-	if e.follow(start, steps); len(e.matches) == before+1 {
-		match = e.matches[before]
-	}
-	e.matches = e.matches[:before]
-	return match
-}
-
 func compare(a, b *document.Node) ordering {
-	if a == nil || b == nil {
-		return unrelated
-	}
 	var sign int
 	switch kind := a.Kind(); {
 	case kind.IsNumber() && b.Kind().IsNumber():

@@ -24,7 +24,7 @@ type evaluation struct {
 	// matches is also a stack: a path in a filter adds its matches, and removes them again.
 	matches []*document.Node
 	// constants has the values of operands that do not depend on the tested value.
-	constants map[*operand]*document.Node
+	constants map[*operand][]*document.Node
 	patterns  map[string]pattern
 }
 
@@ -36,20 +36,13 @@ func (e *evaluation) follow(n *document.Node, steps []step) {
 		}
 		return
 	}
-	testsScalars := false
 	for _, s := range steps[0].selectors {
 		if !e.doc.Spend(stepWork) {
 			return
 		}
 		s.apply(e, n, steps[1:])
-		_, isFilter := s.(filter)
-		testsScalars = testsScalars || isFilter
 	}
-	switch {
-	case !steps[0].descends:
-	case testsScalars:
-		wildcard{}.apply(e, n, steps)
-	default:
+	if steps[0].descends {
 		for child := range n.Containers {
 			e.follow(child, steps)
 		}
@@ -108,9 +101,6 @@ func (wildcard) apply(e *evaluation, n *document.Node, rest []step) {
 }
 
 func (s filter) apply(e *evaluation, n *document.Node, rest []step) {
-	if !n.Kind().IsContainer() && s.holds(e, n) {
-		e.follow(n, rest)
-	}
 	for child := range n.Children {
 		if s.holds(e, child) {
 			e.follow(child, rest)
