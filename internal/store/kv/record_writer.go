@@ -20,23 +20,43 @@ type recordWriter struct {
 
 const (
 	extraKeysUnknown = iota
+	extraKeysNearby  // unknown, and the slot's block has some
 	extraKeysNone
 	extraKeysSome
 )
+
+// extraKeysBlock is how many adjacent slots are searched at once. A search opens four iterators, which costs as much as
+// many writes. A larger block would pass too many deleted keys in one step.
+const extraKeysBlock = 64
 
 // mayHaveExtraKeys reports whether there may be parts or expiry notes in a slot.
 func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	at := w.extraKeysAt(s)
 	if *at == extraKeysUnknown {
-		*at = extraKeysNone
-		only := slot.Range{First: s, Last: s}
-		for _, prefix := range []byte{layout.PrefixPart, layout.PrefixExpiry} {
-			if w.storesAny(layout.SlotSpan(prefix, only)) || w.storesAny(layout.SlotSpan(prefix-layout.Capital, only)) {
-				*at = extraKeysSome
-			}
-		}
+		first, owned := s-s%extraKeysBlock, w.meta.Slots
+		block := slot.Range{First: max(first, owned.First), Last: min(first+extraKeysBlock-1, owned.Last)}
+		w.searchExtraKeys(block, extraKeysNearby)
+	}
+	if *at == extraKeysNearby {
+		w.searchExtraKeys(slot.Range{First: s, Last: s}, extraKeysSome)
 	}
 	return *at == extraKeysSome
+}
+
+// searchExtraKeys marks slots with ifFound if the engine has extra keys in any of them, else with extraKeysNone.
+func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
+	result := uint8(extraKeysNone)
+	for _, prefix := range []byte{layout.PrefixPart, layout.PrefixExpiry} {
+		if w.storesAny(layout.SlotSpan(prefix, slots)) || w.storesAny(layout.SlotSpan(prefix-layout.Capital, slots)) {
+			result = ifFound
+			break
+		}
+	}
+	for s := slots.First; s <= slots.Last; s++ {
+		if at := w.extraKeysAt(s); *at != extraKeysSome { // the engine lacks what is not applied yet
+			*at = result
+		}
+	}
 }
 
 // addsExtraKeys must be called when a part or expiry note is written in a slot.
