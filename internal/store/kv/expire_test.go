@@ -263,3 +263,27 @@ func TestKeyWrittenAnewDoesNotExpire(t *testing.T) {
 		}
 	}
 }
+
+// SET deletes the old expiry note, even if the engine lacked it when the leader searched the neighboring slots.
+func TestSetDeletesNoteAfterNeighborWasSearched(t *testing.T) {
+	key, neighbor := keyIn(t, 0, 31), keyIn(t, 32, 63)
+	for _, applied := range []bool{false, true} {
+		l := newLeader(t)
+		data, _ := l.propose(t, noon, set(key, "old"))
+		l.apply(t, data)
+		l.evaluator = kv.NewEvaluator(l.engine, l.machine)
+		first, _ := l.propose(t, noon, expireAt(key, 100))
+		if applied {
+			l.apply(t, first)
+			l.evaluator = kv.NewEvaluator(l.engine, l.machine)
+		}
+		second, _ := l.propose(t, noon, set(neighbor, "v"), set(key, "new"))
+		if !applied {
+			l.apply(t, first)
+		}
+		l.apply(t, second)
+		if notes := notesIn(t, l.engine); len(notes) > 0 {
+			t.Errorf("applied %v: notes are left: %v", applied, notes)
+		}
+	}
+}
