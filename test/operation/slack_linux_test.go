@@ -15,8 +15,16 @@ import (
 
 // TestThreadsHaveSlack looks whether all threads of a node, those of the runtime among them, may be woken late.
 func TestThreadsHaveSlack(t *testing.T) {
-	t.Parallel()
 	require.Root(t) // only the superuser sees it
+	for cpus, want := range map[string]string{"2": "1000000", "3": "200000"} {
+		t.Run(cpus+" CPUs", func(t *testing.T) {
+			t.Setenv("GOMAXPROCS", cpus)
+			checkSlack(t, want)
+		})
+	}
+}
+
+func checkSlack(t *testing.T, want string) {
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", c.Nodes[0].PID()))
 	if err != nil {
@@ -27,8 +35,8 @@ func TestThreadsHaveSlack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.TrimSpace(string(slack)); got != "200000" {
-			t.Errorf("a thread has a slack of %s ns, want 200000", got)
+		if got := strings.TrimSpace(string(slack)); got != want {
+			t.Errorf("a thread has a slack of %s ns, want %s", got, want)
 		}
 	}
 }

@@ -16,16 +16,18 @@ const (
 	defaultSlack = 50_000
 	// nodeSlack is the timer slack of a node. A thread of Go's runtime (sysmon) takes processors back from threads that
 	// wait for the disk. While a node writes it wakes every 20 microseconds plus the slack; with the default slack that
-	// takes a tenth of the processor time of a write. With more slack than this a slow disk would delay a node that has
-	// one processor.
+	// takes a tenth of the processor time of a write.
 	nodeSlack = 200_000
+	// smallNodeSlack applies up to smallNodeCPUs. There sysmon, which every log write wakes, would still add 5 to 10 %
+	// to the CPU time. The price is that a blocked system call keeps its processor for up to twice the slack.
+	smallNodeSlack, smallNodeCPUs = 1_000_000, 2
 )
 
 // init keeps main on the process's first thread, for RelaxTimers. Linux sends the signal for a parent's death to that
 // thread, and the signal would be lost if another thread executed the program again.
 func init() { runtime.LockOSThread() }
 
-// RelaxTimers sets the timer slack to nodeSlack, and executes the program again in the same process: threads inherit
+// RelaxTimers increases the timer slack, and executes the program again in the same process: threads inherit
 // the slack from the thread that starts them, and those of Go's runtime run already. It keeps a slack that is not the
 // default, since the operator has chosen it. The slack is only an optimization: errors are ignored.
 func RelaxTimers() {
@@ -33,8 +35,12 @@ func RelaxTimers() {
 	if err != nil || slack != defaultSlack {
 		return
 	}
+	wanted := uintptr(nodeSlack)
+	if runtime.GOMAXPROCS(0) <= smallNodeCPUs {
+		wanted = smallNodeSlack
+	}
 	path, err := os.Executable()
-	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, nodeSlack, 0, 0, 0) != nil {
+	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, wanted, 0, 0, 0) != nil {
 		return
 	}
 	_ = syscall.Exec(path, os.Args, os.Environ())
