@@ -75,9 +75,10 @@ record differs.`,
 	flags.StringSliceVar(&csv.Columns, "columns", nil, "names for CSV without a header, or to replace --header-line")
 	flags.BoolVar(&csv.NoQuotes, "no-quotes", false, "treat quotes in CSV as ordinary text")
 	flags.BoolVar(&csv.PadRows, "pad-rows", false, "complete short CSV rows with empty cells")
+	flags.BoolVar(&csv.SkipTotals, "skip-totals", false, "skip CSV rows with a label such as 'Total' or 'Sum'")
 	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "number of concurrent connections")
 	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records in flight per connection")
-	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "count and skip invalid records")
+	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "report and skip invalid records")
 	flags.StringVar(&f.statePath, "resume", "", "progress file (default FILE.load-state)")
 	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
 	flags.BoolVar(&f.verify, "verify", false, "compare the records with the cluster instead of writing them")
@@ -172,7 +173,7 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("interrupted")
 	}
-	display.end()
+	display.finish(progress)
 	took := time.Since(began)
 	incomplete := errors.Is(err, load.ErrIncomplete)
 	if err == nil || incomplete || progress.Bytes == 0 { // the whole input was loaded, or nothing: no progress to keep
@@ -208,10 +209,11 @@ func (f *loadFlags) runVerify(ctx context.Context, in io.Reader, display *loadDi
 	f.config.OnProgress = display.show
 	began := time.Now()
 	report, err := load.Verify(ctx, in, f.config)
-	display.end()
 	if err != nil && !errors.Is(err, load.ErrIncomplete) {
+		display.end()
 		return fmt.Errorf("verify: %w", err)
 	}
+	display.finish(report.Progress)
 	incomplete := err
 	differ := report.Missing+report.Different > 0
 	if f.asJSON {

@@ -29,6 +29,9 @@ func newLoadDisplay(out io.Writer, size int64) *loadDisplay {
 
 // show shows the progress p. If there was none for stuckAfter, it also shows the reason, once.
 func (d *loadDisplay) show(p load.Progress) {
+	if p.Complete {
+		p.Bytes = d.total
+	}
 	if d.from < 0 {
 		d.from = p.Bytes
 	}
@@ -59,4 +62,18 @@ func (d *loadDisplay) show(p load.Progress) {
 		}
 	}
 	d.redraw(text)
+}
+
+// finish ends the progress line and lists the notes, unless the run has failed before its first record.
+func (d *loadDisplay) finish(p load.Progress) {
+	d.end()
+	if !p.Complete && p.Records == 0 {
+		return
+	}
+	for _, note := range p.Notes {
+		d.say("%v", note)
+	}
+	if p.Duplicates > 0 {
+		d.say("Duplicate keys: %d. The last record with each key wins.", p.Duplicates)
+	}
 }

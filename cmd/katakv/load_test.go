@@ -37,7 +37,7 @@ func TestLoadDisplay(t *testing.T) {
 	var lines strings.Builder
 	display := newLoadDisplay(&lines, 200)
 	display.show(load.Progress{Position: load.Position{Bytes: 50}, Records: 5, Bad: 1})
-	display.show(load.Progress{Position: load.Position{Bytes: 200}, Records: 20, Retries: 3})
+	display.show(load.Progress{Position: load.Position{Bytes: 176}, Complete: true, Records: 20, Retries: 3})
 	display.end()
 	got := strings.Split(lines.String(), "\n")
 	if len(got) != 3 || !strings.HasPrefix(got[0], " 25 %  5 records") || !strings.Contains(got[0], "1 bad") ||

@@ -84,10 +84,17 @@ type Progress struct {
 	Records int64 `json:"records"`
 	// Bad counts lines that were skipped.
 	Bad int64 `json:"bad"`
+	// Duplicates counts records whose key has occurred before in this run.
+	Duplicates int64 `json:"duplicates"`
 	// Retries counts how often records were sent again.
 	Retries int64 `json:"retries"`
 	// Problem is the reason of the last retry.
 	Problem string `json:"-"`
+	// Notes are the first ones of each kind.
+	Notes []Note `json:"notes,omitempty"`
+	// Complete is set once the run has succeeded. Position may be short of the input's size even then, because it
+	// excludes a byte-order mark and trailing empty rows.
+	Complete bool `json:"-"`
 }
 
 // LineError reports a line that is no record, or whose record the servers refuse.

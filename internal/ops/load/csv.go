@@ -23,6 +23,8 @@ type CSV struct {
 	NoQuotes bool `json:"noQuotes,omitempty"`
 	// PadRows completes short rows with empty cells. It changes no valid row, so it may be added when resuming.
 	PadRows bool `json:"-"`
+	// SkipTotals skips the rows that get a [NoteTotal]. It may also be added when resuming.
+	SkipTotals bool `json:"-"`
 }
 
 // sameLayout reports whether both options split an input into the same cells with the same names.
@@ -34,6 +36,7 @@ func (c CSV) sameLayout(other CSV) bool {
 // csvSource is the [source] of a CSV input.
 type csvSource struct {
 	config   *Config
+	note     func(Note)
 	header   header
 	columns  []column
 	key      int // index of the key column
@@ -49,8 +52,8 @@ type column struct {
 	unnamed bool // the name is generated, and blank cells are omitted
 }
 
-func newCSVSource(in *bufio.Reader, h header, config *Config) (*csvSource, error) {
-	s := &csvSource{config: config, header: h, position: config.From, rows: rowReader{
+func newCSVSource(in *bufio.Reader, h header, config *Config, note func(Note)) (*csvSource, error) {
+	s := &csvSource{config: config, note: note, header: h, position: config.From, rows: rowReader{
 		in: in, delimiter: h.delimiter, noQuotes: config.CSV.NoQuotes, skipSpace: h.skipSpace,
 		position: cmp.Or(config.From, h.end),
 	}}
@@ -80,6 +83,9 @@ func newCSVSource(in *bufio.Reader, h header, config *Config) (*csvSource, error
 		return nil, fmt.Errorf("%d columns match %q: set --key to one of %q", len(keys), config.Key, names)
 	}
 	s.key = keys[0]
+	if h.line > 0 {
+		note(Note{NoteHeader, h.line, fmt.Sprintf("header %.100q", strings.Join(h.cells, string(h.delimiter)))})
+	}
 	return s, skipTo(in, s.rows.position)
 }
 
@@ -93,11 +99,21 @@ func (s *csvSource) next() (record, bool, error) {
 	s.position = s.rows.position
 	sameName := func(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpace(b) }
 	if next.filled > 1 && slices.EqualFunc(next.cells, s.header.cells, sameName) {
-		return record{}, false, nil // concatenated files repeat the header
+		s.note(Note{NoteHeader, next.line, "skipped: it repeats the header"}) // as in concatenated files
+		return record{}, false, nil
+	}
+	total := totalIn(next.cells, s.key)
+	if total != "" && s.config.CSV.SkipTotals {
+		s.note(Note{NoteTotal, next.line, fmt.Sprintf("skipped: %q marks a row of totals", total)})
+		return record{}, false, nil
 	}
 	r, err := s.parse(next)
 	if err != nil {
 		return record{}, false, badRecord{&LineError{Line: next.line, Err: err}}
+	}
+	if total != "" {
+		s.note(Note{NoteTotal, next.line, fmt.Sprintf("%q looks like a row of totals, but is loaded as key %.100q: "+
+			"if it is not a record, delete the key and pass --skip-totals", total, r.key)})
 	}
 	return r, true, nil
 }

@@ -25,7 +25,7 @@ func readAll(in io.Reader, config Config) (records []record, before []Position, 
 	if in, _, err = Text(in, config.Encoding); err != nil {
 		return nil, nil, err
 	}
-	s, err := openSource(in, &config)
+	s, err := openSource(in, &config, func(Note) {})
 	for err == nil || config.SkipBad && errors.As(err, new(badRecord)) {
 		at := s.at()
 		r, found, problem := s.next()

@@ -58,11 +58,12 @@ func distribute(
 	workers.Wait()
 	close(stop)
 	reporter.Wait()
-	progress := f.tracker.progress()
+	progress, err := f.tracker.progress(), cmp.Or(context.Cause(ctx), f.incomplete)
+	progress.Complete = err == nil
 	if config.OnProgress != nil {
 		config.OnProgress(progress)
 	}
-	return progress, cmp.Or(context.Cause(ctx), f.incomplete)
+	return progress, err
 }
 
 // worker processes batches in a goroutine of its own.
@@ -103,19 +104,22 @@ func (f *distributor) reportProgress(stop <-chan struct{}) {
 
 // read reads all records and adds them to batches.
 func (f *distributor) read(ctx context.Context, in io.Reader) error {
-	records, err := openSource(in, &f.config)
+	records, err := openSource(in, &f.config, f.tracker.note)
 	if err != nil {
 		return err
 	}
+	keys := duplicates{limit: maxRememberedKeys, lines: map[uint64]int64{}}
 	for ctx.Err() == nil {
-		before, bad := records.at(), int64(0)
+		before := records.at()
 		record, found, err := records.next()
 		switch {
 		case found:
+			keys.add(&record, f.tracker.note)
 			err = f.add(ctx, record, before)
 		case errors.As(err, new(badRecord)):
 			if f.config.SkipBad {
-				bad, err = 1, nil
+				f.tracker.skip(err)
+				err = nil
 			}
 		case errors.Is(err, io.EOF):
 			return f.finishInput(ctx, nil)
@@ -125,7 +129,7 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 		if err != nil {
 			return err
 		}
-		f.tracker.advance(records.at(), bad)
+		f.tracker.advance(records.at())
 	}
 	return context.Cause(ctx)
 }
@@ -133,7 +137,7 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 // finishInput sends the last batches. missing says that the input was cut off; with SkipBad it counts as one bad line.
 func (f *distributor) finishInput(ctx context.Context, missing error) error {
 	if missing != nil && f.config.SkipBad {
-		f.tracker.count(0, 1)
+		f.tracker.skip(missing)
 		missing = nil
 	}
 	f.incomplete = missing

@@ -28,7 +28,8 @@
 //   - A line that is no record, or no UTF-8, ends the run with its number ([*LineError]). With SkipBad it is counted
 //     instead.
 //   - If a listing or a list is cut off, all records that are there are written, and the run ends with [ErrIncomplete].
-//   - Memory is bounded by the connections, the pipeline and the longest record, however long the stream is.
+//   - Memory is bounded by the connections, the pipeline, the longest record and the keys that are remembered to find
+//     duplicates, however long the stream is.
 //
 // The caller opens the input and shows the progress. A [Checkpoint] keeps the position between runs.
 //

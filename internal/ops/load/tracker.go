@@ -1,6 +1,8 @@
 package load
 
 import (
+	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -14,13 +16,14 @@ type tracker struct {
 		sync.Mutex
 		readTo      Position     // position up to which the stream was read
 		openBatches [][]Position // by worker: where its unfinished batches begin, the oldest first
-		counts      Progress     // its Position is not used
+		counts      Progress     // without Position, Bad and Duplicates
+		noted       map[NoteKind]int
 	}
 }
 
 func newTracker(workers int, from Position) *tracker {
 	t := &tracker{}
-	t.mu.readTo = from
+	t.mu.readTo, t.mu.noted = from, map[NoteKind]int{}
 	t.mu.openBatches = make([][]Position, workers)
 	return t
 }
@@ -33,12 +36,11 @@ func (t *tracker) beginBatch(worker int, at Position) {
 	t.mu.openBatches[worker] = append(t.mu.openBatches[worker], at)
 }
 
-// advance records that the stream was read up to a position, and counts bad lines.
-func (t *tracker) advance(to Position, bad int64) {
+// advance records that the stream was read up to a position.
+func (t *tracker) advance(to Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.readTo = to
-	t.mu.counts.Bad += bad
 }
 
 // finishBatch records that a worker has finished its oldest batch.
@@ -50,12 +52,34 @@ func (t *tracker) finishBatch(worker int) {
 	t.mu.openBatches[worker] = append(open[:0], open[1:]...)
 }
 
-// count adds to the numbers of records and bad lines.
-func (t *tracker) count(records, bad int) {
+// count adds to the number of records.
+func (t *tracker) count(records int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.counts.Records += int64(records)
-	t.mu.counts.Bad += int64(bad)
+}
+
+// note counts a note, and keeps it unless there are too many of its kind.
+func (t *tracker) note(n Note) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.noted[n.Kind]++
+	switch count := t.mu.noted[n.Kind]; {
+	case count <= maxNotes:
+		t.mu.counts.Notes = append(t.mu.counts.Notes, n)
+	case count == maxNotes+1:
+		message := fmt.Sprintf("further %s lines are not listed", n.Kind)
+		t.mu.counts.Notes = append(t.mu.counts.Notes, Note{Kind: NoteLimit, Message: message})
+	}
+}
+
+// skip counts a bad line.
+func (t *tracker) skip(cause error) {
+	var line int64
+	if e, ok := errors.AsType[*LineError](cause); ok {
+		line, cause = e.Line, e.Err
+	}
+	t.note(Note{NoteSkipped, line, "skipped: " + cause.Error()})
 }
 
 // retry counts records that are sent again, and keeps the reason.
@@ -71,7 +95,7 @@ func (t *tracker) progress() Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.mu.counts
-	p.Position = t.mu.readTo
+	p.Position, p.Bad, p.Duplicates = t.mu.readTo, int64(t.mu.noted[NoteSkipped]), int64(t.mu.noted[NoteDuplicate])
 	for _, open := range t.mu.openBatches {
 		if len(open) > 0 && open[0].Bytes < p.Bytes {
 			p.Position = open[0]

@@ -91,7 +91,7 @@ func (r *reader) process(ctx context.Context, records batch) error {
 			return err
 		}
 	}
-	r.distributor.tracker.count(len(records), 0)
+	r.distributor.tracker.count(len(records))
 	return nil
 }
 

@@ -50,7 +50,7 @@ func (w *writer) process(ctx context.Context, records batch) error {
 			func(_ record, _ client.Value, err error) bool { refused = err; return err == nil })
 		if written > 0 {
 			w.link.succeeded()
-			w.distributor.tracker.count(written, 0)
+			w.distributor.tracker.count(written)
 			records = records[written:]
 			refusals = 0
 		}
@@ -81,9 +81,10 @@ func (w *writer) process(ctx context.Context, records batch) error {
 // giveUp ends the run or counts a bad line, for a record that servers refuse again and again, such as one with too
 // large a value.
 func (w *writer) giveUp(r record, refused error) error {
+	err := &LineError{Line: r.line, Err: explain(w.link.addr(), refused)}
 	if !w.distributor.config.SkipBad {
-		return &LineError{Line: r.line, Err: explain(w.link.addr(), refused)}
+		return err
 	}
-	w.distributor.tracker.count(0, 1)
+	w.distributor.tracker.skip(err)
 	return nil
 }
