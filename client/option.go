@@ -73,7 +73,8 @@ func Tell(dst *[]katakv.Served) Option {
 
 // ExpireIn makes keys expire a duration after they are set, by the cluster's clock. Like [ExpireAt] and [KeepExpiry] it
 // applies to [Commands.Set], [Commands.SetIf], [Commands.GetSet] and [Commands.MSet]; without any of them a key that is
-// set never expires. Other commands change a value and keep its expiry.
+// set never expires. Other commands change a value and keep its expiry. So do [Commands.JSONSet],
+// [Commands.JSONSetIf] and [Commands.JSONMerge], unless one of these options sets an expiry.
 func ExpireIn(d time.Duration) Option {
 	return func(s *settings) { s.expiry = "PX " + strconv.FormatInt(syntax.Milliseconds(d), 10) }
 }

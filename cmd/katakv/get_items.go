@@ -119,15 +119,11 @@ func (r *itemReader) each(ctx context.Context, wanted int, visit func(index int,
 }
 
 // showItems prints the items of a collection to out, and to notes how many were left out.
-func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key string, out, notes io.Writer) error {
-	kind, err := conn.Do(ctx, "TYPE", key)
-	if err != nil {
-		return err
-	}
-	items := command.ItemsOf(kind.Text())
+func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key, kind string, out, notes io.Writer) error {
+	items := command.ItemsOf(kind)
 	if items == nil {
 		return fmt.Errorf("the key holds a %s, which this version of katakv cannot print: upgrade it, or use redis-cli",
-			kind.Text())
+			kind)
 	}
 	size, err := sendOperation(ctx, conn, items.Size([]byte(key)))
 	if err != nil {
@@ -139,10 +135,10 @@ func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key string,
 	}
 	w, r := bufio.NewWriter(out), &itemReader{Items: items, conn: conn, key: key}
 	if f.asJSON {
-		err = r.writeJSON(ctx, w, kind.Text(), size.Int, wanted)
+		err = r.writeJSON(ctx, w, kind, size.Int, wanted)
 	} else {
 		err = r.each(ctx, wanted, func(index int, parts []client.Value) error {
-			return writeItem(w, kind.Text(), index, parts)
+			return writeItem(w, kind, index, parts)
 		})
 	}
 	if err := errors.Join(err, w.Flush()); err != nil {

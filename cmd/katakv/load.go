@@ -39,7 +39,8 @@ and is stored as UTF-8. The format is detected from the content:
   CSV or TSV                        each row is stored as a JSON object of strings
 
 The CSV header is the first row that names the --key column, and lines above it are skipped. With
---hash, each row or object is stored as a hash, which replaces the key's previous value.
+--hash or --document, each row or object is stored as a hash or a JSON document instead of a string,
+and replaces the key's previous value.
 
 Listings omit the elements of collections and streams, so such records fail the load unless you pass
 --skip-bad. Use 'katakv backup' to copy them.
@@ -68,6 +69,7 @@ record differs.`,
 	flags.StringVar(&f.config.Key, "key", "", "field or column to use as the key (required, except for a listing)")
 	flags.StringVar(&f.config.Prefix, "prefix", "", "prefix to add to each key")
 	flags.BoolVar(&f.config.Hash, "hash", false, "store records as hashes instead of JSON strings")
+	flags.BoolVar(&f.config.Document, "document", false, "store records as JSON documents, for the JSON.* commands")
 	flags.StringVar(&f.config.Encoding, "encoding", "", "code page of the input, such as windows-1252")
 	csv := &f.config.CSV
 	flags.StringVar(&csv.Delimiter, "delimiter", "", "CSV delimiter: one character, or 'tab' (default: detected)")

@@ -3,6 +3,7 @@ package operation
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,11 +16,11 @@ import (
 func TestUpgradeWithStandby(t *testing.T) {
 	t.Parallel()
 	for _, from := range upgradeSources {
-		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit)) })
+		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit), from.level >= 11) })
 	}
 }
 
-func upgradeWithStandby(t *testing.T, previous string) {
+func upgradeWithStandby(t *testing.T, previous string, reportsNewTypes bool) {
 	start := func(shards int) (c *localcluster.Cluster, upgrade func()) {
 		program := previous
 		c = harness.Start(t, localcluster.Options{Nodes: 1, Shards: shards, Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {
@@ -63,6 +64,17 @@ func upgradeWithStandby(t *testing.T, previous string) {
 	replicates("new standby, old primary")
 	upgradePrimary()
 	replicates("old standby, new primary")
+	// The old standby receives the first JSON document only after its upgrade.
+	harness.Eventually(t, func() error {
+		_, err := harness.Dial(t, addr).Do(t.Context(), "JSON.SET", "new type", "$", "[1]")
+		return err
+	})
+	harness.Eventually(t, func() error {
+		if problem := harness.View(t, late.Nodes[0]).FollowProblem; reportsNewTypes && !strings.Contains(problem, "JSON") {
+			return fmt.Errorf("the old standby reports %q", problem)
+		}
+		return nil
+	})
 	upgradeLate()
 
 	w := harness.StartWorkload(t, addr)
@@ -78,5 +90,8 @@ func upgradeWithStandby(t *testing.T, previous string) {
 	for _, c := range standbys {
 		harness.Change(t, c, "set", "follow=none")
 		harness.CheckWorkload(t, c.Nodes[0].Plain, acknowledged)
+		if got := harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "JSON.GET", "new type"); got.Text() != "[1]" {
+			t.Errorf("a standby has the document %v", got)
+		}
 	}
 }

@@ -57,7 +57,8 @@ func (v *Decision) Explain(u *User) string {
 // differ.
 var redisEquivalents = func() []*command.Spec {
 	all := make([]*command.Spec, command.Count())
-	for _, name := range []string{"get", "set", "del", "watch", "type"} {
+	names := []string{"get", "set", "del", "watch", "type", "json.get", "json.set", "json.merge", "json.del"}
+	for _, name := range names {
 		all[lookup("kata|"+name).ID()] = lookup(name)
 	}
 	return all

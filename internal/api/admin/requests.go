@@ -58,7 +58,7 @@ func (q *requestMetrics) measure(route func(*http.Request) string, next http.Han
 
 func methodOf(r *http.Request) string {
 	switch r.Method {
-	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete, http.MethodPost:
+	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete, http.MethodPost, http.MethodPatch:
 		return r.Method
 	}
 	return other
@@ -66,12 +66,8 @@ func methodOf(r *http.Request) string {
 
 // routeOf returns the route of a request, as OpenAPI writes it.
 func routeOf(mux *http.ServeMux, r *http.Request) string {
-	if httpapi.Owns(r) {
-		if path := r.URL.EscapedPath(); path == httpapi.Path || path == httpapi.ChangesPath ||
-			path == httpapi.ActivityPath {
-			return path
-		}
-		return httpapi.Path + "/{key}"
+	if route := httpapi.RouteOf(r); route != "" {
+		return route
 	}
 	if _, pattern := mux.Handler(r); pattern != "/" && pattern != "" {
 		return pattern

@@ -16,6 +16,7 @@
 //	value.js     its value, or an item of it, as text, with escapes, or as a file
 //	items.js     what a hash, a list, a set, a sorted set or a stream holds, as a table; one item to change
 //	entries.js   the fields of a stream's entries, and its consumer groups
+//	document.js  a JSON document, or what a path selects, as indented text
 //	keys.js      the key browser: database and pattern search
 //	ttl.js       TTLs that count down
 //	journey.js   the steps of a request as a timeline

@@ -13,11 +13,21 @@ import (
 // Path is the path of listings and transactions. Keys are below it.
 const Path = "/v1/kv"
 
-// Owns reports whether a request is for the API: for ActivityPath, ChangesPath, Path, or anything below Path. It uses
-// the path as it was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
-func Owns(r *http.Request) bool {
-	path := r.URL.EscapedPath()
-	return path == Path || strings.HasPrefix(path, Path+"/") || path == ChangesPath || path == ActivityPath
+// Owns reports whether a request is for the API.
+func Owns(r *http.Request) bool { return RouteOf(r) != "" }
+
+// RouteOf returns the route of a request as OpenAPI writes it, or "" if it is not for the API. It uses the path as it
+// was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
+func RouteOf(r *http.Request) string {
+	switch path := r.URL.EscapedPath(); {
+	case path == Path, path == ChangesPath, path == ActivityPath:
+		return path
+	case strings.HasPrefix(path, Path+"/"):
+		return Path + "/{key}"
+	case strings.HasPrefix(path, DocumentsPath+"/"):
+		return DocumentsPath + "/{key}"
+	}
+	return ""
 }
 
 // Routes returns the API's methods and paths, as OpenAPI writes them.
@@ -28,6 +38,9 @@ func Routes() []string {
 	}
 	for _, m := range keyMethods {
 		routes = append(routes, m.name+" "+Path+"/{key}")
+	}
+	for _, m := range documentMethods {
+		routes = append(routes, m.name+" "+DocumentsPath+"/{key}")
 	}
 	return routes
 }
@@ -42,13 +55,15 @@ var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodGet, ActivityPath}: (*exchange).summarize,
 }
 
-// keyMethods are the methods for a single key.
-var keyMethods = []struct {
+// keyMethod is a method for a single key.
+type keyMethod struct {
 	name  string
 	serve func(*exchange, []byte) *Problem
 	// parameters are those that only this method accepts.
 	parameters []string
-}{
+}
+
+var keyMethods = []keyMethod{
 	{http.MethodGet, (*exchange).get, []string{paramItems, paramStart}},
 	{http.MethodHead, (*exchange).get, []string{paramItems, paramStart}},
 	{http.MethodPut, (*exchange).put, []string{paramTTL, paramExpires}},
@@ -157,11 +172,15 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 	case path == Path:
 		return wrongMethod(w, "GET, POST")
 	}
-	for _, m := range keyMethods {
+	base, methods, allowed := Path, keyMethods, "GET, HEAD, PUT, DELETE"
+	if strings.HasPrefix(path, DocumentsPath) {
+		base, methods, allowed = DocumentsPath, documentMethods, "GET, HEAD, PUT, PATCH, DELETE"
+	}
+	for _, m := range methods {
 		if m.name != r.Method {
 			continue
 		}
-		key, err := keyOf(r.URL, m.parameters)
+		key, err := keyOf(r.URL, base, m.parameters)
 		if err != nil {
 			return problemOf(err)
 		}
@@ -171,5 +190,5 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 		}
 		return m.serve(x, key)
 	}
-	return wrongMethod(w, "GET, HEAD, PUT, DELETE")
+	return wrongMethod(w, allowed)
 }

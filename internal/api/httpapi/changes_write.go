@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/datatype/json"
 )
 
 // write writes the changes that were read, one a line, and then the position behind them:
@@ -119,6 +120,8 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 		writeBase64(out, c.Dump)
 		_ = out.WriteByte('"')
 		return nil
+	case c.Type == json.ID && f.exchange.checkAccess(kata.GetDocument(c.Key, kata.RootPath)) != nil:
+		return nil
 	case c.HasValue:
 		_ = out.WriteByte(',')
 		writeField(out, "value", c.Value)
@@ -140,8 +143,8 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	defer held.shrink(0)
 	f.exchange.database = c.Database
 	var problem *Problem
-	if c.Type == command.TypeString {
-		problem = f.writeLong(out, c, &held)
+	if read, ok := kata.GetText(c.Type, c.Key, f.exchange.topology.Map.FeatureLevel); ok {
+		problem = f.writeLong(out, c, read, &held)
 	} else {
 		problem = f.writeElements(out, c, &held)
 	}
@@ -156,14 +159,14 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	return problem
 }
 
-// writeLong reads and writes a string that the change does not hold. If the key has another revision now, it writes
-// nothing: its value comes with a later change.
-func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, held *share) *Problem {
+// writeLong reads and writes a string or document that the change does not hold. If the key has another revision now,
+// it writes nothing: its value comes with a later change.
+func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, read command.Operation, held *share) *Problem {
 	x := f.exchange
 	if !held.grow(x.r.Context(), c.Size) {
 		return problemOf(errNoMemory)
 	}
-	reply := &x.execute(kata.GetRecord(c.Key, x.topology.Map.FeatureLevel)).Reply
+	reply := &x.execute(read).Reply
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)
 	}

@@ -3,6 +3,7 @@
 //	PUT    /v1/kv/{key}   stores the body; ETag in the answer is the revision
 //	GET    /v1/kv/{key}   the value; also HEAD
 //	DELETE /v1/kv/{key}
+//	       /v1/json/{key}?path=           the same methods and PATCH, for a JSON document
 //	GET    /v1/kv?prefix=&start=&limit=   lists records as lines of JSON
 //	GET    /v1/changes?after=             tells the changes of keys
 //

@@ -28,12 +28,12 @@ func FuzzTarget(f *testing.F) {
 		if err != nil || !Owns(&http.Request{URL: u}) {
 			return
 		}
-		if key, refusal := keyOf(u, nil); refusal == nil && u.EscapedPath() != Path {
+		if key, refusal := keyOf(u, Path, nil); refusal == nil && u.EscapedPath() != Path {
 			again, err := url.ParseRequestURI(Path + "/" + url.PathEscape(string(key)))
 			if err != nil {
 				t.Fatalf("key %q cannot be named: %v", key, err)
 			}
-			got, refusal := keyOf(again, nil)
+			got, refusal := keyOf(again, Path, nil)
 			if refusal != nil || !bytes.Equal(got, key) || len(key) == 0 || len(key) > katakv.MaxKeyBytes {
 				t.Fatalf("got %q, %v; want %q", got, refusal, key)
 			}

@@ -15,17 +15,21 @@ func (x *exchange) get(key []byte) *Problem {
 	if values := x.r.URL.Query(); values.Has(paramItems) || values.Has(paramStart) {
 		return x.items(key)
 	}
-	w, r, op := x.w, x.r, kata.GetRecord(key, x.topology.Map.FeatureLevel)
-	if err := x.checkAccess(op); err != nil {
+	problem := x.sendRecord(kata.GetRecord(key, x.topology.Map.FeatureLevel), "application/octet-stream")
+	if problem != nil && problem.Code == katakv.CodeWrongType.String() {
+		problem.Message += "; ask for its items, as in ?" + paramItems + "=100, or for a document at " + DocumentsPath
+	}
+	return problem
+}
+
+// sendRecord answers with the record that a read returns, subject to the request's conditions.
+func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem {
+	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
 		return problemOf(err)
 	}
-	reply := x.executeAndDescribe(op)
+	w, r, reply := x.w, x.r, x.executeAndDescribe(op)
 	if reply.Kind == command.ReplyError {
-		problem := problemOf(reply.Err)
-		if reply.Err.Code == katakv.CodeWrongType {
-			problem.Message += "; ask for its items, as in ?" + paramItems + "=100"
-		}
-		return problem
+		return problemOf(reply.Err)
 	}
 	record, found, err := kata.DecodeRecord(reply)
 	if err != nil {
@@ -53,7 +57,7 @@ func (x *exchange) get(key []byte) *Problem {
 	if len(record.Value) > pieceBytes && !held.grow(r.Context(), len(record.Value)) {
 		return problemOf(errNoMemory)
 	}
-	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Type", contentType)
 	h.Set("Content-Length", strconv.Itoa(len(record.Value)))
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
@@ -74,15 +78,33 @@ func conditionFailed(revision katakv.Revision) *Problem {
 	return p
 }
 
+// unchanged says why a write has changed nothing, given the revision that the key has.
+func unchanged(c kata.Condition, revision katakv.Revision) *Problem {
+	switch {
+	case !c.Holds(revision):
+		return conditionFailed(revision)
+	case revision == 0:
+		return absent()
+	}
+	return NewProblem(http.StatusNotFound, codeNotFound, "the path matches nothing in the document")
+}
+
 // put answers PUT for a key.
 func (x *exchange) put(key []byte) *Problem {
+	return x.storeBody(func(value []byte, c kata.Condition, e kata.Expiry) command.Operation {
+		return kata.SetRecord(key, value, c, e)
+	})
+}
+
+// storeBody answers a request with a write of its body.
+func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry) command.Operation) *Problem {
 	condition, once, problem := x.writeOptions(false)
 	if problem != nil {
 		return problem
 	}
 	expiry, err := expiryOf(x.r.URL.Query())
 	if err == nil {
-		op := kata.SetRecord(key, nil, condition, expiry)
+		op := operation(nil, condition, expiry)
 		if err = x.checkAccess(op); err == nil {
 			err = x.checkLevel(op)
 		}
@@ -102,7 +124,7 @@ func (x *exchange) put(key []byte) *Problem {
 	if problem != nil {
 		return problem
 	}
-	op := kata.SetRecord(key, value, condition, expiry)
+	op := operation(value, condition, expiry)
 	if err = x.refreshUser(); err == nil {
 		err = x.checkAccess(op)
 	}
@@ -114,7 +136,7 @@ func (x *exchange) put(key []byte) *Problem {
 		return problem
 	}
 	if !change.Applied {
-		return conditionFailed(change.Revision)
+		return unchanged(condition, change.Revision)
 	}
 	if change.Revision != 0 { // otherwise the expiry time was in the past, and there is no record
 		x.w.Header().Set("ETag", quote(change.Revision.String()))
@@ -133,26 +155,30 @@ func revisionJSON(change kata.Change) []byte {
 
 // delete answers DELETE for a key.
 func (x *exchange) delete(key []byte) *Problem {
+	return x.remove(func(c kata.Condition) command.Operation { return kata.DeleteRecord(key, c) })
+}
+
+// remove answers a request with a deletion.
+func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Problem {
 	condition, once, problem := x.writeOptions(true)
 	if problem != nil {
 		return problem
 	}
-	op := kata.DeleteRecord(key, condition)
-	if err := x.checkAccess(op); err != nil {
+	op := operation(condition)
+	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
 		return problemOf(err)
 	}
 	change, problem := x.write(op, once)
 	switch {
 	case problem != nil:
 		return problem
-	case change.Applied:
-		x.w.WriteHeader(http.StatusNoContent)
-		return nil
-	case condition.Always():
-		return absent()
-	default:
-		return conditionFailed(change.Revision)
+	case !change.Applied:
+		return unchanged(condition, change.Revision)
+	case change.Revision != 0: // the rest of a document
+		x.w.Header().Set("ETag", quote(change.Revision.String()))
 	}
+	x.w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // writeOptions returns the condition and the request id in the headers of a DELETE, or else of a PUT.

@@ -12,9 +12,9 @@ import (
 // "..", escaped or not, and an empty key would be invisible.
 const paramKey = "key"
 
-// keyOf returns the key in a URL below Path: everything after the slash, percent-decoded, or else paramKey. Slashes in
+// keyOf returns the key in a URL below base: everything after the slash, percent-decoded, or else paramKey. Slashes in
 // a key may be escaped or not.
-func keyOf(u *url.URL, parameters []string) ([]byte, *katakv.Error) {
+func keyOf(u *url.URL, base string, parameters []string) ([]byte, *katakv.Error) {
 	values, err := url.ParseQuery(u.RawQuery)
 	named := values[paramKey]
 	delete(values, paramKey)
@@ -27,7 +27,7 @@ func keyOf(u *url.URL, parameters []string) ([]byte, *katakv.Error) {
 			"unknown parameter: this method accepts only %s; encode a ? in the key as %%3F",
 			strings.Join(known, ", "))
 	}
-	key, err := url.PathUnescape(strings.TrimPrefix(u.EscapedPath(), Path+"/"))
+	key, err := url.PathUnescape(strings.TrimPrefix(u.EscapedPath(), base+"/"))
 	switch {
 	case err != nil:
 		return nil, katakv.Errorf(katakv.CodeInvalid, "the key is not percent-encoded: %v", err)
@@ -38,7 +38,7 @@ func keyOf(u *url.URL, parameters []string) ([]byte, *katakv.Error) {
 		key = named[0]
 	case key == "":
 		return nil, katakv.Errorf(katakv.CodeInvalid,
-			"the key is missing: name one, as in %s/user:1; the empty key is %s/?%s=", Path, Path, paramKey)
+			"the key is missing: name one, as in %s/user:1; the empty key is %s/?%s=", base, base, paramKey)
 	}
 	if len(key) > katakv.MaxKeyBytes {
 		return nil, katakv.Errorf(katakv.CodeTooLarge,

@@ -124,6 +124,9 @@ func Check(ctx context.Context, host Host, text string) error {
 		if streams[i].Query.Applied && m.FeatureLevel < feature.Level11 {
 			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
 		}
+		if d := streams[i].Query.Type.DataType(); d != nil && d.FeatureLevel() > m.FeatureLevel {
+			return command.FeatureLevelError("type="+d.Name, d.FeatureLevel(), m.FeatureLevel)
+		}
 		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		calls := host.AskWith(ctx, katakv.Consistency{}, []command.Operation{where.Operation()})
 		if err := calls[0].Reply.Err; err != nil {

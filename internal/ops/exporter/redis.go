@@ -9,7 +9,9 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // redisTarget is a [keycopy.Target]: a Redis that is no cluster.
@@ -17,7 +19,8 @@ type redisTarget struct {
 	pool  *remote.Pool
 	exact bool
 	// lacksNack is set for Valkey and Redis before 8.8: see forOlderStreams.
-	lacksNack bool
+	lacksNack      bool
+	lacksDocuments bool
 }
 
 // ToRedis writes to a Redis or Valkey server of version 5.0 or later.
@@ -34,7 +37,14 @@ func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 		return nil, errors.New(info.Name() + " is too old: the target must be version 5.0 or later")
 	}
 	pool := remote.NewPool(s, keycopy.Workers)
-	return &redisTarget{pool: pool, exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8)}, nil
+	probe := pool.Run(ctx, 0, dump.DocumentProbe)[0]
+	if probe.Err != nil && !remote.IsReply(probe.Err) {
+		return nil, probe.Err
+	}
+	return &redisTarget{
+		pool: pool, exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8),
+		lacksDocuments: dump.LacksDocuments(probe.Value),
+	}, nil
 }
 
 func (s *redisTarget) Name() string      { return "the Redis" }
@@ -42,13 +52,30 @@ func (s *redisTarget) ExactExpiry() bool { return s.exact }
 func (s *redisTarget) Durable() bool     { return false }
 
 func (s *redisTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
-	if s.lacksNack {
-		commands = slices.Clone(commands)
-		for i, args := range commands {
+	commands = slices.Clone(commands)
+	var refused []int
+	for i, args := range commands {
+		switch {
+		case s.lacksDocuments && restoresDocument(args):
+			// The unknown command also aborts a surrounding MULTI.
+			commands[i], refused = []any{"JSON.SET"}, append(refused, i)
+		case s.lacksNack:
 			commands[i] = forOlderStreams(args)
 		}
 	}
-	return s.pool.Run(ctx, database, commands...)
+	results := s.pool.Run(ctx, database, commands...)
+	for _, i := range refused {
+		results[i].Err = dump.ErrNoDocuments
+	}
+	return results
+}
+
+func restoresDocument(args []any) bool {
+	if args[0] != "RESTORE" {
+		return false
+	}
+	payload, _ := args[3].([]byte)
+	return rdb.HoldsDocument(payload)
 }
 
 func (s *redisTarget) Do(ctx context.Context, database int, args []any) error {

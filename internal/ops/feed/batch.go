@@ -159,11 +159,13 @@ func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster, level katakv.FeatureL
 	switch {
 	case change.HasValue:
 		return string(change.Value), true, nil
-	case !s.definition.Query.Values, change.Type != command.TypeString, change.Size > maxValueBytes,
-		!s.reader.HasLatest(change):
+	case !s.definition.Query.Values, change.Size > maxValueBytes, !s.reader.HasLatest(change):
 		return "", false, nil
 	}
-	op := kata.GetRecord(change.Key, level)
+	op, ok := kata.GetText(change.Type, change.Key, level)
+	if !ok {
+		return "", false, nil
+	}
 	op.DB = change.Database
 	reply := &c.Ask([]command.Operation{op}, katakv.Consistency{})[0].Reply
 	if reply.Kind == command.ReplyError {

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 const (
@@ -190,6 +191,10 @@ func (s *Survey) add(types map[string]TypeShare, d remote.Database, samples []sa
 			s.Obstacles = append(s.Obstacles, fmt.Sprintf("%.60q in database %d has about %d MiB, and the cluster's "+
 				"limit is %d MiB: %s", key.key, d.Number, key.bytes>>20, maxValueBytes>>20,
 				command.ValueLimitAdvice(int(key.bytes))))
+		case key.kind == rdb.DocumentModule && key.bytes > maxValueBytes:
+			s.Obstacles = append(s.Obstacles, fmt.Sprintf("the JSON document %.60q in database %d takes %d MiB of "+
+				"memory: if its text exceeds the cluster's limit of %d MiB, raise max-value-bytes",
+				key.key, d.Number, key.bytes>>20, maxValueBytes>>20))
 		}
 	}
 	for kind, t := range counted {

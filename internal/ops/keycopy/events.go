@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
@@ -19,6 +20,8 @@ const (
 	keyspacePrefix = "__keyspace@"
 	// eventClasses are the letters of notify-keyspace-events for all changes, and allEvents stands for them and more.
 	eventClasses, allEvents = "g$lshzxet", "A"
+	// moduleEvents is the letter for changes of JSON documents.
+	moduleEvents = "d"
 )
 
 // events follows the keyspace events of a master. They are not sent again: after each broken connection all keys are
@@ -80,8 +83,19 @@ func (e *events) checkSetting(ctx context.Context) error {
 		return remote.Permanentf("%s does not send the required keyspace notifications: set notify-keyspace-events "+
 			"to KA%s, for example with CONFIG SET", e.master.Addr, strings.Trim(now, "KA"+eventClasses))
 	}
+	if strings.ContainsAny(reply.Elems[1].Text(), allEvents+moduleEvents) {
+		return nil
+	}
+	e.run.lacksModuleEvents.Store(true)
+	if probe, _ := conn.Do(ctx, dump.DocumentProbe...); !dump.LacksDocuments(probe) {
+		e.run.config.OnNote(errNoModuleEvents.Error())
+	}
 	return nil
 }
+
+// errNoModuleEvents is only a warning as long as no document is found.
+var errNoModuleEvents = remote.Permanentf("the source sends no keyspace notifications for JSON documents, so their " +
+	"changes would be lost: add A to its notify-keyspace-events")
 
 // sendsAll reports whether a value of notify-keyspace-events covers all changes of keys.
 func sendsAll(setting string) bool {

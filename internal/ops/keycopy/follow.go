@@ -37,7 +37,7 @@ const (
 // mustFollow reports whether a value that is to be written must be read again together with its offset, so that its
 // later changes can be executed.
 func (r *run) mustFollow(t task, v dump.Value) bool {
-	if len(v.Payload) < followBytes || !r.executesChanges() {
+	if len(v.Payload) < followBytes || !r.executesChanges() || rdb.HoldsDocument(v.Payload) {
 		return false
 	}
 	return t == taskChanged || t == taskCopy && len(v.Payload) >= slowBytes && v.Payload[0] != rdb.StringForm

@@ -211,13 +211,21 @@ func (c *keyConn) bracketed(ctx context.Context, commands [][]any) ([]remote.Res
 	return nil, errors.New("the source is at its maxmemory and refuses MULTI, and writes keep interrupting the read")
 }
 
-// dump reads the key by one DUMP.
+// dump reads the key by one DUMP, or a document by JSON.GET if it needs that.
 func (c *keyConn) dump(ctx context.Context) (dump.Value, followed, error) {
 	o, err := c.observe(ctx, []any{"DUMP", c.key.Name})
 	if err := cmp.Or(err, remote.FirstError(o.results)); err != nil {
 		return dump.Value{}, followed{}, err
 	}
 	v, at := c.valueAt(&o, o.results[0].Value.Bytes)
+	if !v.NeedsText() {
+		return v, at, nil
+	}
+	o, err = c.observe(ctx, []any{"JSON.GET", c.key.Name})
+	if err := cmp.Or(err, remote.FirstError(o.results)); err != nil {
+		return dump.Value{}, followed{}, err
+	}
+	v, at = c.valueAt(&o, v.WithText(o.results[0].Value).Payload)
 	return v, at, nil
 }
 

@@ -68,11 +68,11 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	here, err := r.readTarget(t.Context(), 0, "k")
-	if err != nil {
-		t.Fatal(err)
+	here := r.readTarget(t.Context(), 0, "k")[0]
+	if here.err != nil {
+		t.Fatal(here.err)
 	}
-	if text := r.reader.Difference(source, here); text != "" {
+	if text := r.reader.Difference(source, here.Value); text != "" {
 		t.Error(text)
 	}
 	copied, _ := dump.Parse(here.Payload)

@@ -35,11 +35,13 @@ type run struct {
 	discovered *remote.Sentinels // those of a master that was named by its address; belongs to switchOver
 	reader     dump.Reader
 	closed     atomic.Bool // nobody writes to the source any more
-	huge       hugePlaces
-	moreJobs   chan struct{}     // has an element when a job may have come
-	settling   sync.Mutex        // is held by settle, and taken before mu
-	savedAt    time.Time         // when the state was last saved; belongs to who holds settling
-	targets    map[string]string // see State.Targets; belongs to who holds settling
+	// lacksModuleEvents is set if a master's keyspace notifications do not cover documents.
+	lacksModuleEvents atomic.Bool
+	huge              hugePlaces
+	moreJobs          chan struct{}     // has an element when a job may have come
+	settling          sync.Mutex        // is held by settle, and taken before mu
+	savedAt           time.Time         // when the state was last saved; belongs to who holds settling
+	targets           map[string]string // see State.Targets; belongs to who holds settling
 
 	mu struct {
 		sync.Mutex

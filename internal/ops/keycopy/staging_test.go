@@ -114,7 +114,7 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 			if !errors.Is(err, test.want) || remote.IsRefusal(err) {
 				t.Fatalf("%s: got %v, want %v", what, err, test.want)
 			}
-			here, _ := r.readTarget(t.Context(), database, "k")
+			here := r.readTarget(t.Context(), database, "k")[0].Value
 			if text := (dump.Reader{Exact: true}).Difference(v, here); err == nil && text != "" {
 				t.Errorf("%s: the key %s", what, text)
 			}

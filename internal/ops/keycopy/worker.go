@@ -202,6 +202,7 @@ func (w *worker) read(
 		if err := cmp.Or(err, conn.Flush(ctx)); err != nil {
 			return nil, err
 		}
+		var documents []read
 		for _, e := range asked {
 			v, err := w.run.reader.Receive(ctx, conn, e.key.Name)
 			w.largest = max(w.largest, len(v.Payload))
@@ -214,6 +215,8 @@ func (w *worker) read(
 			case w.run.mustFollow(e.task, v):
 				w.lane.follow(e.key, true).bytes = len(v.Payload)
 				large = append(large, e.key)
+			case v.NeedsText():
+				documents = append(documents, read{entry: e, value: v})
 			default:
 				err = take(read{entry: e, value: v})
 			}
@@ -221,6 +224,11 @@ func (w *worker) read(
 				return nil, err
 			}
 		}
+		changed, err := readTexts(ctx, conn, documents, take)
+		if err != nil {
+			return nil, err
+		}
+		apart = append(apart, changed...)
 	}
 	for _, e := range apart {
 		if w.run.executesChanges() && e.task >= taskCopy {

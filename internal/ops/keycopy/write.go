@@ -46,6 +46,9 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	r.count(values)
 	into := r.databaseFor(database)
 	for _, v := range values {
+		if r.lacksModuleEvents.Load() && rdb.HoldsDocument(v.value.Payload) {
+			return errNoModuleEvents
+		}
 		if r.changesSilently(v.value) { // compared again before the switch
 			r.queue.noteAgain(v.entry.key)
 		}
@@ -112,17 +115,13 @@ func (r *run) awaitsChange() bool { return r.queue.together && !r.closed.Load() 
 
 // withoutEqual compares the values that are to be compared, and leaves out those that are equal at both sides.
 func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]read, error) {
-	var commands [][]any
+	var keys []string
 	for _, v := range values {
 		if v.isCompared() && len(v.value.Payload) <= maxPayloadBytes {
-			key := v.entry.key.Name
-			commands = append(commands, []any{"DUMP", key}, []any{r.reader.ExpiryCommand(), key})
+			keys = append(keys, v.entry.key.Name)
 		}
 	}
-	var here []remote.Result
-	if len(commands) > 0 {
-		here = r.config.Target.Run(ctx, database, commands)
-	}
+	here := r.readTarget(ctx, database, keys...)
 	var left []read
 	for _, v := range values {
 		var text string
@@ -134,9 +133,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		case len(v.value.Payload) > maxPayloadBytes:
 			text, err = r.largeDifference(ctx, database, v.entry.key.Name, v.value)
 		default:
-			err = errors.Join(here[0].Err, here[1].Err)
-			text = r.reader.Difference(v.value, r.reader.Decode(here[0].Value, here[1].Value))
-			here = here[2:]
+			text, err, here = r.reader.Difference(v.value, here[0].Value), here[0].err, here[1:]
 		}
 		if remote.IsRefusal(err) {
 			text, err = "cannot be read at the target: "+err.Error(), nil
@@ -158,9 +155,9 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 // largeDifference compares a large collection. Reading all of it at once would hold up the target's other
 // commands, so it is read in pages; meanwhile nobody writes it.
 func (r *run) largeDifference(ctx context.Context, database int, key string, source dump.Value) (string, error) {
-	if len(source.Payload) == 0 || source.Payload[0] == rdb.StringForm { // there is nothing to divide
-		here, err := r.readTarget(ctx, database, key)
-		return r.reader.Difference(source, here), err
+	if len(source.Payload) == 0 || source.Payload[0] == rdb.StringForm || rdb.HoldsDocument(source.Payload) {
+		here := r.readTarget(ctx, database, key)[0] // there is nothing to divide
+		return r.reader.Difference(source, here.Value), here.err
 	}
 	v, refused := dump.Parse(source.Payload)
 	if refused != nil {
@@ -186,14 +183,44 @@ func (r *run) largeDifference(ctx context.Context, database int, key string, sou
 	return text, err
 }
 
-// readTarget reads a whole value of the target.
-func (r *run) readTarget(ctx context.Context, database int, key string) (dump.Value, error) {
-	answers := r.config.Target.Run(ctx, database, [][]any{{"DUMP", key}, {r.reader.ExpiryCommand(), key}})
-	return r.reader.Decode(answers[0].Value, answers[1].Value), errors.Join(answers[0].Err, answers[1].Err)
+// targetValue is a value of the target, or why it could not be read.
+type targetValue struct {
+	dump.Value
+	err error
 }
 
-// writePieces replaces a key by a large value, atomically: a string by SET, a collection by a [dump.Replacement].
+// readTarget reads whole values of the target.
+func (r *run) readTarget(ctx context.Context, database int, keys ...string) []targetValue {
+	if len(keys) == 0 {
+		return nil
+	}
+	var commands, texts [][]any
+	for _, key := range keys {
+		commands = append(commands, []any{"DUMP", key}, []any{r.reader.ExpiryCommand(), key})
+	}
+	replies, values := r.config.Target.Run(ctx, database, commands), make([]targetValue, len(keys))
+	var documents []*targetValue
+	for i, key := range keys {
+		dumped, expiry := replies[2*i], replies[2*i+1]
+		values[i] = targetValue{r.reader.Decode(dumped.Value, expiry.Value), errors.Join(dumped.Err, expiry.Err)}
+		if values[i].err == nil && values[i].NeedsText() {
+			documents, texts = append(documents, &values[i]), append(texts, []any{"JSON.GET", key})
+		}
+	}
+	if len(texts) > 0 {
+		for i, text := range r.config.Target.Run(ctx, database, texts) {
+			*documents[i] = targetValue{documents[i].WithText(text.Value), text.Err}
+		}
+	}
+	return values
+}
+
+// writePieces replaces a key by a large value, atomically: a string by SET, a document by RESTORE, and a collection by
+// a [dump.Replacement].
 func (r *run) writePieces(ctx context.Context, database int, v read) error {
+	if rdb.HoldsDocument(v.value.Payload) {
+		return r.config.Target.Do(ctx, database, v.restore())
+	}
 	parsed, refused := dump.Parse(v.value.Payload)
 	if refused != nil {
 		return refused

@@ -48,8 +48,9 @@ type checkpointFile struct {
 	Prefix  string `json:"prefix"`
 	// Database is the database that the load writes to.
 	Database int `json:"database,omitempty"`
-	// Hash, Encoding and CSV are as in [Config].
+	// Hash, Document, Encoding and CSV are as in [Config].
 	Hash     bool   `json:"hash,omitempty"`
+	Document bool   `json:"document,omitempty"`
 	Encoding string `json:"encoding,omitempty"`
 	CSV      CSV    `json:"csv,omitzero"`
 	Position
@@ -83,9 +84,10 @@ func (s *Checkpoint) Begin(in *bufio.Reader, restart bool) error {
 		return fmt.Errorf("load: %s is not a valid progress file: remove it, or start over with --restart",
 			s.path)
 	}
-	sameFormat := file.Hash == s.config.Hash && file.Encoding == s.config.Encoding && file.CSV.sameLayout(s.config.CSV)
+	sameFormat := file.Hash == s.config.Hash && file.Document == s.config.Document &&
+		file.Encoding == s.config.Encoding && file.CSV.sameLayout(s.config.CSV)
 	if file.Bytes > 0 && !sameFormat {
-		return fmt.Errorf("load: %s belongs to a load with different --hash, --encoding or CSV flags: "+
+		return fmt.Errorf("load: %s belongs to a load with different --hash, --document, --encoding or CSV flags: "+
 			"repeat those flags, or start over with --restart", s.path)
 	}
 	if file.Head != s.hash(file.Bytes) || file.Key != s.config.Key ||
@@ -128,7 +130,7 @@ func (s *Checkpoint) Save(p Progress) error {
 	data, err := json.Marshal(checkpointFile{
 		Version: checkpointVersion, Key: s.config.Key, Prefix: s.config.Prefix, Database: s.config.Database,
 		Position: p.Position, Head: s.hash(p.Bytes), Cluster: s.cluster,
-		Hash: s.config.Hash, Encoding: s.config.Encoding, CSV: s.config.CSV,
+		Hash: s.config.Hash, Document: s.config.Document, Encoding: s.config.Encoding, CSV: s.config.CSV,
 	})
 	if err != nil {
 		return err

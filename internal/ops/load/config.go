@@ -43,8 +43,8 @@ type Config struct {
 	// Listings need no Key: see the package comment.
 	Key    string
 	Prefix string
-	// Hash stores each record as a hash instead of a JSON string.
-	Hash bool
+	// Hash stores each record as a hash instead of a string, and Document as a JSON document.
+	Hash, Document bool
 	// Encoding is the name that was passed to [Text].
 	Encoding string
 	CSV      CSV
@@ -138,6 +138,8 @@ func (c Config) withDefaults() (Config, error) {
 	case len(c.CSV.Delimiter) > 1 || strings.ContainsAny(c.CSV.Delimiter, "\"\r\n"):
 		return c, fmt.Errorf("invalid --delimiter %q: use 'tab', or one ASCII character other than a quote or line "+
 			"break", c.CSV.Delimiter)
+	case c.Hash && c.Document:
+		return c, errors.New("--hash and --document cannot be combined")
 	case c.CSV.HeaderLine < 0:
 		return c, errors.New("invalid --header-line: lines are numbered from 1")
 	case c.From.Bytes < 0 || c.From.Lines < 0:

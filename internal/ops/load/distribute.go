@@ -112,6 +112,9 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 	for ctx.Err() == nil {
 		before := records.at()
 		record, found, err := records.next()
+		if found && f.config.Document {
+			record, found, err = record.asDocument()
+		}
 		switch {
 		case found:
 			keys.add(&record, f.tracker.note)

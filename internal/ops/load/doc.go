@@ -13,7 +13,8 @@
 //	          stream is a listing if its first record has exactly a listing's fields, and Key is empty or "key"
 //	CSV       any other text. The header is the row that names Key. The value is a JSON object of the cells, as strings
 //
-// With [Config].Hash, the fields of a record are stored as a hash instead.
+// With [Config].Hash, the fields of a record are stored as a hash instead. With [Config].Document, the value is
+// stored as a JSON document.
 //
 // # What it promises
 //

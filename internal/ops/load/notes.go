@@ -2,11 +2,10 @@ package load
 
 import (
 	"fmt"
+	"hash/maphash"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/zeebo/xxh3"
 )
 
 const (
@@ -49,8 +48,10 @@ type duplicates struct {
 	full  bool
 }
 
+var keySeed = maphash.MakeSeed()
+
 func (d *duplicates) add(r *record, note func(Note)) {
-	hash := xxh3.Hash(r.key)
+	hash := maphash.Bytes(keySeed, r.key)
 	earlier, seen := d.lines[hash]
 	if seen {
 		note(Note{NoteDuplicate, r.line, fmt.Sprintf("duplicate key %.100q replaces line %d", r.key, earlier)})
@@ -60,7 +61,8 @@ func (d *duplicates) add(r *record, note func(Note)) {
 		d.lines[hash] = r.line
 	case !d.full:
 		d.full = true
-		note(Note{NoteLimit, r.line, fmt.Sprintf("from here on, only duplicates of the first %d keys are found", d.limit)})
+		message := fmt.Sprintf("from here on, only duplicates of the first %d keys are found", d.limit)
+		note(Note{NoteLimit, r.line, message})
 	}
 }
 

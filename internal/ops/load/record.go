@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
 )
 
 // record is a key with its value.
@@ -19,9 +20,21 @@ type record struct {
 	key   []byte
 	value []byte
 	// fields replaces value if the record is stored as a hash.
-	fields []field
+	fields   []field
+	document bool // value is stored as a JSON document
 	// expires is when the key expires; nil means never.
 	expires *time.Time
+}
+
+// asDocument gives the record the text that JSON.GET will return. An invalid document must be refused here: in the
+// transaction that writes it, DEL would take effect although JSON.SET fails.
+func (r record) asDocument() (record, bool, error) {
+	text, err := value.Compact(r.value)
+	if err != nil {
+		return r, false, badRecord{&LineError{Line: r.line, Err: fmt.Errorf("not a valid JSON document: %w", err)}}
+	}
+	r.value, r.document = text, true
+	return r, true, nil
 }
 
 // lineReader is a [stream] with a record on each line.

@@ -74,6 +74,9 @@ func sendRead(conn *client.Conn, r record) error {
 	if r.fields != nil {
 		return conn.SendBytes(wordGetHash, r.key)
 	}
+	if r.document {
+		return conn.Send("JSON.GET", r.key)
+	}
 	return conn.SendBytes(wordGet, r.key)
 }
 

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strconv"
@@ -31,10 +32,22 @@ func send(conn *client.Conn, r record) error {
 	if r.fields != nil {
 		return sendHash(conn, r)
 	}
+	if r.document {
+		return sendDocument(conn, r)
+	}
 	if r.expires == nil {
 		return conn.SendBytes(wordSet, r.key, r.value)
 	}
 	return conn.SendBytes(wordSet, r.key, r.value, wordExpireAt, strconv.AppendInt(nil, r.expires.UnixMilli(), 10))
+}
+
+// sendDocument replaces the key atomically, as SET does. JSON.SET alone would keep a TTL, and fail on another type.
+func sendDocument(conn *client.Conn, r record) error {
+	set := []any{"JSON.SET", r.key, "$", r.value}
+	if r.expires != nil {
+		set = []any{"KATA", "JSON.SET", r.key, "$", r.value, wordExpireAt, r.expires.UnixMilli()}
+	}
+	return cmp.Or(conn.Send("MULTI"), conn.Send("DEL", r.key), conn.Send(set...), conn.Send("EXEC"))
 }
 
 func (w *writer) close() { w.link.close() }

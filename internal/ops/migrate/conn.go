@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -116,17 +117,24 @@ func (c *Conn) exchange(
 
 // Write writes keys, and returns for each whether the other server has acknowledged it.
 func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
-	commands, results, size := make([][]any, len(copies)), make([]error, len(copies)), 0
+	var commands [][]any
+	var sent []int // index in copies of each command
+	results, size := make([]error, len(copies)), 0
+	checkDocuments := sync.OnceValue(func() error { return c.checkDocuments(ctx) })
 	for i, key := range copies {
-		commands[i] = []any{"RESTORE", key.Key, strconv.FormatInt(key.Expires, 10), key.Payload, "ABSTTL"}
-		if key.Replace {
-			commands[i] = append(commands[i], "REPLACE")
+		if rdb.HoldsDocument(key.Payload) && checkDocuments() != nil {
+			results[i] = checkDocuments()
+			continue
 		}
-		results[i] = ErrSilent
+		restore := []any{"RESTORE", key.Key, strconv.FormatInt(key.Expires, 10), key.Payload, "ABSTTL"}
+		if key.Replace {
+			restore = append(restore, "REPLACE")
+		}
+		commands, sent, results[i] = append(commands, restore), append(sent, i), ErrSilent
 		size += len(key.Payload)
 	}
 	_ = c.exchange(ctx, size, commands, func(i int, _ client.Value, refusal error) error {
-		results[i] = refusal
+		results[sent[i]] = refusal
 		return nil
 	})
 	for i := range copies {
@@ -135,11 +143,21 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 		}
 		// A KataKV takes large collections in pieces only, and old versions of Redis not every form of a payload.
 		v, unreadable := dump.Parse(copies[i].Payload)
-		if unreadable == nil && v.Type != rdb.String && v.Lost == "" {
+		if unreadable == nil && v.Type != rdb.String && v.Type != rdb.ModuleType && v.Lost == "" {
 			results[i] = c.writePieces(ctx, &copies[i], &v)
 		}
 	}
 	return results
+}
+
+// checkDocuments returns an error if JSON documents cannot be sent to the other server.
+func (c *Conn) checkDocuments(ctx context.Context) error {
+	return c.exchange(ctx, 0, [][]any{dump.DocumentProbe}, func(_ int, reply client.Value, _ error) error {
+		if dump.LacksDocuments(reply) {
+			return dump.ErrNoDocuments
+		}
+		return nil
+	})
 }
 
 // writePieces writes a collection by a [dump.Replacement].

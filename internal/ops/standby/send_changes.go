@@ -280,8 +280,8 @@ func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 // send emits the message, which then belongs to the receiver.
 func (b *batch) send(cursors Cursors) error {
 	if b.needed > b.level {
-		return fmt.Errorf("the primary has trimmed a large collection, which needs feature level %d: "+
-			"upgrade the standby", b.needed)
+		return fmt.Errorf("the primary has written a JSON document or trimmed a large collection, which needs "+
+			"feature level %d: upgrade the standby", b.needed)
 	}
 	m := b.message
 	m.Cursors, b.message.Steps = slices.Clone(cursors), nil

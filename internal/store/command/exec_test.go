@@ -89,7 +89,9 @@ var examples = map[string][]string{
 	"increx":     {"", "BYFLOAT 1.5 UBOUND 2 SATURATE", "BYINT -3 LBOUND 0 PERSIST", "EX 9 ENX"},
 	"xautoclaim": {"a 1 0 -", "a or 1 1-1 COUNT 1 JUSTID"},
 
-	"json.set":   {`$ {"a":[1,true,"s"],"b":{"a":2}}`, `. {"a":[[],"s",false,1.5]}`, "$.c 1 NX", "$..a [1,2] XX FPHA FP16", "$ {"},
+	"json.set":      {`$ {"a":[1,true,"s"],"b":{"a":2}}`, `. {"a":[[],"s",false,1.5]}`, "$.c 1 NX", "$..a [1,2] XX FPHA FP16", "$ {"},
+	"kata|json.set": {"$ [1] EX 100", `$ {"a":1} IF ABSENT`, "$ 1 IF PRESENT PERSIST", "$ 1 PXAT 1"}, "kata|json.get": {"$", "."},
+	"kata|json.merge": {`$ {"b":1} PX 5000`, "$ {} KEEPTTL"}, "kata|json.del": {"$.b IF PRESENT", "$"},
 	"json.mset":  {`$ {"a":[1,true,"s"]}`, "$.c 1 l $ [1]", "$ 1 l $[9] 2"},
 	"json.merge": {`$ {"b":null,"c":{"d":1}}`, "$.* true"}, "json.mget": {"$..a", "l .a"}, "json.get": {"", "INDENT x $..* .a", "FORMAT EXPAND $"},
 	"json.del": {"$.b", "$..[0]"}, "json.forget": {"$.c", "$.a[9]"}, "json.clear": {"$.b", "$.a[0]"}, "json.toggle": {"$..*", ".a[1]"},

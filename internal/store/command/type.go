@@ -63,9 +63,11 @@ type DataType struct {
 	// that commands record their changes in a [collection.Journal]. With neither, consumers read the whole value.
 	Elements  collection.ElementParts
 	Journaled bool
+	// Text lets CDC report a value that its head holds completely. It returns false for any other.
+	Text func(head []byte) ([]byte, bool)
 	// MayBeEmpty is set if a key can exist without elements.
 	MayBeEmpty bool
-	// SharesParts is set if a part holds many elements. CDC never includes the dump of such a value.
+	// SharesParts is set if a part holds many elements. CDC includes the dump of such a value only if it has a Text.
 	SharesParts bool
 	// AppendOnly is set if the names in a deleted range of parts are never used again.
 	AppendOnly bool

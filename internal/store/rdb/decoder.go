@@ -8,7 +8,7 @@ import (
 // decoder takes values from the front of data. After an error, failed is set and all results are empty. A string that
 // is too long is skipped and empty, and sets tooLong.
 type decoder struct {
-	modules bool // decode the values of modules instead of refusing them
+	modules bool // decode the values of all modules, not only documents
 	data    []byte
 	// source has what follows data in a file. It is nil for a payload, which is whole.
 	source *source

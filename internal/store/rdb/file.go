@@ -141,7 +141,11 @@ func (r *Reader) next() (*Record, error) {
 			record.Skipped = d.unsupported("library of functions" + libraryName(code)).Message
 			return record, r.damage("a library of functions")
 		case kind == recordModule:
-			record.Skipped = d.unsupported("module's data: " + d.module()).Message
+			name, version := d.moduleID()
+			if d.skipModuleValue(); name == DocumentModule {
+				continue // documents do not depend on it
+			}
+			record.Skipped = d.unsupported(fmt.Sprintf("module's data: %s %d", name, version)).Message
 			return record, r.damage("the data of a module")
 		case kind >= recordKeep:
 			if err := r.about(kind, record); err != nil {
@@ -208,10 +212,6 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	if err := r.damage("a key"); err != nil {
 		return nil, err
 	}
-	if form == formModule {
-		record.Skipped = d.unsupported("value of a module: " + d.module()).Message
-		return record, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
-	}
 	if form == formArray && r.version < valkeyVersion {
 		d.skipArray()
 		record.Skipped = d.unsupported(unreadForms[form]).Message
@@ -226,7 +226,7 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 		}
 	case d.failed:
 		return nil, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
-	case d.tooLong:
+	case d.tooLong, form == formModule:
 		record.Skipped = err.Message
 	case value.Type != String && len(value.Elements) == 0:
 		record.Skipped = "a collection without elements"

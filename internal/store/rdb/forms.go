@@ -80,7 +80,7 @@ var forms = map[byte]form{
 
 // unreadForms names what else a payload can hold.
 var unreadForms = map[byte]string{
-	6: "value of a module", formModule: "value of a module", formArray: "value of the array type",
+	6: "value of a module", formArray: "value of the array type",
 }
 
 // formOf returns the form of a collection, by its number and an RDB version.
@@ -116,8 +116,10 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 	switch {
 	case number == StringForm:
 		v.Text = d.text()
-	case number == formModule && d.modules:
-		v = d.moduleValue()
+	case number == formModule:
+		if v, err = d.moduleValue(); err != nil {
+			return v, err
+		}
 	case streamVersion > 0 && (number < firstApart || version < valkeyVersion):
 		v.Type = StreamType
 		v.Stream, v.Lost = d.stream(streamVersion)

@@ -42,13 +42,6 @@ func (d *decoder) skipModuleValue() {
 // moduleLetters are those of the names of modules' types, of six bits each.
 const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
-// module skips what a module has stored, and returns the name of its type and the version of its format.
-func (d *decoder) module() string {
-	name, version := d.moduleID()
-	d.skipModuleValue()
-	return fmt.Sprintf("%s %d", name, version)
-}
-
 // moduleID takes the name of a module's type, nine letters, and the version of its format, ten bits.
 func (d *decoder) moduleID() (string, int) {
 	id := d.integer()
@@ -72,21 +65,28 @@ func NewModule(name string, version int, texts ...[]byte) *Encoder {
 	return &Encoder{data: append(data, moduleEnd)}
 }
 
-// ParseModule is [ParseUpTo] that also accepts the value of a module, if that consists of strings.
+// ParseModule is [ParseUpTo] that also accepts the value of any module, if that consists of strings.
 func ParseModule(payload []byte, maxBytes, maxElements int) (Value, *katakv.Error) {
 	return parse(payload, decoder{
 		maxBytes: maxBytes, maxUnpacked: katakv.MaxValueBytes, maxElements: maxElements, modules: true,
 	})
 }
 
-func (d *decoder) moduleValue() Value {
+// moduleValue takes the value of a module. If that is unsupported, it is skipped.
+func (d *decoder) moduleValue() (Value, *katakv.Error) {
 	v := Value{Type: ModuleType}
-	v.Module, v.ModuleVersion = d.moduleID()
+	switch v.Module, v.ModuleVersion = d.moduleID(); {
+	case v.Module == DocumentModule:
+		return d.document(v.ModuleVersion)
+	case !d.modules:
+		d.skipModuleValue()
+		return v, d.unsupported(fmt.Sprintf("value of a module: %s %d", v.Module, v.ModuleVersion))
+	}
 	for kind := d.integer(); kind != moduleEnd && !d.failed && !d.tooLong; kind = d.integer() {
 		v.Elements = append(v.Elements, d.text())
 		d.failed = d.failed || kind != moduleText || d.maxElements > 0 && len(v.Elements) > d.maxElements
 	}
-	return v
+	return v, nil
 }
 
 // libraryName returns the name in the first line of a library of functions, such as "#!lua name=mylib".

@@ -1,6 +1,7 @@
 // The key explorer: where a key is stored, the state of each replica, reading and writing.
 
-import { Problem, ask, keyPath, now, root } from './api.js';
+import { Problem, ask, askJSON, keyPath, now, root } from './api.js';
+import { documentPath, documentType, hideDocument, receiveDocument, showDocument, showsDocument, showsSelection } from './document.js';
 import { byID, bytes as size, count, el, node, plural, say, shard, users } from './dom.js';
 import { Key } from './escape.js';
 import { binary, changeItem, hideItems, holds, itemsPath, removeItem, showItems, showsItems } from './items.js';
@@ -17,10 +18,11 @@ let key = null; // the key in view, whose replicas are kept up to date
 let writing = false;
 let revision = null; // for a conditional PUT or DELETE; empty: the key was absent; null: not known
 let expires = null; // when the key expires; null: never
-let elements = 0; // of a collection
-let length = 0; // of a string value, in bytes
+let elements = 0; // of a collection, or the bytes of a document
+let length = 0; // of a string or document, in bytes
 
 const itemsOf = (at) => `${keyPath(at)}&items=${pageItems}`;
+const valuePath = (at) => (showsDocument() ? documentPath(at) : keyPath(at));
 const keyInForm = () => Key.typed(byID('key').value, Number(byID('database').value));
 const form = byID('find');
 const rows = byID('replicas').querySelector('tbody');
@@ -105,7 +107,8 @@ function tell(text) {
 // offer enables the buttons that are possible for the key in view. Another key must be read first.
 function offer() {
   const got = revision !== null && typed()?.query === key.query;
-  byID('put').disabled = !got || !canPut();
+  byID('put').disabled = !got || !canPut() || showsSelection();
+  byID('select').hidden = !got || revision === '' || !showsDocument();
   byID('delete').disabled = !got || revision === '';
   byID('type').hidden = byID('type-label').hidden = !got || revision !== ''; // an existing key has a type already
   byID('expiry').hidden = !got || revision === '';
@@ -114,7 +117,7 @@ function offer() {
   const download = byID('download');
   download.toggleAttribute('href', got && revision !== '' && !showsItems());
   if (download.hasAttribute('href')) {
-    download.href = `${root}${keyPath(key)}&consistency=${encodeURIComponent(byID('level').value)}`;
+    download.href = `${root}${valuePath(key)}&consistency=${encodeURIComponent(byID('level').value)}`;
     download.download = key.text.replace(/[^\p{L}\p{N}.-]+/gu, '_').slice(0, 60);
   }
 }
@@ -123,6 +126,7 @@ async function get() {
   const asked = key;
   clearValue();
   hideItems();
+  hideDocument();
   revision = null;
   expires = null;
   length = 0;
@@ -160,6 +164,11 @@ async function readItems(path, send = (at, options) => travel('GET', options, at
     const answer = await send(path, { headers: { 'Kata-Consistency': byID('level').value } });
     const page = await answer.json();
     if (asked !== key) return;
+    if (page.type === documentType) {
+      elements = page.elements;
+      await readDocument();
+      return;
+    }
     if (!page.items) { // the key holds a string by now
       await get();
       return;
@@ -179,6 +188,38 @@ async function readItems(path, send = (at, options) => travel('GET', options, at
   }
   offer();
 }
+
+// readDocument shows the document in view, or what a path selects of it.
+async function readDocument(path = '') {
+  const asked = key;
+  try {
+    const target = documentPath(asked) + (path && `&path=${encodeURIComponent(path)}`);
+    const answer = await travel('GET', { headers: { 'Kata-Consistency': byID('level').value } }, target);
+    const received = await receiveDocument(answer);
+    if (asked !== key) return;
+    length = received.length;
+    revision = revisionOf(answer);
+    expires = answer.headers.get('Kata-Expires');
+    hideItems();
+    showDocument(received, path);
+    tell(`Revision ${revision}, ${plural(length, 'byte')} of JSON. Served by ${node(answer.headers.get('Kata-Node'))}.`);
+  } catch (problem) {
+    if (asked === key) tell(problem.message);
+  }
+  offer();
+}
+
+// measureDocument reads the size of a saved document, which is stored without its indentation.
+async function measureDocument() {
+  const asked = key;
+  const page = await askJSON(itemsOf(asked)).catch(() => null); // the size is only for the key list
+  if (page && asked === key) elements = page.elements;
+}
+
+byID('select').addEventListener('submit', (event) => {
+  event.preventDefault();
+  readDocument(byID('path').value.trim());
+});
 
 // openKey reads a key and keeps it in view.
 async function openKey(next) {
@@ -200,7 +241,12 @@ form.addEventListener('submit', (event) => {
 
 byID('type').addEventListener('change', () => {
   const type = byID('type').value;
-  if (type) showItems({ type, elements: 0, items: [] }, itemsOf(key), readItems);
+  hideDocument();
+  if (type === documentType) {
+    hideItems();
+    byID('type').value = type;
+    showDocument({ text: '' });
+  } else if (type) showItems({ type, elements: 0, items: [] }, itemsOf(key), readItems);
   else {
     hideItems();
     showValue(new Uint8Array());
@@ -221,12 +267,16 @@ async function write(method, body) {
   const condition = revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' };
   await alone(body, async () => {
     // The expiry time of the key stays as it is.
-    const answer = await travel(method, { body, headers: condition }, keyPath(asked) + (method === 'PUT' ? '&ttl=keep' : ''));
+    const answer = await travel(method, { body, headers: condition }, valuePath(asked) + (method === 'PUT' ? '&ttl=keep' : ''));
+    if (body && showsDocument()) await measureDocument();
     if (asked !== key) return; // the revision belongs to the earlier key
     revision = method === 'DELETE' ? '' : revisionOf(answer);
     length = body?.size ?? body?.length ?? 0;
-    if (!revision) hideItems();
-    if (!revision && !canPut()) showValue(new Uint8Array());
+    if (!revision) {
+      if (!canPut() || showsDocument()) showValue(new Uint8Array());
+      hideItems();
+      hideDocument();
+    }
     tell(revision ? `Stored as revision ${revision}.` : 'Deleted.');
   });
 }

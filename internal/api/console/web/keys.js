@@ -1,6 +1,7 @@
 // The key browser: the keys of a database that match a pattern, with type, size and TTL.
 
 import { ask } from './api.js';
+import { documentType } from './document.js';
 import { badge, byID, bytes, el, plural, say, table, users } from './dom.js';
 import { Key } from './escape.js';
 import './explorer.js';
@@ -26,7 +27,12 @@ export function keyLink(key, text = key.text) {
 
 const bytesOf = (r) => (r.keyBase64 === undefined ? encoder.encode(r.key) : Uint8Array.from(atob(r.keyBase64), (c) => c.charCodeAt(0)));
 
-const row = (r) => [keyLink(r.key), badge(r.type ?? 'string'), r.type ? plural(r.elements, 'element') : bytes(r.valueBytes), ttl(r.expires)];
+function typeAndSize(r) {
+  if (r.type === documentType) return [badge('JSON'), bytes(r.elements)];
+  return [badge(r.type ?? 'string'), r.type ? plural(r.elements, 'element') : bytes(r.valueBytes)];
+}
+
+const row = (r) => [keyLink(r.key), ...typeAndSize(r), ttl(r.expires)];
 
 function showFound(found) {
   found.sort((a, b) => (a.key.text < b.key.text ? -1 : 1)); // they arrive in slot order

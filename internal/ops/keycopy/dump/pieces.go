@@ -89,6 +89,8 @@ func Encode(v *rdb.Value) []byte {
 		return rdb.NewString(v.Text).Payload()
 	case rdb.StreamType:
 		return rdb.NewStream(v.Stream).Payload()
+	case rdb.ModuleType:
+		return rdb.NewDocument(v.Elements[0]).Payload()
 	case rdb.List:
 		e = rdb.NewList(len(v.Elements))
 	case rdb.Set:

@@ -51,7 +51,7 @@ func Parse(payload []byte) (rdb.Value, *katakv.Error) {
 // TypeNames are those that TYPE answers.
 var TypeNames = map[rdb.Type]string{
 	rdb.String: "string", rdb.List: "list", rdb.Set: "set", rdb.Hash: "hash", rdb.SortedSet: "zset",
-	rdb.StreamType: "stream",
+	rdb.StreamType: "stream", rdb.ModuleType: rdb.DocumentModule,
 }
 
 // OnlyAtTarget is a difference that is mended by deleting the key.
@@ -102,6 +102,8 @@ func differentValues(source, here []byte, now time.Time) string {
 	case a.Type == rdb.String && !bytes.Equal(a.Text, b.Text):
 		return fmt.Sprintf("is a string of %d bytes at the source, and another one of %d at the target",
 			len(a.Text), len(b.Text))
+	case a.Type == rdb.ModuleType:
+		return documentDifference(a.Elements[0], b.Elements[0])
 	case a.Type == rdb.StreamType:
 		return streamDifference(a.Stream, b.Stream)
 	}

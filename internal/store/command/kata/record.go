@@ -22,15 +22,15 @@ type Condition struct {
 // Always reports whether the write is unconditional.
 func (c Condition) Always() bool { return c == Condition{} }
 
-// holds reports whether the condition is true for a key. An absent key has revision zero, which no condition can name.
-func (c Condition) holds(v command.KeyInfo) bool {
+// Holds reports whether the condition is true for a key. An absent key has revision zero, which no condition can name.
+func (c Condition) Holds(revision katakv.Revision) bool {
 	switch {
 	case c.Absent:
-		return !v.Found()
+		return revision == 0
 	case c.Present:
-		return v.Found()
+		return revision != 0
 	default:
-		return c.Revision == 0 || c.Revision == v.Revision
+		return c.Revision == 0 || c.Revision == revision
 	}
 }
 
@@ -184,8 +184,7 @@ func getRecord(tx command.Tx, args [][]byte) command.Reply {
 	case !v.Found():
 		return command.Reply{}
 	case v.Type != command.TypeString:
-		return command.ErrorReply(katakv.Errorf(katakv.CodeWrongType, "the key holds %s, which %s shows",
-			v.Type.DataType().Noun, v.Type.DataType().ReadCommand))
+		return wrongType(v.Type)
 	}
 	record := []command.Reply{command.RevisionReply(v.Revision), command.BulkReply(tx.Read(args[2], 0, v.Size))}
 	if len(args) > 3 {
@@ -196,6 +195,11 @@ func getRecord(tx command.Tx, args [][]byte) command.Reply {
 		record = append(record, command.IntReply(at))
 	}
 	return command.Reply{Kind: command.ReplyArray, Array: record}
+}
+
+func wrongType(t command.Type) command.Reply {
+	return command.ErrorReply(katakv.Errorf(katakv.CodeWrongType, "the key holds %s, which %s shows",
+		t.DataType().Noun, t.DataType().ReadCommand))
 }
 
 var _ = Commands.Add(&command.Spec{
@@ -226,7 +230,7 @@ func setRecord(tx command.Tx, args [][]byte) command.Reply {
 	}
 	if o.needsOld() {
 		v := tx.Find(args[2])
-		if !o.condition.holds(v) {
+		if !o.condition.Holds(v.Revision) {
 			return Change{Revision: v.Revision}.Reply()
 		}
 		if o.keepTTL {
@@ -253,7 +257,7 @@ func deleteRecord(tx command.Tx, args [][]byte) command.Reply {
 		if !tx.Exists(args[2]) {
 			return Change{}.Reply()
 		}
-	} else if v := tx.Find(args[2]); !v.Found() || !c.holds(v) {
+	} else if v := tx.Find(args[2]); !v.Found() || !c.Holds(v.Revision) {
 		return Change{Revision: v.Revision}.Reply()
 	}
 	tx.Delete(args[2])

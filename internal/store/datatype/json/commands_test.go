@@ -164,13 +164,13 @@ func TestDumpAndRestore(t *testing.T) {
 		return string(rdb.NewModule(json.Module, version, []byte(text)).Payload())
 	}
 	for _, text := range []string{`{"b": 1, "a": 2}`, "[" + strings.Repeat("1, ", 9999) + "2]"} {
-		s.Call("RESTORE", "k", "0", payload(json.ModuleVersion, text), "REPLACE")
+		s.Call("RESTORE", "k", "0", payload(3, text), "REPLACE")
 		dump := command.New("dump", []byte("k"))
-		if got := s.Run(&dump).Bulk; string(got) != payload(json.ModuleVersion, strings.ReplaceAll(text, " ", "")) {
+		if got := s.Run(&dump).Bulk; string(got) != payload(3, strings.ReplaceAll(text, " ", "")) {
 			t.Errorf("%.30s: got the dump %.50q", text, got)
 		}
 	}
-	for _, bad := range []string{payload(json.ModuleVersion, "{"), payload(99, "1")} {
+	for _, bad := range []string{payload(3, "{"), payload(99, "1")} {
 		if got := s.Call("RESTORE", "bad", "0", bad); !strings.HasPrefix(got, "ERR") {
 			t.Errorf("%q: got %s", bad, got)
 		}

@@ -13,16 +13,14 @@ import (
 // ID is the stored number of the type.
 const ID command.Type = 7
 
-// Module and ModuleVersion identify RedisJSON's RDB encoding that consists of one string of JSON text.
-const (
-	Module        = "ReJSON-RL"
-	ModuleVersion = 3
-)
+// Module is the name of RedisJSON's type.
+const Module = rdb.DocumentModule
 
 // Type defines the data type. The size of a value is the length of its canonical text.
 var Type = &command.DataType{
 	ID: ID, Name: Module, Noun: "a JSON document", ReadCommand: "JSON.GET", Commands: []*command.Family{&commands},
 	RDB: rdb.ModuleType, Module: Module, Dump: dump, Valid: validDump, Restore: restore, SharesParts: true,
+	Text:     document.Inline,
 	Encoding: func(collection.Store) string { return "raw" },
 	Bytes:    func(s collection.Store, _ int) int { return s.Size() },
 }
@@ -34,14 +32,11 @@ var commands = command.Family{
 }
 
 func dump(s collection.Store) *rdb.Encoder {
-	return rdb.NewModule(Module, ModuleVersion, document.Text(s))
+	return rdb.NewDocument(document.Text(s))
 }
 
 // validDump also makes the text canonical.
 func validDump(v *rdb.Value) bool {
-	if v.ModuleVersion != ModuleVersion || len(v.Elements) != 1 {
-		return false
-	}
 	text, err := value.Compact(v.Elements[0])
 	if err == nil {
 		v.Elements[0] = text

@@ -114,6 +114,8 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	c.Revision, c.Size, c.ExpireAt = r.Revision, r.Size, r.ExpireAt
 	if r.Kind == layout.KindString {
 		c.Value, c.HasValue = r.Payload, true
+	} else if text := r.DataType().Text; text != nil {
+		c.Value, c.HasValue = text(r.Payload)
 	}
 	if !d.query.Wants(c) {
 		return nil
@@ -152,6 +154,10 @@ func dumpOf(r *layout.Record, now int64) []byte {
 	switch {
 	case r.Kind == layout.KindString:
 		return keyspace.DumpString(r.Payload)
+	case r.DataType().Text != nil:
+		if _, small := r.DataType().Text(r.Payload); !small {
+			return nil
+		}
 	case r.MayHaveParts(), r.DataType().SharesParts:
 		return nil
 	}

@@ -38,7 +38,7 @@ func (p Precision) RoundArrays(text []byte) (out []byte, ok bool) {
 			if _, exponent := math.Frexp(f); exponent-1 > p.maxExponent || math.IsInf(f, 0) {
 				return nil, false
 			}
-			out = append(AppendFloat(out, p.shortest(f)), ',')
+			out = append(AppendFloat(out, p.Shortest(f)), ',')
 		}
 		out, copied, i = out[:len(out)-1], end, end
 	}
@@ -51,8 +51,8 @@ func (p Precision) round(f float64) float64 {
 	return math.Ldexp(math.RoundToEven(math.Ldexp(f, -unit)), unit)
 }
 
-// shortest returns the decimal with the fewest digits that rounds to f.
-func (p Precision) shortest(f float64) float64 {
+// Shortest returns the decimal with the fewest digits that rounds to f, which must be a finite number of the precision.
+func (p Precision) Shortest(f float64) float64 {
 	decimal := func(digits, bitSize int) float64 {
 		var buffer [32]byte
 		d, _ := strconv.ParseFloat(string(strconv.AppendFloat(buffer[:0], f, 'e', digits, bitSize)), 64)

@@ -1,0 +1,32 @@
+package keycopy
+
+import (
+	"context"
+
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// A JSON document is copied whole after every change. Replaying its commands would depend on both sides agreeing in
+// every detail of paths and arithmetic.
+
+// readTexts reads the source's documents that need [dump.Value.WithText], and calls take with each. It returns the keys
+// that were replaced or have migrated since their DUMP.
+func readTexts(ctx context.Context, conn *remote.Conn, documents []read, take func(read) error) ([]sized, error) {
+	if len(documents) == 0 {
+		return nil, nil
+	}
+	keys := make([]string, len(documents))
+	for i := range documents {
+		keys[i] = documents[i].entry.key.Name
+	}
+	texts, err := conn.Pipeline(ctx, false, remote.ForEach(keys, "JSON.GET")...)
+	var apart []sized
+	for i := 0; i < len(texts) && err == nil; i++ {
+		if d := documents[i]; texts[i].Err != nil {
+			apart = append(apart, sized{entry: d.entry})
+		} else {
+			err = take(read{entry: d.entry, value: d.value.WithText(texts[i].Value)})
+		}
+	}
+	return apart, err
+}

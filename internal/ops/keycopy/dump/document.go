@@ -1,0 +1,48 @@
+package dump
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// NeedsText reports whether the value is a JSON document that should be read again with JSON.GET. The binary encodings
+// change between Redis releases, but the text is what applications see.
+func (v Value) NeedsText() bool { return rdb.HoldsBinaryDocument(v.Payload) }
+
+// WithText returns the value with the reply to JSON.GET as its payload.
+func (v Value) WithText(reply client.Value) Value {
+	if reply.IsNull() {
+		return Value{}
+	}
+	return Value{Payload: rdb.NewDocument(reply.Bytes).Payload(), Expires: v.Expires}
+}
+
+// documentDifference compares the canonical forms of two documents, because servers spell numbers and escapes
+// differently.
+func documentDifference(source, here []byte) string {
+	source, err := value.Compact(source)
+	if err != nil {
+		return "cannot be read at the source: " + err.Error()
+	}
+	if here, _ = value.Compact(here); bytes.Equal(source, here) {
+		return ""
+	}
+	return fmt.Sprintf("is a JSON document of %d bytes at the source, and another one of %d at the target",
+		len(source), len(here))
+}
+
+// ErrNoDocuments refuses a document for a server that [LacksDocuments]. It must not be sent the payload: its error
+// would not name the cause, and old versions of Redis exit on the value of an unknown module.
+var ErrNoDocuments = remote.ParseError("-ERR the target cannot store JSON documents: it needs Redis 8 with its " +
+	"modules, RedisJSON or valkey-json")
+
+// DocumentProbe is the command whose reply [LacksDocuments] takes.
+var DocumentProbe = []any{"COMMAND", "INFO", "json.set"}
+
+// LacksDocuments reports whether a server is known to have no JSON type.
+func LacksDocuments(reply client.Value) bool { return len(reply.Elems) == 1 && reply.Elems[0].IsNull() }

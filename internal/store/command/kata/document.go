@@ -1,0 +1,163 @@
+package kata
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
+	"github.com/katakv/katakv/internal/store/datatype/json"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// These commands add revisions, conditions and TTLs to the JSON commands of the same name, as KATA SET does to SET.
+
+// RootPath selects a whole document. Unlike with "$", JSON.GET does not wrap the result in an array.
+const RootPath = "."
+
+// GetDocument returns the operation that reads a path of a document; see [DecodeRecord].
+func GetDocument(key []byte, path string) command.Operation {
+	return command.New("kata|json.get", key, []byte(path))
+}
+
+// GetText returns the operation that reads a whole string or document, or false for another type.
+func GetText(t command.Type, key []byte, level katakv.FeatureLevel) (command.Operation, bool) {
+	if t == json.ID {
+		return GetDocument(key, RootPath), true
+	}
+	return GetRecord(key, level), t == command.TypeString
+}
+
+// SetDocument returns the operation that sets a path under a condition; see [DecodeChange].
+func SetDocument(key []byte, path string, value []byte, c Condition, e Expiry) command.Operation {
+	return documentWrite("kata|json.set", c, e, key, []byte(path), value)
+}
+
+// MergeDocument is like [SetDocument] for a merge patch.
+func MergeDocument(key []byte, path string, patch []byte, c Condition, e Expiry) command.Operation {
+	return documentWrite("kata|json.merge", c, e, key, []byte(path), patch)
+}
+
+// DeleteDocument returns the operation that deletes a path under a condition; see [DecodeChange].
+func DeleteDocument(key []byte, path string, c Condition) command.Operation {
+	return command.New("kata|json.del", append([][]byte{key, []byte(path)}, c.words()...)...)
+}
+
+func documentWrite(name string, c Condition, e Expiry, args ...[]byte) command.Operation {
+	expiry := e.Words()
+	if expiry == nil {
+		expiry = [][]byte{[]byte("PERSIST")}
+	}
+	return command.New(name, slices.Concat(args, c.words(), expiry)...)
+}
+
+// callDocument executes a JSON command on a key.
+func callDocument(tx command.Tx, v command.KeyInfo, args [][]byte) command.Reply {
+	if v.Found() && v.Type != json.ID {
+		return wrongType(v.Type)
+	}
+	op, err := command.Parse(args)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	return op.Spec.Exec(tx, args)
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "kata|json.get", Syntax: "key path", Arity: 4, Flags: command.SpecReadOnly,
+	Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of JSON.GET", Exec: getDocument,
+	Summary: "Returns the revision of a document, and what JSON.GET and PEXPIRETIME return",
+})
+
+func getDocument(tx command.Tx, args [][]byte) command.Reply {
+	v := tx.Find(args[2])
+	text := callDocument(tx, v, args[1:])
+	if text.Kind != command.ReplyBulk {
+		return text
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+		command.RevisionReply(v.Revision), text, command.IntReply(cmp.Or(v.ExpireAt, -1)),
+	}}
+}
+
+var _ = Commands.Add(writeDocumentSpec("json.set"), writeDocumentSpec("json.merge"))
+
+func writeDocumentSpec(name string) *command.Spec {
+	return &command.Spec{
+		Name: "kata|" + name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
+		Syntax: "key path value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax +
+			" | KEEPTTL | PERSIST]",
+		Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of " + strings.ToUpper(name),
+		Exec: writeDocument, Options: syntax.Check(parseWriteDocument),
+		Summary: "Runs " + strings.ToUpper(name) + " if the condition holds, and optionally changes the TTL; returns " +
+			"whether it wrote, and the document's revision",
+	}
+}
+
+// parseWriteDocument parses the options of KATA SET, except that KEEPTTL is the default and PERSIST overrides it.
+func parseWriteDocument(args [][]byte) (setRecordOptions, *katakv.Error) {
+	persist := len(args) > 5 && syntax.EqualFold(args[len(args)-1], "persist")
+	if persist {
+		args = args[:len(args)-1]
+	}
+	o, err := parseSetRecord(args[1:]) // the path shifts the options by one
+	if err == nil && persist && (o.keepTTL || o.expiry.Option != nil) {
+		err = syntax.ErrSyntax
+	}
+	o.keepTTL = !persist && o.expiry.Option == nil
+	return o, err
+}
+
+func writeDocument(tx command.Tx, args [][]byte) command.Reply {
+	o, _ := parseWriteDocument(args)
+	expireAt, err := o.expiry.At(tx, args[1])
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	key := args[2]
+	v := tx.Find(key)
+	if !o.condition.Holds(v.Revision) {
+		return Change{Revision: v.Revision}.Reply()
+	}
+	switch reply := callDocument(tx, v, args[1:5]); {
+	case reply.Kind == command.ReplyError:
+		return reply
+	case reply.Kind == command.ReplyNil: // the path matches nothing
+		return Change{Revision: v.Revision}.Reply()
+	case o.keepTTL || expireAt == v.ExpireAt || !tx.Exists(key):
+	case expireAt == 0:
+		tx.Expire(key, 0)
+		tx.Event(keyevent.Generic, "persist", key)
+	case expireAt <= tx.Now():
+		tx.Delete(key)
+		command.NotifyDeleted(tx, key)
+	default:
+		tx.Expire(key, expireAt)
+		tx.Event(keyevent.Generic, "expire", key)
+	}
+	return Change{Applied: true, Revision: tx.Find(key).Revision}.Reply()
+}
+
+var _ = Commands.Add(&command.Spec{
+	Name: "kata|json.del", Syntax: "key path [IF revision | IF PRESENT]", Arity: -4, Flags: command.SpecWrite,
+	Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of JSON.DEL", Exec: deleteDocument,
+	Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
+	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
+})
+
+func deleteDocument(tx command.Tx, args [][]byte) command.Reply {
+	c, _ := parseCondition(args[4:])
+	v := tx.Find(args[2])
+	if !c.Holds(v.Revision) {
+		return Change{Revision: v.Revision}.Reply()
+	}
+	deleted := callDocument(tx, v, args[1:4])
+	if deleted.Kind == command.ReplyError {
+		return deleted
+	}
+	return Change{Applied: deleted.Int > 0, Revision: tx.Find(args[2]).Revision}.Reply()
+}
