@@ -35,7 +35,8 @@ func TestEffects(t *testing.T) {
 		{"XADD a IDMP p m * f 1", "[] [] 4 false"}, // a repeated message
 		{"xadd a nomkstream minid = 3-0 limit 5 idmpauto * * f 1", "[] [] 4 false"},
 		{"XADD a MAXLEN 3 IDMP * * 5-0 f 1", "[{4 a}] [] 4 false"},
-		{"JSON.SET a $ 1", "[] [] 4 true"},
+		{"JSON.MSET a $ 1 b $ 2", "[{4 a} {4 b}] [] 4 false"},
+		{"BF.ADD a 1", "[] [] 4 true"},
 	}
 	for _, test := range tests {
 		e := effectOf(4, bytes.Fields([]byte(test.command)))
