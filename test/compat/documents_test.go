@@ -1,0 +1,72 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestDocuments runs the JSON APIs of clients in RESP2 and RESP3. It always starts its own cluster, because go-redis's
+// specs delete all keys.
+func TestDocuments(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	to, _ := startKatakv(t)
+	specs := buildGoRedisSpecs(t)
+	for _, protocol := range []string{"2", "3"} {
+		t.Run("go-redis RESP"+protocol, func(t *testing.T) {
+			skip := "RediSearch"
+			if protocol == "2" {
+				// This spec wants 5.0 + 2 to be "7", as go-redis formats a RESP3 double. In RESP2, Redis sends "7.0".
+				skip += `|JSONNumIncrBy with \$`
+			}
+			out, err := exec.CommandContext(t.Context(), specs, "-addr", to.plain[0], "-protocol", protocol,
+				"-ginkgo.no-color", "-ginkgo.seed=1", "-ginkgo.skip", skip).CombinedOutput()
+			counts := regexp.MustCompile(`[1-9]\d* Passed.*`).Find(out)
+			if err != nil || counts == nil {
+				t.Fatalf("%v\n%s", err, out)
+			}
+			t.Logf("%s", counts)
+		})
+		for _, c := range []struct {
+			name, interpreter, program string
+			lacks                      func() error
+		}{
+			{"node-redis", "node", "documents/noderedis.mjs", installNode},
+			{"redis-py", newerPython, "documents/redispy.py", works(newerPython, "-c", "import redis")},
+		} {
+			t.Run(c.name+" RESP"+protocol, func(t *testing.T) {
+				if err := c.lacks(); err != nil {
+					missing(t, err.Error())
+				}
+				if err := works(c.interpreter, c.program, to.plain[0], to.cluster[0], protocol)(); err != nil {
+					t.Fatal(err)
+				}
+			})
+		}
+	}
+}
+
+// buildGoRedisSpecs compiles the JSON specs from the module cache, unmodified, and returns the executable.
+func buildGoRedisSpecs(t *testing.T) string {
+	t.Helper()
+	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/redis/go-redis/v9").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, source := t.TempDir(), filepath.Join(strings.TrimSpace(string(module)), "json_test.go")
+	overlay, specs := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "specs")
+	text := fmt.Appendf(nil, `{"Replace": {"testdata/goredis/json_test.go": %q}}`, source)
+	if err := os.WriteFile(overlay, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := works("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", specs, "./testdata/goredis")(); err != nil {
+		t.Fatal(err)
+	}
+	return specs
+}
