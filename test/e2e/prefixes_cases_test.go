@@ -43,6 +43,8 @@ func (c *prefixCase) fixture() (writes, reads []call) {
 	lines := fixtures[c.Group]
 	if strings.HasPrefix(c.Name, "sort") {
 		lines = fixtures["list"]
+	} else if strings.HasPrefix(c.Name, "json.") { // also after KATA
+		lines = fixtures["json"]
 	} else if lines == nil {
 		lines = fixtures["string"]
 	}
@@ -188,7 +190,7 @@ func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	if s.Name == "xidmprecord" { // the drawer gives it ids that the fixture lacks
 		return newPrefixCase(s.Name, s.Name, "p", "i", "1-1")
 	}
-	if s.Group == command.GroupJSON {
+	if s.Group == command.GroupJSON || strings.HasPrefix(s.Name, "json.") {
 		line := strings.ReplaceAll(s.FullName(), "|", " ") + " k " + cmp.Or(jsonArguments[s.Name], "$.*")
 		return newPrefixCase(strings.Fields(line)...).withKeys("{" + s.FullName() + "}")
 	}
