@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"encoding/csv"
 	"errors"
 	"flag"
 	"fmt"
@@ -204,11 +203,13 @@ func runRedisBenchmark(t *testing.T, to target, args string) float64 {
 	if err != nil {
 		t.Fatalf("redis-benchmark %s: %v", args, err)
 	}
-	records, err := csv.NewReader(strings.NewReader(string(out))).ReadAll()
-	if err != nil || len(records) != 2 {
-		t.Fatalf("redis-benchmark %s printed %q: %v", args, out, err)
+	// The first column is the command, whose quotes are not escaped, so the second one is found from the end.
+	header, row, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	fields, numbers := strings.Split(row, `","`), strings.Count(header, ",")
+	if numbers == 0 || len(fields) <= numbers || strings.Contains(row, "\n") {
+		t.Fatalf("redis-benchmark %s printed %q", args, out)
 	}
-	perSecond, err := strconv.ParseFloat(records[1][1], 64)
+	perSecond, err := strconv.ParseFloat(fields[len(fields)-numbers], 64)
 	if err != nil {
 		t.Fatal(err)
 	}
