@@ -43,7 +43,7 @@ func TestDocumentsOfOtherNodes(t *testing.T) {
 			INFO modules => module:name=ReJSON,ver=80800
 			COMMAND LIST FILTERBY MODULE ReJSON => json.set
 			COMMAND GETKEYS JSON.MGET a b $ => [a b]
-			JSON.DEBUG HELP => MEMORY
+			JSON.DEBUG HELP => memory key [path]
 			JSON.MSET a $ PAGED b $ {"n":0} => OK
 			EXPIREAT a 4000000000 => 1
 			JSON.SET a $ PAGED => OK

@@ -71,8 +71,16 @@ func (c call) parseGet(paths []*jsonpath.Path) (_ []*jsonpath.Path, style value.
 	return paths, style, format
 }
 
+// openingBracket has no spare capacity, so appending to it copies it.
+var openingBracket = []byte{'['}
+
 // textOfPath returns a JSON array of all matches. With firstOnly it returns the first match, or nil.
 func (c call) textOfPath(path *jsonpath.Path, firstOnly bool) []byte {
+	if path.IsRoot() && firstOnly {
+		return c.Root().Text()
+	} else if path.IsRoot() {
+		return append(c.Root().AppendText(openingBracket), ']')
+	}
 	matches := c.matches(path)
 	if firstOnly {
 		if len(matches) == 0 {
@@ -80,7 +88,7 @@ func (c call) textOfPath(path *jsonpath.Path, firstOnly bool) []byte {
 		}
 		return matches[0].Text()
 	}
-	text := []byte{'['}
+	text := openingBracket
 	for i := 0; i < len(matches) && c.fitsReply(len(text)); i++ {
 		if i > 0 {
 			text = append(text, ',')

@@ -24,7 +24,7 @@ func (d *Document) settle(p *page) (shrunk bool) {
 		p.entries, p.scanned = nil, false
 		return len(p.text) < before
 	}
-	links := make([]link, 0, len(p.links))
+	links := make([]link, 0, 64) // on the stack
 	var sparse *page // a child that has become too small, and absorbs the next one
 	for i, l := range p.links {
 		if l.page == nil && sparse == nil {
@@ -50,7 +50,7 @@ func (d *Document) settle(p *page) (shrunk bool) {
 			links = d.stagePages(links, pieces)
 		}
 	}
-	p.links = links
+	p.links = append(p.links[:0], links...)
 	return len(links) < before
 }
 

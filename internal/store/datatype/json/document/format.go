@@ -37,7 +37,7 @@ var sizes = struct {
 	head, inline int
 	// leaf is the capacity of a leaf in bytes, and links that of an inner page.
 	leaf, links int
-}{head: 4 << 10, inline: 1 << 10, leaf: 3 << 10, links: 96}
+}{head: 4 << 10, inline: 1 << 10, leaf: 2 << 10, links: 64}
 
 // pageID numbers the pages of a document from 1.
 type pageID uint64

@@ -50,7 +50,7 @@ func (d *Document) readPage(kind value.Kind, id pageID) *page {
 		p.text = slices.Clip(data)
 		return p
 	}
-	p.links = make([]link, 0, len(data)/2)
+	p.links = make([]link, 0, len(data)/3) // most IDs take two bytes
 	for len(data) > 0 {
 		child, n := binary.Uvarint(data)
 		count, m := binary.Uvarint(data[max(n, 0):])

@@ -21,7 +21,7 @@ func (n *Node) Text() []byte {
 func (n *Node) AppendText(dst []byte) []byte {
 	d := n.doc
 	if n == &d.root {
-		const spare = 32 // for a small change, or what the caller appends
+		const spare = 16 // for a small change, or what the caller appends
 		dst = slices.Grow(dst, len(n.text)+min(max(d.pagedBytes, 0), katakv.MaxValueBytes)+spare)
 	}
 	if n.body == nil {

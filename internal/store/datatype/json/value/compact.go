@@ -150,14 +150,14 @@ type member struct {
 	start int
 }
 
-// fewMembers is up to how many members an object is checked for repeated names without allocating.
-const fewMembers = 64
+// An object is checked for repeated names without allocating up to stackMembers, and without sorting up to fewMembers.
+const stackMembers, fewMembers = 24, 64
 
 func (c *compactor) object(i, depth int) int {
 	if i = c.space(i + 1); c.peek(i) == '}' {
 		return i + 1
 	}
-	members := make([]member, 0, fewMembers)
+	members := make([]member, 0, stackMembers)
 	for {
 		if c.peek(i) != '"' {
 			return c.fail(i, "key must be a string")
