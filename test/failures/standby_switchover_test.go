@@ -76,6 +76,7 @@ func TestSwitchover(t *testing.T) {
 	})
 	a.insist(t, "switchover")
 	harness.CheckWorkload(t, a.plain(), w.Stop())
+	harness.DeleteWorkloadDocuments(t, a.plain()) // for the export below
 	if users := harness.Do(t, harness.Dial(t, a.plain()), "ACL", "USERS").Elems; len(users) != 1 {
 		t.Errorf("the users are %v, want only the default one", users)
 	}

@@ -45,8 +45,8 @@ return job and redis.call('RPUSH', KEYS[1], job)`
 
 // Workload is an application whose invariants hold in every consistent copy of its data: a bank with cross-shard
 // transfers, a chain of single-key writes, a job queue moved by scripts, a stream that a function fills and a consumer
-// group reads, and keys with TTLs. It runs on plain ports of KataKV and on a Redis, and keeps all its state in database
-// 0, so it can continue on a copy.
+// group reads, keys with TTLs, and JSON documents if the server supports them. It runs on plain ports of KataKV and on
+// a Redis, and keeps all its state in database 0, so it can continue on a copy.
 //
 //	LoadWorkload(t, addr)
 //	w := StartWorkload(t, addr)
@@ -63,11 +63,11 @@ type Workload struct {
 	rounds    []*atomic.Int64
 	transient atomic.Int64
 
-	chain, taken, recorded atomic.Int64
+	chain, taken, recorded, orders atomic.Int64
 }
 
 // WorkloadProgress has counters of a [Workload] that only grow. A copy that begins later has at least these values.
-type WorkloadProgress struct{ Chain, Taken, Recorded int64 }
+type WorkloadProgress struct{ Chain, Taken, Recorded, Orders int64 }
 
 func accountKey(i int) string { return "account:" + strconv.Itoa(i) }
 func chainKey(i int) string   { return "chain:" + strconv.Itoa(i) }
@@ -99,9 +99,13 @@ func LoadWorkload(t *testing.T, addr string) {
 func StartWorkload(t *testing.T, addrs ...string) *Workload {
 	t.Helper()
 	w, seed := &Workload{t: t}, require.Seed(t)
-	for i, round := range []func(*workloadClient) error{
+	kinds := []func(*workloadClient) error{
 		w.transfer, w.transfer, w.transfer, w.extendChain, w.moveJobs, w.recordEvents, w.renewSession,
-	} {
+	}
+	if createDocuments(t, addrs[0]) {
+		kinds = append(kinds, w.editDocuments)
+	}
+	for i, round := range kinds {
 		c := &workloadClient{
 			ctx: t.Context(), conn: Dial(t, addrs[i%len(addrs)]), random: rand.New(rand.NewPCG(seed, uint64(i))),
 		}
@@ -148,7 +152,9 @@ func (w *Workload) Stop() WorkloadProgress {
 }
 
 func (w *Workload) progress() WorkloadProgress {
-	return WorkloadProgress{Chain: w.chain.Load(), Taken: w.taken.Load(), Recorded: w.recorded.Load()}
+	return WorkloadProgress{
+		Chain: w.chain.Load(), Taken: w.taken.Load(), Recorded: w.recorded.Load(), Orders: w.orders.Load(),
+	}
 }
 
 // repeat runs the rounds of one client. Every round keeps the invariants wherever it fails.

@@ -15,8 +15,9 @@ func CheckWorkload(t *testing.T, addr string, least WorkloadProgress) {
 	defer conn.Close()
 	checkBank(t, conn)
 	got := WorkloadProgress{Chain: checkChain(t, conn), Taken: checkQueue(t, conn), Recorded: checkEvents(t, conn)}
+	got.Orders = checkDocuments(t, conn)
 	checkSessions(t, conn)
-	if got.Chain < least.Chain || got.Taken < least.Taken || got.Recorded < least.Recorded {
+	if got.Chain < least.Chain || got.Taken < least.Taken || got.Recorded < least.Recorded || got.Orders < least.Orders {
 		t.Errorf("the copy has %+v, but %+v was acknowledged before it began", got, least)
 	}
 }

@@ -42,7 +42,8 @@ const (
 	redis.call('json.arrappend', key, '.ring', redis.call('json.arrpop', key, '.ring', 0))
 end`
 	// clearAndFail must be rolled back.
-	clearAndFail = `for _, key in ipairs(KEYS) do redis.call('json.clear', key, '$.*') end error('` + plannedFailure + `')`
+	clearAndFail = `for _, key in ipairs(KEYS) do redis.call('json.clear', key, '$.*') end
+error('` + plannedFailure + `')`
 )
 
 // ringText returns the array after the given number of rotations.
