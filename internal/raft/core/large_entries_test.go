@@ -11,10 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// A core reports large work, and its leader waits for followers that apply a large entry, but not for ever.
-func TestLeaderWaitsForBusyFollowers(t *testing.T) {
-	busy := 0
-	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { busy++ } })
+// newBusyHarness returns three nodes at feature level 12, which count their reports of large work.
+func newBusyHarness(t *testing.T, busy *int) *harness {
+	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { *busy++ } })
 	m := *h.m
 	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level12
 	for i := range m.Nodes {
@@ -24,6 +23,13 @@ func TestLeaderWaitsForBusyFollowers(t *testing.T) {
 	h.elect()
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.MinHistoryBytes}})
 	h.settle() // the change has given the cores the new level
+	return h
+}
+
+// A core reports large work, and its leader waits for followers that apply a large entry, but not for ever.
+func TestLeaderWaitsForBusyFollowers(t *testing.T) {
+	busy := 0
+	h := newBusyHarness(t, &busy)
 	at := h.leader(1)
 	isBusy := func(name string, args ...[]byte) bool {
 		busy = 0
@@ -54,5 +60,36 @@ func TestLeaderWaitsForBusyFollowers(t *testing.T) {
 	}
 	if h.cores[at].SetTime(replica.Time{Monotonic: 2 * replica.BusyGrace}); !stepsDown() {
 		t.Error("the leader has not stepped down after the grace period")
+	}
+}
+
+// Expensive writes get a pass each, whether one client pipelines them or several send one, so other events need not
+// wait for all of them.
+func TestExpensiveWritesYieldTheCore(t *testing.T) {
+	for _, pipelined := range []bool{false, true} {
+		busy := 0
+		h := newBusyHarness(t, &busy)
+		at := h.leader(1)
+		submit := func(ops ...command.Operation) { h.cores[at].Submit(&replica.Request{Shard: 1, Operations: ops}) }
+		submit(command.New("rpush", append([][]byte{h.key(1)}, make([][]byte, 40_000)...)...))
+		h.settle()
+		scan := command.New("lrem", h.key(1), []byte("0"), []byte("absent"))
+		busy = 0
+		submit(scan)
+		h.settle()
+		perScan := busy
+		if busy = 0; pipelined {
+			submit(scan, scan, scan)
+		} else {
+			for range 3 {
+				submit(scan)
+			}
+		}
+		if h.pass(at); perScan == 0 || busy != perScan {
+			t.Errorf("pipelined %v: one pass did %d units of work, and one scan takes %d", pipelined, busy, perScan)
+		}
+		if h.settle(); !pipelined && busy != 3*perScan { // the router sends the rest of a pipeline again
+			t.Errorf("all passes did %d units of work, want %d", busy, 3*perScan)
+		}
 	}
 }

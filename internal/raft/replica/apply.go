@@ -135,6 +135,8 @@ func (r *Replica) Finish(out *Output) {
 	out.Events = append(out.Events, takeAll(&r.events)...)
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()
+		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
+		r.writes.evaluator.EndTurn()
 	}
 	r.reportWritten(out)
 	for _, m := range r.committed.responses {

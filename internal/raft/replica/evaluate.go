@@ -119,7 +119,7 @@ func (w *writePath) propose() error {
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}
-	for (len(p.queue) > 0 || due) && !w.raft.stalled && w.mayEvaluate() {
+	for (len(p.queue) > 0 || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
 		index := w.raft.nextIndex()
 		requests, taken, data, err := w.evaluate(index)
@@ -157,12 +157,12 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	e.Begin(index, stamp)
 	size := 0
 	for _, req := range queue {
-		if taken > 0 && (e.Full() || w.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
+		if taken > 0 && (e.Full() || e.Exhausted() || w.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
 			break
 		}
-		e.WriteRefusal = req.WriteRefusal
+		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
 		replies, err := e.Execute(req.Operations)
-		e.WriteRefusal = nil
+		e.WriteRefusal, e.Yields = nil, false
 		if err != nil {
 			return nil, 0, nil, err
 		}

@@ -24,6 +24,8 @@ type Output struct {
 	Messages []Outgoing
 	// Sends are snapshots to stream to followers.
 	Sends []SnapshotSend
+	// Exhausted is set if a leader has evaluated so much that the pass should end.
+	Exhausted bool
 	Effects
 }
 

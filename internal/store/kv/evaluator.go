@@ -58,6 +58,8 @@ type Evaluator struct {
 	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a
 	// whole at its first write command; one that only reads is executed.
 	WriteRefusal *katakv.Error
+	// Yields lets Execute stop between two operations once the evaluator is exhausted.
+	Yields bool
 	// MaxValueBytes is the cluster's limit on the size of values.
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
@@ -184,7 +186,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	e.tx.meter.used, e.blocked = 0, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
-		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes) {
+		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted()) {
 			break
 		}
 		var reply command.Reply

@@ -29,6 +29,8 @@ type meter struct {
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	busy *func() // [Evaluator.Busy]; nil outside an evaluator
+	// turnSteps are the steps of all operations since [Evaluator.EndTurn].
+	turnSteps int
 }
 
 // replySize counts the bytes of replies. own is what the current command has read for its reply, and used what the
@@ -60,8 +62,18 @@ func (m *meter) begin() {
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
 const busySteps = 1 << 13
 
+// maxTurnSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
+const maxTurnSteps = 4 * busySteps
+
+// Exhausted reports whether further operations should wait until the core has handled its other events.
+func (e *Evaluator) Exhausted() bool { return e.tx.meter.turnSteps >= maxTurnSteps }
+
+// EndTurn renews the budget of Exhausted.
+func (e *Evaluator) EndTurn() { e.tx.meter.turnSteps = 0 }
+
 // step counts a read or write of a part.
 func (m *meter) step() {
+	m.turnSteps++
 	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
 		(*m.busy)()
 	}
