@@ -363,6 +363,16 @@ func TestFormatOfStreams(t *testing.T) {
 	}
 }
 
+func TestOlderClustersRefuseDocuments(t *testing.T) {
+	s, d := newSource(t, 1), newTarget()
+	s.execute(t, command.New("json.set", []byte("d"), []byte("$"), []byte("1")))
+	d.level = feature.Level11
+	_, err := restore(t, save(t, s), d, backup.RestoreOptions{})
+	if err == nil || !strings.Contains(err.Error(), "JSON documents") || d.writes != 0 {
+		t.Errorf("got %v after %d frames", err, d.writes)
+	}
+}
+
 // Releases below level 12 would misread the head of a sorted set with stale members, so they must refuse its backup.
 func TestFormatOfStaleMembers(t *testing.T) {
 	s := newSource(t, 1)
