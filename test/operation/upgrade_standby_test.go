@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -16,11 +17,11 @@ import (
 func TestUpgradeWithStandby(t *testing.T) {
 	t.Parallel()
 	for _, from := range upgradeSources {
-		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit), from.level >= 11) })
+		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit), from.level) })
 	}
 }
 
-func upgradeWithStandby(t *testing.T, previous string, reportsNewTypes bool) {
+func upgradeWithStandby(t *testing.T, previous string, level katakv.FeatureLevel) {
 	start := func(shards int) (c *localcluster.Cluster, upgrade func()) {
 		program := previous
 		c = harness.Start(t, localcluster.Options{Nodes: 1, Shards: shards, Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {
@@ -69,13 +70,20 @@ func upgradeWithStandby(t *testing.T, previous string, reportsNewTypes bool) {
 		_, err := harness.Dial(t, addr).Do(t.Context(), "JSON.SET", "new type", "$", "[1]")
 		return err
 	})
-	harness.Eventually(t, func() error {
-		if problem := harness.View(t, late.Nodes[0]).FollowProblem; reportsNewTypes && !strings.Contains(problem, "JSON") {
-			return fmt.Errorf("the old standby reports %q", problem)
-		}
-		return nil
-	})
+	reports := func(text string) {
+		t.Helper()
+		harness.Eventually(t, func() error {
+			if problem := harness.View(t, late.Nodes[0]).FollowProblem; !strings.Contains(problem, text) {
+				return fmt.Errorf("the standby reports %q, want %q", problem, text)
+			}
+			return nil
+		})
+	}
+	reports("JSON document")
+	harness.Change(t, late, "set", fmt.Sprint("max-feature-level=", level))
 	upgradeLate()
+	reports("needs feature level 12")
+	harness.Change(t, late, "set", "max-feature-level=0")
 
 	w := harness.StartWorkload(t, addr)
 	for _, c := range standbys { // only key patches bring the function

@@ -78,6 +78,9 @@ func (f *feed) writePosition(out *bufio.Writer) {
 }
 
 func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyChange) (problem *Problem) {
+	if c.Effect == cdc.KeySet && c.Type == json.ID && isOldKeyCopy(f.exchange.r) {
+		return problemOf(errOldKeyCopy)
+	}
 	start := append(append(out.AvailableBuffer(), `{"event":"`...), c.Effect.Event()...)
 	start = strconv.AppendUint(append(start, `","transaction":"`...), uint64(shard), 10)
 	start = strconv.AppendUint(append(start, '-'), uint64(c.Index), 10)

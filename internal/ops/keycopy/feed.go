@@ -248,6 +248,7 @@ func (f *feed) send(
 	if err != nil {
 		return nil, err
 	}
+	request.Header.Set("User-Agent", "katakv") // with the default, the feed would stop at a JSON document
 	if f.master.Password != "" {
 		request.SetBasicAuth(cmp.Or(f.master.User, katakv.DefaultUser), f.master.Password)
 	}

@@ -171,8 +171,10 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 			}
 		}
 	})
-	_, err := keycopy.Run(importing, keycopy.Config{
-		Source: r.source(followed), Target: nodeTarget{keyTarget{r, from.Link}},
+	copying, interrupt := context.WithCancelCause(importing)
+	defer interrupt(nil)
+	_, err := keycopy.Run(copying, keycopy.Config{
+		Source: r.source(followed), Target: nodeTarget{keyTarget{r, from.Link, interrupt}},
 		Database: remote.AllDatabases, Method: keycopy.MethodFeed, Rate: r.config.KeyCopyRate, State: from.Import,
 		Save: func(s keycopy.State) error {
 			update(func() { state.Import, state.Until = s, s.Until })
@@ -181,6 +183,9 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 		OnProgress: func(p keycopy.Progress) { update(func() { state.Problem = p.Trouble }) },
 		OnNote:     func(text string) { r.config.Logger.Info("replication from the primary cluster: " + text) },
 	})
+	if errors.Is(context.Cause(copying), errNoDocuments) {
+		err = errNoDocuments
+	}
 	switch {
 	case errors.Is(err, keycopy.ErrSourceChanged):
 		r.config.Logger.Error("replication from the primary cluster has stopped. "+stoppedAdvice, "error", err)
@@ -207,7 +212,12 @@ func (r *Replicator) source(followed placement.Followed) remote.Server {
 type keyTarget struct {
 	*Replicator
 	link standby.Link
+	// interrupt ends the copy. After a mere refusal, it would skip the key and report no problem.
+	interrupt context.CancelCauseFunc
 }
+
+var errNoDocuments = katakv.Errorf(katakv.CodeTryAgain,
+	"the primary has a JSON document, which needs feature level %d: finish upgrading the standby", feature.Level12)
 
 var errLinkChanged = katakv.Errorf(katakv.CodeClosed, "the cluster is no longer a standby of that primary")
 
@@ -217,6 +227,10 @@ func (t keyTarget) Run(ctx context.Context, operations []command.Operation) []co
 		return slices.Repeat([]command.Reply{command.ErrorReply(errLinkChanged)}, len(operations))
 	}
 	for i := range operations {
+		if operations[i].FeatureLevel() >= feature.Level12 && t.config.Node.Map().FeatureLevel < feature.Level12 {
+			t.interrupt(errNoDocuments)
+			return slices.Repeat([]command.Reply{command.ErrorReply(errNoDocuments)}, len(operations))
+		}
 		operations[i].Internal = true
 	}
 	return t.config.Node.Ask(ctx, operations)
