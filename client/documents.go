@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"encoding/json"
+
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // JSONGet returns the JSON text at a path of a document, or nil if the key is absent. The path "." returns the whole
@@ -80,7 +82,8 @@ func (b *Batch) JSONArrAppend(key, path string, values ...json.RawMessage) *Resu
 }
 
 func jsonGet(key, path string) operation[json.RawMessage] {
-	return readOperation(func(v Value) (json.RawMessage, error) { return asBytes(v) }, key, "JSON.GET", key, path)
+	return readOperation(func(v Value) (json.RawMessage, error) { return asBytes(v) }, key,
+		"JSON.GET", key, syntax.DocumentPath(path))
 }
 
 // jsonWrite sends the command after KATA only if it must also set an expiry.

@@ -10,12 +10,13 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // showDocument prints a JSON document, or what --path selects. The text is never decoded, so member order and large
 // integers are kept.
 func (f *getFlags) showDocument(ctx context.Context, conn *client.Conn, key string, out io.Writer) error {
-	value, err := f.send(ctx, conn, "JSON.GET", key, cmp.Or(f.path, kata.RootPath))
+	value, err := f.send(ctx, conn, "JSON.GET", key, cmp.Or(syntax.DocumentPath(f.path), kata.RootPath))
 	switch {
 	case err != nil:
 		return err

@@ -38,7 +38,7 @@ var (
 
 var modelCommands = []modelCommand{
 	{"JSON.SET", nil, func(c *call) string { return c.set(pick(c.generator, "", "", "NX", "XX"), (*node).assign) }},
-	{"JSON.MSET", nil, func(c *call) string { return strings.Replace(c.set("", (*node).assign), null, "OK", 1) }},
+	{"JSON.MSET", nil, func(c *call) string { return c.set("", (*node).assign) }},
 	{"JSON.MERGE", nil, func(c *call) string { return c.set("", (*node).merge) }},
 	{"JSON.GET", nil, (*call).get},
 	{"JSON.MGET", nil, func(c *call) string { return list(c.serialize(style{}, null)) }},

@@ -75,7 +75,7 @@ var _ = Commands.Add(&command.Spec{
 
 func getDocument(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
-	text := callDocument(tx, v, args[1:])
+	text := callDocument(tx, v, [][]byte{args[1], args[2], []byte(syntax.DocumentPath(string(args[3])))})
 	if text.Kind != command.ReplyBulk {
 		return text
 	}

@@ -58,6 +58,8 @@ func TestSetAndGet(t *testing.T) {
 		JSON.MSET k $.a 2 absent $.a 1 => ERR new objects must be created at the root
 		JSON.MSET l $ {} l $.a 3 => OK
 		JSON.MGET k l a => ["1" "3"]
+		JSON.MSET k $.no.parent 1 l space 4 => nil
+		JSON.GET l .space => "4"
 		JSON.SET v $ [[1,2049,0.10001],[1,"[2]"]] FPHA fp16 => OK
 		JSON.GET v => "[[1.0,2048.0,0.10004],[1,"[2]"]]"
 		JSON.SET v $ [65520] FPHA FP16 => ERR value out of range for F16`)
@@ -98,6 +100,16 @@ func TestRepliesFollowTheProtocol(t *testing.T) {
 	for script, want := range map[string]string{calls: `["integer" "[1]"]`, "redis.setresp(3) " + calls: `[["integer"] [1]]`} {
 		if got := s.Call("EVAL", script, "1", "k"); got != want {
 			t.Errorf("%s: got %s, want %s", script, got, want)
+		}
+	}
+}
+
+func TestPathsThatLookLikeOptions(t *testing.T) {
+	s := newStore(t)
+	for _, name := range []string{"format", "INDENT", "newline", "noescape", "space"} {
+		s.Call("JSON.SET", "k", "$", `{"`+name+`":7}`)
+		if got := s.Call("KATA", "JSON.GET", "k", name); !strings.Contains(got, ` "7" `) {
+			t.Errorf("%s: got %s", name, got)
 		}
 	}
 }

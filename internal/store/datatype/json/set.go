@@ -129,7 +129,7 @@ func (c call) create(path *jsonpath.Path, text []byte) bool {
 var _ = commands.Add(&command.Spec{
 	Name: "json.mset", Syntax: "key path value [key path value ...]", Arity: -4, FirstKey: 1, LastKey: -1, Step: 3,
 	Flags: grows, Since: "2.6.0", Complexity: perByte, Exec: setMany, Options: checkTriplets,
-	Summary: "Sets values in several documents, atomically",
+	Summary: "Sets values in several documents, atomically; returns nil if it skipped a path without a parent",
 })
 
 func checkTriplets(args [][]byte) *katakv.Error {
@@ -170,7 +170,7 @@ func setMany(tx command.Tx, args [][]byte) command.Reply {
 	for _, key := range updated {
 		tx.Event(keyevent.Module, "json.mset", key)
 	}
-	return command.OKReply()
+	return okIf(len(updated) == len(args)/3)
 }
 
 var _ = commands.Add(&command.Spec{
