@@ -41,6 +41,8 @@ type Placement interface {
 	Available() bool
 	// SameNodes reports whether two shards have their replicas on the same nodes.
 	SameNodes(a, b katakv.Slot) bool
+	// SameLeader reports whether one node leads both shards.
+	SameLeader(a, b katakv.Slot) bool
 	// LeadsHere reports whether this node leads a shard.
 	LeadsHere(katakv.Slot) bool
 }
@@ -126,14 +128,24 @@ func (g *gathering) preparing(boot time.Duration) (n int) {
 // Shards check all watched keys before they execute any command, so members must not share keys. The queue almost
 // ensures that, but a transaction may leave it early.
 //
-// While the anchor has no quorum, all keys of the group stay locked. So each member must itself need a shard on the
-// anchor's nodes.
+// While the anchor has no leader, all keys of the group stay locked. So each member must itself need a shard on the
+// anchor's nodes, and one with the anchor's leader unless that is this node.
 func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (*Transaction, []*Transaction) {
 	group := &Transaction{Deadline: first.Deadline}
 	anchor, used := first.Commands[0].Slot(), make(map[uint32]bool)
 	isUsed := func(hash uint32) bool { return used[hash] }
-	nearAnchor := func(database uint8, key []byte) bool { return c.Placement.SameNodes(anchor, slot.In(database, key)) }
+	local := false // preferLocalAnchor will find a shard
+	ledHere := func(database uint8, key []byte) bool {
+		at := slot.In(database, key)
+		return c.Placement.LeadsHere(at) && c.Placement.SameNodes(anchor, at)
+	}
+	nearAnchor := func(database uint8, key []byte) bool {
+		at := slot.In(database, key)
+		return c.Placement.SameNodes(anchor, at) &&
+			(local || c.Placement.LeadsHere(at) || c.Placement.SameLeader(anchor, at))
+	}
 	add := func(m *Transaction) {
+		local = local || m.hasKey(ledHere)
 		group.Members, group.bytes = append(group.Members, m), group.bytes+m.bytes
 		for _, hash := range m.place.keys {
 			used[hash] = true

@@ -73,6 +73,13 @@ func (a *availability) SameNodes(first, second katakv.Slot) bool {
 	return len(x.Replicas) == len(y.Replicas)
 }
 
+// SameLeader implements [coordinator.Placement].
+func (a *availability) SameLeader(first, second katakv.Slot) bool {
+	x, _ := a.cluster.topology.ShardAt(first)
+	y, _ := a.cluster.topology.ShardAt(second)
+	return a.cluster.liveLeader(x.ID) == a.cluster.liveLeader(y.ID)
+}
+
 // LeadsHere implements [coordinator.Placement].
 func (a *availability) LeadsHere(s katakv.Slot) bool {
 	shard, _ := a.cluster.topology.ShardAt(s)

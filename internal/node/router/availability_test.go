@@ -277,3 +277,14 @@ func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
 	b.run()
 	b.want(".+.+.+.+")
 }
+
+// Only the anchor can abort a group. If another node leads it, members that do not need that node stay out.
+func TestGroupMembersNeedARemoteAnchorsLeader(t *testing.T) {
+	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool), silent: 3}
+	for i := range 8 {
+		first := b.key(katakv.ShardID(3-i%2), i)
+		b.members = append(b.members, b.startAtomic(&client{}, set(first), set(b.key(2, 8+i))))
+	}
+	b.run()
+	b.want(".+.+.+.+")
+}
