@@ -157,7 +157,8 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	e.Begin(index, stamp)
 	size := 0
 	for _, req := range queue {
-		if taken > 0 && (e.Full() || e.Exhausted() || w.mustYield() || max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
+		if taken > 0 && (e.Full() || e.Exhausted() || w.mustYield() ||
+			max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
 			break
 		}
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
