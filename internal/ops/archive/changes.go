@@ -23,6 +23,15 @@ type Piece struct {
 // Shared reports whether the object also has changes that another view needs, such as those of an abandoned timeline.
 func (p *Piece) Shared() bool { return p.beyond > 0 }
 
+// Supersedes reports whether p covers all indexes of another piece of the shard, and at least one more. Once p is
+// stored, the other piece can be deleted. The order is strict, so concurrent writers never delete each other's
+// replacements without a larger one, and no piece replaces itself.
+func (p *Piece) Supersedes(other *Piece) bool {
+	last := other.Last + other.beyond
+	return p.Timeline == other.Timeline && p.First <= other.First && last <= p.Last &&
+		(p.First < other.First || last < p.Last)
+}
+
 func changesFolder(shard katakv.ShardID) string {
 	return fmt.Sprintf("shard-%d/changes/", uint64(shard))
 }

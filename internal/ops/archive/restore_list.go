@@ -38,8 +38,8 @@ type Period struct {
 // begins every [cutsPeriod].
 const maxPause = 3 * cutsPeriod
 
-// Contents lists the whole archive. It checks that there are copies for the periods, and for the newest moment also the
-// changes.
+// Contents lists the whole archive. It checks that there are copies for the periods, and the changes on the timelines
+// that lead to the newest restore point.
 func (a *Archive) Contents(ctx context.Context) (*Contents, error) {
 	c := &Contents{Cluster: a.cluster.String(), Periods: []Period{}, Copies: []Copy{}}
 	var copies []Copy
@@ -145,5 +145,13 @@ func (a *Archive) periods(ctx context.Context, c *Contents) error {
 		c.Periods = append(c.Periods, period)
 		begin = end + 1
 	}
-	return failure
+	if failure != nil {
+		return failure
+	}
+	for _, p := range newest.Shards {
+		if err := newest.archive.excludeGaps(ctx, c, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -47,6 +47,7 @@ type leader struct {
 	keep      time.Duration // how long the archive is kept
 	term      katakv.Term
 	slow      func() // called before each look at the shards; may be nil
+	feed      bool   // the history is kept after it is archived
 }
 
 const shard katakv.ShardID = 3
@@ -146,7 +147,11 @@ func (l *leader) View() engine.Snapshot { return l.engine.NewSnapshot() }
 
 func (l *leader) Reader() engine.Reader { return l.engine }
 
-func (l *leader) Stored(_ katakv.ShardID, next katakv.Index) { l.trim(next) }
+func (l *leader) Stored(_ katakv.ShardID, next katakv.Index) {
+	if !l.feed {
+		l.trim(next)
+	}
+}
 
 // start archives until stop is called.
 func (l *leader) start(a *archive.Archive) (stop func()) { return l.run(l.archiver(a)) }

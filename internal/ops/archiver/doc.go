@@ -25,6 +25,7 @@
 //     the archive, a new copy comes first and the pieces continue from there.
 //   - At any time, the newest complete copy and the pieces behind it give the state of the shard up to the last piece,
 //     unless changes were lost to that bound.
+//   - A merge deletes a piece only after a larger one with all its changes is stored, so a crash leaves no gap.
 //   - Memory: one piece for each of [maxWriters], and one part of a copy.
 //
 // # Concurrency

@@ -95,16 +95,31 @@ func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv
 // wrote records a piece. It returns the pieces that it replaces.
 func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
 	if p.First < s.next {
-		replaced, s.small = s.small, nil
-		s.next = p.Last + 1
-		s.final = s.next
-		return replaced
+		return s.merged(p)
 	}
 	s.written += p.Size
 	s.next = p.Last + 1
 	s.addSmall(p)
 	s.settle()
 	return nil
+}
+
+// merged records a piece that was written to replace the small ones, and returns those that may be deleted. It can end
+// before they do, because pieceBytes limits its uncompressed size. The pieces after it wait for the next merge.
+func (s *state) merged(p archive.Piece) (replaced []archive.Piece) {
+	small := s.small
+	s.small, s.final, s.next = nil, p.Last+1, max(s.next, p.Last+1)
+	for _, old := range small {
+		switch {
+		case p.Supersedes(&old):
+			replaced = append(replaced, old)
+		case old.First > p.Last:
+			s.small = append(s.small, old)
+		default: // it is the same object as p, or p ends inside it
+			s.final = max(s.final, old.Last+1)
+		}
+	}
+	return replaced
 }
 
 // addSmall adds a piece to the small ones. Only pieces of one timeline are replaced together, and none that another

@@ -70,10 +70,11 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	})
 	if errors.Is(err, history.ErrTrimmed) && next != 0 {
 		a.mu.Lock()
-		defer a.mu.Unlock()
-		if s.lost(next); !s.connected() {
-			a.cfg.Logger.Warn("changes were trimmed before they were archived; taking a new base copy",
-				"shard", uint64(s.id), "until", uint64(next-1))
+		s.lost(next)
+		connected := s.connected()
+		a.mu.Unlock()
+		if !connected {
+			a.logGap(s.id, next)
 		}
 		return true, nil
 	}
@@ -103,6 +104,12 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 		a.cfg.Logger.Debug("cannot compact small objects in the archive", "shard", uint64(s.id), "error", err)
 	}
 	return more, nil
+}
+
+// logGap logs that the archive lacks changes before kept, where the shard's history begins.
+func (a *Archiver) logGap(shard katakv.ShardID, kept katakv.Index) {
+	a.cfg.Logger.Warn("changes were trimmed before they were archived; taking a new base copy",
+		"shard", uint64(shard), "until", uint64(kept-1))
 }
 
 // recordTimeline stores the record of one of a shard's timelines, unless that was done last.
@@ -149,11 +156,15 @@ func (a *Archiver) ask(ctx context.Context, s *shard) error {
 	if err := view.WriteTimeline(ctx, s.id, timeline); err != nil {
 		return err
 	}
+	if kept > next {
+		a.logGap(s.id, kept)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.found(newest, pieces, since, next, kept)
 	s.timeline, s.checked = timeline, began
-	s.probe, s.audit = a.now()+ProbeInterval, a.now()+auditInterval
+	// The first check is an audit: the former leader may still have been deleting pieces during the listing.
+	s.probe, s.audit = a.now()+ProbeInterval, 0
 	return nil
 }
 
