@@ -127,7 +127,9 @@ func TestWorkIsProportionalToTheJob(t *testing.T) {
 func BenchmarkCommands(b *testing.B) {
 	small := "[" + list(20, record) + "]"
 	for _, job := range append([][2]string{
-		{small, "set $ " + small}, {small, "get $"}, {small, "numincrby $[9].n 1"},
+		{small, "set $ " + small},
+		{small, "get $"},
+		{small, "numincrby $[9].n 1"},
 		{"[" + list(20_000, record) + "]", "numincrby $[9999].n 1"},
 	}, bulkJobs(100_000)...) {
 		b.Run(fmt.Sprintf("%.20s", job[1]), func(b *testing.B) {

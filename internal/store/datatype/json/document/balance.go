@@ -25,7 +25,7 @@ func (d *Document) settle(p *page) (shrunk bool) {
 		return len(p.text) < before
 	}
 	links := make([]link, 0, 64) // on the stack
-	var sparse *page // a child that has become too small, and absorbs the next one
+	var sparse *page             // a child that has become too small, and absorbs the next one
 	for i, l := range p.links {
 		if l.page == nil && sparse == nil {
 			links = append(links, l)
