@@ -1,5 +1,5 @@
 // Package documents tests the JSON commands on real clusters. No Redis with the JSON module is available as an oracle,
-// so the tests use the examples in Redis's documentation, and a model that shares no code with the product.
+// so the tests use the behavior that Redis documents, and a model that shares no code with the product.
 //
 // # Concurrency
 //

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-func TestExamplesOfRedis(t *testing.T) {
+func TestDocumentedBehavior(t *testing.T) {
 	text, err := os.ReadFile("testdata/examples.txt")
 	if err != nil {
 		t.Fatal(err)
