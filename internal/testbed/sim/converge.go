@@ -56,6 +56,13 @@ const probeInterval = 200 * time.Millisecond
 
 // AwaitWrites simulates until every shard has accepted a write, or one has exceeded its time limit.
 func (c *Cluster) AwaitWrites(l *simcheck.Liveness) error {
+	if c.severed != nil && c.expendable() <= 0 {
+		// A quorum may need every remaining disk. Random stalls could then follow each other past any time limit, so no
+		// new ones begin until the writes are accepted.
+		stall := c.opts.Disk.Stall
+		c.opts.Disk.Stall = 0
+		defer func() { c.opts.Disk.Stall = stall }()
+	}
 	var shards []katakv.ShardID
 	m := c.nodes[0].savedMap
 	for i := range m.Shards {

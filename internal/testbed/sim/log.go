@@ -30,7 +30,11 @@ func (n *Node) write() {
 	}
 	n.writing, n.inflight, n.waiting = true, n.waiting, nil
 	n.syncBegan = n.now()
-	n.after(n.disk.syncTime(), kindSync, n.synced)
+	took := n.disk.syncTime()
+	if took > n.cluster.opts.Disk.MaxSync {
+		n.cluster.logf("%v begins a slow sync of %.6f s", n.id, took.Seconds())
+	}
+	n.after(took, kindSync, n.synced)
 }
 
 // synced is called at the end of a sync: it appends the batches to the log and tells the core.
