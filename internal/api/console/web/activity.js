@@ -1,5 +1,6 @@
 // What clients are doing: the activity page, and the hottest and the largest key on the overview.
 
+import { documentType } from './document.js';
 import { askJSON } from './api.js';
 import { badge, byID, bytes, count, el, empty, fill, node, plural, say, shard, short, showTile, table, timestamp, users } from './dom.js';
 import { Key, parse } from './escape.js';
@@ -11,7 +12,7 @@ const refreshMs = 2000;
 // The node escapes names, and shortens long ones. A shortened name cannot be opened.
 const key = (r) => (r.key.endsWith('...') ? users(r.key) : keyLink(new Key(parse(r.key), r.db), r.key || '""'));
 const client = (c) => (c?.name ? [users(c.name), ' ', el('small', {}, c.address)] : [c?.address || '–']);
-const length = (r) => (r.type === 'string' ? bytes(r.length) : plural(r.length, 'element'));
+const length = (r) => (r.type === 'string' || r.type === documentType ? bytes(r.length) : plural(r.length, 'element'));
 const percent = (fraction) => `${Math.round(100 * fraction)}%`;
 const traffic = (r) => `${bytes(r.bytes_per_second)}/s`;
 
