@@ -119,13 +119,15 @@ func shared(r *redis) (names []string) {
 func TestJudgesAsRedis(t *testing.T) {
 	r, rng := newRedis(t), rand.New(rand.NewPCG(require.Seed(t), 0))
 	names := shared(r)
+	// The reference server has no JSON module. TestStoredRulesApplyToJSON covers that category.
+	categories := slices.DeleteFunc(slices.Clone(access.Categories), func(name string) bool { return name == "json" })
 	pick := func(list ...string) string { return list[rng.IntN(len(list))] }
 	rule := func() string {
 		switch rng.IntN(12) {
 		case 0:
 			return pick("allkeys", "resetkeys", "allchannels", "resetchannels", "allcommands", "nocommands", "+@all", "-@all", "~*", "", "RESET")
 		case 1, 2:
-			return pick("+@", "-@") + pick(access.Categories...)
+			return pick("+@", "-@") + pick(categories...)
 		case 3, 4, 5:
 			return pick("+", "-") + pick(names...)
 		case 6:
