@@ -18,11 +18,11 @@ import (
 // the replicas that the map no longer has here. The map must be durable: a restart with an older map would miss the
 // destroyed replicas. The next Pass returns an error of the engine.
 func (c *Core) SetMap(m *placement.Map) {
-	first := c.clusterMap == nil
+	previous := c.clusterMap
 	c.clusterMap = m
 	err := c.follow()
-	if first && err == nil {
-		err = c.dropStrays()
+	if err == nil {
+		err = c.dropStrays(previous) // the snapshot that left them may have arrived before this map
 	}
 	if err != nil && c.failed == nil {
 		c.failed = err

@@ -38,7 +38,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	if c.clusterMap == nil {
 		return nil
 	}
-	if err := c.dropStrays(); err != nil {
+	if err := c.dropStrays(nil); err != nil {
 		return err
 	}
 	if err := c.follow(); err != nil {
@@ -64,16 +64,32 @@ func (c *Core) lost(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 }
 
 // dropStrays deletes leftover data of shards that were split off and then moved away, while this node still had an
-// older state of the shard from which they were split.
-func (c *Core) dropStrays() error {
+// older state of the shard from which they were split. It skips shards that were already elsewhere in the map checked,
+// unless that is nil.
+func (c *Core) dropStrays(checked *placement.Map) error {
+	elsewhere := func(s *placement.Shard) bool {
+		if s == nil || s.Parent == 0 {
+			return false
+		}
+		_, here := s.ReplicaOn(c.cfg.Self)
+		return !here
+	}
+	var shards []*placement.Shard
+	for i := range c.clusterMap.Shards {
+		s := &c.clusterMap.Shards[i]
+		if elsewhere(s) && c.owns(s.ID) && (checked == nil || !elsewhere(checked.Shard(s.ID))) {
+			shards = append(shards, s)
+		}
+	}
+	if len(shards) == 0 {
+		return nil
+	}
 	metas, err := inventory.ListMetas(c.cfg.Engine)
 	if err != nil {
 		return err
 	}
-	for i := range c.clusterMap.Shards {
-		s := &c.clusterMap.Shards[i]
-		if _, here := s.ReplicaOn(c.cfg.Self); here || s.Parent == 0 || !c.owns(s.ID) ||
-			!inventory.MayMake(metas, c.clusterMap, s) {
+	for _, s := range shards {
+		if !inventory.MayMake(metas, c.clusterMap, s) {
 			continue
 		}
 		if err := inventory.DeleteStrays(c.cfg.Engine, *s.Slots); err != nil {

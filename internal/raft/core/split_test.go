@@ -1,6 +1,8 @@
 package core_test
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -12,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -154,5 +157,27 @@ func TestWhoMissedASplitOfASplit(t *testing.T) {
 	}
 	if h.here(2, 3) == 0 {
 		t.Errorf("it still has only %+v", c.Status())
+	}
+}
+
+// A node that was down during a split and a move may install the parent's narrower snapshot before it learns of the new
+// shard. The map that names the shard must then free its data.
+func TestLateMapDeletesLeftoverData(t *testing.T) {
+	h := newHarness(t, 1, 2)
+	e, leftover := h.engines[0], layout.AppendRecordKey(nil, 0, h.key(2))
+	before := *h.m
+	before.Shards = h.m.Shards[:2]
+	h.cores[0].SetMap(&before)
+	batch := e.NewBatch()
+	batch.Set(leftover, []byte("old"))
+	if err := e.Commit(batch); err != nil {
+		t.Fatal(err)
+	}
+	after := *h.m
+	after.Shards = slices.Clone(h.m.Shards)
+	after.Shards[2].Parent, after.Shards[2].Replicas = 1, nil
+	h.cores[0].SetMap(&after)
+	if _, err := e.Get(leftover); !errors.Is(err, engine.ErrNotFound) {
+		t.Errorf("reading the leftover key: got %v, want %v", err, engine.ErrNotFound)
 	}
 }
