@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/katakv/katakv/internal/node/activity"
-	"github.com/katakv/katakv/internal/store/datatype/json"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // maxCommandWidth leaves room for the other columns. The JSON has all arguments.
@@ -128,7 +128,7 @@ func argumentsText(args []string) string {
 }
 
 func lengthText(k *activity.BigKey) string {
-	if k.Type == "string" || k.Type == json.Module {
+	if k.Type == "string" || k.Type == rdb.DocumentModule {
 		return sizeText(k.Length)
 	}
 	return fmt.Sprintf("%d elements", k.Length)

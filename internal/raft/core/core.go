@@ -451,7 +451,6 @@ func (c *Core) Pass() (Effects, error) {
 	if c.failed != nil {
 		return Effects{}, c.failed
 	}
-	c.out.Exhausted = false
 	for round := 0; round < maxRounds && len(c.dirty) > 0 && !c.out.Exhausted; round++ {
 		if err := c.round(); err != nil {
 			return Effects{}, err

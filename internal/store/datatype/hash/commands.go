@@ -1,7 +1,6 @@
 package hash
 
 import (
-	"math"
 	"math/big"
 	"strconv"
 
@@ -200,7 +199,7 @@ func hashAdd(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 		}
 	}
 	delta, _ = syntax.ParseInt(args[3])
-	if delta > 0 && n > math.MaxInt64-delta || delta < 0 && n < math.MinInt64-delta {
+	if _, fits := datatype.CheckedAdd(n, delta); !fits {
 		return command.ErrorReply(command.ErrOverflow)
 	}
 	n += delta

@@ -100,7 +100,7 @@ var _ = commands.Add(&command.Spec{
 
 func arrayIndex(c call) command.Reply {
 	if len(c.args) > 6 {
-		return c.fail(errArity("json.arrindex"))
+		return c.fail(syntax.ErrArguments(c.args[0]))
 	}
 	path, wanted, start, stop := c.path(2), c.Literal(c.value(3)), c.integer(4, 0), c.integer(5, 0)
 	if !c.Exists() {

@@ -201,10 +201,6 @@ func errWrongKind(expected, found value.Kind) *katakv.Error {
 	return katakv.Errorf(katakv.CodeWrongType, "wrong type of path value - expected %v but found %v", expected, found)
 }
 
-func errArity(name string) *katakv.Error {
-	return syntax.Invalidf("wrong number of arguments for '%s' command", name)
-}
-
 func arrayReply(elements ...command.Reply) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: elements}
 }

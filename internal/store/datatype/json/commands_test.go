@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/datatype/json"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
@@ -173,7 +172,7 @@ func TestLimits(t *testing.T) {
 func TestDumpAndRestore(t *testing.T) {
 	s := newStore(t)
 	payload := func(version int, text string) string {
-		return string(rdb.NewModule(json.Module, version, []byte(text)).Payload())
+		return string(rdb.NewModule(rdb.DocumentModule, version, []byte(text)).Payload())
 	}
 	for _, text := range []string{`{"b": 1, "a": 2}`, "[" + strings.Repeat("1, ", 9999) + "2]"} {
 		s.Call("RESTORE", "k", "0", payload(3, text), "REPLACE")

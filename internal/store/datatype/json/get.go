@@ -48,7 +48,7 @@ func (c call) parseGet(paths []*jsonpath.Path) (_ []*jsonpath.Path, style value.
 			if i++; i < len(c.args) {
 				return c.args[i]
 			}
-			c.Fail(errArity("json.get"))
+			c.Fail(syntax.ErrArguments(c.args[0]))
 			return nil
 		}
 		switch arg := c.args[i]; {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/datatype/json/document"
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -56,7 +57,7 @@ type arithmetic struct {
 
 var _ = commands.Add(
 	arithmeticSpec("json.numincrby", "Adds to the numbers at a path",
-		arithmetic{add, func(a, b float64) float64 { return a + b }}),
+		arithmetic{datatype.CheckedAdd, func(a, b float64) float64 { return a + b }}),
 	arithmeticSpec("json.nummultby", "Multiplies the numbers at a path",
 		arithmetic{multiply, func(a, b float64) float64 { return a * b }}),
 	arithmeticSpec("json.numpowby", "Raises the numbers at a path to a power", arithmetic{power, math.Pow}),
@@ -113,8 +114,6 @@ func (op arithmetic) apply(number, operand []byte) ([]byte, *katakv.Error) {
 	}
 	return value.AppendFloat(nil, result), nil
 }
-
-func add(a, b int64) (int64, bool) { return a + b, (a+b > a) == (b > 0) }
 
 func multiply(a, b int64) (int64, bool) {
 	return a * b, a == 0 || a*b/a == b && (a != -1 || b != math.MinInt64)

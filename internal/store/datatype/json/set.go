@@ -134,7 +134,7 @@ var _ = commands.Add(&command.Spec{
 
 func checkTriplets(args [][]byte) *katakv.Error {
 	if len(args)%3 != 1 {
-		return errArity("json.mset")
+		return syntax.ErrArguments(args[0])
 	}
 	return nil
 }

@@ -13,13 +13,11 @@ import (
 // ID is the stored number of the type.
 const ID command.Type = 7
 
-// Module is the name of RedisJSON's type.
-const Module = rdb.DocumentModule
-
 // Type defines the data type. The size of a value is the length of its canonical text.
 var Type = &command.DataType{
-	ID: ID, Name: Module, Noun: "a JSON document", ReadCommand: "JSON.GET", Commands: []*command.Family{&commands},
-	RDB: rdb.ModuleType, Module: Module, Dump: dump, Valid: validDump, Restore: restore, SharesParts: true,
+	ID: ID, Name: rdb.DocumentModule, Noun: "a JSON document", ReadCommand: "JSON.GET",
+	Commands: []*command.Family{&commands}, SharesParts: true,
+	RDB: rdb.ModuleType, Module: rdb.DocumentModule, Dump: dump, Valid: validDump, Restore: restore,
 	Text:     document.Inline,
 	Encoding: func(collection.Store) string { return "raw" },
 	Bytes:    func(s collection.Store, _ int) int { return s.Size() },

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -65,7 +66,7 @@ func add(tx command.Tx, key []byte, delta int64) command.Reply {
 			return command.ErrorReply(syntax.ErrNotInteger)
 		}
 	}
-	if delta > 0 && n > math.MaxInt64-delta || delta < 0 && n < math.MinInt64-delta {
+	if _, fits := datatype.CheckedAdd(n, delta); !fits {
 		return command.ErrorReply(command.ErrOverflow)
 	}
 	n += delta
