@@ -1,0 +1,9 @@
+// Package text turns text into index terms the way Redis does: it splits words, lowers their case, drops stop words,
+// and adds stems and phonetic codes.
+//
+// Terms are stored in segments. A change to any rule here requires that existing indexes be rebuilt.
+//
+// # Concurrency
+//
+// A Tokenizer is for one goroutine. Everything else is immutable.
+package text
