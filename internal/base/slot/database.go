@@ -15,6 +15,9 @@ const Functions = Scripts + 1
 // Followed is like Scripts, for how far the cluster follows another one.
 const Followed = Functions + 1
 
+// Indexes is like Scripts, for the definitions of search indexes. It needs feature level 12.
+const Indexes = Followed + 1
+
 // Internal reports whether clients cannot see a database.
 func Internal(database uint8) bool { return database >= Scripts }
 
@@ -28,7 +31,7 @@ func In(database uint8, key []byte) katakv.Slot {
 	switch database {
 	case 0:
 		return Of(key)
-	case Scripts, Functions, Followed:
+	case Scripts, Functions, Followed, Indexes:
 		return katakv.SlotCount - 1
 	}
 	return katakv.Slot(int(database) * katakv.SlotCount / databases)

@@ -126,6 +126,9 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	}
 	r.trace.forward(g, m)
 	r.beginWait(g)
+	if g.request.Searches() {
+		r.waiting[origin{from, m.ID}] = g
+	}
 	if g.writes || g.waits {
 		g.request.Until = time.Duration(m.Index)
 	}

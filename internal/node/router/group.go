@@ -83,7 +83,7 @@ type part struct {
 // endGroup marks a group as answered, and releases what it holds. No answer to it counts from then on.
 func (r *Router) endGroup(g *group) {
 	g.state = answered
-	if g.waits && g.batch == nil {
+	if g.batch == nil && (g.waits || g.request.Searches()) {
 		delete(r.waiting, origin{g.origin, g.originID})
 	}
 	r.admission.loads.end(g, true)

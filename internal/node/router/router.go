@@ -130,7 +130,7 @@ type Router struct {
 	forwards    map[uint64]*group
 	// clockLeads has, for each other node, a lower limit for how far its clock is ahead of this node's.
 	clockLeads map[katakv.NodeID]clockLead
-	// waiting are the forwards from peers that wait here for elements of lists or sorted sets.
+	// waiting are the forwards from peers that wait here for elements of lists or sorted sets, or for a search.
 	waiting map[origin]*group
 	// parked are the groups in state waiting, in order of arrival.
 	parked []*group
@@ -347,6 +347,9 @@ func (r *Router) retryParked(due func(*group) bool) {
 // timeOut answers a group whose deadline has passed.
 func (r *Router) timeOut(g *group) {
 	r.trace.step(g, journey.Step{Kind: journey.Expired})
+	if g.state == forwarded && g.request.Searches() {
+		r.endWait(g)
+	}
 	if g.state == waiting && !g.doubtful || !g.writes {
 		r.fail(g, r.cluster.unanswered(g))
 		return

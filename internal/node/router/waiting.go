@@ -185,7 +185,11 @@ func (r *Router) endWait(g *group) {
 
 // endForward ends the wait of a peer's forward. The shard's leader then answers the forward.
 func (r *Router) endForward(o origin) {
-	if g := r.waiting[o]; g != nil {
+	switch g := r.waiting[o]; {
+	case g == nil:
+	case g.request.Searches(): // it stops once it is not [Router.Awaited]
+		r.fail(g, errGone)
+	default:
 		r.endWait(g)
 	}
 }

@@ -243,7 +243,8 @@ func newBatch(source Source, request *Request, emit func(*Message) error) batch 
 	}
 }
 
-// lastDatabase returns the highest database that is replicated. A cluster's own replication state never is.
+// lastDatabase returns the highest database that is replicated, besides [slot.Indexes]. A cluster's own replication
+// state never is.
 func (b *batch) lastDatabase() uint8 {
 	if b.message.Denied.Code {
 		return slot.Single
@@ -261,7 +262,7 @@ func (b *batch) addEntry(index katakv.Index, payload []byte) error {
 }
 
 func (b *batch) addPatch(p *patch.Patch, joined bool) {
-	if p.DB > b.lastDatabase() {
+	if p.DB > b.lastDatabase() && p.DB != slot.Indexes {
 		return
 	}
 	slots := p.Slots
@@ -280,8 +281,8 @@ func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 // send emits the message, which then belongs to the receiver.
 func (b *batch) send(cursors Cursors) error {
 	if b.needed > b.level {
-		return fmt.Errorf("the primary has written a JSON document or trimmed a large collection, which needs "+
-			"feature level %d: upgrade the standby", b.needed)
+		return fmt.Errorf("the primary has defined a search index, written a JSON document or trimmed a large "+
+			"collection, which needs feature level %d: upgrade the standby", b.needed)
 	}
 	m := b.message
 	m.Cursors, b.message.Steps = slices.Clone(cursors), nil

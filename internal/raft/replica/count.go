@@ -39,6 +39,9 @@ func Long(ops []command.Operation) bool {
 // count returns the Count for a request. A request that counts keys takes too long to be repeated by a later clock. So
 // a leader lets it count by the lowest time that its next entry would have.
 func (r *readPath) count(q read, done Completion) *Count {
+	if q.Searches() {
+		return &Count{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
+	}
 	c := &Count{
 		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
 		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
@@ -94,6 +97,15 @@ func (c *Count) Answer(goOn func() bool) Completion {
 	}
 	if c.needsLeader = slices.ContainsFunc(c.done.Replies, needsLeader); c.needsLeader {
 		c.done.Request.needsLeader = true
+	}
+	return c.done
+}
+
+// Search takes the place of Answer and Drop for a request that [Request.Searches]. Such a request has passed the read
+// barrier, and holds no snapshot. latest is the highest time that the shard's clock may have reached.
+func (c *Count) Search(answer func(op *command.Operation, latest int64) command.Reply) Completion {
+	for i := range c.done.Request.Operations {
+		c.done.Replies = append(c.done.Replies, answer(&c.done.Request.Operations[i], c.latest))
 	}
 	return c.done
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
@@ -66,10 +67,10 @@ func (r *Request) MayRead() bool {
 }
 
 // Internal reports whether the cluster itself makes all writes of the request. Loaded scripts and functions are
-// no data of clients.
+// no data of clients, but index definitions are.
 func (r *Request) Internal() bool {
 	for i := range r.Operations {
-		if op := &r.Operations[i]; op.Writes() && !op.Internal && !slot.Internal(op.DB) {
+		if op := &r.Operations[i]; op.Writes() && !op.Internal && (!slot.Internal(op.DB) || op.DB == slot.Indexes) {
 			return false
 		}
 	}
@@ -79,6 +80,11 @@ func (r *Request) Internal() bool {
 // EndsTransactions reports whether the request only has steps of transactions over several slots.
 func (r *Request) EndsTransactions() bool {
 	return !slices.ContainsFunc(r.Operations, func(op command.Operation) bool { return !txn.IsStep(&op) })
+}
+
+// Searches reports whether the request consists of [internode.Search] operations.
+func (r *Request) Searches() bool {
+	return len(r.Operations) > 0 && internode.IsSearch(&r.Operations[0])
 }
 
 // bytes returns the size of all operations.

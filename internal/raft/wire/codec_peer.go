@@ -133,7 +133,7 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
-//	busy(1 B) postponed(1 B)
+//	busy(1 B) postponed(1 B) [index-stamp building percent (uvarints)]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -160,7 +160,10 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
-	return appendBool(dst, m.Clients.Postponed)
+	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) {
+		return dst
+	}
+	return appendUvarints(dst, m.Indexes.Stamp, m.Indexes.Building, m.Indexes.Percent)
 }
 
 func decodeGossip(d *decoder) Message {
@@ -200,6 +203,9 @@ func decodeGossip(d *decoder) Message {
 		m.Latency, m.Busy = d.latency(), d.bool()
 	}
 	m.Clients.Postponed = d.more() && d.bool()
+	if d.more() {
+		m.Indexes = Indexes{Stamp: d.uvarint(), Building: d.uvarint(), Percent: d.uvarint()}
+	}
 	return m
 }
 

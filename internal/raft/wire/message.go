@@ -163,6 +163,16 @@ type Gossip struct {
 	Latency Latency
 	// Busy says that a core of the sender has large work, which delays requests. It needs feature level 12.
 	Busy bool
+	// Indexes describes the sender's search indexes. Programs below feature level 12 ignore it.
+	Indexes Indexes
+}
+
+// Indexes describes the search indexes of a node.
+type Indexes struct {
+	// Stamp identifies the definitions that the node has read; zero: there are none.
+	Stamp uint64
+	// Building is the number of indexes that the node is building, and Percent their mean progress.
+	Building, Percent uint64
 }
 
 // Locked says since when a transaction has locked keys of a shard.

@@ -82,7 +82,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
-	if len(data) < 2 || data[0]&^allMarks > slot.Followed {
+	if len(data) < 2 || data[0]&^allMarks > slot.Indexes {
 		return op, nil, Malformed("operation of %d bytes", len(data))
 	}
 	var once *Once

@@ -170,7 +170,7 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
-	if err != nil || database > lastDatabase || database == slot.Scripts ||
+	if err != nil || database > lastDatabase && database != slot.Indexes || database == slot.Scripts ||
 		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {
 		return
 	}

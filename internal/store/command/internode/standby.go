@@ -21,7 +21,8 @@ const (
 	StandbyPatch StandbyStepKind = iota + 1
 	// StandbyBeginCopy starts a base copy of Slots: the keys that are there count as stale until they are written.
 	StandbyBeginCopy
-	// StandbyEndCopy deletes the keys in Slots that are still stale. Data is the highest database that was copied.
+	// StandbyEndCopy deletes the keys in Slots that are still stale. Data is the highest database that was copied,
+	// besides [slot.Indexes].
 	StandbyEndCopy
 )
 

@@ -88,7 +88,7 @@ func (p *Patch) appendValue(dst []byte) []byte {
 // Parse decodes what [Patch.Append] has appended. The patch aliases data. Errors wrap [command.ErrMalformed].
 func Parse(data []byte) (Patch, error) {
 	d := command.Decoder{Data: data}
-	p := Patch{DB: uint8(d.Number(slot.Followed)), Key: d.Bytes(katakv.MaxKeyBytes)}
+	p := Patch{DB: uint8(d.Number(slot.Indexes)), Key: d.Bytes(katakv.MaxKeyBytes)}
 	if d.Failed || !p.takeBody(d.Data) {
 		return Patch{}, command.Malformed("key patch of %d bytes", len(data))
 	}

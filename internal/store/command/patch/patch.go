@@ -153,6 +153,9 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 
 // FeatureLevel returns the level that a cluster needs to apply the patch.
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
+	if p.DB == slot.Indexes {
+		return feature.Level12
+	}
 	for i := range p.Parts {
 		if p.Parts[i].Kind == PartDeleteRange && !p.Type.DataType().AppendOnly {
 			return feature.Level12

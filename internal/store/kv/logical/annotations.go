@@ -75,7 +75,7 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	}
 	for a.Journaled = r.Uvarint(1) == 1; len(r.Data) > 0; {
 		var e ValueEdits
-		e.Of.Database, e.Of.Slot = uint8(r.Uvarint(slot.Followed)), katakv.Slot(r.Uvarint(katakv.SlotCount-1))
+		e.Of.Database, e.Of.Slot = uint8(r.Uvarint(slot.Indexes)), katakv.Slot(r.Uvarint(katakv.SlotCount-1))
 		e.Of.Creation, e.Revision = katakv.Revision(r.Uvarint(any64)), katakv.Revision(r.Uvarint(any64))
 		e.Incomplete, e.Edits = r.Uvarint(1) == 1, r.Bytes()
 		a.Edits = append(a.Edits, e)

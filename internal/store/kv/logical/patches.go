@@ -72,7 +72,7 @@ func (c *converter) add(w *layout.Write) error {
 	switch {
 	case layout.IsRecordKey(w.Key) && w.Effect == layout.EffectDeleteRange:
 		// An entry has these before all other effects.
-		return eachFlushed(engine.Span{Start: w.Key, End: w.Value}, slot.Followed, func(db uint8, slots slot.Range) {
+		return eachFlushed(engine.Span{Start: w.Key, End: w.Value}, slot.Indexes, func(db uint8, slots slot.Range) {
 			c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, DB: db, Slots: slots})
 		})
 	case layout.IsRecordKey(w.Key):

@@ -1,0 +1,96 @@
+package internode
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// DefinitionsKey is the only key of the database [slot.Indexes]. It is a hash with the definitions of all search
+// indexes, whose fields package search/definitions encodes. It is absent while there are none.
+var DefinitionsKey = []byte("definitions")
+
+// Two more fields describe the latest change. stampField has a random name for the hash's contents; an absent hash has
+// the empty stamp. changeField has the previous stamp and the changed fields, each after its length.
+var stampField, changeField = []byte("stamp"), []byte("change")
+
+func definitionsOperation(name string, args ...[]byte) command.Operation {
+	op := command.New(name, append([][]byte{DefinitionsKey}, args...)...)
+	op.DB = slot.Indexes
+	return op
+}
+
+// DefinitionsStamp returns the operation whose reply is the stamp.
+func DefinitionsStamp() command.Operation { return definitionsOperation("hget", stampField) }
+
+// ReadDefinitions returns the operation that updates a copy which has a stamp. The reply is an array of the current
+// stamp, 1 if all fields follow or 0 if only the changed ones do, and then names and values. A deleted field is empty.
+func ReadDefinitions(stamp []byte) command.Operation {
+	return definitionsOperation("readdefinitions", stamp)
+}
+
+// WriteDefinitions returns the operation that sets or deletes fields if the hash has a stamp, and gives it the next
+// one. The reply is 0 if it has another stamp.
+func WriteDefinitions(stamp, next []byte, pairs [][]byte) command.Operation {
+	return definitionsOperation("writedefinitions", append([][]byte{stamp, next}, pairs...)...)
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "readdefinitions", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level12, Exec: readDefinitions,
+}, &command.Spec{
+	Name: "writedefinitions", Arity: -6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
+	FeatureLevel: feature.Level12, Exec: writeDefinitions,
+})
+
+func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
+	h := collection.OpenMap(tx.Collection(args[1], command.TypeHash))
+	stamp, _ := h.Get(stampField)
+	array := []command.Reply{command.BulkReply(bytes.Clone(stamp)), command.IntReply(0)}
+	add := func(name, value []byte) bool {
+		if !bytes.Equal(name, stampField) && !bytes.Equal(name, changeField) {
+			array = append(array, command.BulkReply(bytes.Clone(name)), command.BulkReply(bytes.Clone(value)))
+		}
+		return true
+	}
+	change, found := h.Get(changeField)
+	switch d := (command.Decoder{Data: change}); {
+	case bytes.Equal(stamp, args[2]):
+	case found && bytes.Equal(d.Bytes(katakv.MaxKeyBytes), args[2]):
+		for len(d.Data) > 0 {
+			name := d.Bytes(katakv.MaxKeyBytes)
+			value, _ := h.Get(name)
+			add(name, value)
+		}
+	default:
+		array[1] = command.IntReply(1)
+		h.All(add)
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+func writeDefinitions(tx command.Tx, args [][]byte) command.Reply {
+	h := collection.OpenMap(tx.Collection(args[1], command.TypeHash))
+	if stamp, _ := h.Get(stampField); !bytes.Equal(stamp, args[2]) {
+		return command.IntReply(0)
+	}
+	change := command.AppendBytes(nil, args[2])
+	h.Set(stampField, args[3])
+	for pairs := args[4:]; len(pairs) >= 2; pairs = pairs[2:] {
+		if change = command.AppendBytes(change, pairs[0]); len(pairs[1]) == 0 {
+			h.Delete(pairs[0])
+		} else {
+			h.Set(pairs[0], pairs[1])
+		}
+	}
+	if h.Set(changeField, change); h.Len() == 2 { // no definition is left
+		h.Delete(stampField)
+		h.Delete(changeField)
+	}
+	h.Save()
+	return command.IntReply(1)
+}

@@ -1,0 +1,93 @@
+package internode
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Search asks the shard that has a slot for its part of a search. It passes the read barrier like any long read, and
+// is then answered from the node's indexes.
+type Search struct {
+	Slot    katakv.Slot
+	Index   uint64 // the ID of the definition
+	Timeout time.Duration
+	// Clocked says that the shard's time has been advanced for this search: see [SearchBarrier].
+	Clocked bool
+	// Impatient allows an answer while the index is being built.
+	Impatient bool
+	Message   []byte
+}
+
+const searchClocked, searchImpatient = 1, 2
+
+var searchSpec = &command.Spec{
+	Name: "searchindex", Arity: 4, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
+	FeatureLevel: feature.Level12, Options: syntax.CheckSlot(1),
+	Exec: func(command.Tx, [][]byte) command.Reply {
+		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "a search cannot be batched with other commands"))
+	},
+}
+
+var barrierSpec = &command.Spec{
+	Name: "searchbarrier", Arity: -2, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetSlot,
+	FeatureLevel: feature.Level12, Options: syntax.CheckSlot(1),
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		for _, arg := range args[2:] {
+			at, _ := syntax.ParseInt(arg)
+			tx.TimeReached(at)
+		}
+		return command.IntReply(tx.Now())
+	},
+}
+
+var _ = Commands.AddInternal(searchSpec, barrierSpec)
+
+var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
+
+// Operation returns the operation, which may share a batch only with other searches.
+func (s Search) Operation() command.Operation {
+	var flags byte
+	if s.Clocked {
+		flags |= searchClocked
+	}
+	if s.Impatient {
+		flags |= searchImpatient
+	}
+	head := append(make([]byte, 0, 1+2*binary.MaxVarintLen64), flags)
+	head = binary.AppendUvarint(binary.AppendUvarint(head, s.Index), uint64(max(s.Timeout, 0)))
+	return command.Operation{Spec: searchSpec, Args: [][]byte{searchName, syntax.Number(s.Slot), head, s.Message}}
+}
+
+// IsSearch reports whether [Search.Operation] has made an operation.
+func IsSearch(op *command.Operation) bool { return op.Spec == searchSpec }
+
+// SearchOf decodes the operation of a search. It returns false for a malformed one, or another command.
+func SearchOf(op *command.Operation) (Search, bool) {
+	if !IsSearch(op) {
+		return Search{}, false
+	}
+	d := command.Decoder{Data: op.Args[2]}
+	flags := d.Number(searchClocked | searchImpatient)
+	s := Search{
+		Slot: op.Slot(), Index: d.Number(math.MaxUint64), Timeout: time.Duration(d.Number(math.MaxInt64)),
+		Clocked: flags&searchClocked != 0, Impatient: flags&searchImpatient != 0, Message: op.Args[3],
+	}
+	return s, !d.Failed
+}
+
+// SearchBarrier returns a strong read of no key. Afterwards the leader's engine has every write of the slot's shard
+// that was acknowledged before, including cross-shard transactions. The reply is the highest time that the shard's
+// clock may have reached. If any of the expiry times has passed since the last log entry, a new entry records that.
+func SearchBarrier(s katakv.Slot, expiries ...int64) command.Operation {
+	args := [][]byte{barrierName, syntax.Number(s)}
+	for _, at := range expiries {
+		args = append(args, syntax.Number(uint64(at)))
+	}
+	return command.Operation{Spec: barrierSpec, Args: args}
+}
