@@ -1,0 +1,199 @@
+package expression
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+const day = 24 * time.Hour
+
+// dateFunction makes a function of a Unix time in seconds. As in Redis, times before 1970 yield null.
+func dateFunction[N ~int | ~int64](f func(time.Time) N) function {
+	return unary(".", func(v Value) Value {
+		if n, ok := v.Float(); ok && 0 <= n && n <= maxTimestamp {
+			return Number(float64(f(time.Unix(int64(n), 0).UTC())))
+		}
+		return Null()
+	})
+}
+
+// The conversions of C's strftime and strptime, in the C locale and UTC.
+var (
+	compositeVerbs = map[byte]string{
+		'c': "%a %b %e %T %Y", 'D': "%m/%d/%y", 'F': "%Y-%m-%d", 'h': "%b", 'n': "\n", 'r': "%I:%M:%S %p",
+		'R': "%H:%M", 't': "\t", 'T': "%H:%M:%S", 'x': "%D", 'X': "%T",
+	}
+	layoutVerbs = map[byte]string{
+		'a': "Mon", 'A': "Monday", 'b': "Jan", 'B': "January", 'p': "PM", 'P': "pm", 'z': "-0700", 'Z': "GMT", '%': "%",
+	}
+	numericVerbs = map[byte]struct {
+		width, low, high int
+		of               func(time.Time) int
+	}{
+		'C': {2, 0, 99, func(t time.Time) int { return t.Year() / 100 }},
+		'd': {2, 1, 31, time.Time.Day},
+		'g': {2, 0, 99, func(t time.Time) int { year, _ := t.ISOWeek(); return year % 100 }},
+		'G': {1, 0, 9999, func(t time.Time) int { year, _ := t.ISOWeek(); return year }},
+		'H': {2, 0, 23, time.Time.Hour},
+		'I': {2, 1, 12, func(t time.Time) int { return (t.Hour()+11)%12 + 1 }},
+		'j': {3, 1, 366, time.Time.YearDay},
+		'm': {2, 1, 12, func(t time.Time) int { return int(t.Month()) }},
+		'M': {2, 0, 59, time.Time.Minute},
+		's': {1, 0, math.MaxInt, func(t time.Time) int { return int(t.Unix()) }},
+		'S': {2, 0, 61, time.Time.Second},
+		'u': {1, 1, 7, func(t time.Time) int { return daysSince(time.Monday, t) + 1 }},
+		'U': {2, 0, 53, func(t time.Time) int { return (t.YearDay() + 6 - daysSince(time.Sunday, t)) / 7 }},
+		'V': {2, 0, 53, func(t time.Time) int { _, week := t.ISOWeek(); return week }},
+		'w': {1, 0, 6, func(t time.Time) int { return daysSince(time.Sunday, t) }},
+		'W': {2, 0, 53, func(t time.Time) int { return (t.YearDay() + 6 - daysSince(time.Monday, t)) / 7 }},
+		'y': {2, 0, 99, func(t time.Time) int { return t.Year() % 100 }},
+		'Y': {1, 0, 9999, time.Time.Year},
+	}
+)
+
+func daysSince(first time.Weekday, t time.Time) int { return int(t.Weekday()+7-first) % 7 }
+
+// nextVerb takes a conversion with its flag from a pattern, or else one literal byte, for which verb is zero.
+func nextVerb(pattern string) (verb, flag byte, rest string) {
+	if len(pattern) < 2 || pattern[0] != '%' {
+		return 0, 0, pattern[1:]
+	}
+	if len(pattern) > 2 && strings.IndexByte("-_0EO", pattern[1]) >= 0 {
+		flag, pattern = pattern[1], pattern[1:]
+	}
+	if i := strings.IndexByte("ekl", pattern[1]); i >= 0 { // variants that are padded with spaces
+		return "dHI"[i], cmp.Or(flag, '_'), pattern[2:]
+	}
+	return pattern[1], flag, pattern[2:]
+}
+
+func formatTime(args []Value) (Value, error) {
+	if n, ok := args[0].Float(); ok && math.Abs(n) <= maxTimestamp {
+		text := appendTime(nil, time.Unix(int64(n), 0).UTC(), optional(args, 1, "%FT%TZ"))
+		if len(text) > 0 && len(text) < maxTimeBytes {
+			return String(string(text)), nil
+		}
+	}
+	return Null(), nil
+}
+
+func appendTime(dst []byte, t time.Time, pattern string) []byte {
+	for pattern != "" && len(dst) < maxTimeBytes {
+		verb, flag, rest := nextVerb(pattern)
+		switch field, numeric := numericVerbs[verb]; {
+		case numeric && flag == '-':
+			dst = fmt.Append(dst, field.of(t))
+		case numeric && flag == '_':
+			dst = fmt.Appendf(dst, "%*d", field.width, field.of(t))
+		case numeric:
+			dst = fmt.Appendf(dst, "%0*d", field.width, field.of(t))
+		case compositeVerbs[verb] != "":
+			dst = appendTime(dst, t, compositeVerbs[verb])
+		case layoutVerbs[verb] != "":
+			dst = t.AppendFormat(dst, layoutVerbs[verb])
+		default:
+			dst = append(dst, pattern[:len(pattern)-len(rest)]...)
+		}
+		pattern = rest
+	}
+	return dst
+}
+
+// parseTime follows strptime and timegm: it ignores trailing text and the zone, and the date defaults to day 0 of 1900.
+func parseTime(args []Value) (Value, error) {
+	s := timeScanner{rest: args[0].text, fields: map[byte]int{'Y': 1900, 'm': 1}}
+	if !s.scan(args[1].text) {
+		return Null(), nil
+	}
+	return Number(float64(s.time().Unix())), nil
+}
+
+type timeScanner struct {
+	rest   string
+	fields map[byte]int // by verb
+}
+
+func (s *timeScanner) scan(pattern string) (ok bool) {
+	for ok = true; ok && pattern != ""; {
+		verb, _, rest := nextVerb(pattern)
+		switch field, numeric := numericVerbs[verb]; {
+		case numeric:
+			s.fields[verb], ok = s.number(field.low, field.high)
+		case compositeVerbs[verb] != "":
+			ok = s.scan(compositeVerbs[verb])
+		case verb == 'a' || verb == 'A':
+			s.fields['w'], ok = s.name(0, 6, func(n int) string { return time.Weekday(n).String() })
+		case verb == 'b' || verb == 'B':
+			s.fields['m'], ok = s.name(1, 12, func(n int) string { return time.Month(n).String() })
+		case verb == 'p':
+			s.fields['p'], ok = s.name(0, 1, func(n int) string { return []string{"AM", "PM"}[n] })
+		case verb == 'z':
+			before := strings.TrimLeft(s.rest, spaces)
+			s.rest = strings.TrimLeft(before, digits+"+-:Z")
+			ok = s.rest != before
+		case verb == 'Z':
+			s.rest = strings.TrimLeftFunc(s.rest, unicode.IsLetter)
+		case strings.Contains(spaces, pattern[:1]):
+			s.rest = strings.TrimLeft(s.rest, spaces)
+		default:
+			s.rest, ok = strings.CutPrefix(s.rest, pattern[:1])
+		}
+		pattern = rest
+	}
+	return ok
+}
+
+// number takes at most as many digits as high has.
+func (s *timeScanner) number(low, high int) (int, bool) {
+	s.rest = strings.TrimLeft(s.rest, spaces)
+	text := s.rest[:min(len(s.rest), len(strconv.Itoa(high)))]
+	text = text[:len(text)-len(strings.TrimLeft(text, digits))]
+	s.rest = s.rest[len(text):]
+	n, err := strconv.Atoi(text)
+	return n, err == nil && low <= n && n <= high
+}
+
+// name takes the name of a number, or its first three letters.
+func (s *timeScanner) name(low, high int, nameOf func(int) string) (int, bool) {
+	for n := low; n <= high; n++ {
+		full := nameOf(n)
+		for _, name := range []string{full, full[:min(3, len(full))]} {
+			if strings.EqualFold(s.rest[:min(len(name), len(s.rest))], name) {
+				s.rest = s.rest[len(name):]
+				return n, true
+			}
+		}
+	}
+	return 0, false
+}
+
+func (s *timeScanner) time() time.Time {
+	f := s.fields
+	has := func(verb byte) bool { _, ok := f[verb]; return ok }
+	switch {
+	case has('s'):
+		return time.Unix(int64(f['s']), 0)
+	case has('C'):
+		f['Y'] = 100*f['C'] + f['y']
+	case has('y'):
+		f['Y'] = 1969 + (f['y']+31)%100
+	}
+	if has('I') {
+		f['H'] = f['I']%12 + 12*f['p']
+	}
+	for first, week := range []byte{time.Sunday: 'U', time.Monday: 'W'} {
+		if has(week) && (has('w') || has('u')) {
+			weekOne := 7 - daysSince(time.Weekday(first), time.Date(f['Y'], 1, 7, 0, 0, 0, 0, time.UTC))
+			f['j'] = weekOne + 7*(f[week]-1) + (max(f['w'], f['u'])+7-first)%7
+		}
+	}
+	if has('j') && !has('d') {
+		f['m'], f['d'] = 1, f['j']
+	}
+	return time.Date(f['Y'], time.Month(f['m']), f['d'], f['H'], f['M'], f['S'], 0, time.UTC)
+}

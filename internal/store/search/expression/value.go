@@ -1,0 +1,177 @@
+package expression
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"math"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv/internal/base/cast"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Kind is the type of a value.
+type Kind uint8
+
+// The kinds, in sort order. Their numbers are sent between nodes.
+const (
+	KindMissing Kind = iota // a property that the row lacks
+	KindNull
+	KindNumber
+	KindString
+	KindList
+)
+
+// Value is the value of a property. The zero value is missing. Each value has one representation, so values can be
+// compared with == and used as map keys.
+type Value struct {
+	kind Kind
+	bits uint64 // of a number
+	text string // a string, or the encoded items of a list
+}
+
+// Null returns the null value.
+func Null() Value { return Value{kind: KindNull} }
+
+// Number returns a number. Zero and NaN lose their signs.
+func Number(n float64) Value {
+	if n == 0 {
+		n = 0
+	} else if math.IsNaN(n) {
+		n = math.NaN()
+	}
+	return Value{kind: KindNumber, bits: math.Float64bits(n)}
+}
+
+// String returns a string.
+func String(s string) Value { return Value{kind: KindString, text: s} }
+
+// List returns a list.
+func List(items iter.Seq[Value]) Value {
+	var encoded []byte
+	for item := range items {
+		encoded = item.Append(encoded)
+	}
+	return Value{kind: KindList, text: string(encoded)}
+}
+
+func boolean(yes bool) Value {
+	if yes {
+		return Number(1)
+	}
+	return Number(0)
+}
+
+// Kind returns the value's type.
+func (v Value) Kind() Kind { return v.kind }
+
+// Exists reports whether the value is neither missing nor null.
+func (v Value) Exists() bool { return v.kind > KindNull }
+
+// True reports whether the value exists, and is neither zero nor empty.
+func (v Value) True() bool { return v.bits != 0 || v.text != "" }
+
+// Bytes returns how much memory the value takes.
+func (v Value) Bytes() int { return 32 + len(v.text) }
+
+func (v Value) number() float64 { return math.Float64frombits(v.bits) }
+
+// Float converts a number or a numeric string. As in Redis, the empty string is zero.
+func (v Value) Float() (float64, bool) {
+	if v.kind != KindString {
+		return v.number(), v.kind == KindNumber
+	}
+	if v.text == "" {
+		return 0, true
+	}
+	return syntax.ParseDouble([]byte(strings.TrimLeft(v.text, spaces)))
+}
+
+// Text returns a string, or a number in Redis's format: integers in full, others with 12 digits. It is empty for
+// other kinds.
+func (v Value) Text() string {
+	switch n := v.number(); {
+	case v.kind == KindString:
+		return v.text
+	case v.kind != KindNumber:
+		return ""
+	case float64(cast.Int64(n)) == n:
+		return strconv.FormatInt(int64(n), 10)
+	case math.IsInf(n, 1):
+		return "inf"
+	default:
+		return strings.ToLower(strconv.FormatFloat(n, 'g', 12, 64))
+	}
+}
+
+// Items yields the items of a list, or else the value itself.
+func (v Value) Items(yield func(Value) bool) {
+	if v.kind != KindList {
+		yield(v)
+		return
+	}
+	for d := (command.Decoder{Data: []byte(v.text)}); len(d.Data) > 0; {
+		if !yield(decode(&d, KindList)) {
+			return
+		}
+	}
+}
+
+// Order is a total order of values: by kind, then by content. NaN is the lowest number.
+func Order(a, b Value) int {
+	switch {
+	case a.kind != b.kind:
+		return cmp.Compare(a.kind, b.kind)
+	case a.kind == KindNumber:
+		return cmp.Compare(a.number(), b.number())
+	case a.kind == KindList:
+		return slices.CompareFunc(slices.Collect(a.Items), slices.Collect(b.Items), Order)
+	}
+	return strings.Compare(a.text, b.text)
+}
+
+// Append appends the encoded value: its kind, then for a number its bits as a uvarint, with the bytes reversed so that
+// round numbers are short, and for a string or list the length in bytes and the content.
+func (v Value) Append(dst []byte) []byte {
+	dst = append(dst, byte(v.kind))
+	switch v.kind {
+	case KindNumber:
+		return binary.AppendUvarint(dst, bits.ReverseBytes64(v.bits))
+	case KindString, KindList:
+		return append(binary.AppendUvarint(dst, uint64(len(v.text))), v.text...)
+	}
+	return dst
+}
+
+// Decode takes an encoded value from d. It fails on nested lists, which neither documents nor expressions produce.
+func Decode(d *command.Decoder) Value {
+	v := decode(d, KindList)
+	if v.kind != KindList {
+		return v
+	}
+	items := command.Decoder{Data: []byte(v.text)}
+	for len(items.Data) > 0 {
+		decode(&items, KindString)
+	}
+	if items.Failed {
+		*d = items
+		return Value{}
+	}
+	return v
+}
+
+func decode(d *command.Decoder, highest Kind) Value {
+	v := Value{kind: Kind(d.Number(uint64(highest)))}
+	switch v.kind {
+	case KindNumber:
+		return Number(math.Float64frombits(bits.ReverseBytes64(d.Number(math.MaxUint64))))
+	case KindString, KindList:
+		v.text = string(d.Bytes(len(d.Data)))
+	}
+	return v
+}
