@@ -1,0 +1,220 @@
+package vector
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+// BuildBytes returns the memory that Merge needs for a graph of so many rows.
+func (s Spec) BuildBytes(rows int) int {
+	if s.Algorithm != HNSW {
+		return 0
+	}
+	const tables = 80 // upper layers, the graph's tables and the builder's, with their growth
+	return rows*(s.codeBytes()+8*s.M+tables) + 4*s.Bytes() + 128<<10
+}
+
+// builder builds a graph. Its methods that return a bool return false if goOn did.
+type builder struct {
+	spec   Spec
+	vector func(row uint32) []byte
+	goOn   func() bool
+
+	walker
+	roles      []role // by row
+	target     uint32 // the row that the walker searches for
+	candidates []Neighbor
+}
+
+// role is what a row is in the graph.
+type role uint8
+
+const (
+	roleAbsent role = iota // not inserted yet, or not quantizable
+	roleNode
+	roleDuplicate
+)
+
+func (b *builder) build(rows int, old base) bool {
+	random := rand.New(rand.NewPCG(uint64(rows), uint64(len(old.moved))))
+	b.allocate(rows, old, random)
+	b.center = b.spec.center(rows, b.vector)
+	for row := range b.rows() {
+		if row%pollRows == 0 && !b.goOn() {
+			return false
+		}
+		b.spec.quantize(b.code(row), b.vector(row), b.center)
+		b.duplicates.set(row, none)
+	}
+	if !b.inherit(old) {
+		return false
+	}
+	for _, row := range random.Perm(rows) { // sorted input would give few links between clusters
+		if b.roles[row] == roleAbsent && b.code(uint32(row)).valid() {
+			if !b.goOn() {
+				return false
+			}
+			b.insert(uint32(row))
+		}
+	}
+	return b.connect()
+}
+
+// allocate assigns the levels, which determine the size of the graph.
+func (b *builder) allocate(rows int, old base, random *rand.Rand) {
+	levels, upperLists := make([]uint8, rows), 0
+	for row := range levels {
+		for random.IntN(max(b.spec.M, 2)) == 0 {
+			levels[row]++
+		}
+	}
+	for node, heir := range old.heirs {
+		if heir != none {
+			levels[heir] = uint8(old.level(uint32(node)))
+		}
+	}
+	for _, level := range levels {
+		upperLists += int(level)
+	}
+	b.graph = newGraph(&b.spec, rows, upperLists, func(n int) []byte { return make([]byte, n) })
+	for row := range b.rows() {
+		b.firstUpper.set(row+1, b.firstUpper.at(row)+uint32(levels[row]))
+	}
+	b.roles, b.visited = make([]role, rows), newRowSet(rows)
+	b.distance = func(node uint32) float64 { return b.between(b.target, node) }
+}
+
+// between returns the distance by which rows are linked.
+func (b *builder) between(x, y uint32) float64 {
+	cx, cy := b.code(x), b.code(y)
+	d := cx.squaredL2(cy)
+	if !cx.resolves(cy, d) {
+		d = b.spec.Type.squaredL2(b.vector(x), b.vector(y))
+	}
+	if b.spec.Metric == IP {
+		// The inner product is not a metric. This is the distance after the inversion v/|v|², which brings long vectors,
+		// the likely results, close together. It changes nothing for unit vectors.
+		lengths := cx.length() * cy.length()
+		d /= lengths * lengths
+	}
+	return d
+}
+
+func (b *builder) insert(row uint32) {
+	if b.entry == none {
+		b.addNode(row)
+		return
+	}
+	b.target = row
+	top := min(b.level(row), b.level(b.entry))
+	nearest := b.descend(top)
+	for layer := top; layer >= 0; layer-- {
+		nearest = b.walk(nearest, layer, max(b.spec.EFConstruction, b.m))
+		// Normalizing multiples of one vector leaves rounding differences.
+		if d := nearest[0].Distance; d == 0 || b.spec.Metric == Cosine && d < 1e-13 {
+			b.addDuplicate(nearest[0].Row, row)
+			return
+		}
+		b.choose(b.links(row, layer), nearest, b.m)
+	}
+	for layer := range top + 1 {
+		for neighbor := range b.links(row, layer).all() {
+			b.link(neighbor, row, layer)
+		}
+	}
+	b.addNode(row)
+}
+
+func (b *builder) addNode(row uint32) {
+	b.roles[row] = roleNode
+	if b.entry == none || b.code(row).length() > b.code(b.longest).length() {
+		b.longest = row
+	}
+	if b.entry == none || b.level(row) > b.level(b.entry) {
+		b.entry = row
+	}
+}
+
+func (b *builder) addDuplicate(node, row uint32) {
+	b.roles[row] = roleDuplicate
+	b.duplicates.set(row, b.duplicates.at(node))
+	b.duplicates.set(node, row)
+}
+
+// choose fills a list from sorted candidates. It skips those that are closer to a chosen one than to the list's owner,
+// so that the links point in different directions.
+func (b *builder) choose(list links, candidates []Neighbor, most int) {
+	clear(list)
+	for _, c := range candidates {
+		if int(list.count()) < most && !b.covers(list, c) {
+			list.add(c.Row)
+		}
+	}
+	// In sparse regions, one central neighbor covers all others. A minimum of links keeps such regions connected.
+	for _, c := range candidates {
+		if int(list.count()) < b.m/2 && !list.has(c.Row) {
+			list.add(c.Row)
+		}
+	}
+}
+
+func (b *builder) covers(list links, c Neighbor) bool {
+	for chosen := range list.all() {
+		if b.between(c.Row, chosen) < c.Distance {
+			return true
+		}
+	}
+	return false
+}
+
+// link adds a link, and prunes the list if it overflows.
+func (b *builder) link(from, to uint32, layer int) {
+	list := b.links(from, layer)
+	if !list.full() {
+		list.add(to)
+		return
+	}
+	b.candidates = append(b.candidates[:0], Neighbor{to, b.between(from, to)})
+	for neighbor := range list.all() {
+		b.candidates = append(b.candidates, Neighbor{neighbor, b.between(from, neighbor)})
+	}
+	sortNeighbors(b.candidates)
+	b.choose(list, b.candidates, list.slots())
+}
+
+// connect establishes the graph's invariant. Pruning can remove all links to a node, typically an outlier.
+func (b *builder) connect() bool {
+	reached := newRowSet(len(b.roles))
+	reach := func(start uint32) {
+		next := len(reached.rows)
+		for reached.add(start); next < len(reached.rows); next++ {
+			for node := range b.links(reached.rows[next], 0).all() {
+				reached.add(node)
+			}
+		}
+	}
+	if b.entry != none {
+		reach(b.entry)
+	}
+	hasRoom := func(n Neighbor) bool { return reached.has(n.Row) && !b.links(n.Row, 0).full() }
+	for row := range b.rows() {
+		if reached.has(row) || b.roles[row] == roleDuplicate {
+			continue
+		}
+		if !b.goOn() {
+			return false
+		}
+		var nearest []Neighbor
+		if b.roles[row] == roleNode {
+			b.target = row
+			nearest = b.walk(b.descend(0), 0, 4*b.m)
+		}
+		if i := slices.IndexFunc(nearest, hasRoom); i >= 0 {
+			b.links(nearest[i].Row, 0).add(row)
+			reach(row)
+		} else {
+			b.loose = le.AppendUint32(b.loose, row)
+		}
+	}
+	return true
+}

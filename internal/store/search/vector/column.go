@@ -1,0 +1,126 @@
+package vector
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// MinGraphRows is the size below which a scan is as fast as a graph, and Merge builds none.
+const MinGraphRows = 512
+
+const (
+	alignment   = 64 // a cache line
+	headerBytes = alignment
+
+	// pollRows is the number of rows read between calls of goOn.
+	pollRows = 128
+)
+
+// ErrStopped means that goOn returned false.
+var ErrStopped = errors.New("vector operation stopped")
+
+// Column is an immutable list of vectors, called rows. Its encoding is little-endian:
+//
+//	header:  rows, has a graph, entry node, upper lists, loose rows, longest node: uint32 each, padded to 64 bytes
+//	vectors: in stored form
+//	graph:   optional; padding to 64 bytes, then the sections of [graph]
+type Column struct {
+	spec    Spec
+	rows    int
+	vectors []byte
+	graph   *graph // or nil
+}
+
+// Open reads a column in place. It checks only the sizes: the caller verifies a checksum first.
+func Open(spec Spec, data []byte) (*Column, error) {
+	if len(data) < headerBytes {
+		return nil, fmt.Errorf("vector column of %d bytes has no header", len(data))
+	}
+	header, end := words(data), headerBytes
+	take := func(n int) []byte {
+		end += n
+		return data[min(end-n, len(data)):min(end, len(data))]
+	}
+	c := &Column{spec: spec, rows: int(header.at(0))}
+	c.vectors = take(c.rows * spec.Bytes())
+	if header.at(1) != 0 {
+		end = roundUp(end, alignment)
+		c.graph = newGraph(&spec, c.rows, int(header.at(3)), take)
+		c.graph.entry, c.graph.longest, c.graph.loose = header.at(2), header.at(5), take(4*int(header.at(4)))
+	}
+	if end != len(data) {
+		return nil, fmt.Errorf("vector column has %d bytes, expected %d", len(data), end)
+	}
+	return c, nil
+}
+
+// Rows returns the number of vectors.
+func (c *Column) Rows() int { return c.rows }
+
+// HasGraph reports whether the column supports approximate search.
+func (c *Column) HasGraph() bool { return c.graph != nil }
+
+func (c *Column) vector(row uint32) []byte {
+	size := c.spec.Dim * c.spec.Type.Bytes()
+	return c.vectors[int(row)*size:][:size]
+}
+
+// Write encodes a column without a graph.
+func Write(w io.Writer, spec Spec, vectors [][]byte) error {
+	for _, v := range vectors {
+		if len(v) != spec.Bytes() {
+			return fmt.Errorf("vector has %d bytes, expected %d", len(v), spec.Bytes())
+		}
+	}
+	vector := func(row uint32) []byte { return spec.stored(vectors[row]) }
+	return encode(w, spec, len(vectors), vector, nil, func() bool { return true })
+}
+
+// Origin identifies a row of one of the inputs of Merge.
+type Origin struct{ Column, Row uint32 }
+
+// Merge encodes a column of the given rows, which must be distinct. With withGraph, an HNSW column of at least
+// MinGraphRows gets a graph: that of the input which contributes the most rows is reused, and the other rows are
+// inserted into it. That takes [Spec.BuildBytes] of memory. Otherwise Merge streams.
+func Merge(w io.Writer, spec Spec, columns []*Column, rows []Origin, withGraph bool, goOn func() bool) error {
+	vector := func(row uint32) []byte { return columns[rows[row].Column].vector(rows[row].Row) }
+	if !withGraph || spec.Algorithm != HNSW || len(rows) < MinGraphRows {
+		return encode(w, spec, len(rows), vector, nil, goOn)
+	}
+	b := builder{spec: spec, vector: vector, goOn: goOn}
+	if !b.build(len(rows), chooseBase(columns, rows)) {
+		return ErrStopped
+	}
+	return encode(w, spec, len(rows), vector, b.graph, goOn)
+}
+
+func encode(w io.Writer, spec Spec, rows int, vector func(uint32) []byte, g *graph, goOn func() bool) error {
+	header, size := make(words, headerBytes), headerBytes+rows*spec.Bytes()
+	header.set(0, uint32(rows))
+	var sections [][]byte
+	if g != nil {
+		header.set(1, 1)
+		header.set(2, g.entry)
+		header.set(3, g.firstUpper.at(uint32(rows)))
+		header.set(4, g.loose.count())
+		header.set(5, g.longest)
+		padding := make([]byte, roundUp(size, alignment)-size)
+		sections = [][]byte{padding, g.codes, g.center, g.duplicates, g.firstUpper, g.bottom, g.upper, g.loose}
+	}
+	out := bufio.NewWriterSize(w, min(size, 64<<10))
+	_, _ = out.Write(header) // errors are sticky
+	for row := range uint32(rows) {
+		if row%pollRows == 0 && !goOn() {
+			return ErrStopped
+		}
+		if _, err := out.Write(vector(row)); err != nil {
+			return err
+		}
+	}
+	for _, section := range sections {
+		_, _ = out.Write(section)
+	}
+	return out.Flush()
+}
