@@ -20,7 +20,7 @@ IMAGE    ?= docker
 # PLATFORM is what the image runs on: linux/amd64, linux/arm64, or both with a comma between them.
 PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 
-.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -148,6 +148,15 @@ peer-servers:
 ## bench-one-address: only the part of bench-peers that uses one plain port; four minutes
 bench-one-address: build peer-servers
 	$(GO) run ./bench/compare -one-address $(PEERS)
+
+## bench-search: search compared with pgvector, Redis 8.8 and SQLite FTS5; six minutes. Needs micromamba and Debian's dataset-fashion-mnist,
+## dict-gcide and sqlite3. ARGS selects, as in ARGS='-search hnsw,text -fraction 0.1 -builds 1 -baseline OLD_KATAKV'
+PGVECTOR ?= $(BIN)/peers/pgvector
+bench-search: build
+	-test -e $(PGVECTOR)/bin/postgres || micromamba create -y -q -p $(PGVECTOR) -c conda-forge postgresql pgvector
+	-test -e $(BIN)/servers/redis/bin/redis-server || micromamba create -y -q -p $(BIN)/servers/redis -c conda-forge redis-server=8.8
+	$(GO) run ./bench/compare -search hnsw,exact,text,tag,writes -katakv bin/katakv -postgres $(PGVECTOR)/bin \
+		-redis $(BIN)/servers/redis/bin/redis-server -rounds 5 -warmup 100ms -duration 800ms $(ARGS)
 
 ## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel; two minutes
 bench-sentinel:

@@ -26,6 +26,8 @@
 //
 // [MeasureChurn] reports drift under sustained writes and deletions; `make bench-churn` runs it.
 //
+// [MeasureSearch] compares search with pgvector, Redis's vector sets and SQLite FTS5; `make bench-search` runs it.
+//
 // # Concurrency
 //
 // All of them block; call them from one goroutine at a time, or the rounds disturb each other. For each process that it

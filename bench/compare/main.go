@@ -49,11 +49,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	group := flags.String("beyond", "", "directory of a control group with a memory limit: measure reads of four times as much data instead")
 	connections := flags.Int("connections", 32, "that work on a collection at a time")
 	commands := flags.String("commands", "", "commands on collections to measure, such as ZRANK,LINDEX, or bytes for what elements take (default: all)")
+	search := bindSearchOptions(flags)
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
 	measure := func() error { return compareWithRedis(ctx, options, *reads, *asJSON, stdout) }
 	switch {
+	case len(search.Parts) > 0:
+		search.PeersOptions = options
+		measure = func() error { return bench.MeasureSearch(ctx, *search, stdout) }
 	case *oneAddress:
 		measure = func() error { return compareOneAddress(ctx, options, stdout) }
 	case *peers:
@@ -91,6 +95,20 @@ func bindOptions(flags *flag.FlagSet, options *bench.PeersOptions) {
 	flags.StringVar(&options.Dir, "dir", "", "where all keep their data (default: here)")
 	flags.StringVar(&options.Redis, "redis", "", "path of the redis-server for -peers and -one-address (default: the one in PATH)")
 	flags.StringVar(&options.Valkey, "valkey", "", "path of a valkey-server that -peers measures, too")
+}
+
+func bindSearchOptions(flags *flag.FlagSet) *bench.SearchOptions {
+	var options bench.SearchOptions
+	flags.Func("search", "measure these parts of search instead: hnsw,exact,text,tag,writes", func(list string) error {
+		options.Parts = strings.Split(list, ",")
+		return nil
+	})
+	flags.Float64Var(&options.Fraction, "fraction", 1, "share of each data set that -search uses")
+	flags.IntVar(&options.Builds, "builds", 3, "how often -search builds each HNSW index")
+	flags.StringVar(&options.Postgres, "postgres", "", "directory with initdb and a postgres that has pgvector")
+	flags.StringVar(&options.Baseline, "baseline", "", "an older katakv, with which -search compares unindexed writes")
+	flags.StringVar(&options.Cache, "cache", "bin/bench-cache", "directory for the ground truth of -search")
+	return &options
 }
 
 func compareWithRedis(ctx context.Context, options bench.PeersOptions, reads, asJSON bool, stdout io.Writer) error {

@@ -94,6 +94,7 @@ var Packages = map[string]Rule{
 	"internal/store/command/txn":               {Pure: true},
 	"internal/store/datatype":                  {Pure: true},
 	"internal/store/datatype/hash":             {Pure: true},
+	"internal/store/search/vector":             {Pure: true},
 	"internal/store/datatype/json":             {Pure: true},
 	"internal/store/datatype/json/document":    {Pure: true},
 	"internal/store/datatype/json/jsonpath":    {Pure: true},
@@ -288,6 +289,7 @@ var Owners = []Owner{
 		"internal/store/collection/collectiontest",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
+	{"github.com/klauspost/cpuid", []string{"internal/store/search/vector"}},
 	{"github.com/minio/minio-go", []string{"internal/ops/archive"}},
 	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
 	{"github.com/anishathalye/porcupine", []string{"internal/lab/check"}},
