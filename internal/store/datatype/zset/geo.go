@@ -14,15 +14,8 @@ var errUnit = syntax.Invalidf("unsupported unit provided. please use M, KM, FT, 
 
 // parseUnitOfLength returns the length of a unit in metres.
 func parseUnitOfLength(word []byte) (float64, *katakv.Error) {
-	switch {
-	case syntax.EqualFold(word, "m"):
-		return 1, nil
-	case syntax.EqualFold(word, "km"):
-		return 1000, nil
-	case syntax.EqualFold(word, "ft"):
-		return 0.3048, nil
-	case syntax.EqualFold(word, "mi"):
-		return 1609.34, nil
+	if metres, known := geo.Unit(string(word)); known {
+		return metres, nil
 	}
 	return 0, errUnit
 }

@@ -5,5 +5,5 @@
 //
 // # Concurrency
 //
-// An Index must not change once it is shared. An Analyzer or a Loader is for one goroutine.
+// An Index must not change once it is shared. A Loader is immutable. An Analyzer is for one goroutine.
 package schema

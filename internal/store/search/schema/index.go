@@ -52,8 +52,8 @@ type Index struct {
 	ScoreField    string
 	Stopwords     text.Stopwords
 
-	NoOffsets     bool // queries may not use positions
-	NoFields      bool // queries may not name TEXT fields
+	NoOffsets     bool // only reported
+	NoFields      bool // only reported
 	NoFrequencies bool // scores count each term of a document once
 	NoHighlight   bool // only reported
 	MaxTextFields bool // only reported

@@ -69,10 +69,15 @@ const maxWordBytes = 128
 
 // Stem returns the stem of a word in lower case, without a marker.
 func (l Language) Stem(word string) string {
-	if len(word) > maxWordBytes || !utf8.ValidString(word) {
+	if !isNatural(word) {
 		return word
 	}
 	env := snowballstem.NewEnv(word)
 	stemmers[l](env)
 	return cmp.Or(env.Current(), word)
+}
+
+// isNatural rules out numbers, most identifiers and binary data, which are not worth stemming or caching.
+func isNatural(word string) bool {
+	return word != "" && len(word) <= maxWordBytes && word[len(word)-1] > '9' && utf8.ValidString(word)
 }

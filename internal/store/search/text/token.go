@@ -1,6 +1,6 @@
 package text
 
-// A derived term begins with a marker. No word does, because words have no control characters other than tab.
+// A derived term begins with a marker. No word does, because these bytes separate words.
 const (
 	StemMarker     = "\x01"
 	PhoneticMarker = "\x02"

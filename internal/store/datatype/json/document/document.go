@@ -30,7 +30,7 @@ var (
 
 // Document is the value of one key during one command.
 type Document struct {
-	store collection.Store
+	store collection.Store // nil after OfText
 	root  Node
 	err   *katakv.Error
 	work  int
@@ -65,6 +65,13 @@ func Open(store collection.Store) *Document {
 		d.paged, d.lastID, d.root.text = true, pageID(id), head[1+n:]
 		d.pagedBytes = store.Size() - textBytes(d.root.text)
 	}
+	return d
+}
+
+// OfText returns a read-only document for a canonical text that is in no store.
+func OfText(text []byte) *Document {
+	d := &Document{}
+	d.root = Node{doc: d, text: text}
 	return d
 }
 
@@ -112,10 +119,10 @@ func (d *Document) Fail(err *katakv.Error) {
 }
 
 func (d *Document) damaged(what string) {
-	if d.err == nil {
+	if d.err == nil && d.store != nil {
 		d.store.Damaged(what)
-		d.err = errUnreadable
 	}
+	d.Fail(errUnreadable)
 }
 
 // Spend counts work, and reports whether the command may continue.
@@ -124,7 +131,7 @@ func (d *Document) Spend(work int) bool {
 	if d.work += work; d.work > maxWork {
 		d.Fail(errTooMuchWork)
 	}
-	for ; parts > 0 && d.err == nil; parts-- {
+	for ; parts > 0 && d.err == nil && d.store != nil; parts-- {
 		if !d.store.MayRead(0) {
 			d.err = errUnreadable
 		}

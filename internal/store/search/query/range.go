@@ -1,0 +1,132 @@
+package query
+
+import (
+	"math"
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// ParseRange parses the arguments of FT.SEARCH's option FILTER.
+func ParseRange(ix *schema.Index, field, low, high string) (Node, error) {
+	p := &parser{index: ix}
+	n := p.between(fieldName{name: field}, p.parseBound(low), p.parseBound(high))
+	return n, p.err
+}
+
+// ParseCircle parses the arguments of FT.SEARCH's option GEOFILTER.
+func ParseCircle(ix *schema.Index, field, longitude, latitude, radius, unit string) (Node, error) {
+	p := &parser{index: ix}
+	n := p.circle(fieldName{name: field}, p.parseBound(longitude), p.parseBound(latitude), p.parseBound(radius), unit)
+	return n, p.err
+}
+
+// bound is one end of a range.
+type bound struct {
+	value     float64
+	exclusive bool
+}
+
+func (p *parser) parseBound(word string) bound {
+	number, exclusive := strings.CutPrefix(word, "(")
+	value, ok := syntax.ParseDouble([]byte(number))
+	if !ok {
+		p.invalid("Syntax error: Invalid numeric value (%s)", printable(word))
+	}
+	return bound{value, exclusive}
+}
+
+// bound parses a number or a parameter, after an optional parenthesis and sign.
+func (p *parser) bound() bound {
+	p.skipCommas()
+	exclusive := p.cut("(")
+	negative := !p.cut("+") && p.cut("-")
+	b := p.parseBound(p.argument())
+	if negative {
+		b.value = 0 - b.value // Unlike negation, this never gives -0.
+	}
+	b.exclusive = b.exclusive || exclusive
+	return b
+}
+
+func (p *parser) number() float64 {
+	b := p.bound()
+	if b.exclusive {
+		p.syntaxError()
+	}
+	return b.value
+}
+
+// brackets parses what follows "@field:[".
+func (p *parser) brackets(name fieldName) Node {
+	defer p.expect(']')
+	if p.keyword("VECTOR_RANGE") {
+		return p.vectorRange(name)
+	}
+	closes := func() bool {
+		p.skipCommas()
+		return strings.HasPrefix(p.rest, "]")
+	}
+	first := p.bound()
+	if closes() && !first.exclusive {
+		return p.between(name, first, first)
+	}
+	second := p.bound()
+	if closes() {
+		return p.between(name, first, second)
+	}
+	return p.circle(name, first, second, p.bound(), p.argument())
+}
+
+// comparison parses an operator and a number after a field. It returns nil if no operator follows.
+func (p *parser) comparison(name fieldName) Node {
+	equal := func() Node {
+		b := bound{value: p.number()}
+		return p.between(name, b, b)
+	}
+	switch p.skipSpace(); {
+	case p.legacy:
+	case p.cut("=="):
+		return equal()
+	case p.cut("!="):
+		return &Not{equal()}
+	case p.cut(">"):
+		return p.between(name, bound{exclusive: !p.cut("="), value: p.number()}, bound{value: math.Inf(1)})
+	case p.cut("<"):
+		return p.between(name, bound{value: math.Inf(-1)}, bound{exclusive: !p.cut("="), value: p.number()})
+	}
+	return nil
+}
+
+func (p *parser) between(name fieldName, low, high bound) Node {
+	field, ok := p.field(name, schema.Numeric)
+	if !ok || low.value == high.value && (low.exclusive || high.exclusive) {
+		return &None{}
+	}
+	if low.exclusive {
+		low.value = math.Nextafter(low.value, math.Inf(1))
+	}
+	if high.exclusive {
+		high.value = math.Nextafter(high.value, math.Inf(-1))
+	}
+	return &Range{field, low.value, high.value}
+}
+
+func (p *parser) circle(name fieldName, longitude, latitude, radius bound, unit string) Node {
+	meters, known := geo.Unit(unit)
+	switch {
+	case !known:
+		p.invalid("Invalid GeoFilter unit")
+	case math.Abs(longitude.value) > 180 || math.Abs(latitude.value) > 90 || longitude.exclusive || latitude.exclusive:
+		p.invalid("Invalid GeoFilter lat/lon")
+	case radius.value <= 0 || radius.exclusive:
+		p.invalid("Invalid GeoFilter radius")
+	}
+	field, ok := p.field(name, schema.Geo)
+	if !ok {
+		return &None{}
+	}
+	return &Circle{field, schema.Point{Longitude: longitude.value, Latitude: latitude.value}, radius.value * meters}
+}

@@ -1,0 +1,147 @@
+package query
+
+import (
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+const maxFuzzyDistance = 3
+
+var (
+	errEmptyNotIndexed = syntax.Invalidf(
+		"Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+	globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`)
+)
+
+// textClause parses a clause about the TEXT fields in scope, or a lone star.
+func (p *parser) textClause() Node {
+	s := p.scope
+	if rest, star := strings.CutPrefix(p.rest, "*"); star && s.names == nil &&
+		termLength(rest) == 0 && quotedLength(rest) == 0 && !strings.HasPrefix(rest, "$") {
+		p.rest = rest
+		return &All{}
+	}
+	n := p.textOperand()
+	if !s.checked {
+		s.checked = true
+		for _, name := range s.names {
+			p.field(name, schema.Text)
+		}
+	}
+	if n != nil && len(s.fields) == 0 {
+		return &None{}
+	}
+	return n
+}
+
+func (p *parser) textOperand() Node {
+	next := p.peek()
+	if next == '%' {
+		return p.fuzzy()
+	}
+	if n := quotedLength(p.rest); n > 0 && !strings.HasPrefix(p.rest[n:], "*") {
+		inside, _ := p.quoted()
+		return p.phrase(inside)
+	}
+	term, isGlob := p.globOr(p.term)
+	switch term = text.Lower(term); {
+	case isGlob:
+		return &Pattern{p.scope.fields, Glob(term)}
+	case term == "":
+		return p.phrase("")
+	case next == atWord && p.isStopword(term):
+		return nil
+	}
+	// In dialect 1, a run of plain words is one operand.
+	var run Node = &word{p.scope, term}
+	for p.legacy && p.peek() == atWord {
+		ahead := p.scanner
+		if term = text.Lower(ahead.word(termLength(p.rest))); ahead.cut("*") || p.isStopword(term) {
+			break
+		}
+		p.scanner, run = ahead, and(run, &word{p.scope, term})
+		p.addClause()
+	}
+	return run
+}
+
+func (p *parser) isStopword(word string) bool {
+	return !p.options.NoStopwords && p.index.Stopwords.Contains(word)
+}
+
+func (p *parser) term() string {
+	if inside, found := p.quoted(); found {
+		return text.Unescape(inside)
+	}
+	return p.wordOrParameter(termLength(p.rest))
+}
+
+func (p *parser) atWildcard() bool {
+	return !p.legacy && strings.HasPrefix(p.rest, "w") && quotedLength(p.rest[1:]) > 0
+}
+
+// globOr parses w'pattern', or a literal with an optional star at each end.
+func (p *parser) globOr(literal func() string) (result string, isGlob bool) {
+	if p.atWildcard() {
+		p.take(1)
+		if result, _ = p.quoted(); strings.HasPrefix(result, "$") {
+			result = string(p.lookUp(result[1:]))
+			p.addBytes(len(result))
+		}
+	} else {
+		before, middle, after := p.star(), literal(), p.star()
+		if before == "" && after == "" {
+			return middle, false
+		}
+		result = before + globEscaper.Replace(middle) + after
+	}
+	p.limit(len(result), text.MaxTermBytes, "bytes in a pattern")
+	return result, true
+}
+
+func (p *parser) star() string {
+	if p.cut("*") {
+		return "*"
+	}
+	return ""
+}
+
+func (p *parser) fuzzy() Node {
+	n := &Fuzzy{Fields: p.scope.fields}
+	for n.Distance < maxFuzzyDistance && p.accept('%') {
+		n.Distance++
+	}
+	p.peek()
+	n.Term = text.Lower(p.term())
+	p.limit(len(n.Term), MaxFuzzyBytes, "bytes in a fuzzy term")
+	for range n.Distance {
+		p.expect('%')
+	}
+	return n
+}
+
+// phrase splits a quoted text like that of a document. Its words are not expanded.
+func (p *parser) phrase(inside string) Node {
+	if inside == "" {
+		if len(p.scope.empty) == 0 && len(p.scope.fields) > 0 {
+			p.fail(errEmptyNotIndexed)
+		}
+		return &Term{p.scope.empty, ""}
+	}
+	var terms []Node
+	for w, rest := text.NextWord(nil, []byte(inside)); len(w) > 0 && p.err == nil; w, rest = text.NextWord(w, rest) {
+		if p.addClause(); !p.isStopword(string(w)) {
+			terms = append(terms, &Term{p.scope.fields, text.Shorten(string(w))})
+		}
+	}
+	switch len(terms) {
+	case 0: // Dropping the clause would turn a test for equality into one that always holds.
+		return &None{}
+	case 1:
+		return terms[0]
+	}
+	return &Phrase{Children: terms, InOrder: true}
+}

@@ -1,0 +1,81 @@
+package query
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// knn parses what follows "=>[".
+func (p *parser) knn() *KNN {
+	if !p.keyword("KNN") {
+		p.syntaxError()
+	}
+	k := &KNN{K: p.integer(attribute{"K", p.argument()}, 0)}
+	name := p.fieldName()
+	k.Field, k.Vector = p.vector(name)
+	k.EF = p.index.Fields[k.Field].Vector.EFRuntime
+	var list []attribute
+	for p.peek() == atWord {
+		list = append(list, attribute{strings.ToLower(p.name()), p.argument()})
+	}
+	p.expect(']')
+	for _, a := range append(list, p.attributes()...) {
+		switch a.name {
+		case "as", "yield_distance_as":
+			if k.As != "" {
+				p.invalid("Distance field was specified twice for vector query: %s and %s",
+					printable(k.As), printable(a.value))
+			}
+			k.As = a.value
+		case "ef_runtime":
+			k.EF = p.integer(a, 1)
+		case "hybrid_policy":
+			k.Exact = strings.EqualFold(a.value, "ADHOC_BF")
+			p.check(a, k.Exact || strings.EqualFold(a.value, "BATCHES"))
+		case "batch_size", "shard_k_ratio", "epsilon": // They tune shortcuts that only Redis takes.
+			p.magnitude(a)
+		default:
+			p.invalid("Error parsing vector similarity parameters: Invalid option %s", printable(a.name))
+		}
+	}
+	k.As = cmp.Or(k.As, "__"+name.name+"_score")
+	return k
+}
+
+// vectorRange parses what follows "[VECTOR_RANGE".
+func (p *parser) vectorRange(name fieldName) Node {
+	n := &VectorRange{Radius: p.number()}
+	if n.Radius < 0 {
+		p.invalid("Error parsing vector similarity query: negative radius (%v) given in a range query", n.Radius)
+	}
+	n.Field, n.Vector = p.vector(name)
+	return n
+}
+
+// vector parses the parameter that holds a vector for a field.
+func (p *parser) vector(name fieldName) (field int, blob []byte) {
+	field, _ = p.field(name, schema.Vector)
+	blob = p.parameter()
+	if want := p.index.Fields[field].Vector.Bytes(); len(blob) != want {
+		p.invalid("Error parsing vector similarity query: query vector blob size (%d) does not match index's "+
+			"expected size (%d).", len(blob), want)
+	}
+	return field, blob
+}
+
+// yield registers the name of a distance.
+func (p *parser) yield(name string) {
+	switch _, exists := p.index.Field(name); {
+	case p.err != nil || name == "":
+	case exists:
+		p.invalid("Property `%s` already exists in schema", printable(name))
+	case slices.Contains(p.distances, name):
+		p.invalid("Property `%s` specified more than once", printable(name))
+	default:
+		p.distances = append(p.distances, name)
+		p.limit(len(p.distances), schema.MaxFields, "named distances")
+	}
+}

@@ -1,0 +1,218 @@
+package schema
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/datatype/json/document"
+	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
+	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+const (
+	// valueGap is the distance between the positions of two texts in one field, as in Redis. No phrase spans it.
+	valueGap = 100
+	// maxRetainedBytes is the size of a document above which its buffers are not kept for the next one.
+	maxRetainedBytes = 256 << 10
+)
+
+// Analyzer extracts the documents of one index. It caches stems and reuses its buffers, so it should be kept.
+type Analyzer struct {
+	index     *Index
+	tokenizer text.Tokenizer
+	byPath    map[string][]int // the numbers of the fields that index a hash field
+
+	document Document
+	size     int      // of the values in document
+	inHash   [][]byte // by field number
+	arena    []byte   // holds sort keys and converted vectors
+}
+
+// NewAnalyzer returns an analyzer for an index.
+func NewAnalyzer(ix *Index) *Analyzer {
+	a := &Analyzer{
+		index: ix, tokenizer: text.Tokenizer{Stopwords: ix.Stopwords}, byPath: map[string][]int{},
+		document: Document{Values: make([]Value, len(ix.Fields))}, inHash: make([][]byte, len(ix.Fields)),
+	}
+	for i := range ix.Fields {
+		a.byPath[ix.Fields[i].Path] = append(a.byPath[ix.Fields[i].Path], i)
+	}
+	return a
+}
+
+// Analyze returns the document of a key, which must have the index's key type. The document aliases key and c, and
+// only its strings stay valid after the next call. An error is an indexing failure: the whole key is not indexed.
+func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
+	a.reset(key)
+	var json *document.Document
+	if a.index.On == JSON {
+		json = document.OfText(c.JSON)
+	}
+	for i := 0; i+1 < len(c.Pairs); i += 2 {
+		for _, field := range a.byPath[string(c.Pairs[i])] {
+			a.inHash[field], a.document.Values[field].Present = c.Pairs[i+1], true
+		}
+	}
+	a.applyOverrides(c, json)
+	for i := range a.index.Fields {
+		f, v := &a.index.Fields[i], &a.document.Values[i]
+		var err error
+		if json != nil {
+			err = a.addMatches(f, v, f.path.Select(json))
+		} else if v.Present {
+			err = a.add(f, v, a.inHash[i])
+		}
+		if err != nil && (!f.NoIndex || f.Sortable) {
+			return nil, fmt.Errorf("%w in field `%s`", err, f.Name)
+		}
+		slices.Sort(v.Tags)
+		v.Tags = slices.Compact(v.Tags)
+	}
+	if json != nil && json.Err() != nil {
+		return nil, errCostlyPath
+	}
+	return &a.document, nil
+}
+
+func (a *Analyzer) reset(key []byte) {
+	values := a.document.Values
+	if a.size > maxRetainedBytes {
+		clear(values)
+		a.arena, a.tokenizer = nil, text.Tokenizer{Stopwords: a.index.Stopwords}
+	}
+	for i := range values {
+		v := &values[i]
+		v.Present, v.SortKey, v.Tokens, v.Tags = false, SortKey{}, v.Tokens[:0], v.Tags[:0]
+		v.Numbers, v.Points, v.Vectors = v.Numbers[:0], v.Points[:0], v.Vectors[:0]
+	}
+	a.document = Document{Key: key, Score: float32(a.index.Score), Values: values}
+	a.tokenizer.Language, a.tokenizer.Position = a.index.Language, 0
+	a.size, a.arena = 0, a.arena[:0]
+}
+
+// applyOverrides reads LANGUAGE_FIELD and SCORE_FIELD. As in Redis, an invalid value leaves the default.
+func (a *Analyzer) applyOverrides(c Content, json *document.Document) {
+	first := func(name string, path *jsonpath.Path) (found []byte) {
+		if json == nil {
+			found, _ = c.Field(name)
+		} else if matches := path.Select(json); len(matches) > 0 {
+			found = display(matches[0].Text())
+		}
+		return found
+	}
+	ix := a.index
+	if ix.LanguageField != "" {
+		if language, err := text.ParseLanguage(string(first(ix.LanguageField, ix.languagePath))); err == nil {
+			a.tokenizer.Language = language
+		}
+	}
+	if ix.ScoreField != "" {
+		score, ok := syntax.ParseDouble(first(ix.ScoreField, ix.scorePath))
+		if ok && math.Abs(score) <= math.MaxFloat32 {
+			a.document.Score = float32(score)
+		}
+	}
+}
+
+// add adds one value, in the form that it has in a hash.
+func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
+	a.size += len(raw) + 1
+	key := SortKey{Valid: true, Text: raw}
+	switch {
+	case f.Type == Vector:
+		if len(raw) != f.Vector.Bytes() {
+			return failuref("Could not add vector with blob size %d (expected size %d)", len(raw), f.Vector.Bytes())
+		}
+		v.Vectors = append(v.Vectors, raw)
+		return nil
+	case f.Type == Numeric:
+		number, ok := parseNumber(raw)
+		if !ok {
+			return failuref("Invalid numeric value: '%s'", syntax.Printable(raw))
+		}
+		if key = (SortKey{Valid: true, Number: number}); !f.NoIndex {
+			v.Numbers = append(v.Numbers, number)
+		}
+	case f.NoIndex:
+	case f.Type == Geo:
+		point, ok := parsePoint(raw)
+		if !ok {
+			return failuref("Invalid geo string: '%s'", syntax.Printable(raw))
+		}
+		v.Points = append(v.Points, point)
+	case f.Type == Tag:
+		v.Tags = f.appendTags(v.Tags, raw)
+	default:
+		a.addText(f, v, raw)
+	}
+	if !v.SortKey.Valid {
+		if start := len(a.arena); f.Sortable && !f.Unnormalized {
+			a.arena = text.AppendLower(a.arena, raw)
+			key.Text = slices.Clip(a.arena[start:])
+		}
+		v.SortKey = key
+	}
+	return nil
+}
+
+func (a *Analyzer) addText(f *Field, v *Value, raw []byte) {
+	t := &a.tokenizer
+	if len(v.Tokens) > 0 && t.Position < math.MaxInt32 { // Gaps must not make positions overflow.
+		t.Position += valueGap - 1
+	}
+	if len(raw) == 0 && f.IndexEmpty {
+		t.Position++
+		v.Tokens = append(v.Tokens, text.Token{Position: t.Position})
+	}
+	start := t.Position
+	v.Tokens = t.Append(v.Tokens, raw, !f.NoStem, f.Phonetic != "")
+	length := uint64(a.document.Length) + uint64(t.Position-start)*uint64(f.Frequency())
+	a.document.Length = uint32(min(length, math.MaxUint32))
+}
+
+func (f *Field) appendTags(tags []string, raw []byte) []string {
+	for more := true; more; {
+		tag := raw
+		if more = f.Separator != ""; more {
+			tag, raw, more = bytes.Cut(raw, []byte(f.Separator))
+			tag = bytes.Trim(tag, text.Space)
+		}
+		if !f.CaseSensitive {
+			tag = text.AppendLower(make([]byte, 0, 64), tag)
+		}
+		if len(tag) > 0 || f.IndexEmpty {
+			tags = append(tags, text.Shorten(string(tag)))
+		}
+	}
+	return tags
+}
+
+func parseNumber(raw []byte) (float64, bool) {
+	if n, ok := syntax.ParseInt(raw); ok { // This is several times faster.
+		return float64(n), true
+	}
+	return syntax.ParseDouble(raw)
+}
+
+// parsePoint parses a longitude and a latitude, separated by a comma or a space.
+func parsePoint(raw []byte) (Point, bool) {
+	x, y, found := bytes.Cut(raw, []byte(","))
+	if !found {
+		x, y, _ = bytes.Cut(raw, []byte(" "))
+	}
+	longitude, okX := syntax.ParseDouble(bytes.TrimSpace(x))
+	latitude, okY := syntax.ParseDouble(bytes.TrimSpace(y))
+	point := Point{Longitude: longitude, Latitude: latitude}
+	return point, okX && okY && geo.Position(point).Valid()
+}
+
+// failure is the reason why a key is not indexed. FT.INFO shows it, so it begins with Redis's words.
+type failure string
+
+func (f failure) Error() string { return string(f) }
+
+func failuref(format string, args ...any) error { return failure(fmt.Sprintf(format, args...)) }

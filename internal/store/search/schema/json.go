@@ -1,0 +1,68 @@
+package schema
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/katakv/katakv/internal/store/datatype/json/document"
+	"github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+// addMatches adds what a field's path selects. A single array stands for its elements, unless it is a vector.
+func (a *Analyzer) addMatches(f *Field, v *Value, matches []*document.Node) (err error) {
+	v.Present = len(matches) > 0
+	for i := 0; i < len(matches) && err == nil; i++ {
+		json := matches[i].Text()
+		isVector := f.Type == Vector && !bytes.HasPrefix(json, []byte("[["))
+		if len(matches) > 1 || value.KindOf(json) != value.Array || isVector {
+			err = a.addJSON(f, v, json)
+			continue
+		}
+		for list, start := value.Inside(json), 0; start < len(list) && err == nil; {
+			end := value.EntryEnd(list, start)
+			err, start = a.addJSON(f, v, list[start:end]), end+1
+		}
+	}
+	return err
+}
+
+func (a *Analyzer) addJSON(f *Field, v *Value, json []byte) error {
+	switch kind := value.KindOf(json); {
+	case kind == value.Null:
+		return nil
+	case kind == value.String && f.Type != Numeric && f.Type != Vector:
+		return a.add(f, v, value.Unquote(json))
+	case kind == value.Boolean && f.Type == Tag, kind.IsNumber() && f.Type == Numeric:
+		return a.add(f, v, json)
+	case kind == value.Array && f.Type == Vector:
+		return a.addVector(f, v, value.Inside(json))
+	default:
+		return failuref("Invalid JSON type: %s cannot be indexed as %s", kind, f.Type)
+	}
+}
+
+// addVector converts a list of numbers directly, without a node for each.
+func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
+	comma := []byte(",")
+	if length := min(bytes.Count(list, comma)+1, len(list)); length != f.Vector.Dim {
+		return failuref("Invalid vector length. Expected %d, got %d", f.Vector.Dim, length)
+	}
+	start := len(a.arena)
+	for i := range f.Vector.Dim {
+		var element []byte
+		element, list, _ = bytes.Cut(list, comma)
+		switch number, err := strconv.ParseFloat(string(element), 64); {
+		case err != nil:
+			return failuref("Invalid vector element at index %d", i)
+		case f.Vector.Type == vector.Float32:
+			a.arena = binary.LittleEndian.AppendUint32(a.arena, math.Float32bits(float32(number)))
+		default:
+			a.arena = binary.LittleEndian.AppendUint64(a.arena, math.Float64bits(number))
+		}
+	}
+	return a.add(f, v, slices.Clip(a.arena[start:]))
+}

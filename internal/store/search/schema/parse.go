@@ -1,0 +1,249 @@
+package schema
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+const (
+	// MaxFields is Redis's limit on the fields of an index.
+	MaxFields = 1024
+	// MaxBytes limits a definition, which every node holds. It allows MaxFields fields with long paths.
+	MaxBytes = 256 << 10
+	// MaxWeight keeps weighted term frequencies far from overflow.
+	MaxWeight = 1e6
+)
+
+var (
+	fieldTypes       = []Type{Text, Tag, Numeric, Geo, Vector}
+	phoneticMatchers = []string{"dm:en", "dm:es", "dm:fr", "dm:pt"}
+)
+
+// Parse parses the arguments of FT.CREATE, beginning with the name of the index. It keeps no reference to them.
+func Parse(args [][]byte) (*Index, error) {
+	a := &arguments{rest: args}
+	ix := &Index{Name: a.next("FT.CREATE"), Language: text.English, Score: 1}
+	for a.err == nil && !a.accept("SCHEMA") {
+		ix.parseOption(a)
+	}
+	if len(ix.Prefixes) == 0 {
+		ix.Prefixes = []string{""}
+	}
+	if ix.Filter != "" {
+		a.fail(expression.Check(ix.Filter))
+	}
+	if ix.LanguageField != "" {
+		ix.languagePath = ix.parsePath(a, ix.LanguageField, "LANGUAGE_FIELD")
+	}
+	if ix.ScoreField != "" {
+		ix.scorePath = ix.parsePath(a, ix.ScoreField, "SCORE_FIELD")
+	}
+	return ix.addFields(a)
+}
+
+// Alter returns a copy of the index with more fields. args are those of FT.ALTER after the name of the index.
+func (ix *Index) Alter(args [][]byte) (*Index, error) {
+	a := &arguments{rest: args}
+	switch {
+	case a.is(0, "SKIPINITIALSCAN"):
+		a.unsupported("SKIPINITIALSCAN", coversAll)
+	case !a.accept("SCHEMA"):
+		a.invalid("ALTER must be followed by SCHEMA")
+	case !a.accept("ADD"):
+		a.invalid("Unknown action passed to ALTER SCHEMA")
+	}
+	altered := *ix
+	altered.Fields = slices.Clone(ix.Fields)
+	return altered.addFields(a)
+}
+
+const coversAll = "an index always covers existing keys; use PREFIX or FILTER to exclude some"
+
+func (ix *Index) parseOption(a *arguments) {
+	switch {
+	case len(a.rest) == 0:
+		a.invalid("No schema found")
+	case a.acceptFlag(ix.flags()):
+	case a.accept("ON"):
+		ix.On = choose(a, "ON", Hash, JSON)
+	case a.accept("PREFIX"):
+		ix.Prefixes = a.list("PREFIX")
+	case a.accept("FILTER"):
+		ix.Filter = a.next("FILTER")
+	case a.accept("LANGUAGE"):
+		var err error
+		if ix.Language, err = text.ParseLanguage(a.next("LANGUAGE")); errors.Is(err, text.ErrNoSuchLanguage) {
+			a.invalid("Invalid language")
+		}
+		a.fail(err)
+	case a.accept("LANGUAGE_FIELD"):
+		ix.LanguageField = a.next("LANGUAGE_FIELD")
+	case a.accept("SCORE"):
+		ix.Score = a.float("SCORE", 1)
+	case a.accept("SCORE_FIELD"):
+		ix.ScoreField = a.next("SCORE_FIELD")
+	case a.accept("STOPWORDS"):
+		ix.Stopwords = text.NewStopwords(a.list("STOPWORDS"))
+	case a.accept("INDEXALL"): // It only affects Redis's speed.
+		if !a.accept("ENABLE") && !a.accept("DISABLE") {
+			a.invalid("Bad arguments for INDEXALL: expected ENABLE or DISABLE")
+		}
+	case a.is(0, "SKIPINITIALSCAN"):
+		a.unsupported("SKIPINITIALSCAN", coversAll)
+	case a.is(0, "TEMPORARY"):
+		a.unsupported("TEMPORARY", "remove the index with FT.DROPINDEX")
+	case a.is(0, "PAYLOAD_FIELD"):
+		a.unsupported("PAYLOAD_FIELD", "read the field with RETURN")
+	default:
+		a.invalid("Unknown argument `%s`", string(a.rest[0]))
+	}
+}
+
+// parsePath returns nil for an index of hashes.
+func (ix *Index) parsePath(a *arguments, path, name string) *jsonpath.Path {
+	if ix.On != JSON {
+		return nil
+	}
+	parsed, err := jsonpath.Parse([]byte(path))
+	if err != nil {
+		a.invalid("Invalid JSONPath '%s' in attribute '%s' in index '%s'", path, name, ix.Name)
+	}
+	return parsed
+}
+
+func (ix *Index) addFields(a *arguments) (*Index, error) {
+	if len(a.rest) == 0 {
+		a.invalid("Fields arguments are missing")
+	}
+	for len(a.rest) > 0 {
+		if ix.Fields = append(ix.Fields, ix.parseField(a)); len(ix.Fields) > MaxFields {
+			a.fail(katakv.Errorf(katakv.CodeTooLarge, "Schema is limited to %d fields", MaxFields))
+		}
+	}
+	if a.err != nil {
+		return nil, a.err
+	}
+	size := 0
+	for _, word := range ix.words() {
+		size += len(word) + 1
+	}
+	if size > MaxBytes {
+		return nil, katakv.Errorf(katakv.CodeTooLarge,
+			"index definition of %d bytes is over the limit of %d bytes: use several indexes", size, MaxBytes)
+	}
+	return ix, nil
+}
+
+func (ix *Index) parseField(a *arguments) Field {
+	f := Field{Path: a.next("SCHEMA")}
+	if f.Name = f.Path; a.accept("AS") {
+		f.Name = a.next("AS")
+	}
+	f.path = ix.parsePath(a, f.Path, f.Name)
+	isPath := func(option flag) bool { return strings.EqualFold(option.name, f.Path) }
+	switch _, exists := ix.Field(f.Name); {
+	case exists:
+		a.invalid("Duplicate field in schema - %s", f.Name)
+	case len(a.rest) == 0:
+		a.invalid("Field `%s` does not have a type", f.Name)
+	case !a.isType(0) && !a.is(0, "GEOSHAPE"):
+		a.invalid("Invalid field type for field `%s`", f.Name)
+	case strings.EqualFold(f.Name, "AS") && slices.ContainsFunc(f.flags(), isPath): // See parseOption.
+		a.invalid("`%s AS %s` is ambiguous: choose another name", f.Path, f.Name)
+	}
+	switch f.Type = choose(a, "field type", fieldTypes...); {
+	case f.Type == Text:
+		f.Weight = 1
+	case f.Type == Tag && ix.On == Hash:
+		f.Separator = ","
+	case f.Type == Vector:
+		f.Vector = parseVector(a)
+	}
+	for f.parseOption(a) {
+		if f.NoIndex && f.IndexMissing {
+			a.invalid("Field `%s` cannot be defined with both `NOINDEX` and `INDEXMISSING`", f.Name)
+		}
+	}
+	f.Unnormalized = f.Unnormalized || f.Sortable && (f.Type == Numeric || f.CaseSensitive)
+	return f
+}
+
+func (a *arguments) isType(i int) bool {
+	return slices.ContainsFunc(fieldTypes, func(t Type) bool { return a.is(i, t.String()) })
+}
+
+// parseOption reads an option, unless the next field begins. That field may be named like an option, such as "weight",
+// so the words after it decide.
+func (f *Field) parseOption(a *arguments) bool {
+	switch {
+	case a.is(1, "AS") && !a.is(2, "AS") && a.isType(3):
+		return false
+	case a.acceptFlag(f.flags()):
+	case a.is(1, "AS") || a.isType(1):
+		return false
+	case f.Type == Text && a.accept("WEIGHT"):
+		f.Weight = a.float("WEIGHT", MaxWeight)
+	case f.Type == Text && a.accept("PHONETIC"):
+		if f.Phonetic = a.next("PHONETIC"); !slices.Contains(phoneticMatchers, f.Phonetic) {
+			a.invalid("Bad arguments for PHONETIC: expected one of %s", strings.Join(phoneticMatchers, ", "))
+		}
+	case f.Type == Tag && a.accept("SEPARATOR"):
+		if f.Separator = a.next("SEPARATOR"); len(f.Separator) != 1 {
+			a.invalid("Tag separator must be a single character. Got `%s`", f.Separator)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func parseVector(a *arguments) vector.Spec {
+	s := vector.Spec{Algorithm: choose(a, "vector algorithm", vector.Flat, vector.HNSW)}
+	graph := s.Algorithm == vector.HNSW
+	if graph {
+		s.M, s.EFConstruction = vector.DefaultM, vector.DefaultEFConstruction
+		s.EFRuntime, s.Epsilon = vector.DefaultEFRuntime, vector.DefaultEpsilon
+	}
+	count := a.integer("vector similarity number of parameters", 0, len(a.rest)-1)
+	if count%2 != 0 {
+		a.invalid("Bad number of arguments for vector similarity index: expected pairs of a name and a value")
+	}
+	missing := []string{"TYPE", "DIM", "DISTANCE_METRIC"}
+	for ; count > 0 && a.err == nil; count -= 2 {
+		name := strings.ToUpper(a.next("VECTOR"))
+		missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
+		switch {
+		case name == "TYPE":
+			s.Type = choose(a, "vector TYPE", vector.Float32, vector.Float64)
+		case name == "DIM":
+			s.Dim = a.integer(name, 1, vector.MaxDim)
+		case name == "DISTANCE_METRIC":
+			s.Metric = choose(a, name, vector.L2, vector.IP, vector.Cosine)
+		case name == "INITIAL_CAP" || name == "BLOCK_SIZE": // They only affect how Redis allocates memory.
+			a.integer(name, 0, math.MaxInt)
+		case graph && name == "M":
+			s.M = a.integer(name, 1, vector.MaxM)
+		case graph && name == "EF_CONSTRUCTION":
+			s.EFConstruction = a.integer(name, 1, vector.MaxEFConstruction)
+		case graph && name == "EF_RUNTIME":
+			s.EFRuntime = a.integer(name, 1, math.MaxInt32)
+		case graph && name == "EPSILON":
+			s.Epsilon = a.float(name, math.MaxFloat64)
+		default:
+			a.invalid("Bad arguments for algorithm %s: %s", s.Algorithm.String(), name)
+		}
+	}
+	if len(missing) > 0 {
+		a.invalid("Missing mandatory parameter: cannot create %s index without specifying %s argument",
+			s.Algorithm.String(), missing[0])
+	}
+	return s
+}

@@ -1,0 +1,77 @@
+package text
+
+const (
+	// As in Redis, shorter words of a document get no stem or phonetic code.
+	minStemBytes, minPhoneticBytes = 4, 3
+	// maxCachedWords covers most of a natural text with about 2 MB.
+	maxCachedWords = 14_000
+)
+
+// Tokenizer splits the texts of one index into tokens. It caches stems, and does not allocate for a cached word.
+type Tokenizer struct {
+	Stopwords Stopwords
+	// Language may change between texts.
+	Language Language
+	// Position is that of the last word.
+	Position uint32
+
+	cache  map[string]*entry
+	buffer []byte
+}
+
+type entry struct {
+	word     string
+	stop     bool
+	language Language // of stem; empty until that is needed
+	stem     string   // with its marker; empty if the word is its own stem
+}
+
+// Append appends the words of a text to tokens, with stems and phonetic codes if requested.
+func (t *Tokenizer) Append(tokens []Token, text []byte, stems, phonetic bool) []Token {
+	for {
+		if t.buffer, text = NextWord(t.buffer, text); len(t.buffer) == 0 {
+			return tokens
+		}
+		e := t.cache[string(t.buffer)]
+		if e == nil {
+			word := Shorten(string(t.buffer))
+			e = &entry{word: word, stop: t.Stopwords.Contains(word)}
+			if isNatural(word) {
+				e = t.remember(*e)
+			}
+		}
+		if e.stop {
+			continue
+		}
+		t.Position++
+		tokens = append(tokens, Token{e.word, t.Position})
+		if stems && len(e.word) >= minStemBytes && e.stemIn(t.Language) != "" {
+			tokens = append(tokens, Token{e.stem, t.Position})
+		}
+		if phonetic && len(e.word) >= minPhoneticBytes {
+			if code := Phonetic(e.word); code != "" {
+				tokens = append(tokens, Token{PhoneticMarker + code, t.Position})
+			}
+		}
+	}
+}
+
+func (t *Tokenizer) remember(e entry) *entry {
+	if t.cache == nil {
+		t.cache = map[string]*entry{}
+	} else if len(t.cache) == maxCachedWords {
+		clear(t.cache)
+	}
+	t.cache[e.word] = &e
+	return &e
+}
+
+func (e *entry) stemIn(l Language) string {
+	if e.language != l {
+		e.language, e.stem = l, ""
+		if stem := l.Stem(e.word); stem != e.word {
+			e.stem = StemMarker + stem
+		}
+	}
+	return e.stem
+}

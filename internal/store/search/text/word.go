@@ -1,0 +1,71 @@
+package text
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+)
+
+// MaxTermBytes bounds the entries of term dictionaries; see [Shorten].
+const MaxTermBytes = 4096
+
+// Space has the bytes that are trimmed from tags.
+const Space = " \t\n\v\f\r"
+
+// IsWordByte reports whether b is part of a word without being escaped. Only ASCII characters separate words.
+func IsWordByte(b byte) bool { return (b|0x20)-'a' < 26 || b-'0' < 10 || b == '_' || b >= 0x80 }
+
+// IsEscape reports whether text begins with a backslash that escapes punctuation or white space.
+func IsEscape[T string | []byte](text T) bool {
+	if len(text) < 2 || text[0] != '\\' {
+		return false
+	}
+	b := text[1]
+	return b == '_' || '\t' <= b && b <= '\r' || ' ' <= b && b <= '~' && !IsWordByte(b)
+}
+
+// Unescape removes the backslash from each escape.
+func Unescape(text string) string {
+	if !strings.Contains(text, `\`) {
+		return text
+	}
+	out := make([]byte, 0, len(text))
+	for i := 0; i < len(text); i++ {
+		if IsEscape(text[i:]) {
+			i++
+		}
+		out = append(out, text[i])
+	}
+	return string(out)
+}
+
+// NextWord returns the first word of text, unescaped and in lower case, and the text after it. The word overwrites
+// buffer, and is empty if there is none.
+func NextWord(buffer, text []byte) (word, rest []byte) {
+	word = buffer[:0]
+	for len(text) > 0 {
+		n := 0
+		for n < len(text) && IsWordByte(text[n]) {
+			n++
+		}
+		switch {
+		case n > 0:
+			word, text = AppendLower(word, text[:n]), text[n:]
+		case IsEscape(text):
+			word, text = append(word, text[1]), text[2:]
+		case len(word) == 0 || text[0] == '\\':
+			text = text[1:]
+		default:
+			return word, text[1:]
+		}
+	}
+	return word, nil
+}
+
+// Shorten replaces what exceeds [MaxTermBytes] with a hash, so that a long word or tag still has exact matches.
+func Shorten(term string) string {
+	if len(term) <= MaxTermBytes {
+		return term
+	}
+	return fmt.Sprintf("%s%X", term[:MaxTermBytes], sha256.Sum256([]byte(term)))
+}
