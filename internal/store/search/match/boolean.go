@@ -1,0 +1,182 @@
+package match
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/segment"
+)
+
+// conjunction matches what all children match. Here and in a union, scores are added in the order of the query, so
+// that rounding is the same in every segment.
+type conjunction struct {
+	search   *search
+	children []clause
+	byCost   []clause
+	phrase   *query.Phrase // nil if positions do not matter
+}
+
+func newConjunction(s *search, children []clause, phrase *query.Phrase) *conjunction {
+	byCost := slices.Clone(children)
+	slices.SortFunc(byCost, func(a, b clause) int { return cmp.Compare(a.cost(), b.cost()) })
+	return &conjunction{s, children, byCost, phrase}
+}
+
+func (c *conjunction) cost() int           { return c.byCost[0].cost() }
+func (c *conjunction) has(doc uint32) bool { return c.byCost[0].has(doc) && c.confirms(doc) }
+
+func (c *conjunction) seek(target uint32) uint32 {
+	for c.search.err == nil {
+		doc := c.byCost[0].seek(target)
+		if doc == segment.None || c.confirms(doc) {
+			return doc
+		}
+		target = doc + 1
+	}
+	return segment.None
+}
+
+// confirms reports whether a match of the cheapest child is a match of the conjunction.
+func (c *conjunction) confirms(doc uint32) bool {
+	c.search.spend(len(c.byCost))
+	for _, child := range c.byCost[1:] {
+		if !child.has(doc) {
+			return false
+		}
+	}
+	return c.phrase == nil || c.search.isPhrase(c.children, c.phrase)
+}
+
+func (c *conjunction) score(s *scoring) (sum float64) {
+	for _, child := range c.children {
+		sum += child.score(s)
+	}
+	return sum
+}
+
+func (c *conjunction) positions(dst []uint32) []uint32 {
+	for _, child := range c.children {
+		dst = child.positions(dst)
+	}
+	return dst
+}
+
+// narrowUnion is the number of children up to which visiting all is faster than keeping a heap.
+const narrowUnion = 8
+
+// union matches what any child matches.
+type union struct {
+	search    *search
+	children  []clause
+	expansion bool // of a pattern or fuzzy term, which scores as its best term
+	total     int  // of the children's costs
+
+	heads   []head // set by the first seek; a heap if the union is wide
+	current []int  // the children that match the current document, in ascending order
+}
+
+type head struct{ doc, child uint32 }
+
+func (c *union) cost() int { return c.total }
+
+func (c *union) has(doc uint32) bool {
+	if len(c.children) > narrowUnion {
+		return (c.heads == nil || c.heads[0].doc <= doc) && c.seek(doc) == doc
+	}
+	c.current = c.current[:0]
+	for i, child := range c.children {
+		if child.has(doc) {
+			c.current = append(c.current, i)
+		}
+	}
+	return len(c.current) > 0
+}
+
+func (c *union) seek(target uint32) uint32 {
+	if c.heads == nil {
+		c.heads = make([]head, len(c.children))
+		for i, child := range c.children {
+			c.heads[i] = head{child.seek(target), uint32(i)}
+		}
+		for i := len(c.heads) / 2; i >= 0 && len(c.heads) > narrowUnion; i-- {
+			c.sink(i)
+		}
+	}
+	c.current = c.current[:0]
+	if len(c.heads) > narrowUnion {
+		return c.seekWide(target)
+	}
+	least := uint32(segment.None)
+	for i := range c.heads {
+		h := &c.heads[i]
+		if h.doc < target {
+			h.doc = c.children[i].seek(target)
+		}
+		if h.doc < least {
+			least, c.current = h.doc, c.current[:0]
+		}
+		if h.doc == least {
+			c.current = append(c.current, i)
+		}
+	}
+	return least
+}
+
+func (c *union) seekWide(target uint32) uint32 {
+	top := &c.heads[0]
+	for top.doc < target {
+		if !c.search.spend(1) {
+			return segment.None
+		}
+		top.doc = c.children[top.child].seek(target)
+		c.sink(0)
+	}
+	if top.doc != segment.None {
+		c.collect(0)
+		slices.Sort(c.current)
+	}
+	return top.doc
+}
+
+// sink restores the heap below position i.
+func (c *union) sink(i int) {
+	heads, sinking := c.heads, c.heads[i]
+	for child := 2*i + 1; child < len(heads); i, child = child, 2*child+1 {
+		if child+1 < len(heads) && heads[child+1].doc < heads[child].doc {
+			child++
+		}
+		if sinking.doc <= heads[child].doc {
+			break
+		}
+		heads[i] = heads[child]
+	}
+	heads[i] = sinking
+}
+
+// collect finds the children on the current document, from position i of the heap down.
+func (c *union) collect(i int) {
+	if i < len(c.heads) && c.heads[i].doc == c.heads[0].doc {
+		c.current = append(c.current, int(c.heads[i].child))
+		c.collect(2*i + 1)
+		c.collect(2*i + 2)
+	}
+}
+
+func (c *union) score(s *scoring) (result float64) {
+	for _, i := range c.current {
+		if score := c.children[i].score(s); c.expansion || s.scorer == DisMax {
+			result = max(result, score)
+		} else {
+			result += score
+		}
+	}
+	return result
+}
+
+func (c *union) positions(dst []uint32) []uint32 {
+	for _, i := range c.current {
+		dst = c.children[i].positions(dst)
+	}
+	return dst
+}

@@ -1,0 +1,89 @@
+package match
+
+import (
+	"math"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/segment"
+)
+
+// cursor walks the live matches in one segment.
+type cursor struct {
+	search   *search
+	segment  *segment.Segment
+	root     clause // the query
+	matches  clause // root, restricted to Options.InKeys; nil if there are none
+	yielding []*vectorRange
+	deleted  set
+	failed   segment.Postings
+}
+
+func (s *search) open(live segment.Live) cursor {
+	compiler := compiler{search: s, live: live}
+	root := compiler.compile(s.query.Root)
+	if root == nil {
+		return cursor{}
+	}
+	matches := root
+	if s.options.InKeys != nil {
+		listed := roaring.New()
+		for _, key := range s.options.InKeys {
+			if doc, ok := live.Find(key); ok {
+				listed.Add(doc)
+			}
+		}
+		s.spend(len(s.options.InKeys))
+		matches = newConjunction(s, []clause{root, new(newSet(listed))}, nil)
+	}
+	return cursor{s, live.Segment, root, matches, compiler.yielding, newSet(live.Deleted), live.Failed()}
+}
+
+// seek returns the first match that is at least target, or segment.None.
+func (c *cursor) seek(target uint32) uint32 {
+	for c.matches != nil {
+		doc := c.matches.seek(target)
+		if doc == segment.None || !c.search.spend(1) {
+			break
+		}
+		if !c.deleted.has(doc) && (c.failed.Doc() > doc || c.failed.Advance(doc) != doc) {
+			return doc
+		}
+		target = doc + 1
+	}
+	return segment.None
+}
+
+// score returns the score of the current match, or zero if scores are not needed.
+func (c *cursor) score(doc uint32) float64 {
+	if !c.search.scored {
+		return 0
+	}
+	return c.search.score(c.root, c.segment.Record(doc))
+}
+
+// row fills the search's reused row. For KNN, the caller has set the last distance.
+func (c *cursor) row(doc uint32, score float64) *Row {
+	s, row := c.search, &c.search.current
+	row.segment, row.doc, row.Key, row.Score = c.segment, doc, c.segment.Key(doc), score
+	ranges := row.Distances
+	if s.query.KNN != nil {
+		ranges = ranges[:len(ranges)-1]
+	}
+	for i := range ranges {
+		ranges[i] = math.NaN()
+	}
+	for _, r := range c.yielding {
+		row.Distances[r.yieldAt] = r.distance(doc)
+	}
+	if s.sortDistance >= 0 {
+		row.SortKey = schema.SortKey{}
+		if distance := row.Distances[s.sortDistance]; !math.IsNaN(distance) {
+			row.SortKey = schema.SortKey{Valid: true, Number: distance}
+		}
+	} else if s.options.SortBy != nil {
+		row.SortKey = row.SortKeyOf(s.options.SortBy.Field)
+	}
+	return row
+}

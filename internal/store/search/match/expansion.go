@@ -1,0 +1,133 @@
+package match
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"sort"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/segment"
+	"github.com/katakv/katakv/internal/store/search/text"
+)
+
+// expand returns the union of the terms at some positions of a dictionary.
+func (c *compiler) expand(in scope, positions iter.Seq[int]) clause {
+	var children []clause
+	for position := range positions {
+		if in.field == textFields && text.IsDerived(in.dictionary.Term(position)) {
+			continue
+		}
+		if c.expansions++; c.expansions > MaxExpansions {
+			c.fail(errTooManyExpansions)
+			return nil
+		}
+		if child := c.term(in, position); child != nil {
+			children = append(children, child)
+		}
+	}
+	return c.union(children, true)
+}
+
+// globTerms yields the positions of the terms that fit a pattern.
+func (s *search) globTerms(d *segment.Dictionary, glob query.Glob) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		// Searching for a literal part rejects most terms faster than the full match.
+		literal := strings.Trim(string(glob), "*?")
+		if strings.ContainsAny(literal, `*?\`) {
+			literal = ""
+		}
+		prefix, required := glob.Prefix(), []byte(literal)
+		i, _ := d.Search(prefix)
+		for end := skipPrefix(d, i, []byte(prefix)); i < end; i++ {
+			term := d.Term(i)
+			if !s.spend(1+len(term)/16) || bytes.Contains(term, required) && glob.Match(term) && !yield(i) {
+				return
+			}
+		}
+	}
+}
+
+// skipPrefix returns the first position from i on whose term lacks a prefix. It is fast if that position is near.
+func skipPrefix(d *segment.Dictionary, i int, prefix []byte) int {
+	beyond := func(offset int) bool { return i+offset >= d.Len() || !bytes.HasPrefix(d.Term(i+offset), prefix) }
+	step := 1
+	for ; !beyond(step - 1); step *= 2 {
+		i += step
+	}
+	return i + sort.Search(step-1, beyond)
+}
+
+// similarTerms yields the positions of the terms within a Levenshtein distance of a word. It walks the dictionary like
+// a trie: terms share the rows of the distance matrix for their common prefix, and a prefix that is already too far
+// away is skipped with all its terms.
+func (s *search) similarTerms(d *segment.Dictionary, word string, distance int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		m := newEditMatrix(word, distance)
+		for i := 0; i < d.Len() && s.spend(1); i++ {
+			term := d.Term(i)
+			similar, hopeless := m.compare(term)
+			if similar && !yield(i) {
+				return
+			}
+			// A truncated character is a byte prefix of other characters.
+			if hopeless > 0 && utf8.Valid(term[:hopeless]) {
+				i = skipPrefix(d, i+1, term[:hopeless]) - 1
+			}
+		}
+	}
+}
+
+// editMatrix is the diagonal band of a Levenshtein matrix; cells outside it exceed the distance. Cell j of row i is the
+// distance between the first i characters of path and the first i+j-distance characters of word.
+type editMatrix struct {
+	word, path      []rune
+	distance, width int
+	cells           []int
+}
+
+func newEditMatrix(word string, distance int) *editMatrix {
+	m := &editMatrix{word: []rune(word), distance: distance, width: 2*distance + 1}
+	m.cells = slices.Repeat([]int{distance + 1}, m.width)
+	for j := range min(distance, len(m.word)) + 1 {
+		m.cells[distance+j] = j
+	}
+	return m
+}
+
+// compare reports whether a term is within the distance. If hopeless is positive, no term that begins with the same
+// `hopeless` bytes is.
+func (m *editMatrix) compare(term []byte) (similar bool, hopeless int) {
+	row := 0
+	for end := 0; end < len(term); row++ {
+		r, size := utf8.DecodeRune(term[end:])
+		end += size
+		if (row >= len(m.path) || m.path[row] != r) && m.extend(row, r) > m.distance {
+			return false, end
+		}
+	}
+	j := len(m.word) - row + m.distance
+	return 0 <= j && j < m.width && m.cells[row*m.width+j] <= m.distance, 0
+}
+
+// extend replaces everything after a row with the row for one more character, and returns its smallest cell.
+func (m *editMatrix) extend(row int, r rune) int {
+	m.path, m.cells = append(m.path[:row], r), m.cells[:(row+1)*m.width]
+	above, far := m.cells[row*m.width:], m.distance+1
+	least, left := far, far
+	for j, diagonal := range above {
+		cell := far
+		if length := row + 1 + j - m.distance; 0 <= length && length <= len(m.word) {
+			if length == 0 || m.word[length-1] != r {
+				diagonal++
+			}
+			if cell = min(diagonal, left+1); j+1 < len(above) {
+				cell = min(cell, above[j+1]+1)
+			}
+		}
+		m.cells, least, left = append(m.cells, cell), min(least, cell), cell
+	}
+	return least
+}

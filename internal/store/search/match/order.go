@@ -1,0 +1,118 @@
+package match
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/query"
+)
+
+// SortBy orders hits by a field or by a distance. Hits without a value come last in both directions.
+type SortBy struct {
+	Field      int
+	Distance   string // if not empty, one of the query's Distances, which replaces Field
+	Descending bool
+}
+
+// Order returns the total order of a query's hits.
+func Order(q *query.Query, o Options) func(a, b *Hit) int {
+	breakTie := func(a, b *Hit) int { return bytes.Compare(a.Key, b.Key) }
+	if q.KNN != nil {
+		breakTie = CompareNearest
+	}
+	if by := o.SortBy; by != nil {
+		return func(a, b *Hit) int {
+			if order := by.compare(a, b); order != 0 {
+				return order
+			}
+			return breakTie(a, b)
+		}
+	}
+	if !ranksByScore(q, o) {
+		return breakTie
+	}
+	return func(a, b *Hit) int {
+		if order := cmp.Compare(b.Score, a.Score); order != 0 {
+			return order
+		}
+		return breakTie(a, b)
+	}
+}
+
+// ranksByScore is false for KNN with a plain filter, where scores would put short documents before near ones.
+func ranksByScore(q *query.Query, o Options) bool {
+	return o.SortBy == nil && (q.KNN == nil || !isPlainFilter(q.Root))
+}
+
+func (by *SortBy) compare(a, b *Hit) int {
+	x, y := &a.SortKey, &b.SortKey
+	switch {
+	case x.Valid && !y.Valid:
+		return -1
+	case y.Valid && !x.Valid:
+		return 1
+	case by.Descending:
+		x, y = y, x
+	}
+	if x.Number != y.Number {
+		return cmp.Compare(x.Number, y.Number)
+	}
+	return bytes.Compare(x.Text, y.Text)
+}
+
+// CompareNearest orders the hits of a KNN query by distance, then by key.
+func CompareNearest(a, b *Hit) int {
+	last := len(a.Distances) - 1
+	if order := cmp.Compare(a.Distances[last], b.Distances[last]); order != 0 {
+		return order
+	}
+	return bytes.Compare(a.Key, b.Key)
+}
+
+// ranking keeps the first rows of an order.
+type ranking struct {
+	limit   int // positive
+	compare func(a, b *Hit) int
+	rows    []*Row // once full, a heap with the worst row on top
+}
+
+// excludes reports whether a score is too low for a ranking by score.
+func (r *ranking) excludes(score float64) bool {
+	return len(r.rows) == r.limit && score < r.rows[0].Score
+}
+
+// offer keeps a copy of a row if it is among the first.
+func (r *ranking) offer(row *Row) {
+	if len(r.rows) < r.limit {
+		kept := *row
+		kept.Distances = slices.Clone(row.Distances)
+		r.rows = append(r.rows, &kept)
+		for i := r.limit / 2; i >= 0 && len(r.rows) == r.limit; i-- {
+			r.sink(i)
+		}
+	} else if worst := r.rows[0]; r.compare(&row.Hit, &worst.Hit) < 0 {
+		distances := append(worst.Distances[:0], row.Distances...)
+		*worst = *row
+		worst.Distances = distances
+		r.sink(0)
+	}
+}
+
+func (r *ranking) sink(i int) {
+	rows := r.rows
+	for child := 2*i + 1; child < len(rows); i, child = child, 2*child+1 {
+		if child+1 < len(rows) && r.compare(&rows[child+1].Hit, &rows[child].Hit) > 0 {
+			child++
+		}
+		if r.compare(&rows[i].Hit, &rows[child].Hit) >= 0 {
+			return
+		}
+		rows[i], rows[child] = rows[child], rows[i]
+	}
+}
+
+func (r *ranking) sorted() []*Row {
+	slices.SortFunc(r.rows, func(a, b *Row) int { return r.compare(&a.Hit, &b.Hit) })
+	return r.rows
+}

@@ -1,0 +1,137 @@
+package match
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/segment"
+)
+
+// Statistics are the counts of live documents that the scores of one query depend on. The zero value is empty.
+type Statistics struct {
+	documents, length uint64
+	frequencies       map[termKey]uint64 // the number of documents with a term
+}
+
+type termKey struct {
+	field int // a TAG field, or textFields
+	term  string
+}
+
+// textFields stands for all TEXT fields, which share one dictionary.
+const textFields = -1
+
+// NeedsStatistics reports whether statistics can change the result. If so, every shard needs the sum over all shards.
+func NeedsStatistics(ix *schema.Index, q *query.Query, o Options) bool {
+	if o.Scorer == DisMax || o.Scorer == DocScore {
+		return false
+	}
+	// The matches of a plain filter differ only in their lengths, whose order is the same with any statistics.
+	return o.WithScores || o.Limit > 0 && ranksByScore(q, o) && (ix.ScoreField != "" || !isPlainFilter(q.Root))
+}
+
+// isPlainFilter reports whether all matches of a node score by the same terms with the same frequencies.
+func isPlainFilter(node query.Node) bool {
+	switch n := node.(type) {
+	case *query.All, *query.None, *query.Not, *query.Range, *query.Circle, *query.VectorRange, *query.Missing:
+		return true
+	case *query.Tags:
+		return len(n.Tags) == 1
+	case *query.And:
+		return !slices.ContainsFunc(n.Children, func(child query.Node) bool { return !isPlainFilter(child) })
+	}
+	return false
+}
+
+// Gather returns the statistics of some segments for a query.
+func Gather(segments []segment.Live, q *query.Query, goOn func() bool) (*Statistics, error) {
+	s, total, counted := &search{query: q, goOn: goOn}, &Statistics{}, map[termPlace]bool{}
+	for _, live := range segments {
+		total.documents += uint64(live.Documents())
+		total.length += live.Length()
+		clear(counted)
+		c := compiler{search: s, live: live, gathered: total, counted: counted}
+		if c.compile(q.Root); !s.spend(live.Deletions()) {
+			return nil, s.err
+		}
+	}
+	return total, nil
+}
+
+func (s *Statistics) count(key termKey, documents uint64) {
+	if s.frequencies == nil {
+		s.frequencies = map[termKey]uint64{}
+	}
+	if documents > 0 {
+		s.frequencies[key] += documents
+	}
+}
+
+// Add adds the statistics of another shard.
+func (s *Statistics) Add(other *Statistics) {
+	s.documents += other.documents
+	s.length += other.length
+	for key, documents := range other.frequencies {
+		s.count(key, documents)
+	}
+}
+
+// Append appends the encoded statistics. All numbers are uvarints.
+//
+//	documents | total length | for each term: TAG field + 1, or 0 for a word | documents | size | term
+func (s *Statistics) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, s.documents), s.length)
+	for _, key := range slices.SortedFunc(maps.Keys(s.frequencies), func(a, b termKey) int {
+		return cmp.Or(cmp.Compare(a.field, b.field), cmp.Compare(a.term, b.term))
+	}) {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(key.field+1)), s.frequencies[key])
+		dst = append(binary.AppendUvarint(dst, uint64(len(key.term))), key.term...)
+	}
+	return dst
+}
+
+// DecodeStatistics is the inverse of [Statistics.Append].
+func DecodeStatistics(data []byte) (*Statistics, error) {
+	valid := true
+	next := func() uint64 {
+		value, size := binary.Uvarint(data)
+		data, valid = data[max(size, 0):], valid && size > 0
+		return value
+	}
+	s := &Statistics{documents: next(), length: next()}
+	for valid && len(data) > 0 {
+		field, documents, size := next(), next(), next()
+		if valid = valid && size <= uint64(len(data)); valid {
+			s.count(termKey{int(field) - 1, string(data[:size])}, documents)
+			data = data[size:]
+		}
+	}
+	if !valid {
+		return nil, errors.New("malformed search statistics")
+	}
+	return s, nil
+}
+
+// TagValues returns the tags that live documents have in a field, in ascending order.
+func TagValues(segments []segment.Live, field int, goOn func() bool) ([]string, error) {
+	s := &search{goOn: goOn}
+	var tags []string
+	for _, live := range segments {
+		dictionary := live.Tags(field)
+		for i := range dictionary.Len() {
+			if !s.spend(1) {
+				return nil, s.err
+			}
+			if live.Count(dictionary.Postings(i)) > 0 {
+				tags = append(tags, string(dictionary.Term(i)))
+			}
+		}
+	}
+	slices.Sort(tags)
+	return slices.Compact(tags), nil
+}

@@ -1,0 +1,153 @@
+package segment
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sort"
+)
+
+// A posting list has the documents of one term in ascending order. Integers without a width are uvarints.
+//
+//	list        postings | skip ... | posting ...
+//	skip        last document of the previous block u32 | offset from the first posting u32
+//	posting     document - previous document | for words only: payload size | payload
+//	payload     weighted frequency | occurrence ...
+//	occurrence  (position - previous position) << 1 | for a new field, which sets the low bit: field
+//
+// Each block except the first has a skip. The previous document, position and field start at zero.
+const (
+	blockPostings = 32
+	skipBytes     = 8
+)
+
+// Postings is a cursor over a posting list, including deleted documents. It starts on the first document.
+type Postings struct {
+	data, skips   []byte
+	len, consumed int // postings
+	payload, next int // offsets in data: of the current payload, and of the next posting
+	doc           uint32
+	words         bool
+}
+
+func (p *Postings) reset(list []byte, words bool) {
+	count, start := uvarint(list, 0)
+	end := start + int(count-1)/blockPostings*skipBytes
+	*p = Postings{data: list[end:], skips: list[start:end], len: int(count), words: words}
+	p.Next()
+}
+
+// uvarint decodes the number at an offset, and returns the offset after it. Unlike binary.Uvarint, it trusts the data.
+func uvarint(data []byte, at int) (value uint32, next int) {
+	for shift := 0; ; shift += 7 {
+		b := data[at]
+		at++
+		value |= uint32(b&0x7f) << (shift & 31)
+		if b < 0x80 {
+			return value, at
+		}
+	}
+}
+
+// Len returns the length of the whole list.
+func (p *Postings) Len() int { return p.len }
+
+// Doc returns the current document, or [None] at the end.
+func (p *Postings) Doc() uint32 { return p.doc }
+
+// Next moves to the next document and returns it.
+func (p *Postings) Next() uint32 {
+	if p.consumed == p.len {
+		p.doc = None
+		return None
+	}
+	delta, at := uvarint(p.data, p.next)
+	var size uint32
+	if p.words {
+		size, at = uvarint(p.data, at)
+	}
+	p.payload, p.next = at, at+int(size)
+	p.consumed++
+	p.doc += delta
+	return p.doc
+}
+
+// Advance moves to the first document that is at least target, and returns it. It never moves back.
+func (p *Postings) Advance(target uint32) uint32 {
+	if p.doc >= target || p.Next() >= target {
+		return p.doc
+	}
+	endsBefore := func(block int) bool {
+		return block*skipBytes < len(p.skips) && le.Uint32(p.skips[block*skipBytes:]) < target
+	}
+	if block := p.consumed / blockPostings; endsBefore(block) {
+		step := 1
+		for ; endsBefore(block + step); step *= 2 {
+			block += step
+		}
+		block += sort.Search(step-1, func(i int) bool { return !endsBefore(block + 1 + i) })
+		skip := p.skips[block*skipBytes:]
+		p.doc, p.next, p.consumed = le.Uint32(skip), int(le.Uint32(skip[4:])), (block+1)*blockPostings
+	}
+	for p.doc < target {
+		p.Next()
+	}
+	return p.doc
+}
+
+// Frequency returns the weighted frequency of the term in all fields of the current document. That of a tag is 1.
+func (p *Postings) Frequency() uint32 {
+	if !p.words {
+		return 1
+	}
+	frequency, _ := uvarint(p.data, p.payload)
+	return frequency
+}
+
+// AppendPositions appends the term's positions in some fields of the current document. Nil stands for all fields.
+func (p *Postings) AppendPositions(positions []uint32, fields []int) []uint32 {
+	if !p.words {
+		return positions
+	}
+	var position, step, field uint32
+	wanted := fields == nil || slices.Contains(fields, 0)
+	for _, at := uvarint(p.data, p.payload); at < p.next; {
+		if step, at = uvarint(p.data, at); step&1 != 0 {
+			field, at = uvarint(p.data, at)
+			wanted = fields == nil || slices.Contains(fields, int(field))
+		}
+		if position += step >> 1; wanted {
+			positions = append(positions, position)
+		}
+	}
+	return positions
+}
+
+// postingsWriter encodes one list at a time.
+type postingsWriter struct {
+	data, skips []byte
+	len         int
+	last        uint32
+}
+
+// add appends a posting. The payload is empty unless the term is a word.
+func (w *postingsWriter) add(doc uint32, payload []byte) {
+	if w.len > 0 && w.len%blockPostings == 0 {
+		w.skips = le.AppendUint32(le.AppendUint32(w.skips, w.last), uint32(len(w.data)))
+	}
+	w.data = binary.AppendUvarint(w.data, uint64(doc-w.last))
+	if len(payload) > 0 {
+		w.data = append(binary.AppendUvarint(w.data, uint64(len(payload))), payload...)
+	}
+	w.len, w.last = w.len+1, doc
+}
+
+// flush writes the list as an entry of a table.
+func (w *postingsWriter) flush(o *output) {
+	if uint64(len(w.data)) > math.MaxUint32 {
+		o.fail(errTooLarge)
+	}
+	o.buf = append(binary.AppendUvarint(o.buf, uint64(w.len)), w.skips...)
+	o.entry(w.data)
+	w.data, w.skips, w.len, w.last = w.data[:0], w.skips[:0], 0, 0
+}

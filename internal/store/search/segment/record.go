@@ -1,0 +1,66 @@
+package segment
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// Record is what scorers need to know about a document.
+type Record struct {
+	Score        float32
+	Length       uint32 // the weighted number of words
+	MaxFrequency uint32 // the weighted frequency of the most frequent term
+	slot         katakv.Slot
+}
+
+// Record returns the record of a document.
+func (s *Segment) Record(doc uint32) Record {
+	r := s.tables[recordTable].data[int(doc)*recordBytes:][:recordBytes]
+	score := math.Float32frombits(le.Uint32(r))
+	return Record{score, le.Uint32(r[4:]), le.Uint32(r[8:]), katakv.Slot(le.Uint16(r[12:]))}
+}
+
+func (r Record) append(dst []byte) []byte {
+	dst = le.AppendUint32(le.AppendUint32(dst, math.Float32bits(r.Score)), r.Length)
+	return le.AppendUint16(le.AppendUint32(dst, r.MaxFrequency), uint16(r.slot))
+}
+
+// summary aggregates the records of a segment.
+type summary struct {
+	documents int // not stored: it is the length of the record table
+	length    uint64
+	slots     slot.Range
+}
+
+func (s *summary) add(r Record) {
+	if s.documents == 0 {
+		s.slots.First = r.slot
+	}
+	s.slots = slot.Range{First: min(s.slots.First, r.slot), Last: max(s.slots.Last, r.slot)}
+	s.length += uint64(r.Length)
+	s.documents++
+}
+
+func (s *summary) write(o *output, ix *schema.Index) {
+	o.buf = le.AppendUint64(o.buf, s.length)
+	o.buf = le.AppendUint16(le.AppendUint16(o.buf, uint16(s.slots.First)), uint16(s.slots.Last))
+	for i := range ix.Fields {
+		o.buf = append(o.buf, byte(ix.Fields[i].Type))
+	}
+	o.endSection()
+}
+
+func (in *input) summary(ix *schema.Index) summary {
+	data := in.section()
+	if !in.check(len(data) == summaryBytes+len(ix.Fields)) {
+		return summary{}
+	}
+	for i := range ix.Fields {
+		in.check(data[summaryBytes+i] == byte(ix.Fields[i].Type))
+	}
+	slots := slot.Range{First: katakv.Slot(le.Uint16(data[8:])), Last: katakv.Slot(le.Uint16(data[10:]))}
+	return summary{length: le.Uint64(data), slots: slots}
+}

@@ -1,0 +1,234 @@
+package segment
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"sort"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/zeebo/xxh3"
+
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+// Segment is an immutable index of some documents, which are numbered from zero.
+type Segment struct {
+	index *schema.Index
+	data  []byte
+
+	summary      summary
+	tables       []table
+	lists        []Sorted
+	dictionaries []Dictionary
+	vectors      []Vectors
+	failed       Postings
+}
+
+// Open verifies the checksum of data and the sizes of its sections. Later reads trust data, which must not change.
+func Open(ix *schema.Index, data []byte) (*Segment, error) {
+	in, err := newInput(data)
+	if err != nil {
+		return nil, err
+	}
+	fields := len(ix.Fields)
+	s := &Segment{
+		index: ix, data: data, summary: in.summary(ix),
+		tables:       make([]table, sortKeyTable(fields)),
+		lists:        make([]Sorted, fieldLists+fields),
+		dictionaries: make([]Dictionary, fieldDictionaries+fields),
+		vectors:      make([]Vectors, fields),
+	}
+	for i := range s.tables {
+		s.tables[i] = in.table()
+		in.check(s.tables[i].len == 0 || s.tables[i].len == s.Len())
+	}
+	in.check(len(s.tables[recordTable].data) == s.Len()*recordBytes)
+	for i := range s.lists {
+		s.lists[i] = in.section()
+		in.check(len(s.lists[i])%pairBytes == 0)
+	}
+	for i := range s.dictionaries {
+		s.dictionaries[i] = Dictionary{lists: in.table(), terms: in.table(), words: i == wordDictionary}
+		in.check(s.dictionaries[i].lists.len == s.dictionaries[i].Len())
+	}
+	for i := range ix.Fields {
+		if ix.Fields[i].Type == schema.Vector {
+			s.vectors[i] = in.vectors(ix.Fields[i].Vector, s.Len())
+		}
+	}
+	if in.malformed || len(in.ends) > 0 {
+		return nil, fmt.Errorf("%w: its sections do not match index %q", ErrDamaged, ix.Name)
+	}
+	s.failed = s.dictionaries[flagDictionary].lookup(failedFlag)
+	return s, nil
+}
+
+// Index returns the definition that the segment was opened with.
+func (s *Segment) Index() *schema.Index { return s.index }
+
+// Len returns the number of documents and failures.
+func (s *Segment) Len() int { return s.tables[recordTable].len }
+
+// Size returns the size in bytes.
+func (s *Segment) Size() int { return len(s.data) }
+
+// Data returns the encoded segment.
+func (s *Segment) Data() []byte { return s.data }
+
+// Key returns the key of a document.
+func (s *Segment) Key(doc uint32) []byte { return s.tables[keyTable].at(int(doc)) }
+
+// Find returns the document or failure with a key.
+func (s *Segment) Find(key []byte) (doc uint32, ok bool) {
+	hashes, hash := s.lists[hashList], xxh3.Hash(key)
+	for i := hashes.seekHash(hash); i < hashes.Len() && hashes.Code(i) == hash; i++ {
+		if doc := hashes.Doc(i); bytes.Equal(s.Key(doc), key) {
+			return doc, true
+		}
+	}
+	return 0, false
+}
+
+// OutsideSlots returns the documents whose keys are not in a range of slots, or nil if there are none.
+func (s *Segment) OutsideSlots(r slot.Range) *roaring.Bitmap {
+	if s.Len() == 0 || r.Contains(s.summary.slots.First) && r.Contains(s.summary.slots.Last) {
+		return nil
+	}
+	outside := roaring.New()
+	for doc := range uint32(s.Len()) {
+		if !r.Contains(s.Record(doc).slot) {
+			outside.Add(doc)
+		}
+	}
+	return outside
+}
+
+// ExpiredBy returns the documents that expire at or before a time in Unix milliseconds, or nil if there are none.
+func (s *Segment) ExpiredBy(time int64) *roaring.Bitmap {
+	list := s.lists[expiryList]
+	if list.Len() == 0 || int64(list.Code(0)) > time {
+		return nil
+	}
+	return s.Select(func(uint64) bool { return true }, list.Between(0, uint64(time)))
+}
+
+// NextExpiry returns the earliest expiry after a time, or zero if there is none.
+func (s *Segment) NextExpiry(after int64) int64 {
+	if later := s.lists[expiryList].Between(uint64(max(after, 0))+1, math.MaxInt64); later.Len() > 0 {
+		return int64(later.Code(0))
+	}
+	return 0
+}
+
+// Select returns the documents of those pairs whose codes are accepted.
+func (s *Segment) Select(accept func(code uint64) bool, lists ...Sorted) *roaring.Bitmap {
+	// Pairs are not in document order, so inserting many into a compressed bitmap would be slow.
+	const sparseRatio = 512
+	pairs := 0
+	for _, list := range lists {
+		pairs += list.Len()
+	}
+	var dense []uint64
+	if pairs > s.Len()/sparseRatio {
+		dense = make([]uint64, s.Len()/64+1)
+	}
+	selected := roaring.New()
+	for _, list := range lists {
+		for i := range list.Len() {
+			switch doc := list.Doc(i); {
+			case !accept(list.Code(i)):
+			case dense != nil:
+				dense[doc/64] |= 1 << (doc % 64)
+			default:
+				selected.Add(doc)
+			}
+		}
+	}
+	if dense != nil {
+		return roaring.FromDense(dense, false)
+	}
+	return selected
+}
+
+// Words returns the terms of all TEXT fields.
+func (s *Segment) Words() *Dictionary { return &s.dictionaries[wordDictionary] }
+
+// Tags returns the tags of a field.
+func (s *Segment) Tags(field int) *Dictionary { return &s.dictionaries[fieldDictionaries+field] }
+
+// Failed returns the keys that could not be indexed.
+func (s *Segment) Failed() Postings { return s.failed }
+
+// Missing returns the documents that lack an INDEXMISSING field.
+func (s *Segment) Missing(field int) Postings {
+	return s.dictionaries[flagDictionary].lookup(missingFlag + s.index.Fields[field].Name)
+}
+
+// Codes returns the values of a field: each number as its [NumberCode], and each point as its score in package geo.
+func (s *Segment) Codes(field int) Sorted { return s.lists[fieldLists+field] }
+
+// HasCode reports whether any code of a document's field is accepted.
+func (s *Segment) HasCode(field int, doc uint32, accept func(code uint64) bool) bool {
+	for codes := s.tables[codeTable(field)].at(int(doc)); len(codes) > 0; codes = codes[8:] {
+		if accept(le.Uint64(codes)) {
+			return true
+		}
+	}
+	return false
+}
+
+// SortKey returns the sort key of a document's field.
+func (s *Segment) SortKey(field int, doc uint32) schema.SortKey {
+	switch key := s.tables[sortKeyTable(field)].at(int(doc)); {
+	case len(key) == 0:
+		return schema.SortKey{}
+	case s.index.Fields[field].Type == schema.Numeric:
+		return schema.SortKey{Valid: true, Number: math.Float64frombits(le.Uint64(key[1:]))}
+	default:
+		return schema.SortKey{Valid: true, Text: key[1:]}
+	}
+}
+
+// Vectors returns the vectors of a field.
+func (s *Segment) Vectors(field int) *Vectors { return &s.vectors[field] }
+
+// Vectors maps between documents and the rows of a column. Rows are in document order.
+type Vectors struct {
+	Column         *vector.Column // nil if there are no rows
+	OnePerDocument bool           // row numbers equal document numbers
+	documents      []byte
+}
+
+func (in *input) vectors(spec vector.Spec, count int) Vectors {
+	documents, _, data := in.section(), in.section(), in.section()
+	if len(documents) == 0 {
+		return Vectors{}
+	}
+	column, err := vector.Open(spec, data)
+	in.check(err == nil && 4*column.Rows() == len(documents))
+	v := Vectors{column, len(documents) == 4*count, documents}
+	for row := uint32(0); v.OnePerDocument && row < uint32(count); row++ {
+		v.OnePerDocument = v.Doc(row) == row
+	}
+	return v
+}
+
+// Len returns the number of rows.
+func (v *Vectors) Len() int { return len(v.documents) / 4 }
+
+// Doc returns the document of a row.
+func (v *Vectors) Doc(row uint32) uint32 { return le.Uint32(v.documents[4*int(row):]) }
+
+// AddRows adds the rows of a document to a set.
+func (v *Vectors) AddRows(rows *roaring.Bitmap, doc uint32) {
+	row, end := doc, uint32(v.Len())
+	if !v.OnePerDocument {
+		row = uint32(sort.Search(v.Len(), func(i int) bool { return v.Doc(uint32(i)) >= doc }))
+	}
+	for ; row < end && v.Doc(row) == doc; row++ {
+		rows.Add(row)
+	}
+}

@@ -1,0 +1,82 @@
+package segment
+
+import (
+	"math"
+	"math/bits"
+	"sort"
+
+	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// Sorted is a list of pairs in ascending order:
+//
+//	code u64 | document u32
+type Sorted []byte
+
+const pairBytes = 12
+
+type pair struct {
+	code uint64
+	doc  uint32
+}
+
+func (o *output) pair(p pair) {
+	o.buf = le.AppendUint32(le.AppendUint64(o.buf, p.code), p.doc)
+	o.spill()
+}
+
+// Len returns the number of pairs.
+func (s Sorted) Len() int { return len(s) / pairBytes }
+
+// Code returns the code of pair i.
+func (s Sorted) Code(i int) uint64 { return le.Uint64(s[i*pairBytes:]) }
+
+// Doc returns the document of pair i.
+func (s Sorted) Doc(i int) uint32 { return le.Uint32(s[i*pairBytes+8:]) }
+
+// Between returns the pairs with codes from low to high, inclusive.
+func (s Sorted) Between(low, high uint64) Sorted {
+	s = s[pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) >= low }):]
+	return s[:pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) > high })]
+}
+
+// seekHash returns the position of the first code that is at least hash. Hashes are uniformly distributed, so
+// interpolation needs few cache misses. Bisection takes over after a few probes, which bounds the worst case.
+func (s Sorted) seekHash(hash uint64) int {
+	const interpolations = 8
+	n := s.Len()
+	pairsIn := func(span uint64) int {
+		pairs, _ := bits.Mul64(span, uint64(n))
+		return int(pairs)
+	}
+	low, high, i := 0, n, pairsIn(hash)
+	for probes := 0; low < high; probes++ {
+		if i = min(max(i, low), high-1); probes >= interpolations {
+			i = (low + high) / 2
+		}
+		if code := s.Code(i); code < hash {
+			low, i = i+1, i+pairsIn(hash-code)
+		} else {
+			high, i = i, i-pairsIn(code-hash)
+		}
+	}
+	return low
+}
+
+// NumberCode maps numbers to codes of the same order. Both zeros have the same code.
+func NumberCode(number float64) uint64 {
+	if number < 0 {
+		return ^math.Float64bits(number)
+	}
+	return math.Float64bits(number) | 1<<63
+}
+
+// pointCode returns the cell of a point. The eastern and northern edges of the map belong to the cells before them.
+func pointCode(p schema.Point) uint64 {
+	const inside = 1e-9
+	return geo.Position{
+		Longitude: min(p.Longitude, geo.MaxLongitude-inside),
+		Latitude:  min(p.Latitude, geo.MaxLatitude-inside),
+	}.Score()
+}

@@ -1,0 +1,99 @@
+package segment
+
+import (
+	"math/bits"
+	"slices"
+)
+
+// table is an array of byte strings:
+//
+//	entry ... | 0, then the end of each entry, in `width` bytes each | entries u32 | width u32
+//
+// If all entries have the same size, the width is zero. A table of empty entries may be an empty section.
+type table struct {
+	data    []byte
+	offsets []byte // with the trailer, so that eight bytes can be loaded at any offset
+	len     int
+	width   int
+	size    int // of each entry, if the width is zero
+}
+
+const tableTrailerBytes = 8
+
+func (t *table) at(i int) []byte {
+	if t.width == 0 {
+		return slices.Clip(t.data[i*t.size:][:t.size])
+	}
+	offsets, mask := t.offsets[i*t.width:], uint64(1)<<(8*t.width&63)-1
+	return slices.Clip(t.data[le.Uint64(offsets)&mask : le.Uint64(offsets[t.width:])&mask])
+}
+
+func (in *input) table() table {
+	data := in.section()
+	end := len(data) - tableTrailerBytes
+	if len(data) == 0 || !in.check(end >= 0) {
+		return table{}
+	}
+	entries, width := int(le.Uint32(data[end:])), int(le.Uint32(data[end+4:]))
+	end -= (entries + 1) * width
+	if !in.check(entries > 0 && width < 8 && end >= 0) {
+		return table{}
+	}
+	return table{data: data[:end], offsets: data[end:], len: entries, width: width, size: end / entries}
+}
+
+// entry appends data to the current entry of a table, and ends the entry.
+func (o *output) entry(data []byte) {
+	o.buf = append(o.buf, data...)
+	o.entryEnds = append(o.entryEnds, o.offset()-o.start)
+	o.spill()
+}
+
+func (o *output) endTable() {
+	ends, width := o.entryEnds, 0
+	for i, end := range ends {
+		if end != uint64(i+1)*ends[0] {
+			width = (bits.Len64(ends[len(ends)-1]) + 7) / 8
+			break
+		}
+	}
+	if width > 0 {
+		o.buf = append(o.buf, make([]byte, width)...)
+		for _, end := range ends {
+			o.buf = le.AppendUint64(o.buf, end)[:len(o.buf)+width]
+			o.spill()
+		}
+	}
+	if len(ends) > 0 {
+		o.buf = le.AppendUint32(le.AppendUint32(o.buf, uint32(len(ends))), uint32(width))
+	}
+	o.entryEnds = ends[:0]
+	o.endSection()
+}
+
+// tableBuilder collects the entries of a table by document. Documents that are skipped have empty entries.
+type tableBuilder struct {
+	data   []byte
+	starts []int
+}
+
+// extend appends to the entry of doc, which must be the latest document.
+func (t *tableBuilder) extend(doc uint32, data ...byte) {
+	for len(t.starts) <= int(doc) {
+		t.starts = append(t.starts, len(t.data))
+	}
+	t.data = append(t.data, data...)
+}
+
+func (t *tableBuilder) write(o *output, documents int) {
+	start := 0
+	for next := 1; next <= documents && len(t.data) > 0; next++ {
+		end := len(t.data)
+		if next < len(t.starts) {
+			end = t.starts[next]
+		}
+		o.entry(t.data[start:end])
+		start = end
+	}
+	o.endTable()
+}
