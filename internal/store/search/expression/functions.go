@@ -48,7 +48,7 @@ var functions = map[string]function{
 	"year":        dateFunction(time.Time.Year),
 
 	"case":        {minArgs: 3, maxArgs: 3},
-	"exists":      unary(".", func(v Value) Value { return boolean(v.Exists()) }),
+	"exists":      unary(".", func(v Value) Value { return Boolean(v.Exists()) }),
 	"geodistance": {2, 4, "", geoDistance},
 	"to_number":   {1, 1, "", func(args []Value) (Value, error) { return minus.apply(args[0], Number(0)) }},
 	"to_str":      unary(".", func(v Value) Value { return String(v.Text()) }),

@@ -28,10 +28,10 @@ var minus = operator{"-", precedenceSum, arithmetic(func(a, b float64) float64 {
 
 // operators has each symbol before its prefixes.
 var operators = []operator{
-	{"||", precedenceOr, func(a, b Value) (Value, error) { return boolean(a.True() || b.True()), nil }},
-	{"&&", precedenceAnd, func(a, b Value) (Value, error) { return boolean(a.True() && b.True()), nil }},
-	{"==", precedenceComparison, func(a, b Value) (Value, error) { return boolean(equal(a, b)), nil }},
-	{"!=", precedenceComparison, func(a, b Value) (Value, error) { return boolean(!equal(a, b)), nil }},
+	{"||", precedenceOr, func(a, b Value) (Value, error) { return Boolean(a.True() || b.True()), nil }},
+	{"&&", precedenceAnd, func(a, b Value) (Value, error) { return Boolean(a.True() && b.True()), nil }},
+	{"==", precedenceComparison, func(a, b Value) (Value, error) { return Boolean(equal(a, b)), nil }},
+	{"!=", precedenceComparison, func(a, b Value) (Value, error) { return Boolean(!equal(a, b)), nil }},
 	{"<=", precedenceComparison, comparison(func(a, b float64) bool { return a <= b })},
 	{">=", precedenceComparison, comparison(func(a, b float64) bool { return a >= b })},
 	{"<", precedenceComparison, comparison(func(a, b float64) bool { return a < b })},
@@ -86,7 +86,7 @@ func equal(a, b Value) bool {
 func comparison(holds func(a, b float64) bool) operation {
 	return func(a, b Value) (Value, error) {
 		x, y, err := comparands(a, b)
-		return boolean(holds(x, y)), err
+		return Boolean(holds(x, y)), err
 	}
 }
 
@@ -107,7 +107,7 @@ func chain(first Expression, links []link) Expression {
 			var right Value
 			l := links[i]
 			if l.precedence == precedenceOr && left.True() || l.precedence == precedenceAnd && !left.True() {
-				left = boolean(left.True())
+				left = Boolean(left.True())
 			} else if right, err = l.operand(row); err == nil {
 				left, err = l.apply(left, right)
 			}
@@ -146,6 +146,6 @@ func required(name string, column int) Expression {
 func present(column int) Expression {
 	return func(row Row) (Value, error) {
 		v, err := row.Value(column)
-		return boolean(v.Exists()), err
+		return Boolean(v.Exists()), err
 	}
 }

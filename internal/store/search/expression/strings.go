@@ -25,7 +25,7 @@ func caseFunction(from, to byte) function {
 }
 
 func startsWith(args []Value) (Value, error) {
-	return boolean(strings.HasPrefix(args[0].text, args[1].text)), nil
+	return Boolean(strings.HasPrefix(args[0].text, args[1].text)), nil
 }
 
 // contains counts occurrences, including those that overlap. Knuth-Morris-Pratt keeps the time linear.

@@ -51,7 +51,7 @@ func Number(n float64) Value {
 // String returns a string.
 func String(s string) Value { return Value{kind: KindString, text: s} }
 
-// List returns a list.
+// List returns a list. The items must not be lists.
 func List(items iter.Seq[Value]) Value {
 	var encoded []byte
 	for item := range items {
@@ -60,7 +60,8 @@ func List(items iter.Seq[Value]) Value {
 	return Value{kind: KindList, text: string(encoded)}
 }
 
-func boolean(yes bool) Value {
+// Boolean returns 1 or 0.
+func Boolean(yes bool) Value {
 	if yes {
 		return Number(1)
 	}
@@ -116,7 +117,7 @@ func (v Value) Items(yield func(Value) bool) {
 		return
 	}
 	for d := (command.Decoder{Data: []byte(v.text)}); len(d.Data) > 0; {
-		if !yield(decode(&d, KindList)) {
+		if !yield(decode(&d, KindString)) {
 			return
 		}
 	}
@@ -148,7 +149,7 @@ func (v Value) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode takes an encoded value from d. It fails on nested lists, which neither documents nor expressions produce.
+// Decode takes an encoded value from d.
 func Decode(d *command.Decoder) Value {
 	v := decode(d, KindList)
 	if v.kind != KindList {

@@ -1,0 +1,103 @@
+package aggregate
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/expression"
+)
+
+// grouper is the collector of GROUPBY.
+type grouper struct {
+	run        *run
+	keys       []int
+	reductions []reduction
+
+	groups map[string][]reducer // by the encoded values of the keys
+	id     []byte               // of the current group
+}
+
+func (g *grouper) collect() {
+	g.id = g.id[:0]
+	g.distribute(g.keys)
+}
+
+// distribute adds the current row to its groups, whose ids begin with g.id. A list puts it in a group for each item.
+func (g *grouper) distribute(keys []int) {
+	if len(keys) == 0 {
+		g.update(func(state reducer, columns []int) { state.add(g.run, columns) })
+		return
+	}
+	key, prefix := g.run.get(keys[0]), len(g.id)
+	if !key.Exists() || key.Kind() == expression.KindList && !key.True() {
+		key = expression.Null()
+	}
+	for item := range key.Items {
+		if g.id = item.Append(g.id[:prefix]); !g.run.check(len(g.id)) {
+			return
+		}
+		g.distribute(keys[1:])
+	}
+}
+
+// update changes each reducer of the current group, which it creates if necessary.
+func (g *grouper) update(change func(state reducer, columns []int)) {
+	states, exists := g.groups[string(g.id)]
+	if !exists {
+		states = make([]reducer, len(g.reductions))
+		g.groups[string(g.id)] = states
+		g.run.hold(3*entryBytes + len(g.id))
+	}
+	for i := range states {
+		if states[i] == nil {
+			states[i] = g.reductions[i].newReducer()
+			g.run.hold(entryBytes + states[i].bytes())
+		}
+		before := states[i].bytes()
+		if change(states[i], g.reductions[i].columns); !g.run.hold(states[i].bytes() - before) {
+			return
+		}
+	}
+}
+
+func (g *grouper) append(dst []byte) []byte {
+	dst = appendCount(dst, len(g.groups))
+	for _, id := range slices.Sorted(maps.Keys(g.groups)) {
+		dst = append(dst, id...)
+		for _, state := range g.groups[id] {
+			dst = state.append(dst)
+		}
+	}
+	return dst
+}
+
+func (g *grouper) merge(d *command.Decoder) {
+	for range entries(d) {
+		g.id = g.id[:0]
+		for range g.keys {
+			g.id = expression.Decode(d).Append(g.id)
+		}
+		if g.update(func(state reducer, _ []int) { state.merge(d) }); g.run.err != nil {
+			return
+		}
+	}
+}
+
+func (g *grouper) drain() iter.Seq[[]value] {
+	return func(yield func([]value) bool) {
+		row := make([]value, 1+len(g.keys)+len(g.reductions))
+		keys, results := row[1:1+len(g.keys)], row[1+len(g.keys):]
+		for _, id := range slices.Sorted(maps.Keys(g.groups)) {
+			decodeRow(&command.Decoder{Data: []byte(id)}, keys)
+			for i, state := range g.groups[id] {
+				results[i] = state.result()
+				g.run.work(state.bytes())
+			}
+			if delete(g.groups, id); !yield(row) {
+				return
+			}
+		}
+	}
+}

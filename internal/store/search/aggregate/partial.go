@@ -1,0 +1,133 @@
+package aggregate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/expression"
+)
+
+// Shard computes the partial result of one shard.
+type Shard struct{ run *run }
+
+// NewShard starts the plan on a shard. The work ends with [ErrStopped] once goOn returns false.
+func (p *Plan) NewShard(goOn func() bool) *Shard {
+	return &Shard{newRun(p.stages[0], &budget{goOn: goOn, maxBytes: p.maxBytes})}
+}
+
+// Add processes a document, and copies what it keeps. After an error the Shard is unusable.
+func (s *Shard) Add(d *Document) error {
+	s.run.open(d)
+	s.run.process()
+	return s.run.err
+}
+
+// Finish returns the partial result. Counts and lengths are uvarints, and the plan determines the rest:
+//
+//	partial = passed-rows count (row... | group...)
+//	row     = value...
+//	group   = value... reducer-state...
+func (s *Shard) Finish() []byte { return s.run.collector.append(appendCount(nil, s.run.passed)) }
+
+// Result is the outcome of an aggregation.
+type Result struct {
+	// Total counts the rows before the last SORTBY or LIMIT, unless a GROUPBY follows. Otherwise it is len(Rows).
+	Total int64
+	Rows  []command.Reply // a map for each row
+}
+
+// Merge completes the aggregation from the partial results of all shards.
+func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
+	b := &budget{goOn: goOn, maxBytes: p.maxBytes}
+	r := newRun(p.stages[0], b)
+	for _, partial := range partials {
+		d := &command.Decoder{Data: partial}
+		r.passed += int64(d.Number(maxRows))
+		if r.collector.merge(d); d.Failed || len(d.Data) > 0 {
+			b.fail(command.Malformed("partial result of an aggregation"))
+		}
+	}
+	result := Result{Total: r.passed}
+	for i := 1; i < len(p.stages) && b.err == nil; i++ {
+		rows, position := r.collector.drain(), 0.0
+		r = newRun(p.stages[i], b)
+		for row := range rows {
+			if b.err != nil {
+				break
+			}
+			copy(r.row, row)
+			r.row[rank], position = expression.Number(position), position+1
+			if r.process() && r.collector == nil {
+				result.Rows = append(result.Rows, p.rowReply(r))
+			}
+		}
+		if i == p.counted {
+			result.Total = r.passed
+		}
+	}
+	if b.err != nil {
+		return Result{}, b.err
+	}
+	return result, nil
+}
+
+func (p *Plan) rowReply(r *run) command.Reply {
+	reply := command.Reply{Kind: command.ReplyMap, Array: make([]command.Reply, 0, 2*len(p.outputs))}
+	r.hold(reply.Bytes())
+	for _, o := range p.outputs {
+		v, name := r.row[o.column], command.BulkReply(o.name)
+		if r.hold(name.Bytes()) && v.Kind() != expression.KindMissing {
+			reply.Array = append(reply.Array, name, valueReply(r, v))
+		}
+	}
+	if p.pairs == none {
+		return reply
+	}
+	for pairs := valueReply(r, r.row[p.pairs]).Array; len(pairs) > 1 && r.work(len(p.outputs)); pairs = pairs[2:] {
+		if !slices.ContainsFunc(p.outputs, func(o output) bool { return bytes.Equal(o.name, pairs[0].Bulk) }) {
+			reply.Array = append(reply.Array, pairs[:2]...)
+		}
+	}
+	return reply
+}
+
+func valueReply(r *run, v value) (reply command.Reply) {
+	if v.Kind() != expression.KindList {
+		if v.Exists() {
+			reply = command.BulkReply([]byte(v.Text()))
+		}
+		r.hold(reply.Bytes())
+		return reply
+	}
+	reply.Kind = command.ReplyArray
+	for item := range v.Items {
+		if reply.Array = append(reply.Array, valueReply(r, item)); r.err != nil {
+			break
+		}
+	}
+	return reply
+}
+
+func appendCount[N int | int64 | uint64](dst []byte, n N) []byte {
+	return binary.AppendUvarint(dst, uint64(n))
+}
+
+func appendFloat(dst []byte, n float64) []byte { return expression.Number(n).Append(dst) }
+
+func decodeFloat(d *command.Decoder) float64 {
+	n, _ := expression.Decode(d).Float()
+	return n
+}
+
+// entries takes a count, and iterates that often unless decoding fails.
+func entries(d *command.Decoder) func(yield func() bool) {
+	return func(yield func() bool) {
+		for range d.Number(uint64(len(d.Data))) {
+			if d.Failed || !yield() {
+				return
+			}
+		}
+	}
+}

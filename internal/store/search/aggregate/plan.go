@@ -1,0 +1,263 @@
+package aggregate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Options are the parts of a request that affect its steps.
+type Options struct {
+	Dialect   int
+	Params    map[string][]byte
+	AddScores bool
+	Distances []string // the names of [Document.Distances]
+	Nearest   *Nearest
+	MaxBytes  int // zero means [DefaultMaxBytes]
+}
+
+// Nearest restricts the input to the K documents of all shards that have the lowest distance.
+type Nearest struct {
+	K        int
+	Distance int // an index into [Options.Distances]
+}
+
+// Plan is a compiled aggregation. All nodes derive the same plan from the same arguments.
+type Plan struct {
+	stages   []stage // at least two; the last one has no collector
+	outputs  []output
+	pairs    int // the column with all fields of a hash, or none
+	counted  int // the stage that yields [Result.Total] rows
+	maxBytes int
+}
+
+type value = expression.Value
+
+// Column 0 of each row has its rank. No property refers to it, so zero also means no column.
+const rank, none = 0, 0
+
+// layout has the source of each column, or nil if a step computes it. Each GROUPBY starts a new layout.
+type layout struct{ sources []source }
+
+type stage struct {
+	*layout
+	computations []computation
+	newCollector func(*run) collector
+}
+
+// computation is an APPLY, or without a column a FILTER.
+type computation struct {
+	evaluate expression.Expression
+	column   int
+}
+
+type output struct {
+	name   []byte
+	column int
+}
+
+// Plan resolves the properties of the steps in an index.
+func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
+	p := newPlanner(ix, o)
+	distances := make([]*slot, len(o.Distances))
+	for i, name := range o.Distances {
+		distances[i] = &slot{source: distanceSource(i)}
+		p.define(name, distances[i])
+	}
+	if o.AddScores {
+		p.define("__score", &slot{source: scoreSource})
+	}
+	if n := o.Nearest; n != nil {
+		p.keep(window{keys: []sortKey{{column: p.place(distances[n.Distance])}}, count: n.K})
+	}
+	for _, step := range s.list {
+		if step(p); p.err != nil {
+			return nil, p.err
+		}
+	}
+	if len(p.plan.stages) == 0 {
+		p.keep(window{count: maxRows})
+	}
+	if s.window == nil {
+		p.plan.counted = len(p.plan.stages)
+	}
+	p.endStage(nil)
+	for _, property := range p.properties {
+		if property.shown != nil {
+			p.plan.outputs = append(p.plan.outputs, output{[]byte(property.name), p.place(property.shown)})
+		}
+	}
+	if p.allFields && !p.grouped {
+		p.plan.pairs = p.place(&slot{source: pairsSource})
+	}
+	return &p.plan, p.err
+}
+
+// planner builds a plan step by step.
+type planner struct {
+	ix      *schema.Index
+	options Options
+
+	plan       Plan
+	stage      stage
+	properties []property // in the order of the reply
+	allFields  bool       // any field of a hash is a property
+	grouped    bool       // rows are no longer documents
+	err        error
+}
+
+// property is a name in scope. Later steps read used, and the reply has shown, if any.
+type property struct {
+	name        string
+	used, shown *slot
+}
+
+// slot gets a column on first use, so that unused fields are never loaded.
+type slot struct {
+	source source
+	column int
+}
+
+func newPlanner(ix *schema.Index, o Options) *planner {
+	p := &planner{ix: ix, options: o, plan: Plan{maxBytes: cmp.Or(o.MaxBytes, DefaultMaxBytes)}}
+	p.stage.layout = &layout{sources: []source{rank: keySource}}
+	return p
+}
+
+func (p *planner) load(path, name string) {
+	if p.canLoad() && p.find(name) < 0 {
+		p.declare(p.loaded(path, name, false))
+	}
+}
+
+func (p *planner) loadAll() {
+	if p.ix.On == schema.JSON {
+		p.load("$", "$")
+	} else {
+		p.allFields = p.canLoad()
+	}
+}
+
+func (p *planner) canLoad() bool {
+	if p.grouped {
+		p.fail(syntax.Invalidf("LOAD cannot follow GROUPBY; move it before the first GROUPBY"))
+	}
+	return !p.grouped
+}
+
+func (p *planner) apply(text, name string) {
+	result := new(slot)
+	p.stage.computations = append(p.stage.computations, computation{p.compile(text), p.place(result)})
+	p.define(name, result)
+}
+
+func (p *planner) filter(text string) {
+	p.stage.computations = append(p.stage.computations, computation{p.compile(text), none})
+}
+
+func (p *planner) compile(text string) expression.Expression {
+	e, err := expression.Compile(text, p.options.Params, func(name string) (int, error) {
+		column := p.column(name)
+		return column, p.err
+	})
+	p.fail(err)
+	return e
+}
+
+func (p *planner) arrange(w window) {
+	w.keys = slices.Clone(w.keys)
+	for i := range w.keys {
+		w.keys[i].column = p.column(w.keys[i].name)
+	}
+	p.plan.counted = len(p.plan.stages)
+	p.keep(w)
+}
+
+func (p *planner) keep(w window) {
+	p.endStage(func(r *run) collector { return newSorter(r, w) })
+}
+
+func (p *planner) groupBy(names []string, reductions []reduction) {
+	keys := p.columns(names)
+	names, reductions = slices.Clone(names), slices.Clone(reductions)
+	for i, r := range reductions {
+		reductions[i].columns = p.columns(r.properties)
+		names = append(names, r.name)
+	}
+	p.endStage(func(r *run) collector {
+		return &grouper{run: r, keys: keys, reductions: reductions, groups: map[string][]reducer{}}
+	})
+	p.stage.layout, p.properties, p.grouped = &layout{sources: []source{rank: nil}}, nil, true
+	for _, name := range names {
+		if p.find(name) >= 0 {
+			p.fail(syntax.Invalidf("Property `%s` specified more than once", echo(name)))
+		}
+		result := new(slot)
+		p.place(result)
+		p.define(name, result)
+	}
+}
+
+func (p *planner) endStage(newCollector func(*run) collector) {
+	p.stage.newCollector = newCollector
+	p.plan.stages = append(p.plan.stages, p.stage)
+	p.stage = stage{layout: p.stage.layout}
+}
+
+// column resolves a property. The key and the fields of the schema need no LOAD.
+func (p *planner) column(name string) int {
+	if p.err != nil {
+		return none
+	}
+	if i := p.find(name); i >= 0 {
+		return p.place(p.properties[i].used)
+	}
+	if _, known := p.ix.Field(name); p.grouped || !known && !p.allFields && name != keyProperty {
+		p.fail(syntax.Invalidf("Property `%s` not loaded nor in pipeline", echo(name)))
+		return none
+	}
+	loaded := p.loaded(name, name, !p.allFields)
+	if p.allFields {
+		loaded.shown = nil // the reply has all fields anyway
+	}
+	p.declare(loaded)
+	return p.place(loaded.used)
+}
+
+func (p *planner) columns(names []string) (columns []int) {
+	for _, name := range names {
+		columns = append(columns, p.column(name))
+	}
+	return columns
+}
+
+func (p *planner) find(name string) int {
+	return slices.IndexFunc(p.properties, func(other property) bool { return other.name == name })
+}
+
+func (p *planner) define(name string, s *slot) { p.declare(property{name, s, s}) }
+
+// declare adds a property, or replaces the one with its name.
+func (p *planner) declare(added property) {
+	if i := p.find(added.name); i >= 0 {
+		p.properties[i] = added
+	} else if len(p.properties) < MaxProperties {
+		p.properties = append(p.properties, added)
+	} else {
+		p.fail(katakv.Errorf(katakv.CodeTooLarge, "a row has more than %d properties", MaxProperties))
+	}
+}
+
+func (p *planner) place(s *slot) int {
+	if s.column == none {
+		s.column = len(p.stage.sources)
+		p.stage.sources = append(p.stage.sources, s.source)
+	}
+	return s.column
+}
+
+func (p *planner) fail(err error) { p.err = cmp.Or(p.err, err) }

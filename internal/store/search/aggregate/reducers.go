@@ -1,0 +1,237 @@
+package aggregate
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// reducer is the state of one REDUCE in one group. Its result must not depend on the order of add and merge.
+type reducer interface {
+	// add takes the run's current row. columns are those of the reducer's properties.
+	add(r *run, columns []int)
+	append(dst []byte) []byte
+	merge(d *command.Decoder)
+	// bytes estimates the memory beyond a small constant.
+	bytes() int
+	// result is called once, at the end.
+	result() value
+}
+
+// reduction is a REDUCE clause.
+type reduction struct {
+	name       string
+	properties []string
+	columns    []int
+	newReducer func() reducer
+}
+
+// plainReducers have one property and no other argument.
+var plainReducers = map[string]func() reducer{
+	"AVG":               func() reducer { return &moments{finish: (*moments).mean} },
+	"COUNT_DISTINCT":    func() reducer { return &distinct{values: map[value]struct{}{}} },
+	"COUNT_DISTINCTISH": func() reducer { return &cardinality{hashes: map[uint64]struct{}{}} },
+	"MAX":               func() reducer { return &extreme{sign: -1, lowest: math.Inf(1)} },
+	"MIN":               func() reducer { return &extreme{sign: 1, lowest: math.Inf(1)} },
+	"STDDEV":            func() reducer { return &moments{finish: (*moments).deviation, squares: new(exact)} },
+	"SUM":               func() reducer { return &moments{finish: (*moments).total} },
+	"TOLIST":            func() reducer { return &distinct{values: map[value]struct{}{}, list: true} },
+}
+
+func parseReduction(w *words) (r reduction) {
+	function := strings.ToUpper(w.next())
+	args := w.counted(function)
+	var parts []string
+	for _, arg := range args.rest {
+		parts = append(parts, strings.TrimLeft(string(arg), "@"))
+	}
+	r.name = w.alias(strings.ToLower("__generated_alias" + function + strings.Join(parts, ",")))
+	property := func() { r.properties = append(r.properties, args.property()) }
+	switch function {
+	case "COUNT":
+		r.newReducer = func() reducer { return new(counter) }
+	case "FIRST_VALUE":
+		var keys []sortKey
+		if property(); args.take("by") {
+			property()
+			keys = []sortKey{{column: choiceKey, descending: args.descending()}}
+		}
+		r.newReducer = func() reducer { return &firstValue{choice{top{keys: keys, limit: 1}}} }
+	case "RANDOM_SAMPLE":
+		property()
+		empty := top{keys: []sortKey{{column: choiceKey}}, limit: args.number()}
+		args.require(empty.limit <= MaxSample, fmt.Sprint("the sample size must be at most ", MaxSample))
+		r.newReducer = func() reducer { return &sample{choice{empty}} }
+	case "QUANTILE":
+		property()
+		fraction, ok := syntax.ParseDouble([]byte(args.next()))
+		args.require(ok && 0 <= fraction && fraction <= 1, "the quantile must be between 0 and 1")
+		if args.more() {
+			args.number() // the size of a buffer in Redis
+		}
+		r.newReducer = func() reducer { return &quantile{fraction: fraction} }
+	case "COLLECT", "HLL", "HLL_SUM":
+		w.fail(katakv.Errorf(katakv.CodeUnsupported, "the reducer %s is not supported", function))
+	default:
+		if r.newReducer = plainReducers[function]; r.newReducer == nil {
+			w.fail(syntax.Invalidf("No such reducer: %s", echo(function)))
+		}
+		property()
+	}
+	args.require(!args.more(), "too many arguments")
+	return r
+}
+
+// eachNumber passes a value, or the items of a list, to f. It skips what is not numeric.
+func eachNumber(v value, f func(float64)) {
+	for item := range v.Items {
+		if n, ok := item.Float(); ok {
+			f(n)
+		}
+	}
+}
+
+// counter is COUNT.
+type counter struct{ rows uint64 }
+
+func (c *counter) add(*run, []int)          { c.rows++ }
+func (c *counter) append(dst []byte) []byte { return appendCount(dst, c.rows) }
+func (c *counter) merge(d *command.Decoder) { c.rows += d.Number(maxRows) }
+func (c *counter) bytes() int               { return 0 }
+func (c *counter) result() value            { return expression.Number(float64(c.rows)) }
+
+// extreme is MIN, or with a negative sign MAX. It skips NaN.
+type extreme struct{ sign, lowest float64 }
+
+func (e *extreme) add(r *run, columns []int) { eachNumber(r.get(columns[0]), e.include) }
+func (e *extreme) append(dst []byte) []byte  { return e.result().Append(dst) }
+func (e *extreme) merge(d *command.Decoder)  { e.include(decodeFloat(d)) }
+func (e *extreme) bytes() int                { return 0 }
+func (e *extreme) result() value             { return expression.Number(e.sign * e.lowest) }
+
+func (e *extreme) include(n float64) {
+	if e.sign*n < e.lowest {
+		e.lowest = e.sign * n
+	}
+}
+
+// distinct is COUNT_DISTINCT, or TOLIST, which flattens lists.
+type distinct struct {
+	list       bool
+	values     map[value]struct{}
+	valueBytes int
+}
+
+func (s *distinct) add(r *run, columns []int) {
+	v, before := r.get(columns[0]), s.valueBytes
+	if !s.list {
+		s.include(v)
+		return
+	}
+	for item := range v.Items {
+		if s.include(item); !r.check(r.heldBytes + s.valueBytes - before) {
+			return
+		}
+	}
+}
+
+func (s *distinct) include(v value) {
+	if _, known := s.values[v]; !known && v.Exists() {
+		s.values[v] = struct{}{}
+		s.valueBytes += entryBytes + v.Bytes()
+	}
+}
+
+func (s *distinct) sorted() []value { return slices.SortedFunc(maps.Keys(s.values), expression.Order) }
+
+func (s *distinct) append(dst []byte) []byte {
+	dst = appendCount(dst, len(s.values))
+	for _, v := range s.sorted() {
+		dst = v.Append(dst)
+	}
+	return dst
+}
+
+func (s *distinct) merge(d *command.Decoder) {
+	for range entries(d) {
+		s.include(expression.Decode(d))
+	}
+}
+
+func (s *distinct) bytes() int { return 10*entryBytes + s.valueBytes }
+
+func (s *distinct) result() value {
+	if s.list {
+		return expression.List(slices.Values(s.sorted()))
+	}
+	return expression.Number(float64(len(s.values)))
+}
+
+// choice keeps the values of the first rows in some order.
+type choice struct{ top }
+
+// The columns of a choice, after the rank.
+const (
+	choiceKey = 1 + iota
+	choiceValue
+	choiceWidth
+)
+
+func (c *choice) merge(d *command.Decoder) {
+	for range entries(d) {
+		c.offer(decodeRow(d, make([]value, choiceWidth)))
+	}
+}
+
+func (c *choice) bytes() int { return 2*entryBytes + c.rowBytes }
+
+// firstValue is FIRST_VALUE.
+type firstValue struct{ choice }
+
+func (f *firstValue) add(r *run, columns []int) {
+	row := []value{rank: r.get(rank), choiceValue: {}}
+	if len(columns) > 1 && r.get(columns[1]).Exists() {
+		row[choiceKey] = r.get(columns[1])
+	}
+	if f.admits(row) {
+		row[choiceValue] = r.get(columns[0])
+		f.offer(row)
+	}
+}
+
+func (f *firstValue) result() value {
+	if len(f.rows) == 0 || !f.rows[0][choiceValue].Exists() {
+		return expression.Null()
+	}
+	return f.rows[0][choiceValue]
+}
+
+// sample is RANDOM_SAMPLE. Each value draws a number, seeded by its row's rank, and the lowest numbers win.
+type sample struct{ choice }
+
+func (s *sample) add(r *run, columns []int) {
+	random := rand.NewPCG(hash(r.get(rank)), 0)
+	for item := range r.get(columns[0]).Items {
+		if item.Exists() {
+			drawn := expression.Number(float64(random.Uint64()))
+			s.offer([]value{rank: r.get(rank), choiceKey: drawn, choiceValue: item})
+		}
+	}
+}
+
+func (s *sample) result() value {
+	slices.SortFunc(s.rows, func(a, b []value) int { return compareRows(s.keys, a, b) })
+	values := make([]value, len(s.rows))
+	for i, row := range s.rows {
+		values[i] = row[choiceValue]
+	}
+	return expression.List(slices.Values(values))
+}

@@ -1,0 +1,152 @@
+package aggregate
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// ErrStopped means that goOn has returned false.
+var ErrStopped = errors.New("the aggregation was stopped")
+
+// budget is shared by the stages of one execution. It keeps the first error, after which values are meaningless.
+type budget struct {
+	goOn     func() bool
+	maxBytes int
+
+	untilPoll int
+	err       error
+}
+
+// work accounts for processing some bytes, and reports whether to continue.
+func (b *budget) work(bytes int) bool {
+	if b.untilPoll -= bytes; b.untilPoll < 0 && b.err == nil {
+		if b.untilPoll = pollBytes; !b.goOn() {
+			b.err = ErrStopped
+		}
+	}
+	return b.err == nil
+}
+
+func (b *budget) fail(err error) { b.err = cmp.Or(b.err, err) }
+
+// collector holds what a stage must see completely before the next stage can begin.
+type collector interface {
+	// collect takes the current row of its run.
+	collect()
+	// append encodes the state.
+	append(dst []byte) []byte
+	// merge adds an encoded state.
+	merge(d *command.Decoder)
+	// drain yields the leading columns of the next stage's rows. It may reuse the slice.
+	drain() iter.Seq[[]value]
+}
+
+// run executes one stage, one row at a time.
+type run struct {
+	stage
+	*budget
+	collector collector
+
+	row           []value
+	unloaded      []bool // by column
+	document      *Document
+	content       schema.Content
+	hasContent    bool
+	loadedBytes   int
+	computedBytes int
+	scratch       [2]exact // saves sums two allocations per row
+
+	passed    int64 // rows that no FILTER has dropped
+	heldBytes int
+}
+
+func newRun(s stage, b *budget) *run {
+	r := &run{stage: s, budget: b, row: make([]value, len(s.sources)), unloaded: make([]bool, len(s.sources))}
+	if s.newCollector != nil {
+		r.collector = s.newCollector(r)
+	}
+	return r
+}
+
+// open makes a document the current row.
+func (r *run) open(d *Document) {
+	r.document, r.hasContent, r.loadedBytes = d, false, 0
+	for i, source := range r.sources {
+		r.unloaded[i] = source != nil
+	}
+}
+
+func (r *run) readContent() schema.Content {
+	if !r.hasContent {
+		content, err := r.document.Content()
+		r.content, r.hasContent = content, true
+		r.fail(err)
+	}
+	r.work(len(r.content.JSON) + len(r.content.Pairs))
+	return r.content
+}
+
+// process runs the stage on the current row, and reports whether the row has passed.
+func (r *run) process() bool {
+	r.computedBytes = 0
+	for _, c := range r.computations {
+		v, err := c.evaluate(r)
+		if r.fail(err); !r.work(entryBytes) || c.column == none && !v.True() {
+			return false
+		}
+		if c.column != none {
+			r.row[c.column] = v
+		}
+	}
+	if r.passed++; r.collector != nil {
+		r.collector.collect()
+	}
+	return r.work(entryBytes)
+}
+
+// get returns a column of the current row, and loads it on first use.
+func (r *run) get(column int) value {
+	if r.unloaded[column] && r.err == nil {
+		r.row[column], r.unloaded[column] = r.sources[column](r), false
+		r.loadedBytes += r.row[column].Bytes()
+		r.check(r.loadedBytes)
+	}
+	r.work(r.row[column].Bytes())
+	return r.row[column]
+}
+
+// Value implements [expression.Row].
+func (r *run) Value(column int) (value, error) {
+	v := r.get(column)
+	return v, r.err
+}
+
+// Charge implements [expression.Row].
+func (r *run) Charge(bytes int) error {
+	if r.computedBytes += bytes; r.computedBytes > expression.MaxComputedBytes {
+		r.fail(expression.ErrTooLarge)
+	}
+	r.work(entryBytes + bytes)
+	return r.err
+}
+
+// hold accounts for memory that outlives the current row, and reports whether to continue. bytes may be negative.
+func (r *run) hold(bytes int) bool {
+	r.heldBytes += bytes
+	return r.check(r.heldBytes)
+}
+
+// check applies the memory limit, and reports whether to continue.
+func (b *budget) check(bytes int) bool {
+	if bytes > b.maxBytes && b.err == nil {
+		b.err = katakv.Errorf(katakv.CodeTooLarge, "the aggregation needs more than %d MiB of memory; "+
+			"narrow the query, load fewer fields, form fewer groups, or lower LIMIT", b.maxBytes>>20)
+	}
+	return b.work(entryBytes)
+}

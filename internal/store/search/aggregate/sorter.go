@@ -1,0 +1,142 @@
+package aggregate
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/expression"
+)
+
+type sortKey struct {
+	name       string
+	descending bool
+	column     int
+}
+
+// compareRows orders rows by the keys, then by rank. Missing values come last in both directions.
+func compareRows(keys []sortKey, a, b []value) int {
+	for _, key := range keys {
+		x, y := a[key.column], b[key.column]
+		switch order := expression.Order(x, y); {
+		case order == 0:
+		case key.descending || x.Kind() == expression.KindMissing || y.Kind() == expression.KindMissing:
+			return -order
+		default:
+			return order
+		}
+	}
+	return expression.Order(a[rank], b[rank])
+}
+
+// top keeps the first rows in an order.
+type top struct {
+	keys  []sortKey
+	limit int
+
+	rows     [][]value // once there are limit rows, a heap whose root is the last of them
+	rowBytes int
+}
+
+// admits needs only the keys and the rank of a row.
+func (t *top) admits(row []value) bool {
+	return len(t.rows) < t.limit || t.limit > 0 && compareRows(t.keys, row, t.rows[0]) < 0
+}
+
+// offer copies a row if it is among the first.
+func (t *top) offer(row []value) {
+	if !t.admits(row) {
+		return
+	}
+	if t.rowBytes += rowBytes(row); len(t.rows) == t.limit {
+		t.rowBytes -= rowBytes(t.rows[0])
+		copy(t.rows[0], row)
+		t.sink(0)
+	} else if t.rows = append(t.rows, slices.Clone(row)); len(t.rows) == t.limit {
+		for i := t.limit / 2; i >= 0; i-- {
+			t.sink(i)
+		}
+	}
+}
+
+func (t *top) sink(i int) {
+	for child := 2*i + 1; child < len(t.rows); i, child = child, 2*child+1 {
+		if child+1 < len(t.rows) && compareRows(t.keys, t.rows[child], t.rows[child+1]) < 0 {
+			child++
+		}
+		if compareRows(t.keys, t.rows[i], t.rows[child]) >= 0 {
+			return
+		}
+		t.rows[i], t.rows[child] = t.rows[child], t.rows[i]
+	}
+}
+
+func (t *top) append(dst []byte) []byte {
+	dst = appendCount(dst, len(t.rows))
+	for _, row := range t.rows {
+		for _, v := range row {
+			dst = v.Append(dst)
+		}
+	}
+	return dst
+}
+
+func decodeRow(d *command.Decoder, row []value) []value {
+	for i := range row {
+		row[i] = expression.Decode(d)
+	}
+	return row
+}
+
+func rowBytes(row []value) int {
+	bytes := entryBytes
+	for _, v := range row {
+		bytes += v.Bytes()
+	}
+	return bytes
+}
+
+// sorter is the collector of SORTBY and LIMIT.
+type sorter struct {
+	top
+	run    *run
+	offset int
+}
+
+func newSorter(r *run, w window) *sorter {
+	return &sorter{top: top{keys: w.keys, limit: w.offset + w.count}, run: r, offset: w.offset}
+}
+
+// collect loads the other columns only if the row is among the first so far.
+func (s *sorter) collect() {
+	r := s.run
+	r.get(rank)
+	for _, key := range s.keys {
+		r.get(key.column)
+	}
+	if s.admits(r.row) {
+		for column := range r.row {
+			r.get(column)
+		}
+		s.offer(r.row)
+		r.check(s.rowBytes)
+	}
+}
+
+func (s *sorter) merge(d *command.Decoder) {
+	for range entries(d) {
+		if s.offer(decodeRow(d, s.run.row)); !s.run.check(s.rowBytes) {
+			return
+		}
+	}
+}
+
+func (s *sorter) drain() iter.Seq[[]value] {
+	slices.SortFunc(s.rows, func(a, b []value) int {
+		if !s.run.work(entryBytes) {
+			return 0 // ends the sort quickly
+		}
+		return compareRows(s.keys, a, b)
+	})
+	return slices.Values(s.rows[min(s.offset, len(s.rows)):])
+}

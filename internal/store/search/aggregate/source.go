@@ -1,0 +1,135 @@
+package aggregate
+
+import (
+	"math"
+
+	json "github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/text"
+)
+
+// Document is a match of the query.
+type Document struct {
+	Key       []byte
+	Score     float64
+	Distances []float64 // NaN means none
+	// Content is called at most once, and only if a step needs it.
+	Content func() (schema.Content, error)
+	// SortKey is optional. It saves reading the content for most fields of the schema.
+	SortKey func(field int) schema.SortKey
+}
+
+const keyProperty = "__key"
+
+// source reads a column from the run's current document.
+type source func(*run) value
+
+func keySource(r *run) value { return expression.String(string(r.document.Key)) }
+
+func scoreSource(r *run) value { return expression.Number(r.document.Score) }
+
+func distanceSource(i int) source {
+	return func(r *run) value {
+		if all := r.document.Distances; i < len(all) && !math.IsNaN(all[i]) {
+			return expression.Number(all[i])
+		}
+		return value{}
+	}
+}
+
+func pairsSource(r *run) value {
+	return expression.List(func(yield func(value) bool) {
+		for _, part := range r.readContent().Pairs {
+			if !yield(expression.String(string(part))) {
+				return
+			}
+		}
+	})
+}
+
+// loaded returns a property that comes from the document. As in Redis, a SORTABLE field that is loaded implicitly has
+// the value of its sort key, which is in lower case without UNF.
+func (p *planner) loaded(path, name string, implicit bool) property {
+	if path == keyProperty {
+		key := &slot{source: func(r *run) value { return r.get(rank) }}
+		return property{name, key, key}
+	}
+	var field schema.Field
+	number, known := p.ix.Field(path)
+	if known {
+		field = p.ix.Fields[number]
+	}
+	numeric := field.Type == schema.Numeric
+	lower := field.Sortable && !field.Unnormalized && !numeric
+	asSortKey := field.Sortable && implicit
+	loader := p.ix.NewLoader(path, p.options.Dialect)
+	used := &slot{source: textSource(loader, numeric, lower && asSortKey)}
+	shown := used
+	if p.ix.On == schema.JSON {
+		if used.source = jsonSource(loader); p.options.Dialect >= 3 { // the reply has all matches
+			shown = &slot{source: textSource(loader, false, false)}
+		}
+	}
+	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
+		used.source = sortKeySource(number, numeric, used.source)
+	}
+	return property{name, used, shown}
+}
+
+func textSource(loader *schema.Loader, numeric, lower bool) source {
+	return func(r *run) value {
+		loaded, found, err := loader.Load(r.readContent())
+		if r.fail(err); !found {
+			return value{}
+		}
+		if lower {
+			loaded = text.AppendLower(nil, loaded)
+		}
+		v := expression.String(string(loaded))
+		if numeric {
+			if n, ok := v.Float(); ok {
+				return expression.Number(n)
+			}
+		}
+		return v
+	}
+}
+
+// jsonSource reads the first match of a path. A boolean becomes a number, and an array or object stays JSON text.
+func jsonSource(loader *schema.Loader) source {
+	return func(r *run) value {
+		matches, err := loader.Select(r.readContent())
+		if r.fail(err); len(matches) == 0 {
+			return value{}
+		}
+		switch first := matches[0]; json.KindOf(first) {
+		case json.Null:
+			return expression.Null()
+		case json.Boolean:
+			return expression.Boolean(string(first) == "true")
+		case json.Integer, json.Float:
+			return expression.Number(json.ParseNumber(first).Float)
+		case json.String:
+			return expression.String(string(json.Unquote(first)))
+		default:
+			return expression.String(string(first))
+		}
+	}
+}
+
+func sortKeySource(field int, numeric bool, fallback source) source {
+	return func(r *run) value {
+		if r.document.SortKey == nil {
+			return fallback(r)
+		}
+		switch key := r.document.SortKey(field); {
+		case !key.Valid:
+			return value{}
+		case numeric:
+			return expression.Number(key.Number)
+		default:
+			return expression.String(string(key.Text))
+		}
+	}
+}
