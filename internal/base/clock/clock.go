@@ -20,6 +20,9 @@ func NewTicker(d time.Duration) *time.Ticker { return time.NewTicker(d) }
 // NewTimer returns a timer of the real clock.
 func NewTimer(d time.Duration) *time.Timer { return time.NewTimer(d) }
 
+// AfterFunc is [time.AfterFunc].
+func AfterFunc(d time.Duration, f func()) *time.Timer { return time.AfterFunc(d, f) }
+
 // After returns a channel that receives once d has passed.
 func After(d time.Duration) <-chan time.Time { return time.After(d) }
 

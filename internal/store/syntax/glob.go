@@ -86,6 +86,19 @@ func matchClass(p []byte, c byte) (rest []byte, ok bool) {
 	return p, found != not
 }
 
+// MatchesAllWith reports whether the pattern matches every text with a prefix. It recognizes the patterns that end with
+// a wildcard star, which is neither escaped nor part of a class.
+func MatchesAllWith(pattern, prefix []byte) bool {
+	for rest := pattern; len(rest) > 0; {
+		if rest[0] != '*' {
+			rest, _ = matchOne(rest, 0)
+		} else if rest = rest[1:]; len(rest) == 0 {
+			return Matches(pattern, prefix)
+		}
+	}
+	return false
+}
+
 // LiteralPrefix returns the prefix that all texts have that match the pattern. whole means that only the prefix itself
 // matches.
 func LiteralPrefix(pattern []byte) (prefix []byte, whole bool) {

@@ -1,0 +1,33 @@
+package access
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// CheckPrefixes is Check for a command that names no keys, but uses all keys with one of the prefixes, as a search
+// does. One selector must allow the command and all prefixes.
+func (u *User) CheckPrefixes(spec *command.Spec, args [][]byte, prefixes []string, needs command.Needs) Decision {
+	denial := Decision{Reason: DeniedCommand, Object: spec.FullName()}
+	for i := range u.selectors {
+		s := &u.selectors[i]
+		if !s.commands.allows(spec, args) {
+			continue
+		}
+		at := slices.IndexFunc(prefixes, func(prefix string) bool { return !s.allowsPrefix([]byte(prefix), needs) })
+		if at < 0 {
+			return Decision{}
+		}
+		denial = Decision{Reason: DeniedKey, Object: prefixes[at] + "*"}
+	}
+	return denial
+}
+
+// allowsPrefix reports whether a pattern matches every key with the prefix.
+func (s *selector) allowsPrefix(prefix []byte, needs command.Needs) bool {
+	return s.allKeys || slices.ContainsFunc(s.keys, func(p pattern) bool {
+		return p.needs&needs == needs && syntax.MatchesAllWith(p.text, prefix)
+	})
+}
