@@ -1,0 +1,88 @@
+package search
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// aggregation is FT.AGGREGATE.
+type aggregation struct {
+	*Request
+	plan   *aggregate.Plan
+	result aggregate.Result
+}
+
+func parseAggregation(r *Request) (task, error) {
+	var steps aggregate.Steps
+	p := newParser(r)
+	for p.more() {
+		if rest, isStep, err := steps.Take(p.rest); isStep || err != nil {
+			p.rest, p.err = rest, err
+			continue
+		}
+		switch option := p.nextOption(); {
+		case option == "ADDSCORES":
+			r.match.WithScores = true
+		case option == "WITHCURSOR":
+			r.Cursor = &CursorOptions{Rows: defaultCursorRows, MaxIdle: MaxCursorIdle}
+		case option == "COUNT" && r.Cursor != nil:
+			r.Cursor.Rows = p.number(1)
+		case option == "MAXIDLE" && r.Cursor != nil:
+			r.Cursor.MaxIdle = min(time.Duration(p.number(1))*time.Millisecond, MaxCursorIdle)
+		default:
+			p.commonOption()
+		}
+	}
+	if err := p.finish(); err != nil {
+		return nil, err
+	}
+	options := aggregate.Options{
+		Dialect: p.query.Dialect, Params: p.query.Params, AddScores: r.match.WithScores, Distances: r.query.Distances,
+	}
+	if knn := r.query.KNN; knn != nil {
+		options.Nearest = &aggregate.Nearest{K: knn.K, Distance: slices.Index(options.Distances, knn.As)}
+	}
+	plan, err := steps.Plan(r.index, options)
+	return &aggregation{Request: r, plan: plan}, err
+}
+
+func (*aggregation) ask(*encoder) {}
+
+func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
+	var row *match.Row
+	doc := aggregate.Document{
+		Content: func() (schema.Content, error) { return view.Content(row.Key) },
+		SortKey: func(field int) schema.SortKey { return row.SortKeyOf(field) },
+	}
+	shard := a.plan.NewShard(a.goOn)
+	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(next *match.Row) error {
+		row, doc.Key, doc.Score, doc.Distances = next, next.Key, next.Score, next.Distances
+		return shard.Add(&doc)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return shard.Finish(), nil
+}
+
+func (a *aggregation) receive(answers [][]byte) (done bool, err error) {
+	a.result, err = a.plan.Merge(answers, a.goOn)
+	return true, err
+}
+
+func (a *aggregation) reply(protocol int) command.Reply { return RowsReply(a.result, protocol) }
+
+// RowsReply returns rows of FT.AGGREGATE in version 2 or 3 of RESP.
+func RowsReply(result aggregate.Result, protocol int) command.Reply {
+	results := newResults(protocol, result.Total)
+	for _, row := range result.Rows {
+		results.add("extra_attributes", row)
+		results.endResult()
+	}
+	return results.reply()
+}

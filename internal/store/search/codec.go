@@ -1,0 +1,102 @@
+package search
+
+import (
+	"encoding/binary"
+	"math"
+	"math/bits"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/match"
+)
+
+// Messages and answers consist of these values. Counts are uvarints.
+//
+//	bytes  count, then as many bytes
+//	list   count, then as many bytes values
+//	float  uvarint of the IEEE bits in reverse byte order, which is short for round numbers
+//	hit    bytes(key) float(score) flag [float(sort number) bytes(sort text)] float(distance)*
+
+var errMalformed = katakv.Errorf(katakv.CodeInternal, "a node has sent a malformed search message")
+
+type encoder []byte
+
+func (e *encoder) count(n int)    { *e = binary.AppendUvarint(*e, uint64(n)) }
+func (e *encoder) bytes(b []byte) { *e = command.AppendBytes(*e, b) }
+
+func (e *encoder) float(f float64) {
+	*e = binary.AppendUvarint(*e, bits.ReverseBytes64(math.Float64bits(f)))
+}
+
+// flag returns its argument, so that it can introduce an optional value.
+func (e *encoder) flag(set bool) bool {
+	e.count(int(command.FlagReply(set).Int))
+	return set
+}
+
+func (e *encoder) list(all [][]byte) {
+	e.count(len(all))
+	for _, b := range all {
+		e.bytes(b)
+	}
+}
+
+func (e *encoder) hit(h *match.Hit) {
+	e.bytes(h.Key)
+	e.float(h.Score)
+	if e.flag(h.SortKey.Valid) {
+		e.float(h.SortKey.Number)
+		e.bytes(h.SortKey.Text)
+	}
+	for _, distance := range h.Distances {
+		e.float(distance)
+	}
+}
+
+// decoder returns values that alias its data. After an error it returns zeros.
+type decoder struct {
+	data []byte
+	err  error
+}
+
+func (d *decoder) advance(rest []byte, ok bool) {
+	if d.data = rest; !ok {
+		d.data, d.err = nil, errMalformed
+	}
+}
+
+func (d *decoder) more() bool     { return len(d.data) > 0 }
+func (d *decoder) count() int     { return int(min(d.uvarint(), math.MaxInt>>16)) } // sums must not overflow
+func (d *decoder) flag() bool     { return d.uvarint() != 0 }
+func (d *decoder) float() float64 { return math.Float64frombits(bits.ReverseBytes64(d.uvarint())) }
+
+func (d *decoder) uvarint() uint64 {
+	n, rest, ok := command.TakeUvarint(d.data)
+	d.advance(rest, ok)
+	return n
+}
+
+func (d *decoder) bytes() []byte {
+	b, rest, ok := command.TakeBytes(d.data, len(d.data))
+	d.advance(rest, ok)
+	return b
+}
+
+func (d *decoder) list() [][]byte {
+	all := make([][]byte, min(d.count(), len(d.data)+1)) // a larger count fails at the end of the data
+	for i := range all {
+		all[i] = d.bytes()
+	}
+	return all
+}
+
+func (d *decoder) hit(distances int) match.Hit {
+	h := match.Hit{Key: d.bytes(), Score: d.float()}
+	if h.SortKey.Valid = d.flag(); h.SortKey.Valid {
+		h.SortKey.Number, h.SortKey.Text = d.float(), d.bytes()
+	}
+	for range distances {
+		h.Distances = append(h.Distances, d.float())
+	}
+	return h
+}

@@ -1,0 +1,158 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// parser reads the options that follow a query. It keeps the first error.
+type parser struct {
+	request *Request
+	rest    [][]byte
+	option  string // the current one, in upper case
+	err     error
+
+	query   query.Options
+	filters []query.Node
+}
+
+func newParser(r *Request) *parser {
+	return &parser{request: r, rest: r.args[3:], query: query.Options{Dialect: DefaultDialect}}
+}
+
+func (p *parser) more() bool      { return p.err == nil && len(p.rest) > 0 }
+func (p *parser) check(err error) { p.err = cmp.Or(p.err, err) }
+
+func (p *parser) fail(why string) {
+	p.check(syntax.Invalidf("Bad arguments for %s: %s", p.option, why))
+}
+
+func (p *parser) nextOption() string {
+	p.option = strings.ToUpper(p.word())
+	return p.option
+}
+
+func (p *parser) take(n int) (args [][]byte) {
+	if n > len(p.rest) {
+		p.fail("an argument is missing")
+		return nil
+	}
+	args, p.rest = p.rest[:n], p.rest[n:]
+	return args
+}
+
+func (p *parser) word() string {
+	if args := p.take(1); args != nil {
+		return string(args[0])
+	}
+	return ""
+}
+
+// accept consumes the next argument if it is the keyword, which is given in lower case.
+func (p *parser) accept(keyword string) bool {
+	return len(p.rest) > 0 && syntax.EqualFold(p.rest[0], keyword) && p.take(1) != nil
+}
+
+// number reads an integer. Huge ones, with which clients mean "no limit", are lowered so that sums cannot overflow.
+func (p *parser) number(least int) int {
+	n, ok := syntax.ParseInt([]byte(p.word()))
+	if !ok || n < int64(least) {
+		p.fail(fmt.Sprintf("expected an integer of at least %d", least))
+		return least
+	}
+	return int(min(n, math.MaxInt32))
+}
+
+// list reads a count, and as many arguments.
+func (p *parser) list() [][]byte { return p.take(p.number(0)) }
+
+// commonOption reads the current option if FT.SEARCH and FT.AGGREGATE share it, and otherwise refuses it.
+func (p *parser) commonOption() {
+	var err error
+	switch r := p.request; p.option {
+	case "VERBATIM":
+		p.query.Verbatim = true
+	case "NOSTOPWORDS":
+		p.query.NoStopwords = true
+	case "INORDER":
+		p.query.InOrder = true
+	case "SLOP":
+		if slop := p.number(-1); slop >= 0 {
+			p.query.Slop = &slop
+		}
+	case "LANGUAGE":
+		p.query.Language, err = text.ParseLanguage(p.word())
+	case "SCORER":
+		r.match.Scorer, err = match.ParseScorer(p.word())
+	case "INKEYS":
+		r.match.InKeys = p.list()
+	case "INFIELDS":
+		for _, name := range p.list() {
+			p.query.InFields = append(p.query.InFields, string(name))
+		}
+	case "PARAMS":
+		p.parameters()
+	case "DIALECT":
+		if p.query.Dialect = p.number(1); p.query.Dialect > maxDialect {
+			p.fail(fmt.Sprintf("the highest dialect is %d", maxDialect))
+		}
+	case "TIMEOUT":
+		r.Timeout = min(cmp.Or(time.Duration(p.number(0))*time.Millisecond, maxTimeout), maxTimeout)
+	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
+	case "FORMAT":
+		if !p.accept("string") {
+			err = unsupported("FORMAT " + syntax.Printable([]byte(p.word())))
+		}
+	case "HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER", "PAYLOAD", "WITHRAWIDS", "BM25STD_TANH_FACTOR":
+		err = unsupported(p.option)
+	default:
+		err = syntax.Invalidf("Unknown argument `%s`", syntax.Printable(r.args[len(r.args)-len(p.rest)-1]))
+	}
+	p.check(err)
+}
+
+func unsupported(option string) error {
+	return katakv.Errorf(katakv.CodeUnsupported, "%s is not supported: omit it", option)
+}
+
+func (p *parser) parameters() {
+	pairs := p.list()
+	if len(pairs)%2 != 0 || p.query.Params != nil {
+		p.fail("give it once, with pairs of name and value")
+		return
+	}
+	p.query.Params = make(map[string][]byte, len(pairs)/2)
+	for pair := range slices.Chunk(pairs, 2) {
+		if _, repeated := p.query.Params[string(pair[0])]; repeated {
+			p.check(syntax.Invalidf("Duplicate parameter `%s`", syntax.Printable(pair[0])))
+		}
+		p.query.Params[string(pair[0])] = pair[1]
+	}
+}
+
+func (p *parser) addFilter(filter query.Node, err error) {
+	p.filters = append(p.filters, filter)
+	p.check(err)
+}
+
+// finish parses the query, whose meaning depends on the options.
+func (p *parser) finish() error {
+	r := p.request
+	if p.err == nil {
+		r.query, p.err = query.Parse(string(r.args[2]), r.index, p.query)
+	}
+	if p.err == nil && p.filters != nil {
+		r.query.Root = &query.And{Children: append(p.filters, r.query.Root)}
+	}
+	return p.err
+}

@@ -1,0 +1,245 @@
+package search
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/katakv/katakv/internal/store/search/match"
+)
+
+// Any shard may hold any part of a page, but loading offset+count documents on each would be wasteful. So in each round
+// a shard lists the keys of its best hits, and loads only those in a window. The search is done when the merged list
+// reaches the end of the page, and all hits on the page are loaded.
+//
+// Keys are spread by hash, so the first round guesses each shard's share, which almost always completes a first page.
+// Otherwise the next window is bounded by the hits at the two ends of the page. Writes may move the page out of it
+// meanwhile. The margin around the page then grows with each round, so the search ends however busy the index is.
+
+// window tells a shard which hits to list and which to load.
+type window struct {
+	depth int // how many to list
+	// A hit is loaded if from <= its rank in the shard < to, and first <= it <= last. A nil hit is no bound.
+	from, to    int
+	first, last *match.Hit
+	// A shard may load shardBytes, or documentBytes for each of its hits in the window if that is more.
+	shardBytes, documentBytes int
+}
+
+// document is a hit that a shard has listed.
+type document struct {
+	match.Hit
+	loaded bool
+	fields []byte
+	// endsList marks the last hit of a shard that has more. The merged list is complete only up to here.
+	endsList bool
+}
+
+// ranking returns the order in which shards list hits.
+func (s *search) ranking() func(a, b *match.Hit) int {
+	if s.query.KNN != nil {
+		return match.CompareNearest
+	}
+	return match.Order(s.query, s.match)
+}
+
+// reorders reports whether the nearest neighbors are sorted by something other than their distance.
+func (s *search) reorders() bool {
+	knn, by := s.query.KNN, s.match.SortBy
+	if by == nil {
+		return knn != nil && s.match.WithScores
+	}
+	return knn != nil && (by.Distance != knn.As || by.Descending)
+}
+
+// ranks returns the part of the merged list that holds the page, if there are total matches.
+func (s *search) ranks(total int) (from, to int) {
+	switch {
+	case s.count == 0 || s.offset >= total:
+		return 0, 0
+	case s.reorders():
+		return 0, total
+	}
+	return s.offset, min(s.offset+s.count, total)
+}
+
+// capped limits a number of matches to the K of a KNN query.
+func (s *search) capped(total int) int {
+	if s.query.KNN != nil {
+		return min(total, s.query.KNN.K)
+	}
+	return total
+}
+
+// limitHits sets how many hits a shard ranks. KNN has its own limit, and a second one would only cause scoring.
+func (s *search) limitHits(n int) {
+	if s.query.KNN == nil {
+		s.match.Limit = n
+	}
+}
+
+// guessWindow sets the window of the first round.
+func (s *search) guessWindow() {
+	from, to := s.ranks(s.capped(math.MaxInt))
+	to = min(to, maxRanked)
+	mean := float64(to) / float64(s.shards)
+	share := min(to, int(mean+3*math.Sqrt(mean))+2) // three standard deviations above the mean
+	s.maxDepth = to
+	s.limitHits(to)
+	s.window = window{depth: min(to, share+share/4+defaultCount), shardBytes: MaxReplyBytes / s.shards}
+	switch {
+	case !s.loads():
+	case s.shards == 1 && !s.reorders():
+		s.window.from, s.window.to = from, to
+	case to <= 2*max(s.count, defaultCount):
+		s.window.to = share
+	}
+}
+
+func (s *search) ask(e *encoder) {
+	w := &s.window
+	for _, n := range []int{w.depth, w.from, w.to, w.shardBytes, w.documentBytes} {
+		e.count(n)
+	}
+	for _, bound := range []*match.Hit{w.first, w.last} {
+		if e.flag(bound != nil) {
+			e.hit(bound)
+		}
+	}
+}
+
+func (s *search) decodeWindow(d *decoder) window {
+	bound := func() *match.Hit {
+		if d.flag() {
+			return new(d.hit(len(s.query.Distances)))
+		}
+		return nil
+	}
+	return window{
+		depth: d.count(), from: d.count(), to: d.count(), shardBytes: d.count(), documentBytes: d.count(),
+		first: bound(), last: bound(),
+	}
+}
+
+// answer returns
+//
+//	count(matches) count(hits) {hit flag [bytes(fields)]}* flag(some documents did not fit)
+func (s *search) answer(d *decoder, view View) ([]byte, error) {
+	w, order := s.decodeWindow(d), s.ranking()
+	if d.err != nil {
+		return nil, d.err
+	}
+	s.limitHits(w.depth)
+	total, hits, err := match.Run(view.Segments, s.query, s.match, s.goOn)
+	if err != nil {
+		return nil, err
+	}
+	hits = hits[:min(len(hits), w.depth)]
+	from := sort.Search(len(hits), func(i int) bool {
+		return i >= w.from && (w.first == nil || order(&hits[i], w.first) >= 0)
+	})
+	to := sort.Search(len(hits), func(i int) bool { return i >= w.to || w.last != nil && order(&hits[i], w.last) > 0 })
+	room := min(max(w.shardBytes, (to-from)*w.documentBytes), maxAnswerBytes)
+
+	var e, fields encoder
+	e.count(total)
+	e.count(len(hits))
+	for i := range hits {
+		wanted := from <= i && i < to && room >= 0
+		if wanted {
+			if !s.goOn() {
+				return nil, ErrTimeout
+			}
+			content, err := view.Content(hits[i].Key)
+			if err != nil {
+				return nil, err
+			}
+			fields = fields[:0]
+			if err := s.appendFields(&fields, &hits[i], content); err != nil {
+				return nil, err
+			}
+			room -= len(fields)
+		}
+		if e.hit(&hits[i]); e.flag(wanted && room >= 0) {
+			e.bytes(fields)
+		}
+	}
+	e.flag(room < 0)
+	return e, nil
+}
+
+// merge returns the best hits of all shards, as far as none can be missing between them. It sets the total.
+func (s *search) merge(answers [][]byte) (ranked []*document, overflowed bool, err error) {
+	s.total = 0
+	for _, answer := range answers {
+		d := decoder{data: answer}
+		total := d.count()
+		listed := make([]document, min(d.count(), len(answer)))
+		for i := range listed {
+			doc := &listed[i]
+			doc.Hit, doc.endsList = d.hit(len(s.query.Distances)), i == len(listed)-1 && total > len(listed)
+			if doc.loaded = d.flag(); doc.loaded {
+				doc.fields = d.bytes()
+			}
+			ranked = append(ranked, doc)
+		}
+		s.total, overflowed = s.capped(s.total+total), d.flag() || overflowed
+		if d.err != nil || len(listed) != min(total, s.window.depth) {
+			return nil, false, errMalformed
+		}
+	}
+	sortDocuments(ranked, s.ranking())
+	if end := slices.IndexFunc(ranked, func(d *document) bool { return d.endsList }); end >= 0 {
+		ranked = ranked[:end+1]
+	}
+	return ranked, overflowed, nil
+}
+
+func sortDocuments(documents []*document, order func(a, b *match.Hit) int) {
+	slices.SortFunc(documents, func(a, b *document) int { return order(&a.Hit, &b.Hit) })
+}
+
+func (s *search) receive(answers [][]byte) (done bool, err error) {
+	ranked, overflowed, err := s.merge(answers)
+	from, to := s.ranks(s.total)
+	switch {
+	case err != nil:
+		return false, err
+	case to > maxRanked:
+		return false, errDeepPage
+	case to > len(ranked): // some shard holds more than its share
+		s.window.depth = min(4*s.window.depth, s.maxDepth)
+		return false, nil
+	}
+	page := ranked[from:to]
+	if s.reorders() && to > 0 {
+		page = slices.Clone(page)
+		sortDocuments(page, match.Order(s.query, s.match))
+		page = page[s.offset:min(s.offset+s.count, to)]
+	}
+	switch {
+	case !s.loads() || !slices.ContainsFunc(page, func(d *document) bool { return !d.loaded }):
+		s.page = page
+		return true, nil
+	case overflowed && (s.margin > 0 || s.shards == 1):
+		return false, errLargeReply
+	}
+	s.surround(ranked, from, to)
+	return false, nil
+}
+
+// surround sets the next window to a part of the merged list, with a margin.
+func (s *search) surround(ranked []*document, from, to int) {
+	w := &s.window
+	s.margin = min(8*s.margin+1, maxRanked)
+	w.from, w.to, w.first, w.last = 0, maxRanked, nil, nil
+	w.documentBytes = MaxReplyBytes / (to - from + 2*s.margin)
+	if from > s.margin {
+		w.first = &ranked[from-s.margin].Hit
+	}
+	if to+s.margin <= len(ranked) {
+		w.last = &ranked[to+s.margin-1].Hit
+	} else if s.margin == 1 {
+		w.last = &ranked[to-1].Hit
+	}
+}

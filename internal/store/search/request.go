@@ -1,0 +1,177 @@
+package search
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/segment"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// View is an index in one snapshot of a shard.
+type View struct {
+	Segments []segment.Live
+	// Content returns the value of a live document. It need only be valid until the next call.
+	Content func(key []byte) (schema.Content, error)
+	// PendingMerges is the background work that FT.INFO reports.
+	PendingMerges int
+}
+
+// Request is a command that reads an index.
+type Request struct {
+	// Timeout limits all rounds together. The caller enforces it.
+	Timeout time.Duration
+	// Cursor is set by WITHCURSOR. The caller then hands out [Request.Rows] in pages.
+	Cursor *CursorOptions
+
+	args   [][]byte
+	index  *schema.Index
+	goOn   func() bool
+	query  *query.Query // nil for a command without one
+	match  match.Options
+	task   task
+	shards int
+	done   bool
+}
+
+// CursorOptions are those of WITHCURSOR.
+type CursorOptions struct {
+	Rows    int
+	MaxIdle time.Duration
+}
+
+// task is the part of a request that differs between commands.
+type task interface {
+	// ask appends the parameters of the next round, which answer reads on each shard.
+	ask(*encoder)
+	answer(*decoder, View) ([]byte, error)
+	receive(answers [][]byte) (done bool, err error)
+	reply(protocol int) command.Reply
+}
+
+// Parse reads a whole command, name included. shards is the expected number of answers; a wrong one only costs time.
+// The request keeps args, and stops with [ErrTimeout] once goOn returns false. Errors are of type *katakv.Error.
+func Parse(args [][]byte, ix *schema.Index, shards int, goOn func() bool) (r *Request, err error) {
+	r = &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), goOn: goOn}
+	switch name := strings.ToLower(string(args[0])); {
+	case name == "ft.info":
+		r.task = &Info{index: ix, Progress: 1}
+	case len(args) < 3:
+		err = syntax.ErrArguments(args[0])
+	case name == "ft.search", name == "ft.explain", name == "ft.explaincli":
+		r.task, err = parseSearch(r)
+	case name == "ft.aggregate":
+		r.task, err = parseAggregation(r)
+	case name == "ft.tagvals":
+		r.task, err = parseTagValues(r)
+	default:
+		err = syntax.Invalidf("'%s' does not read an index", syntax.Printable(args[0]))
+	}
+	return r, err
+}
+
+// lacksStatistics reports whether scores depend on other shards, whose statistics must be collected first.
+func (r *Request) lacksStatistics() bool {
+	return r.shards > 1 && r.query != nil && r.match.Statistics == nil &&
+		match.NeedsStatistics(r.index, r.query, r.match)
+}
+
+// Next returns the message for all shards, or false once the reply is ready. A message is
+//
+//	list(arguments) flag(asks for statistics) flag [bytes(statistics)] parameters of the task
+func (r *Request) Next() (message []byte, more bool) {
+	if r.done {
+		return nil, false
+	}
+	var e encoder
+	e.list(r.args)
+	e.flag(r.lacksStatistics())
+	if e.flag(r.match.Statistics != nil) {
+		e.bytes(r.match.Statistics.Append(nil))
+	}
+	r.task.ask(&e)
+	return e, true
+}
+
+// Answer executes a message on one shard. The answer does not alias the view.
+func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answer []byte, err error) {
+	defer func() { err = asTimeout(err) }()
+	d := decoder{data: message}
+	args, asksStatistics := d.list(), d.flag()
+	if d.err != nil || len(args) == 0 {
+		return nil, errMalformed
+	}
+	r, err := Parse(args, ix, 1, goOn)
+	if err == nil && d.flag() {
+		r.match.Statistics, err = match.DecodeStatistics(d.bytes())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if asksStatistics && r.query != nil {
+		statistics, err := match.Gather(view.Segments, r.query, goOn)
+		if err != nil {
+			return nil, err
+		}
+		return statistics.Append(nil), nil
+	}
+	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes {
+		return nil, errLargeReply
+	}
+	return answer, err
+}
+
+// Receive takes the answers to the last message, which must cover each slot once. It keeps their memory.
+func (r *Request) Receive(answers [][]byte) (err error) {
+	if r.lacksStatistics() {
+		return r.addStatistics(answers)
+	}
+	if r.shards = len(answers); r.lacksStatistics() {
+		return nil // the only shard has split, and its halves have scored by different statistics
+	}
+	r.done, err = r.task.receive(answers)
+	return asTimeout(err)
+}
+
+func (r *Request) addStatistics(answers [][]byte) error {
+	for i, answer := range answers {
+		switch statistics, err := match.DecodeStatistics(answer); {
+		case err != nil:
+			return err
+		case i == 0:
+			r.match.Statistics = statistics
+		default:
+			r.match.Statistics.Add(statistics)
+		}
+	}
+	return nil
+}
+
+func asTimeout(err error) error {
+	if errors.Is(err, match.ErrStopped) || errors.Is(err, aggregate.ErrStopped) {
+		return ErrTimeout
+	}
+	return err
+}
+
+// Reply returns the result in version 2 or 3 of RESP, after the last round.
+func (r *Request) Reply(protocol int) command.Reply { return r.task.reply(protocol) }
+
+// Explain shows the parsed query of FT.EXPLAIN. It needs no round.
+func (r *Request) Explain() string { return r.query.Explain(r.index) }
+
+// Rows returns the result of FT.AGGREGATE, for [RowsReply].
+func (r *Request) Rows() aggregate.Result { return r.task.(*aggregation).result }
+
+// Info returns the result of FT.INFO for the caller to complete, or nil for another command.
+func (r *Request) Info() *Info {
+	info, _ := r.task.(*Info)
+	return info
+}

@@ -1,0 +1,223 @@
+package search
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// search is FT.SEARCH. This file has its options and reply; paging.go has its rounds.
+type search struct {
+	*Request
+	offset, count                         int
+	noContent, withSortKeys, withPayloads bool
+	// columns are the fields of each document in the reply. With wholeHash, all fields of the hash follow.
+	columns   []column
+	wholeHash bool
+
+	window   window
+	maxDepth int // enough even if one shard has all hits
+	// margin is the number of hits before and after the page that the next round also loads.
+	margin int
+	total  int
+	page   []*document
+}
+
+// column is a value of the document or, without a loader, one of the hit's distances.
+type column struct {
+	source   string
+	name     []byte
+	loader   *schema.Loader
+	distance int
+}
+
+func parseSearch(r *Request) (task, error) {
+	s, p, sortName := &search{Request: r, count: defaultCount}, newParser(r), ""
+	for p.more() {
+		switch p.nextOption() {
+		case "NOCONTENT":
+			s.noContent = true
+		case "WITHSCORES":
+			r.match.WithScores = true
+		case "WITHSORTKEYS":
+			s.withSortKeys = true
+		case "WITHPAYLOADS":
+			s.withPayloads = true
+		case "LIMIT":
+			s.offset, s.count = p.number(0), p.number(0)
+		case "RETURN":
+			s.parseReturn(p)
+		case "SORTBY":
+			if r.match.SortBy != nil {
+				p.fail("FT.SEARCH sorts by one field; use FT.AGGREGATE for several")
+			}
+			sortName = p.word()
+			r.match.SortBy = &match.SortBy{Descending: !p.accept("asc") && p.accept("desc")}
+		case "FILTER":
+			p.addFilter(query.ParseRange(r.index, p.word(), p.word(), p.word()))
+		case "GEOFILTER":
+			p.addFilter(query.ParseCircle(r.index, p.word(), p.word(), p.word(), p.word(), p.word()))
+		default:
+			p.commonOption()
+		}
+	}
+	if err := p.finish(); err != nil {
+		return nil, err
+	}
+	if err := s.resolveSort(strings.TrimPrefix(sortName, "@")); err != nil {
+		return nil, err
+	}
+	s.resolveColumns(p.query.Dialect)
+	s.guessWindow()
+	return s, nil
+}
+
+func (s *search) parseReturn(p *parser) {
+	fields := parser{rest: p.list(), option: p.option}
+	s.noContent = s.noContent || !fields.more()
+	for fields.more() {
+		source := fields.word()
+		name := source
+		if fields.accept("as") {
+			name = fields.word()
+		}
+		if s.addColumn(source, name); len(s.columns) > maxReturned {
+			fields.fail(fmt.Sprintf("the limit is %d fields", maxReturned))
+		}
+	}
+	p.check(fields.err)
+}
+
+func (s *search) addColumn(source, name string) {
+	if !slices.ContainsFunc(s.columns, func(c column) bool { return string(c.name) == name }) {
+		s.columns = append(s.columns, column{source: source, name: []byte(name)})
+	}
+}
+
+func (s *search) resolveSort(name string) error {
+	switch field, found := s.index.Field(name); {
+	case s.match.SortBy == nil:
+	case slices.Contains(s.query.Distances, name):
+		s.match.SortBy.Distance = name
+	case found && s.index.Fields[field].Type == schema.Vector:
+		return unsupported("SORTBY a VECTOR field")
+	case found:
+		s.match.SortBy.Field = field
+	default:
+		return syntax.Invalidf("Property `%s` not loaded nor in schema", syntax.Printable([]byte(name)))
+	}
+	return nil
+}
+
+// resolveColumns prepares the columns. Without RETURN they are the distances, the sort field and the whole document.
+func (s *search) resolveColumns(dialect int) {
+	if s.columns == nil && !s.noContent {
+		for _, name := range s.query.Distances {
+			s.addColumn(name, name)
+		}
+		if by := s.match.SortBy; by != nil && by.Distance == "" {
+			s.addColumn(s.index.Fields[by.Field].Name, s.index.Fields[by.Field].Name)
+		}
+		if s.wholeHash = s.index.On == schema.Hash; !s.wholeHash {
+			s.addColumn("$", "$")
+		}
+	}
+	for i := range s.columns {
+		c := &s.columns[i]
+		if c.distance = slices.Index(s.query.Distances, c.source); c.distance < 0 {
+			c.loader = s.index.NewLoader(c.source, dialect)
+		}
+	}
+}
+
+// loads reports whether the reply shows anything that is not part of a hit.
+func (s *search) loads() bool {
+	return s.wholeHash || !s.noContent && slices.ContainsFunc(s.columns, func(c column) bool { return c.loader != nil })
+}
+
+// appendFields appends the names and values that the reply shows of a document.
+func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) (err error) {
+	for _, c := range s.columns {
+		value, found := []byte(nil), false
+		if c.loader != nil {
+			if !s.goOn() {
+				return ErrTimeout
+			}
+			if value, found, err = c.loader.Load(content); err != nil {
+				return err
+			}
+		} else if found = !math.IsNaN(h.Distances[c.distance]); found {
+			value = strconv.AppendFloat(nil, h.Distances[c.distance], 'g', 12, 64)
+		}
+		if found && len(*e) <= maxAnswerBytes { // a longer document is refused anyway
+			e.bytes(c.name)
+			e.bytes(value)
+		}
+	}
+	for i := 0; s.wholeHash && i < len(content.Pairs); i += 2 {
+		if !slices.ContainsFunc(s.columns, func(c column) bool { return bytes.Equal(c.name, content.Pairs[i]) }) {
+			e.bytes(content.Pairs[i])
+			e.bytes(content.Pairs[i+1])
+		}
+	}
+	return nil
+}
+
+func (s *search) reply(protocol int) command.Reply {
+	results := newResults(protocol, int64(s.total))
+	for _, d := range s.page {
+		results.add("id", command.BulkReply(d.Key))
+		if s.match.WithScores {
+			results.add("score", command.DoubleReply(d.Score))
+		}
+		if s.withPayloads {
+			results.add("payload", command.Reply{}) // no index has a PAYLOAD_FIELD
+		}
+		if s.withSortKeys {
+			results.add("sortkey", s.sortKeyReply(&d.Hit))
+		}
+		if !s.noContent {
+			results.add("extra_attributes", s.fieldsReply(d))
+		}
+		results.endResult()
+	}
+	return results.reply()
+}
+
+func (s *search) fieldsReply(doc *document) command.Reply {
+	fields := encoder(doc.fields)
+	if !doc.loaded {
+		_ = s.appendFields(&fields, &doc.Hit, schema.Content{}) // only distances, which cannot fail
+	}
+	reply := command.Reply{Kind: command.ReplyMap}
+	for d := (decoder{data: fields}); d.more(); {
+		reply.Array = append(reply.Array, command.BulkReply(d.bytes()), command.BulkReply(d.bytes()))
+	}
+	return reply
+}
+
+// sortKeyReply returns a number after #, or text after $.
+func (s *search) sortKeyReply(h *match.Hit) command.Reply {
+	by := s.match.SortBy
+	if by == nil || !h.SortKey.Valid {
+		return command.Reply{}
+	}
+	marker, value := "#", syntax.FormatScore(h.SortKey.Number)
+	switch field := &s.index.Fields[by.Field]; {
+	case by.Distance != "":
+	case field.Type != schema.Numeric:
+		marker, value = "$", h.SortKey.Text
+	case s.wholeHash && !field.Sortable:
+		marker = "$" // Redis has replaced the number by the text in the hash
+	}
+	return command.BulkReply(append([]byte(marker), value...))
+}

@@ -1,0 +1,63 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// tagValues is FT.TAGVALS.
+type tagValues struct {
+	*Request
+	field int
+	tags  [][]byte
+}
+
+var errManyTags = katakv.Errorf(katakv.CodeTooLarge,
+	"the field has more than %d tags: use FT.AGGREGATE with a narrower query", maxRanked)
+
+func parseTagValues(r *Request) (task, error) {
+	field, found := r.index.Field(string(r.args[2]))
+	switch {
+	case !found:
+		return nil, syntax.Invalidf("No such field")
+	case r.index.Fields[field].Type != schema.Tag:
+		return nil, syntax.Invalidf("Not a tag field")
+	}
+	return &tagValues{Request: r, field: field}, nil
+}
+
+func (*tagValues) ask(*encoder) {}
+
+func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {
+	tags, err := match.TagValues(view.Segments, t.field, t.goOn)
+	var e encoder
+	e.count(len(tags))
+	for _, tag := range tags {
+		e.bytes([]byte(tag))
+	}
+	return e, err
+}
+
+func (t *tagValues) receive(answers [][]byte) (done bool, err error) {
+	for _, answer := range answers {
+		d := decoder{data: answer}
+		t.tags = append(t.tags, d.list()...)
+		slices.SortFunc(t.tags, bytes.Compare)
+		if t.tags = slices.CompactFunc(t.tags, bytes.Equal); len(t.tags) > maxRanked {
+			return false, errManyTags
+		}
+		err = cmp.Or(err, d.err)
+	}
+	return true, err
+}
+
+func (t *tagValues) reply(int) command.Reply {
+	return command.Reply{Kind: command.ReplySet, Array: command.TextsReply(t.tags).Array}
+}
