@@ -140,13 +140,17 @@ var examples = [][2]string{
 	{"SORTBY 1 @n", "4 (n 2.5) (n 4) (n 10) ()"},
 	{"SORTBY 2 @n DESC", "4 (n 10) (n 4) (n 2.5) ()"},
 	{"SORTBY 4 @name DESC @n ASC MAX 2", "4 (name oak n 4) (name oak n 10)"},
+	{"SORTBY 1 @name LIMIT 1 1 LOAD 1 name", "4 (name Fir)"},
 	{"LIMIT 1 1 SORTBY 1 @n", "4 (n 4)"},
 	{"SORTBY 1 @n MAX 2 FILTER @n>3", "4 (n 4)"},
 	{"GROUPBY 1 @kind REDUCE COUNT 0 AS c", "3 (kind nil c 1) (kind A c 2) (kind B c 1)"},
 	{"GROUPBY 1 @name", "3 (name elm) (name fir) (name oak)"},
 	{"LOAD 1 name GROUPBY 1 @name LIMIT 0 0", "4"},
 	{"FILTER 0 GROUPBY 0 REDUCE COUNT 0", "0"},
-	{"GROUPBY 1 @kind REDUCE COUNT 0 AS c GROUPBY 1 @c REDUCE TOLIST 1 kind AS k SORTBY 1 @c", "2 (c 1 k (B)) (c 2 k (A))"},
+	{
+		"GROUPBY 1 @kind REDUCE COUNT 0 AS c GROUPBY 1 @c REDUCE TOLIST 1 kind AS k SORTBY 1 @c",
+		"2 (c 1 k (B)) (c 2 k (A))",
+	},
 	{
 		"LOAD 1 x FILTER exists(@x) APPLY split(@x) AS x GROUPBY 1 @x REDUCE TOLIST 1 x AS l REDUCE SUM 1 n AS s",
 		"2 (x p l (p q) s 10) (x q l (p q) s 12.5)",

@@ -1,7 +1,7 @@
 package aggregate
 
 const (
-	// DefaultMaxBytes limits the memory for the rows or groups of one stage. It holds over a million small groups.
+	// DefaultMaxBytes limits the rows or groups of one stage. It holds a million groups with a COUNT.
 	DefaultMaxBytes = 256 << 20
 	// MaxStepBytes limits the arguments of all steps together, and so the size of a plan.
 	MaxStepBytes = 1 << 20

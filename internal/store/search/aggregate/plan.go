@@ -104,9 +104,10 @@ type planner struct {
 
 	plan       Plan
 	stage      stage
-	properties []property // in the order of the reply
-	allFields  bool       // any field of a hash is a property
-	grouped    bool       // rows are no longer documents
+	properties []property     // in the order of the reply
+	positions  map[string]int // in properties, by name
+	allFields  bool           // any field of a hash is a property
+	grouped    bool           // rows are no longer documents
 	err        error
 }
 
@@ -114,6 +115,7 @@ type planner struct {
 type property struct {
 	name        string
 	used, shown *slot
+	implicit    bool // a LOAD may replace it
 }
 
 // slot gets a column on first use, so that unused fields are never loaded.
@@ -123,13 +125,14 @@ type slot struct {
 }
 
 func newPlanner(ix *schema.Index, o Options) *planner {
-	p := &planner{ix: ix, options: o, plan: Plan{maxBytes: cmp.Or(o.MaxBytes, DefaultMaxBytes)}}
+	p := &planner{ix: ix, options: o, positions: map[string]int{}}
+	p.plan.maxBytes = cmp.Or(o.MaxBytes, DefaultMaxBytes)
 	p.stage.layout = &layout{sources: []source{rank: keySource}}
 	return p
 }
 
 func (p *planner) load(path, name string) {
-	if p.canLoad() && p.find(name) < 0 {
+	if i, taken := p.positions[name]; p.canLoad() && (!taken || p.properties[i].implicit) {
 		p.declare(p.loaded(path, name, false))
 	}
 }
@@ -192,8 +195,9 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 		return &grouper{run: r, keys: keys, reductions: reductions, groups: map[string][]reducer{}}
 	})
 	p.stage.layout, p.properties, p.grouped = &layout{sources: []source{rank: nil}}, nil, true
+	clear(p.positions)
 	for _, name := range names {
-		if p.find(name) >= 0 {
+		if _, taken := p.positions[name]; taken {
 			p.fail(syntax.Invalidf("Property `%s` specified more than once", echo(name)))
 		}
 		result := new(slot)
@@ -213,7 +217,7 @@ func (p *planner) column(name string) int {
 	if p.err != nil {
 		return none
 	}
-	if i := p.find(name); i >= 0 {
+	if i, ok := p.positions[name]; ok {
 		return p.place(p.properties[i].used)
 	}
 	if _, known := p.ix.Field(name); p.grouped || !known && !p.allFields && name != keyProperty {
@@ -221,6 +225,7 @@ func (p *planner) column(name string) int {
 		return none
 	}
 	loaded := p.loaded(name, name, !p.allFields)
+	loaded.implicit = true
 	if p.allFields {
 		loaded.shown = nil // the reply has all fields anyway
 	}
@@ -235,17 +240,14 @@ func (p *planner) columns(names []string) (columns []int) {
 	return columns
 }
 
-func (p *planner) find(name string) int {
-	return slices.IndexFunc(p.properties, func(other property) bool { return other.name == name })
-}
-
-func (p *planner) define(name string, s *slot) { p.declare(property{name, s, s}) }
+func (p *planner) define(name string, s *slot) { p.declare(property{name: name, used: s, shown: s}) }
 
 // declare adds a property, or replaces the one with its name.
 func (p *planner) declare(added property) {
-	if i := p.find(added.name); i >= 0 {
+	if i, ok := p.positions[added.name]; ok {
 		p.properties[i] = added
 	} else if len(p.properties) < MaxProperties {
+		p.positions[added.name] = len(p.properties)
 		p.properties = append(p.properties, added)
 	} else {
 		p.fail(katakv.Errorf(katakv.CodeTooLarge, "a row has more than %d properties", MaxProperties))

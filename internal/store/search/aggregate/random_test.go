@@ -47,8 +47,10 @@ func TestShardedEqualsUnsharded(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		contents := make([]string, random.IntN(60))
 		for i := range contents {
-			contents[i] = pick(random, "", "kind a", "kind b", "kind a,c") + pick(random, "", " name X", " name x", " name 1") +
-				pick(random, "", " n 0", " n -0", " n 1e300", " n -1e300", " n 2", fmt.Sprint(" n ", random.NormFloat64()))
+			contents[i] = pick(random, "", "kind a", "kind b", "kind a,c") +
+				pick(random, "", " name X", " name x", " name 1") +
+				pick(random, "", " n 0", " n -0", " n 1e300", " n -1e300", " n 2",
+					fmt.Sprint(" n ", random.NormFloat64()))
 		}
 		list, steps, o := documents(contents...), randomSteps(random), aggregate.Options{Distances: []string{"d"}}
 		o.Nearest = pick(random, nil, nil, nil, &aggregate.Nearest{K: 20})

@@ -53,7 +53,7 @@ func pairsSource(r *run) value {
 func (p *planner) loaded(path, name string, implicit bool) property {
 	if path == keyProperty {
 		key := &slot{source: func(r *run) value { return r.get(rank) }}
-		return property{name, key, key}
+		return property{name: name, used: key, shown: key}
 	}
 	var field schema.Field
 	number, known := p.ix.Field(path)
@@ -74,7 +74,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
 		used.source = sortKeySource(number, numeric, used.source)
 	}
-	return property{name, used, shown}
+	return property{name: name, used: used, shown: shown}
 }
 
 func textSource(loader *schema.Loader, numeric, lower bool) source {

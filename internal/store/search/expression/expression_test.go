@@ -186,7 +186,8 @@ func TestErrors(t *testing.T) {
 func TestParseTimeInvertsTimeFormat(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, pattern := range []string{
-		"%FT%T%z", "%c %Z", "%D %r", "%s", "%Y%m%d%H%M%S", "%C%y %j %X", "%Y %U %a %T", "%Y %W %u %T", "%A %B %e %Y%%%T",
+		"%FT%T%z", "%c %Z", "%D %r", "%s", "%Y%m%d%H%M%S", "%C%y %j %X",
+		"%Y %U %a %T", "%Y %W %u %T", "%A %B %e %Y%%%T",
 	} {
 		for range 300 {
 			want := strconv.FormatInt(random.Int64N(3e9), 10)
