@@ -1,6 +1,7 @@
 package vector
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 )
@@ -57,7 +58,28 @@ func (b *builder) build(rows int, old base) bool {
 			b.insert(uint32(row))
 		}
 	}
+	if b.spec.Metric == IP && b.entry != none {
+		b.chooseSeeds()
+	}
 	return b.connect()
+}
+
+// chooseSeeds picks the longest vectors, unless all are about as long. They can have the largest inner products with a
+// query without being near it, or near each other.
+func (b *builder) chooseSeeds() {
+	var longest heap
+	shortest, count := math.Inf(1), min(2*int(math.Sqrt(float64(b.rows()))), 512)
+	for row := range b.rows() {
+		if length := b.code(row).length(); b.roles[row] == roleNode {
+			longest.keep(Neighbor{row, -length}, count)
+			shortest = min(shortest, length)
+		}
+	}
+	for _, n := range longest {
+		if -n.Distance > 1.05*shortest {
+			b.seeds = le.AppendUint32(b.seeds, n.Row)
+		}
+	}
 }
 
 // allocate assigns the levels, which determine the size of the graph.
@@ -127,9 +149,6 @@ func (b *builder) insert(row uint32) {
 
 func (b *builder) addNode(row uint32) {
 	b.roles[row] = roleNode
-	if b.entry == none || b.code(row).length() > b.code(b.longest).length() {
-		b.longest = row
-	}
 	if b.entry == none || b.level(row) > b.level(b.entry) {
 		b.entry = row
 	}

@@ -23,7 +23,7 @@ var ErrStopped = errors.New("vector operation stopped")
 
 // Column is an immutable list of vectors, called rows. Its encoding is little-endian:
 //
-//	header:  rows, has a graph, entry node, upper lists, loose rows, longest node: uint32 each, padded to 64 bytes
+//	header:  rows, has a graph, entry node, upper lists, loose rows, seeds: uint32 each, padded to 64 bytes
 //	vectors: in stored form
 //	graph:   optional; padding to 64 bytes, then the sections of [graph]
 type Column struct {
@@ -48,7 +48,8 @@ func Open(spec Spec, data []byte) (*Column, error) {
 	if header.at(1) != 0 {
 		end = roundUp(end, alignment)
 		c.graph = newGraph(&spec, c.rows, int(header.at(3)), take)
-		c.graph.entry, c.graph.longest, c.graph.loose = header.at(2), header.at(5), take(4*int(header.at(4)))
+		c.graph.entry = header.at(2)
+		c.graph.loose, c.graph.seeds = take(4*int(header.at(4))), take(4*int(header.at(5)))
 	}
 	if end != len(data) {
 		return nil, fmt.Errorf("vector column has %d bytes, expected %d", len(data), end)
@@ -105,9 +106,9 @@ func encode(w io.Writer, spec Spec, rows int, vector func(uint32) []byte, g *gra
 		header.set(2, g.entry)
 		header.set(3, g.firstUpper.at(uint32(rows)))
 		header.set(4, g.loose.count())
-		header.set(5, g.longest)
+		header.set(5, g.seeds.count())
 		padding := make([]byte, roundUp(size, alignment)-size)
-		sections = [][]byte{padding, g.codes, g.center, g.duplicates, g.firstUpper, g.bottom, g.upper, g.loose}
+		sections = [][]byte{padding, g.codes, g.center, g.duplicates, g.firstUpper, g.bottom, g.upper, g.loose, g.seeds}
 	}
 	out := bufio.NewWriterSize(w, min(size, 64<<10))
 	_, _ = out.Write(header) // errors are sticky

@@ -55,7 +55,6 @@ type graph struct {
 	m         int
 	codeBytes int
 	entry     uint32 // a node of the top layer, or none
-	longest   uint32 // the node with the longest vector
 
 	// The sections, in stored order:
 	codes      []byte // by row
@@ -65,9 +64,10 @@ type graph struct {
 	bottom     []byte // by row: links of layer 0, with 2m slots
 	upper      []byte // links of the other layers, with m slots
 	loose      words  // rows that every search examines
+	seeds      words  // nodes at which every search also starts
 }
 
-// newGraph gets the memory for all sections but the last from take.
+// newGraph gets the memory for all sections but the last two from take.
 func newGraph(spec *Spec, rows, upperLists int, take func(bytes int) []byte) *graph {
 	return &graph{
 		m: spec.M, codeBytes: spec.codeBytes(), entry: none,

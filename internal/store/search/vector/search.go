@@ -192,10 +192,10 @@ func (s *search) walk(ef int) bool {
 		proceeds: func(visits int) bool { return visits <= budget && s.step() },
 		beam:     make(heap, 0, ef), frontier: make(heap, 0, 4*ef),
 	}
-	nodes := w.walk(s.starts(&w), 0, ef)
+	nodes := w.find(ef)
 	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {
 		w.distance = s.exact
-		nodes = w.walk(s.starts(&w), 0, ef)
+		nodes = w.find(ef)
 	}
 	if len(nodes) < ef {
 		return false
@@ -218,18 +218,6 @@ func (s *search) walk(ef int) bool {
 		rerank(g.loose.at(i))
 	}
 	return true
-}
-
-// starts returns where to begin in layer 0. A few very long vectors can have the largest inner products with any query,
-// without being near the others. They are linked with each other.
-func (s *search) starts(w *walker) []Neighbor {
-	starts := w.descend(0)
-	if s.spec.Metric == IP {
-		for _, node := range slices.AppendSeq([]uint32{w.longest}, w.links(w.longest, 0).all()) {
-			starts = append(starts, Neighbor{node, w.distance(node)})
-		}
-	}
-	return starts
 }
 
 // blurred reports whether estimated inner products differ by little more than their typical error.

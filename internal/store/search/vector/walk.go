@@ -18,6 +18,15 @@ type walker struct {
 	beam     heap
 }
 
+// find returns up to ef nodes near the target, as walk does.
+func (w *walker) find(ef int) []Neighbor {
+	starts := w.descend(0)
+	for i := range w.seeds.count() {
+		starts = append(starts, Neighbor{w.seeds.at(i), w.distance(w.seeds.at(i))})
+	}
+	return w.walk(starts, 0, ef)
+}
+
 // upperEF is the beam width while descending. A greedy descent often ends in the wrong cluster.
 const upperEF = 4
 
@@ -57,7 +66,13 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 				prefetch.Bytes(w.code(node))
 			}
 		}
-		for _, node := range w.visited.rows[visits:] {
+		fresh := w.visited.rows[visits:]
+		for i, node := range fresh {
+			if i+1 < len(fresh) { // the rest of the next code loads while this one is compared
+				for c, at := w.code(fresh[i+1]), 0; at < len(c); at += alignment {
+					prefetch.At(&c[at])
+				}
+			}
 			if d := w.distance(node); d < limit {
 				offer(Neighbor{node, d})
 			}
