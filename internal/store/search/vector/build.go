@@ -171,7 +171,7 @@ func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	}
 	// In sparse regions, one central neighbor covers all others. A minimum of links keeps such regions connected.
 	for _, c := range candidates {
-		if int(list.count()) < b.m/2 && !list.has(c.Row) {
+		if int(list.count()) < b.m && !list.has(c.Row) {
 			list.add(c.Row)
 		}
 	}
