@@ -251,7 +251,7 @@ func (p *parser) argument() string {
 	if inside, found := p.quoted(); found {
 		return text.Unescape(inside)
 	}
-	return p.wordOrParameter(lengthUntil(p.rest, text.Space+",;|()[]{}@$"))
+	return p.wordOrParameter(lengthUntil(p.rest, text.Space+",;|()[]{}@$="))
 }
 
 func (p *parser) skipCommas() { p.rest = strings.TrimLeft(p.rest, text.Space+",") }

@@ -70,7 +70,7 @@ type Field struct {
 	Type Type
 
 	Sortable     bool
-	Unnormalized bool // UNF
+	Unnormalized bool // UNF; as in Redis, SORTABLE implies it for JSON, NUMERIC and CASESENSITIVE
 	NoIndex      bool
 	IndexEmpty   bool
 	IndexMissing bool

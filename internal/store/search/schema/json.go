@@ -55,6 +55,12 @@ func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
 	for i := range f.Vector.Dim {
 		var element []byte
 		element, list, _ = bytes.Cut(list, comma)
+		if f.Vector.Type == vector.Float32 {
+			if number, ok := quickFloat32(element); ok {
+				a.arena = binary.LittleEndian.AppendUint32(a.arena, math.Float32bits(number))
+				continue
+			}
+		}
 		switch number, err := strconv.ParseFloat(string(element), 64); {
 		case err != nil:
 			return failuref("Invalid vector element at index %d", i)
@@ -65,4 +71,30 @@ func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
 		}
 	}
 	return a.add(f, v, slices.Clip(a.arena[start:]))
+}
+
+// quickFloat32 converts a plain decimal, as embeddings have them, to the same float32 as strconv's float64 would give.
+// It fails for other texts.
+func quickFloat32(text []byte) (float32, bool) {
+	text, negative := bytes.CutPrefix(text, []byte("-"))
+	digits, scale := int64(0), 0
+	for i, b := range text {
+		switch {
+		case b-'0' < 10 && digits < 1e17:
+			digits = digits*10 + int64(b-'0')
+		case b == '.':
+			scale = len(text) - 1 - i
+		default:
+			return 0, false
+		}
+	}
+	f := float64(digits) / math.Pow10(scale)
+	if negative {
+		f = -f
+	}
+	// The power is exact up to 22, so f is off by at most two units in its last place. That matters only if the 29 bits
+	// that a float32 drops are about one half.
+	const half = 1 << 28
+	dropped := math.Float64bits(f) % (2 * half)
+	return float32(f), scale <= 22 && (dropped < half-4 || dropped > half+4)
 }

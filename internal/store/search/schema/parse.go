@@ -172,7 +172,7 @@ func (ix *Index) parseField(a *arguments) Field {
 			a.invalid("Field `%s` cannot be defined with both `NOINDEX` and `INDEXMISSING`", f.Name)
 		}
 	}
-	f.Unnormalized = f.Unnormalized || f.Sortable && (f.Type == Numeric || f.CaseSensitive)
+	f.Unnormalized = f.Unnormalized || f.Sortable && (f.Type == Numeric || f.CaseSensitive || ix.On == JSON)
 	return f
 }
 

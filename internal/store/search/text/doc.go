@@ -1,4 +1,4 @@
-// Package text turns text into index terms the way Redis does: it splits words, lowers their case, drops stop words,
+// Package text turns text into index terms, following Redis: it splits words, lowers their case, drops stop words,
 // and adds stems and phonetic codes.
 //
 // Terms are stored in segments. A change to any rule here requires that existing indexes be rebuilt.
