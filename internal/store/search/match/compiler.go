@@ -16,8 +16,9 @@ type compiler struct {
 	live segment.Live
 
 	// If gathered is set, terms are counted there instead of being compiled: once, even if the query repeats them.
-	gathered *Statistics
-	counted  map[termPlace]bool
+	gathered  *Statistics
+	counted   map[termPlace]bool
+	deletions int
 
 	expansions int
 	yielding   []*vectorRange // the ranges whose distances results carry
@@ -160,7 +161,7 @@ func (c *compiler) term(in scope, position int) clause {
 	if c.gathered == nil {
 		return &term{postings, c.scoring.idf(in.field, text), in.only, c.search}
 	}
-	if place := (termPlace{in.field, position}); !c.counted[place] && c.spend(postings.Len()) {
+	if place := (termPlace{in.field, position}); !c.counted[place] && c.spend(min(postings.Len(), c.deletions)) {
 		c.counted[place] = true
 		c.gathered.count(termKey{in.field, string(text)}, uint64(c.live.Count(postings)))
 	}
@@ -177,13 +178,11 @@ func (c *compiler) numbers(n *query.Range) clause {
 }
 
 func (c *compiler) circle(n *query.Circle) clause {
-	area := geo.Area{Center: geo.Position(n.Center), Radius: n.Meters}
-	circle := &codeRange{search: c.search, segment: c.live.Segment, field: n.Field, accept: func(code uint64) bool {
-		_, within := area.Contains(geo.PositionOf(float64(code)))
-		return within
-	}}
-	for _, cells := range area.ScoreRanges() {
-		circle.lists = append(circle.lists, c.live.Codes(n.Field).Between(uint64(cells.From), uint64(cells.To)-1))
+	return &codeRange{
+		search: c.search, segment: c.live.Segment, field: n.Field,
+		lists: c.live.Codes(n.Field).Around(n.Center, n.Meters),
+		accept: func(code uint64) bool {
+			return geo.Distance(geo.Position(n.Center), geo.PositionOf(float64(code))) <= n.Meters
+		},
 	}
-	return circle
 }

@@ -34,20 +34,26 @@ func (c *compiler) expand(in scope, positions iter.Seq[int]) clause {
 // globTerms yields the positions of the terms that fit a pattern.
 func (s *search) globTerms(d *segment.Dictionary, glob query.Glob) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		// Searching for a literal part rejects most terms faster than the full match.
-		literal := strings.Trim(string(glob), "*?")
-		if strings.ContainsAny(literal, `*?\`) {
-			literal = ""
-		}
-		prefix, required := glob.Prefix(), []byte(literal)
-		i, _ := d.Search(prefix)
-		for end := skipPrefix(d, i, []byte(prefix)); i < end; i++ {
-			term := d.Term(i)
-			if !s.spend(1+len(term)/16) || bytes.Contains(term, required) && glob.Match(term) && !yield(i) {
+		prefix, literal := glob.Prefix(), longestLiteral(glob)
+		start, _ := d.Search(prefix)
+		end := skipPrefix(d, start, []byte(prefix))
+		s.spend(end - start)
+		for i := d.NextWith(literal, start, end); i < end; i = d.NextWith(literal, i+1, end) {
+			if term := d.Term(i); !s.spend(len(term)) || glob.Match(term) && !yield(i) {
 				return
 			}
 		}
 	}
+}
+
+// longestLiteral returns a text that all matches of a pattern contain.
+func longestLiteral(glob query.Glob) (longest []byte) {
+	for part := range bytes.FieldsFuncSeq([]byte(glob), func(r rune) bool { return strings.ContainsRune(`*?\`, r) }) {
+		if len(part) > len(longest) {
+			longest = part
+		}
+	}
+	return longest
 }
 
 // skipPrefix returns the first position from i on whose term lacks a prefix. It is fast if that position is near.

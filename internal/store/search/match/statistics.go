@@ -55,8 +55,8 @@ func Gather(segments []segment.Live, q *query.Query, goOn func() bool) (*Statist
 		total.documents += uint64(live.Documents())
 		total.length += live.Length()
 		clear(counted)
-		c := compiler{search: s, live: live, gathered: total, counted: counted}
-		if c.compile(q.Root); !s.spend(live.Deletions()) {
+		c := compiler{search: s, live: live, gathered: total, counted: counted, deletions: live.Deletions()}
+		if c.compile(q.Root); !s.spend(c.deletions) {
 			return nil, s.err
 		}
 	}

@@ -73,9 +73,9 @@ func (b *Builder) Add(d *schema.Document) uint32 {
 	b.summary.add(record)
 	b.tables[recordTable].extend(doc, record.append(make([]byte, 0, recordBytes))...)
 	b.tables[keyTable].extend(doc, d.Key...)
-	b.lists[hashList] = append(b.lists[hashList], pair{xxh3.Hash(d.Key), doc})
+	b.lists[hashList] = push(b.lists[hashList], pair{xxh3.Hash(d.Key), doc})
 	if d.ExpireAt > 0 {
-		b.lists[expiryList] = append(b.lists[expiryList], pair{uint64(d.ExpireAt), doc})
+		b.lists[expiryList] = push(b.lists[expiryList], pair{uint64(d.ExpireAt), doc})
 	}
 	return doc
 }
@@ -101,7 +101,7 @@ func (b *Builder) addValue(doc uint32, number int, v *schema.Value) {
 		b.addCode(doc, number, NumberCode(n))
 	}
 	for _, p := range v.Points {
-		b.addCode(doc, number, pointCode(p))
+		b.addCode(doc, number, onMap(p).Score())
 	}
 	for _, row := range v.Vectors {
 		vectors := &b.vectors[number]
@@ -120,19 +120,27 @@ func (b *Builder) addValue(doc uint32, number int, v *schema.Value) {
 
 func (b *Builder) addCode(doc uint32, field int, code uint64) {
 	b.tables[codeTable(field)].extend(doc, le.AppendUint64(make([]byte, 0, 8), code)...)
-	b.lists[fieldLists+field] = append(b.lists[fieldLists+field], pair{code, doc})
+	b.lists[fieldLists+field] = push(b.lists[fieldLists+field], pair{code, doc})
+}
+
+// push appends like append, but always doubles a full slice. Growing by a quarter would copy each element four times.
+func push[T any](s []T, elements ...T) []T {
+	if len(s)+len(elements) > cap(s) {
+		s = append(make([]T, 0, max(2*len(s), 4)+len(elements)), s...)
+	}
+	return append(s, elements...)
 }
 
 // WriteTo writes a segment without vector graphs. The builder remains usable.
 func (b *Builder) WriteTo(w io.Writer) (int64, error) {
-	out := &output{w: w}
+	out := &output{w: w, buf: make([]byte, 0, min(b.Bytes()/2, bufferBytes))}
 	err := b.write(out)
 	return int64(out.flushed), err
 }
 
 // Segment returns what WriteTo would write as a segment on the heap.
 func (b *Builder) Segment() (*Segment, error) {
-	out := &output{}
+	out := &output{buf: make([]byte, 0, b.Bytes()/3)} // about the encoded size
 	if err := b.write(out); err != nil {
 		return nil, err
 	}
@@ -140,6 +148,8 @@ func (b *Builder) Segment() (*Segment, error) {
 }
 
 func (b *Builder) write(out *output) error {
+	out.sectionEnds = make([]byte, 0, 8*(1+len(b.tables)+len(b.lists)+2*len(b.dictionaries)))
+	out.entryEnds = make([]uint64, 0, max(b.Len(), len(b.dictionaries[wordDictionary].chains)))
 	b.summary.write(out, b.index)
 	for i := range b.tables {
 		b.tables[i].write(out, b.Len())

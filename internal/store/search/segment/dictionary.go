@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -28,6 +29,23 @@ func (d *Dictionary) Term(i int) []byte { return d.terms.at(i) }
 func (d *Dictionary) Search(term string) (i int, found bool) {
 	i = sort.Search(d.Len(), func(i int) bool { return string(d.Term(i)) >= term })
 	return i, i < d.Len() && string(d.Term(i)) == term
+}
+
+// NextWith returns the first position from i up to end whose term may contain a text, or else end. It searches the
+// concatenated terms, so a match may span several.
+func (d *Dictionary) NextWith(part []byte, i, end int) int {
+	if i == end || len(part) == 0 {
+		return i
+	}
+	start := d.terms.offset(i)
+	found := bytes.Index(d.terms.data[start:d.terms.offset(end)], part)
+	switch {
+	case found < 0:
+		return end
+	case found < len(d.Term(i)):
+		return i
+	}
+	return i + sort.Search(end-i, func(n int) bool { return d.terms.offset(i+n+1) > start+found })
 }
 
 // Postings returns the documents of term i.
@@ -76,7 +94,7 @@ func (d *dictionaryBuilder) add(term string, o occurrence, weight uint32) uint32
 		kept := strings.Clone(term) // the term may be part of a long text
 		number = len(d.chains)
 		d.numbers[kept] = number
-		d.chains = append(d.chains, chain{term: kept, first: at})
+		d.chains = push(d.chains, chain{term: kept, first: at})
 		d.termBytes += len(term)
 	}
 	c := &d.chains[number]
@@ -86,7 +104,7 @@ func (d *dictionaryBuilder) add(term string, o occurrence, weight uint32) uint32
 	c.last = at
 	c.frequency += min(weight, math.MaxUint32-c.frequency)
 	o.frequency, o.next = c.frequency, None
-	d.occurrences = append(d.occurrences, o)
+	d.occurrences = push(d.occurrences, o)
 	return c.frequency
 }
 

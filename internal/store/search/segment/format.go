@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
+	"slices"
 )
 
 // A segment is a sequence of sections. Fixed-width integers are little-endian.
@@ -76,8 +77,14 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// flushBytes is the size of writes, and the work between two calls of goOn.
-const flushBytes = 128 << 10
+// These many bytes are written or verified between two calls of goOn.
+const (
+	flushBytes  = 128 << 10
+	verifyBytes = 1 << 20
+)
+
+// bufferBytes leaves room for the entry that crosses flushBytes.
+const bufferBytes = flushBytes + flushBytes/8
 
 // output writes sections. Callers append to buf and then call spill. After an error, everything is discarded.
 type output struct {
@@ -165,12 +172,18 @@ type input struct {
 	malformed  bool
 }
 
-func newInput(data []byte) (*input, error) {
+func newInput(data []byte, goOn func() bool) (*input, error) {
 	end := len(data) - footerBytes
 	if end < 0 || string(data[end+4:end+8]) != magic {
 		return nil, fmt.Errorf("%w: no footer", ErrDamaged)
 	}
-	if crc32.Checksum(data[:end+12], castagnoli) != le.Uint32(data[end+12:]) {
+	var checksum uint32
+	for chunk := range slices.Chunk(data[:end+12], verifyBytes) {
+		if checksum = crc32.Update(checksum, castagnoli, chunk); !goOn() {
+			return nil, ErrStopped
+		}
+	}
+	if checksum != le.Uint32(data[end+12:]) {
 		return nil, fmt.Errorf("%w: wrong checksum", ErrDamaged)
 	}
 	if v := le.Uint32(data[end+8:]); v != version {

@@ -25,10 +25,11 @@ func (l Live) Documents() int { return l.Len() - l.Deletions() - l.Count(l.faile
 // Length returns the total length of the live documents.
 func (l Live) Length() uint64 {
 	length := l.summary.length
-	if length > 0 && l.Deleted != nil {
-		l.Deleted.Iterate(func(doc uint32) bool {
-			length -= uint64(l.Record(doc).Length)
-			return true
+	if length > 0 {
+		l.deletedBatches(func(docs []uint32) {
+			for _, doc := range docs {
+				length -= uint64(l.length(doc))
+			}
 		})
 	}
 	return length
@@ -36,23 +37,35 @@ func (l Live) Length() uint64 {
 
 // Count returns the number of live documents in a posting list whose cursor has not moved.
 func (l Live) Count(p Postings) int {
+	const lookupCost = 32 // of one document in the bitmap, relative to a step through it
 	count := p.Len()
-	switch deletions := l.Deletions(); {
-	case deletions >= count:
+	if count*lookupCost < l.Deletions() {
 		for doc := p.Doc(); doc != None; doc = p.Next() {
 			if l.Deleted.Contains(doc) {
 				count--
 			}
 		}
-	case deletions > 0:
-		l.Deleted.Iterate(func(doc uint32) bool {
-			if p.Advance(doc) == doc {
+		return count
+	}
+	l.deletedBatches(func(docs []uint32) {
+		for _, doc := range docs {
+			if doc >= p.doc && p.Advance(doc) == doc {
 				count--
 			}
-			return p.Doc() != None
-		})
-	}
+		}
+	})
 	return count
+}
+
+// deletedBatches visits the deleted documents in ascending order.
+func (l Live) deletedBatches(visit func(docs []uint32)) {
+	const batchLen = 128
+	if deletions := l.Deletions(); deletions > 0 {
+		rest, batch := l.Deleted.ManyIterator(), make([]uint32, min(deletions, batchLen))
+		for n := rest.NextMany(batch); n > 0; n = rest.NextMany(batch) {
+			visit(batch[:n])
+		}
+	}
 }
 
 // Failures returns the number of live keys that could not be indexed, and the last of them.

@@ -22,7 +22,7 @@ type MergeOptions struct {
 func Merge(w io.Writer, sources []Live, options MergeOptions, goOn func() bool) (moved [][]uint32, err error) {
 	for _, source := range sources {
 		// A mapped file may have been damaged since it was opened. Its bytes must not get a new checksum.
-		if _, err := newInput(source.data); err != nil {
+		if _, err := newInput(source.data, goOn); err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +74,7 @@ func (m *merger) renumber() {
 	if uint64(total.documents) >= None {
 		m.out.fail(errTooLarge)
 	}
-	m.out.buf = make([]byte, 0, min(size, flushBytes+flushBytes/8))
+	m.out.buf = make([]byte, 0, min(size, bufferBytes))
 	m.out.entryEnds = make([]uint64, 0, total.documents)
 	total.write(m.out, m.sources[0].index)
 }

@@ -23,6 +23,11 @@ func (s *Segment) Record(doc uint32) Record {
 	return Record{score, le.Uint32(r[4:]), le.Uint32(r[8:]), katakv.Slot(le.Uint16(r[12:]))}
 }
 
+// length is a faster Record(doc).Length.
+func (s *Segment) length(doc uint32) uint32 {
+	return le.Uint32(s.tables[recordTable].data[int(doc)*recordBytes+4:])
+}
+
 func (r Record) append(dst []byte) []byte {
 	dst = le.AppendUint32(le.AppendUint32(dst, math.Float32bits(r.Score)), r.Length)
 	return le.AppendUint16(le.AppendUint32(dst, r.MaxFrequency), uint16(r.slot))

@@ -28,8 +28,11 @@ type Segment struct {
 }
 
 // Open verifies the checksum of data and the sizes of its sections. Later reads trust data, which must not change.
-func Open(ix *schema.Index, data []byte) (*Segment, error) {
-	in, err := newInput(data)
+func Open(ix *schema.Index, data []byte) (*Segment, error) { return OpenPolling(ix, data, func() {}) }
+
+// OpenPolling is [Open] with a call of poll after each part that it has read, so that mapped pages can be released.
+func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
+	in, err := newInput(data, func() bool { poll(); return true })
 	if err != nil {
 		return nil, err
 	}

@@ -72,11 +72,25 @@ func NumberCode(number float64) uint64 {
 	return math.Float64bits(number) | 1<<63
 }
 
-// pointCode returns the cell of a point. The eastern and northern edges of the map belong to the cells before them.
-func pointCode(p schema.Point) uint64 {
+// Around returns parts of a list of points that contain all those in a circle, and some others.
+func (s Sorted) Around(center schema.Point, meters float64) (parts []Sorted) {
+	// Near a pole, a circle spans more longitudes than the cells around its center cover.
+	edge := geo.Position{Longitude: center.Longitude, Latitude: math.Copysign(geo.MaxLatitude, center.Latitude)}
+	if meters >= geo.Distance(geo.Position(center), edge) {
+		return []Sorted{s}
+	}
+	area := geo.Area{Center: onMap(center), Radius: meters}
+	for _, cells := range area.ScoreRanges() {
+		parts = append(parts, s.Between(uint64(cells.From), uint64(cells.To)-1))
+	}
+	return parts
+}
+
+// onMap moves a point on the eastern or northern edge of the map, which has no cell, into the last cell.
+func onMap(p schema.Point) geo.Position {
 	const inside = 1e-9
 	return geo.Position{
 		Longitude: min(p.Longitude, geo.MaxLongitude-inside),
 		Latitude:  min(p.Latitude, geo.MaxLatitude-inside),
-	}.Score()
+	}
 }

@@ -20,12 +20,14 @@ type table struct {
 
 const tableTrailerBytes = 8
 
-func (t *table) at(i int) []byte {
+func (t *table) at(i int) []byte { return slices.Clip(t.data[t.offset(i):t.offset(i+1)]) }
+
+// offset returns the start of entry i, which is also the end of the one before.
+func (t *table) offset(i int) int {
 	if t.width == 0 {
-		return slices.Clip(t.data[i*t.size:][:t.size])
+		return i * t.size
 	}
-	offsets, mask := t.offsets[i*t.width:], uint64(1)<<(8*t.width&63)-1
-	return slices.Clip(t.data[le.Uint64(offsets)&mask : le.Uint64(offsets[t.width:])&mask])
+	return int(le.Uint64(t.offsets[i*t.width:]) & (1<<(8*t.width&63) - 1))
 }
 
 func (in *input) table() table {
@@ -80,9 +82,9 @@ type tableBuilder struct {
 // extend appends to the entry of doc, which must be the latest document.
 func (t *tableBuilder) extend(doc uint32, data ...byte) {
 	for len(t.starts) <= int(doc) {
-		t.starts = append(t.starts, len(t.data))
+		t.starts = push(t.starts, len(t.data))
 	}
-	t.data = append(t.data, data...)
+	t.data = push(t.data, data...)
 }
 
 func (t *tableBuilder) write(o *output, documents int) {
