@@ -79,7 +79,8 @@ func (c *Column) newSearch(query []byte, allowed *roaring.Bitmap, goOn func() bo
 			len(query), c.spec.Bytes())
 	}
 	s := search{Column: c, query: c.spec.stored(query), allowed: allowed, goOn: goOn, limit: math.Inf(1)}
-	if c.graph != nil && quantizable(c.spec.length(s.query)) {
+	few := allowed != nil && allowed.GetCardinality() < 32 // measuring them costs less than quantizing the query
+	if c.graph != nil && !few && quantizable(c.spec.length(s.query)) {
 		center := c.graph.center
 		if c.spec.Metric == IP { // q·v = q·center + q·(v - center), so the query itself is not shifted
 			s.centerDot, center = c.spec.Type.portableDot(query, center), make([]byte, len(center))
