@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
+	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -30,6 +31,7 @@ type ShardState struct {
 
 	// history is the end of the history of changes, which the Writer continues.
 	history history.Log
+	notes   notes.Log // of changed keys, for search indexes
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -63,6 +65,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
+	m.notes.Shard, m.notes.Meta = shard, &m.meta
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
+	"github.com/katakv/katakv/internal/store/kv/notes"
 )
 
 // Writer applies entries of many shards in one engine batch. It reads from the engine only for splits, timelines and
@@ -24,6 +25,7 @@ type Writer struct {
 	engine  engine.Engine
 	batch   engine.Batch
 	history history.Writer
+	notes   notes.Writer
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -44,6 +46,11 @@ func NewWriter(e engine.Engine) *Writer {
 	w := &Writer{engine: e, batch: e.NewBatch()}
 	w.history = history.NewWriter(e, w.batch, w.Commit)
 	return w
+}
+
+// Observe makes the writer record the changed keys that o asks for. Call it before the first entry.
+func (w *Writer) Observe(o notes.Observer) {
+	w.notes = notes.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
 }
 
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.
@@ -97,6 +104,7 @@ func (w *Writer) Commit() error {
 	}
 	for _, m := range w.touched {
 		w.history.Flush(&m.history)
+		w.notes.Flush(&m.notes)
 		w.writeMeta(m)
 	}
 	if err := w.engine.Commit(w.batch); err != nil {
@@ -104,6 +112,7 @@ func (w *Writer) Commit() error {
 		return w.failed
 	}
 	for i, m := range w.touched {
+		w.notes.Committed(&m.notes)
 		m.touched = false
 		w.touched[i] = nil
 	}
@@ -144,7 +153,7 @@ func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term)
 	if ended {
 		w.touch(m) // the entry may need to commit the batch before it is applied
 	}
-	return err
+	return errors.Join(err, w.notes.Begin(&m.notes))
 }
 
 // advance records that m has applied the entry at index.
@@ -223,6 +232,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 			return err
 		}
 		m.censuses.note(kind, key)
+		m.notes.Add(kind, key, value)
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)
@@ -295,7 +305,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node
 		layout.DeleteSlots(w.batch, slots)
-		return nil
+		return w.notes.Split(&m.notes, s.Child, nil)
 	}
 	child.Applied, child.AppliedTerm, child.Slots, child.Level = index, term, &slots, meta.Level
 	child.Clock, child.Time, child.Remembered, child.SweepAt = meta.Clock, meta.Time, remembered, meta.SweepAt
@@ -305,7 +315,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	}
 	layout.WriteMeta(w.batch, s.Child, child)
 	w.openSplits = append(w.openSplits, s.Child)
-	return nil
+	return w.notes.Split(&m.notes, s.Child, child)
 }
 
 // splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.

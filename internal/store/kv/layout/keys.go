@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// The keys of an engine. The first byte says what a key holds. In all but 'h' and 'm' keys the slot comes next, so the
-// data of a shard lies in a few spans, and a split moves no bytes. Numbers are big endian, so that they sort.
+// The keys of an engine. The first byte says what a key holds. In all but 'h', 'm' and 'n' keys the slot comes next, so
+// a shard's data lies in a few spans, and a split moves no bytes. Numbers are big endian, so that they sort.
 //
 //	'c' slot(u16) creation(u64) name         a part of a collection, or of a long string, whose parts have numbers(u32)
 //	'd' slot(u16) request id                 a remembered request
@@ -25,6 +25,7 @@ import (
 //	'm' shard(u64) 1                         the cluster map, in the meta shard only
 //	'm' shard(u64) 2                         the shard's Timelines
 //	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see package kv
+//	'n' shard(u64) ...                       changed keys, for this node's search indexes; see package notes
 //	't' slot(u16) ...                        transactions over several slots; see package locks
 //	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
 //
@@ -41,6 +42,7 @@ const (
 	PrefixHistory     = 'h'
 	PrefixRecord      = 'k'
 	PrefixMeta        = 'm'
+	PrefixNote        = 'n'
 	PrefixTransaction = 't'
 	PrefixExpiry      = 'x'
 
@@ -247,6 +249,12 @@ func HistorySpan(shard katakv.ShardID) engine.Span {
 	return engine.Span{Start: HistoryKey(shard, 0), End: HistoryKey(shard, 1<<64-1)}
 }
 
+// NoteSpan returns the span of a shard's search notes. They differ between replicas, so [ShardSpans] leaves them out.
+func NoteSpan(shard katakv.ShardID) engine.Span {
+	start := binary.BigEndian.AppendUint64([]byte{PrefixNote}, uint64(shard))
+	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}
+}
+
 // ShardSpans returns the spans, ascending, of everything that a replica of shard stores. slots is nil for the meta
 // shard.
 func ShardSpans(shard katakv.ShardID, slots *slot.Range) []engine.Span {
@@ -275,7 +283,7 @@ func SlotSpans(slots slot.Range) []engine.Span {
 // DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
 // the meta shard.
 func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
-	for _, span := range ShardSpans(shard, slots) {
+	for _, span := range append(ShardSpans(shard, slots), NoteSpan(shard)) {
 		b.DeleteRange(span)
 	}
 }
