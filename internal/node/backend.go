@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/feeds"
+	"github.com/katakv/katakv/internal/node/indexes"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
@@ -32,6 +33,7 @@ type backend struct {
 	writers []*logWriter
 	flusher *flusher
 	tickets *tickets
+	indexes *indexes.Service
 
 	halted   chan struct{} // closed when the first loop has ended
 	haltOnce sync.Once
@@ -69,6 +71,9 @@ func (n *Node) assemble() error {
 	}
 	if err == nil {
 		err = inventory.CheckReplicas(clusterMap, id.Node, metas)
+	}
+	if err == nil {
+		err = n.openIndexes(m)
 	}
 	var logged []raftlog.RecoveredReplica
 	if err == nil {
@@ -142,7 +147,7 @@ func (n *Node) buildCore(
 	cfg.PartCacheBytes = int(n.cfg.CacheBytes) / partCacheShare / n.cfg.Cores
 	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
-	cfg.Busy = l.noteBusy
+	cfg.Busy, cfg.Indexes = l.noteBusy, m.indexes
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)
@@ -199,6 +204,7 @@ func (n *Node) takePart(m *backend) {
 		l.Wake()
 	}
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
+	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
@@ -219,6 +225,9 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	case <-engineFailed:
 	default:
 		m.tickets.close()
+		if m.indexes != nil {
+			m.indexes.Close()
+		}
 		errs = append(errs, m.engine.Close())
 	}
 	return errors.Join(errs...)

@@ -28,6 +28,9 @@ const (
 	DefaultSnapshotBytesPerSecond = 64 << 20
 )
 
+// defaultMemoryBytes is for nodes in tests; the program always sets a limit.
+const defaultMemoryBytes = 1 << 30
+
 // Config builds a node. Zero values mean the defaults above, and those of the packages to which they are passed on.
 type Config struct {
 	// Dir is the data directory.
@@ -59,6 +62,8 @@ type Config struct {
 	WindowBytes            int
 	SnapshotBytesPerSecond int
 
+	// MemoryBytes is the limit for the whole process, within which search indexes must stay.
+	MemoryBytes int64
 	// MachineBytes is the memory of the machine or container; 0: unknown.
 	MachineBytes int64
 
@@ -85,6 +90,7 @@ func (cfg *Config) setDefaults() {
 	cfg.Cores = cmp.Or(cfg.Cores, DefaultCores(runtime.GOMAXPROCS(0)))
 	cfg.TickInterval = cmp.Or(cfg.TickInterval, DefaultTickInterval)
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, katakv.DefaultRequestTimeout)
+	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)
 	if cfg.Dial == nil {

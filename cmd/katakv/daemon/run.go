@@ -186,7 +186,7 @@ func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
-		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version,
+		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: cfg.MemoryBytes,
 	})
 	if err != nil {
 		ports.closeClientPorts()

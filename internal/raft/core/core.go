@@ -78,6 +78,8 @@ type Config struct {
 	Warn func(message string)
 	// Busy is [replica.Config.Busy]. It must not block.
 	Busy func()
+	// Indexes follow the changes of keys; nil: there are none.
+	Indexes Indexes
 }
 
 func (cfg *Config) setDefaults() {
@@ -186,6 +188,8 @@ type Core struct {
 	fullChanged bool
 	// slow are the nodes that are much slower than their peers.
 	slow map[katakv.NodeID]bool
+	// reindexing has the shards whose search indexes each node is rebuilding.
+	reindexing map[katakv.NodeID][]katakv.ShardID
 	// retiring are the replicas that have to leave their shards or are quarantined. They lead only until another
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
@@ -212,8 +216,10 @@ func New(cfg Config) *Core {
 		stopping:   make(map[katakv.NodeID]bool),
 		full:       make(map[katakv.NodeID]bool),
 		slow:       make(map[katakv.NodeID]bool),
+		reindexing: make(map[katakv.NodeID][]katakv.ShardID),
 		retiring:   make(map[katakv.ReplicaID]bool),
 	}
+	c.writer.Observe(cfg.Indexes)
 	c.promises = promises{core: c, given: make(map[katakv.NodeID]wire.Session)}
 	return c
 }
@@ -254,6 +260,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Seed:           c.cfg.Seed,
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
+		Backlogged:     c.backlogged,
 		PartCache:      c.parts,
 		Now:            &c.now,
 		Promises:       &c.promises,
@@ -270,6 +277,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	})
 	m := &member{Replica: r}
 	c.members[shard] = m
+	c.replicasChanged()
 	at, _ := slices.BinarySearchFunc(c.ordered, m, byShard)
 	c.ordered = slices.Insert(c.ordered, at, m)
 	c.markDirty(m)
@@ -423,6 +431,7 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 	if err := m.SnapshotInstalled(&c.out); err != nil {
 		return err
 	}
+	c.replicasChanged()
 	c.freed = c.freed || before != nil && (first || *before != *m.Slots())
 	if c.superseded(shard, m.ID()) {
 		return c.follow() // follow kept the replica while the snapshot was being installed

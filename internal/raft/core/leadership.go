@@ -89,8 +89,10 @@ func (c *Core) adjustLeadership(m *member) {
 		c.campaignIfNext(m)
 	case known.Leads && c.ticks%balanceTicks == 0 && c.slow[c.cfg.Self] && c.hasFastQuorum(m):
 		c.leaveSlowNode(m)
+	case known.Leads && c.ticks%balanceTicks == 0 && len(c.indexedSuccessors(m)) > 0:
+		m.Handover.TransferAway(c.indexedSuccessors(m))
 	case known.Leads && !c.ineligible(m.preferred) && !c.full[m.preferred] && !c.slow[m.preferred] &&
-		m.preferred != c.cfg.Self && m.preferred != 0 && c.ticks%balanceTicks == 0:
+		m.preferred != c.cfg.Self && m.preferred != 0 && c.ticks%balanceTicks == 0 && c.isIndexed(m.preferred, m):
 		c.returnLeadership(m)
 	}
 }
@@ -227,7 +229,8 @@ func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || 
 
 // successors returns the voters that may lead a shard after replica last, by ascending id. The order of the nodes
 // differs from shard to shard, so the shards of a node that stops are spread over several others. If some of the voters
-// are on disks with room, only those are returned. Among the rest, the same goes for nodes that are not slow.
+// are on disks with room, only those are returned. Among the rest, the same goes for nodes that are not slow, and then
+// for those that have their search indexes.
 func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
 	var all []katakv.ReplicaID
 	for _, id := range m.Voters() {
@@ -236,7 +239,8 @@ func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
 		}
 		all = append(all, id)
 	}
-	return prefer(prefer(all, c.hasRoom), c.isFast)
+	isIndexed := func(id katakv.ReplicaID) bool { return c.isIndexed(c.nodeOf[id], m) }
+	return prefer(prefer(prefer(all, c.hasRoom), c.isFast), isIndexed)
 }
 
 // prefer removes the replicas that are not good, unless none would remain.

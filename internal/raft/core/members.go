@@ -73,6 +73,7 @@ func (c *Core) destroy(m *member) error {
 	same := func(other *member) bool { return other == m }
 	c.ordered, c.dirty = slices.DeleteFunc(c.ordered, same), slices.DeleteFunc(c.dirty, same)
 	delete(c.members, m.Shard())
+	c.replicasChanged()
 	c.destroyed = append(c.destroyed, raftlog.ReplicaKey{Shard: m.Shard(), Replica: m.ID()})
 	return nil
 }

@@ -51,7 +51,7 @@ func (w *writePath) refuse(req *Request, err *katakv.Error) {
 
 // hasWork reports whether propose would do something.
 func (w *writePath) hasWork() bool {
-	return len(w.proposals.queue) > 0 && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue()
+	return w.hasAdmitted() && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue()
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
@@ -119,7 +119,7 @@ func (w *writePath) propose() error {
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}
-	for (len(p.queue) > 0 || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
+	for (w.hasAdmitted() || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
 		index := w.raft.nextIndex()
 		requests, taken, data, err := w.evaluate(index)

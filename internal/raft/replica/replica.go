@@ -59,6 +59,8 @@ type Config struct {
 	Warn func(message string)
 	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
 	Busy func()
+	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
+	Backlogged func(katakv.ShardID) bool
 	// PartCache is where a leader caches parts of collections; nil: it caches none.
 	PartCache *partcache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.

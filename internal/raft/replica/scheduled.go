@@ -10,11 +10,11 @@ import (
 func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 	stamp, b, p := w.clocks.stamp(w.cfg.now()), &w.blocked, &w.proposals
 	if !b.scheduled {
-		return stamp, p.queue
+		return stamp, w.admitted()
 	}
 	first := firstScheduled(b.requests, p.queue)
 	if b.scheduled = first != nil; first == nil || first.scheduledAt > stamp.Time {
-		return stamp, p.queue
+		return stamp, w.admitted()
 	}
 	// A scheduled part that is due goes first, in an entry of its own with the time for which it was computed; see
 	// [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply that

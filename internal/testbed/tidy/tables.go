@@ -119,6 +119,7 @@ var Packages = map[string]Rule{
 	"internal/store/kv/layout":              {Pure: true},
 	"internal/store/kv/locks":               {Pure: true},
 	"internal/store/kv/logical":             {Pure: true},
+	"internal/store/kv/notes":               {Pure: true},
 	"internal/store/kv/partcache":           {Pure: true},
 	"internal/store/kv/parttree":            {Pure: true},
 	"internal/store/kv/snapshot":            {Pure: true},
@@ -134,6 +135,9 @@ var Packages = map[string]Rule{
 
 	// a count outside the core publishes its table, which does not affect results
 	"internal/store/census": {Pure: true, Except: []string{"sync/atomic"}},
+
+	// queries and jobs share the indexes; in the simulator nothing runs at the same time
+	"internal/store/search/indexer": {Pure: true, Except: []string{"sync", "sync/atomic"}},
 
 	"internal/raft/core":      {Pure: true},
 	"internal/raft/liveness":  {Pure: true},
@@ -166,6 +170,7 @@ var Packages = map[string]Rule{
 	"internal/node/activity":    {Goroutines: true},
 	"internal/node/archiving":   {Goroutines: true},
 	"internal/node/feeds":       {Goroutines: true},
+	"internal/node/indexes":     {Goroutines: true},
 	"internal/node/membership":  {Goroutines: true},
 	"internal/node/mapchange":   {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
@@ -248,7 +253,7 @@ var osOwners = []string{
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
-	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut",
+	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
 }
 
 // kernelOwners make system calls, but use no processes or files. The clock reads CLOCK_BOOTTIME, the admin interface

@@ -12,6 +12,10 @@ import (
 // tableSuffix is the suffix of files that never change once they are written.
 const tableSuffix = ".sst"
 
+// SearchName is a subdirectory for the search indexes. They are derived from the engine, so whatever replaces or
+// deletes its directory discards them too, and [Clone] leaves them out.
+const SearchName = "search"
+
 // Clone copies a closed engine from one directory to another, which must not exist. It links tables instead of copying
 // them where the file system can, as neither engine ever changes them. The clone is durable on return.
 func Clone(from, to string) error {
@@ -26,7 +30,7 @@ func Clone(from, to string) error {
 	for _, name := range names {
 		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
 		switch {
-		case name == stagingName || name == "LOCK":
+		case name == stagingName || name == SearchName || name == "LOCK":
 			continue
 		case strings.HasSuffix(name, tableSuffix):
 			err = vfs.LinkOrCopy(fs, source, target)

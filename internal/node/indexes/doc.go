@@ -1,0 +1,10 @@
+// Package indexes runs a node's search indexer: it provides the worker goroutines, the clock and memory-mapped files.
+//
+// # Concurrency
+//
+//	goroutine               owner         receives                 ends
+//	workers of each lane    Service.Run   wake-ups and own timer   when the context ends
+//
+// Idle workers never wake up. The methods of the embedded Indexer may be called from any goroutine
+// until [Service.Close].
+package indexes

@@ -1,0 +1,208 @@
+package indexes
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+const (
+	manifestName, segmentSuffix = "manifest", ".seg"
+	bufferBytes                 = 64 << 10
+	// syncBytes bounds a file's unwritten pages, behind which a sync of the Raft log may have to wait.
+	syncBytes = 16 << 20
+
+	// pollInterval is how often resident memory is measured while files are read. A scan maps a few MiB in that time.
+	pollInterval = 500 * time.Microsecond
+	// Mapped pages are released when less than one part in reserveShare of the memory is left, if they have grown by
+	// one part in releaseShare.
+	reserveShare, releaseShare = 12, 64
+)
+
+var errDiskFull = errors.New("the disk is nearly full")
+
+// files implements [indexer.Files] in a directory.
+type files struct {
+	cfg      Config
+	nextPoll atomic.Int64
+
+	mu     sync.Mutex
+	mapped map[uint64][]byte
+	statm  *os.File // nil until a file is mapped, and where the system has none
+	// unreleased is what stayed resident of all files after the last release: mostly the program.
+	unreleased int64
+}
+
+func (f *files) path(number uint64) string {
+	return filepath.Join(f.cfg.Dir, fmt.Sprintf("%06d%s", number, segmentSuffix))
+}
+
+// Load implements [indexer.Files]. An unreadable file is returned empty, so that the indexer rebuilds its contents.
+func (f *files) Load() ([]byte, map[uint64][]byte, error) {
+	entries, err := os.ReadDir(f.cfg.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	all := make(map[uint64][]byte)
+	for _, e := range entries {
+		digits, isSegment := strings.CutSuffix(e.Name(), segmentSuffix)
+		if number, err := strconv.ParseUint(digits, 10, 63); isSegment && err == nil {
+			all[number], _ = f.mapFile(number)
+		}
+	}
+	manifest, err := os.ReadFile(filepath.Join(f.cfg.Dir, manifestName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		manifest = []byte{}
+	}
+	return manifest, all, nil
+}
+
+func (f *files) mapFile(number uint64) ([]byte, error) {
+	file, err := os.Open(f.path(number))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	data, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return nil, fmt.Errorf("map %s: %w", file.Name(), err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mapped[number] = data; f.statm == nil {
+		f.statm, _ = os.Open("/proc/self/statm") // macOS does not count mapped files as a process's memory
+	}
+	return data, nil
+}
+
+func (f *files) makeDir() error {
+	err := os.Mkdir(f.cfg.Dir, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return errors.Join(err, disk.SyncDir(filepath.Dir(f.cfg.Dir)))
+}
+
+// Create implements [indexer.Files].
+func (f *files) Create(number uint64, write func(io.Writer) error) (data []byte, err error) {
+	if f.cfg.DiskNearlyFull() {
+		return nil, errDiskFull
+	}
+	if err := f.makeDir(); err != nil {
+		return nil, err
+	}
+	file, err := os.OpenFile(f.path(number), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if _ = file.Close(); data == nil { // Sync has reported write errors
+			_ = os.Remove(file.Name()) // or the next start deletes it
+		}
+	}()
+	w := bufio.NewWriterSize(&output{files: f, file: file}, bufferBytes)
+	if err := write(w); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(w.Flush(), file.Sync()); err != nil {
+		return nil, err
+	}
+	return f.mapFile(number)
+}
+
+// output is a file that is being written.
+type output struct {
+	files    *files
+	file     *os.File
+	unsynced int
+}
+
+// Write implements [io.Writer].
+func (o *output) Write(data []byte) (int, error) {
+	if o.files.Poll(); o.files.cfg.DiskNearlyFull() {
+		return 0, errDiskFull
+	}
+	n, err := o.file.Write(data)
+	if o.unsynced += n; err == nil && o.unsynced >= syncBytes {
+		o.unsynced, err = 0, o.file.Sync()
+	}
+	return n, err
+}
+
+// Remove implements [indexer.Files].
+func (f *files) Remove(number uint64) error {
+	f.unmap(number)
+	if err := os.Remove(f.path(number)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (f *files) unmap(number uint64) {
+	f.mu.Lock()
+	data := f.mapped[number]
+	delete(f.mapped, number)
+	f.mu.Unlock()
+	_ = unix.Munmap(data) // fails only if the file was not mapped
+}
+
+// SetManifest implements [indexer.Files].
+func (f *files) SetManifest(data []byte) error {
+	if err := errors.Join(f.makeDir(), disk.SyncDir(f.cfg.Dir)); err != nil { // for the names of new files
+		return err
+	}
+	return errors.Join(disk.Replace(filepath.Join(f.cfg.Dir, manifestName), data, 0o600), disk.SyncDir(f.cfg.Dir))
+}
+
+// Poll implements [indexer.Files]. Mapped pages may use whatever memory the rest of the process leaves free. Released
+// ones stay in the kernel's page cache while it has room, so reading them again is cheap.
+func (f *files) Poll() {
+	if clock.Monotonic() < time.Duration(f.nextPoll.Load()) {
+		return
+	}
+	f.mu.Lock() // other readers wait here during a release, instead of mapping more
+	defer f.mu.Unlock()
+	limit := f.cfg.MemoryBytes
+	if total, shared := f.resident(); total > limit-limit/reserveShare && shared > f.unreleased+limit/releaseShare {
+		for _, data := range f.mapped {
+			_ = unix.Madvise(data, unix.MADV_DONTNEED) // only advice
+		}
+		if _, shared = f.resident(); f.unreleased == 0 || shared < f.unreleased {
+			f.unreleased = shared
+		}
+	}
+	f.nextPoll.Store(int64(clock.Monotonic() + pollInterval))
+}
+
+// resident returns the resident bytes of the process, and those of them that belong to files; zero if unknown.
+func (f *files) resident() (total, shared int64) {
+	var text [128]byte
+	n, _ := f.statm.ReadAt(text[:], 0)
+	_, _ = fmt.Sscan(string(text[:n]), new(int64), &total, &shared)
+	return total * int64(os.Getpagesize()), shared * int64(os.Getpagesize())
+}
+
+func (f *files) close() {
+	for number := range f.mapped {
+		f.unmap(number)
+	}
+	_ = f.statm.Close() // only read
+}

@@ -1,0 +1,133 @@
+package indexes
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/search/indexer"
+)
+
+const (
+	// Indexing may use one part in heapShare of the node's memory.
+	heapShare = 8
+	// yieldInterval is how long a job runs before it lets requests use its processor.
+	yieldInterval = 500 * time.Microsecond
+	// warnInterval limits the log output while a disk is full and every index fails.
+	warnInterval = 10 * time.Second
+)
+
+// Config configures a [Service].
+type Config struct {
+	// Dir is created with the first index.
+	Dir    string
+	Engine engine.Engine
+	// MemoryBytes is the limit for the whole process.
+	MemoryBytes int64
+	// DiskNearlyFull stops the writing of segments, which would otherwise take the space that the node needs to run.
+	DiskNearlyFull func() bool
+	// Resume is [indexer.Config.Resume].
+	Resume func(katakv.ShardID)
+	Logger *slog.Logger
+}
+
+// Service is the indexer of a node.
+type Service struct {
+	*indexer.Indexer
+	files       *files
+	wake        [indexer.Lanes]chan struct{}
+	nextWarning atomic.Int64
+}
+
+// Open loads the indexes. It starts nothing yet.
+func Open(cfg Config) (_ *Service, err error) {
+	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte)}}
+	for lane := range s.wake {
+		s.wake[lane] = make(chan struct{}, 1)
+	}
+	s.Indexer, err = indexer.Open(indexer.Config{
+		Engine: cfg.Engine, Files: s.files, MemoryBytes: int(cfg.MemoryBytes / heapShare),
+		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
+		Warn: func(err error) {
+			if claim(&s.nextWarning, warnInterval) {
+				cfg.Logger.Warn("search indexing failed and will be retried: check the disk", "error", err)
+			}
+		},
+	})
+	if err != nil {
+		s.files.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Run executes background jobs until ctx ends, and then writes a last checkpoint.
+func (s *Service) Run(ctx context.Context) {
+	var workers sync.WaitGroup
+	for lane := range indexer.Lanes {
+		count := max(1, runtime.GOMAXPROCS(0)/2)
+		if lane != indexer.LongMerge { // the indexer limits the memory of long merges itself
+			count = min(count, s.MaxWorkers())
+		}
+		for range count {
+			workers.Go(func() { s.work(ctx, lane) })
+		}
+	}
+	workers.Wait()
+	run(ctx, func(func() bool) { s.Flush() })
+}
+
+// Close unmaps the files. Run and all reads must have returned.
+func (s *Service) Close() { s.files.close() }
+
+func (s *Service) notify(lane indexer.Lane) {
+	select {
+	case s.wake[lane] <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Service) work(ctx context.Context, lane indexer.Lane) {
+	timer := clock.NewTimer(indexer.Never)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		job, at := s.Next(lane)
+		if job != nil {
+			s.notify(lane) // there may be work for another worker
+			run(ctx, job)
+			continue
+		}
+		timer.Reset(at - clock.Monotonic())
+		select {
+		case <-ctx.Done():
+		case <-s.wake[lane]:
+		case <-timer.C:
+		}
+	}
+}
+
+func run(ctx context.Context, job indexer.Job) {
+	defer panics.Recover("search indexing", nil)
+	debug.SetPanicOnFault(true) // a mapped file can be truncated or unreadable
+	var nextYield atomic.Int64
+	job(func() bool {
+		if claim(&nextYield, yieldInterval) {
+			runtime.Gosched()
+		}
+		return ctx.Err() == nil
+	})
+}
+
+// claim returns true at most once in each interval. next holds the end of the current one.
+func claim(next *atomic.Int64, interval time.Duration) bool {
+	at, now := next.Load(), clock.Monotonic()
+	return int64(now) >= at && next.CompareAndSwap(at, int64(now+interval))
+}

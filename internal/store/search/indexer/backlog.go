@@ -1,0 +1,136 @@
+package indexer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv/notes"
+)
+
+// backlogSteps is how many steps of indexing a replica may lag before its leader delays writes. A query has to do that
+// much work before it can start.
+const backlogSteps = 2
+
+// Filter implements [notes.Observer].
+func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
+
+// Noted implements [notes.Observer].
+func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r, applied := x.replicas[report.Shard], report.Meta.Applied
+	if r == nil || r.id != report.Meta.Replica {
+		return 0
+	}
+	if report.Everything || report.Filter != x.Filter() {
+		for _, d := range x.definitions {
+			x.noteLocked(r.partitions[d.ID], applied, 0)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
+		if p := r.partitions[id]; p != nil {
+			x.noteLocked(p, applied, report.Keys[id]*(keyWork+report.Bytes/report.Records))
+		}
+	}
+	r.reported = applied
+	return r.durable
+}
+
+// noteLocked records that the commit at an index concerns a partition.
+func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
+	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
+		return
+	}
+	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
+		p.quiet, p.updateAt = p.replica.reported, p.changedAt+updateDelay
+	}
+	p.noted = max(p.noted, at)
+	wasUrgent := x.urgentLocked(p)
+	if !p.lanes[Update].failed {
+		x.addBacklogLocked(p, work)
+	}
+	if !p.lanes[Update].queued || !wasUrgent && x.urgentLocked(p) {
+		x.enqueueLocked(p, Update)
+	}
+}
+
+// staleLocked reports whether the partition needs an update.
+func (p *partition) staleLocked() bool { return !p.tracked || p.noted > p.state.position.Index }
+
+// currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
+// indexes that they do not touch, and those do not keep notes from being trimmed.
+func (p *partition) currentLocked() state {
+	if !p.staleLocked() {
+		p.quiet = p.replica.reported
+	}
+	s := p.state
+	if s.started() && p.quiet > s.position.Index {
+		s.position, s.horizon = notes.Position{Index: p.quiet}, max(s.horizon, p.quiet)
+	}
+	return s
+}
+
+// urgentLocked reports whether a partition has enough unread notes to index them without waiting for more.
+func (x *Indexer) urgentLocked(p *partition) bool {
+	return p.backlog >= x.stepWork*3/4 || x.overLimit(p.replica)
+}
+
+func (x *Indexer) overLimit(r *replica) bool { return r.backlog >= backlogSteps*x.stepWork }
+
+// addBacklogLocked changes the backlog, and reports whether that has ended the backpressure.
+func (x *Indexer) addBacklogLocked(p *partition, work int) (resumed bool) {
+	work = max(work, -p.backlog)
+	before := x.overLimit(p.replica)
+	p.backlog += work
+	p.replica.backlog += work
+	switch after := x.overLimit(p.replica); {
+	case after && !before:
+		x.backlogged.Add(1)
+	case before && !after:
+		x.backlogged.Add(-1)
+		return true
+	}
+	return false
+}
+
+// Backlogged reports whether a shard's leader should delay new writes. It should not while indexing fails, because that
+// would also block the deletions that free a full disk.
+func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
+	if x.backlogged.Load() == 0 {
+		return false
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r := x.replicas[shard]
+	return r != nil && x.overLimit(r) && !x.disk.failed
+}
+
+// advanced publishes the result of an update's step, which has done some of the backlog.
+func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
+	x.mu.Lock()
+	if p.staleLocked() || sizeOf(s.pieces) != sizeOf(p.state.pieces) {
+		x.checkpointWithinLocked(checkpointDelay)
+	}
+	if p.state.building() {
+		p.changedAt = x.cfg.Now()
+	}
+	if complete {
+		p.tracked, p.updateAt, p.lanes[Update].failed = true, x.cfg.Now()+updateDelay, false
+	}
+	if x.publishLocked(p, s); !p.staleLocked() {
+		done = p.backlog // including commits in the snapshot that were reported after it was taken
+	}
+	resumed := x.addBacklogLocked(p, -done)
+	x.mu.Unlock()
+	if resumed {
+		x.cfg.Resume(p.replica.shard)
+	}
+}
+
+// heapExhausted reports whether even queries must not add segments until a checkpoint has succeeded.
+func (x *Indexer) heapExhausted() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.heapBytes >= 2*x.heapLimit
+}

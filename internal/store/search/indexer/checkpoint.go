@@ -1,0 +1,255 @@
+package indexer
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+)
+
+// Files stores the manifest and numbered, immutable segment files. It must be safe for concurrent use.
+type Files interface {
+	// Load returns the manifest, which is nil if there is none, and maps all files.
+	Load() (manifest []byte, files map[uint64][]byte, err error)
+	// Create writes, syncs and maps a file. After an error the file does not exist.
+	Create(number uint64, write func(io.Writer) error) ([]byte, error)
+	// Remove unmaps and deletes a file.
+	Remove(number uint64) error
+	// SetManifest atomically replaces the manifest. On return, it and all created files are durable.
+	SetManifest(data []byte) error
+	// Poll is called often while mapped files are read, so that their resident pages can be limited.
+	Poll()
+}
+
+const (
+	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from their notes.
+	checkpointDelay = 10 * time.Second
+	// checkpointPause is the least time between checkpoints, unless memory is short.
+	checkpointPause = 250 * time.Millisecond
+	// alignment is that of the segments in a file: one cache line, for vectors.
+	alignment = 64
+)
+
+// file holds the result of a long merge, or all segments that one checkpoint wrote.
+type file struct {
+	number uint64
+	data   []byte
+	pins   int // by running queries and jobs; guarded by Indexer.mu
+}
+
+// diskState is the state of files and checkpoints.
+type diskState struct {
+	files           map[uint64]*file
+	lastFile        uint64
+	dueAt, earliest time.Duration
+	running, failed bool
+}
+
+// pin keeps the files of pieces mapped until unpin. The caller holds Indexer.mu.
+func pin(pieces []piece) []piece {
+	addPins(pieces, 1)
+	return pieces
+}
+
+func (x *Indexer) unpin(pieces []piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	addPins(pieces, -1)
+}
+
+func addPins(pieces []piece, n int) {
+	for i := range pieces {
+		if f := pieces[i].file; f != nil {
+			f.pins += n
+		}
+	}
+}
+
+// createFile returns a new, pinned file.
+func (x *Indexer) createFile(write func(io.Writer) error) (_ *file, err error) {
+	x.mu.Lock()
+	x.disk.lastFile++
+	f := &file{number: x.disk.lastFile, pins: 1}
+	x.mu.Unlock()
+	if f.data, err = x.cfg.Files.Create(f.number, write); err != nil {
+		return nil, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.disk.files[f.number] = f
+	return f, nil
+}
+
+func (x *Indexer) checkpointWithinLocked(delay time.Duration) {
+	if at := x.cfg.Now() + delay; at < x.disk.dueAt {
+		x.disk.dueAt = at
+		x.cfg.Wake(Checkpoint)
+	}
+}
+
+func (x *Indexer) nextCheckpointLocked(now time.Duration) (Job, time.Duration) {
+	d := &x.disk
+	switch at := max(d.dueAt, d.earliest); {
+	case d.running:
+		return nil, Never
+	case now < at && (x.heapBytes < x.heapLimit/2 || d.failed):
+		return nil, at
+	}
+	d.running = true
+	return func(func() bool) { x.checkpoint() }, now
+}
+
+// Flush writes a last checkpoint if one is due. All jobs must have ended.
+func (x *Indexer) Flush() {
+	x.mu.Lock()
+	due := x.disk.dueAt != Never
+	x.mu.Unlock()
+	if due {
+		x.checkpoint()
+	}
+}
+
+// saved is the state of a partition in a checkpoint.
+type saved struct {
+	*partition
+	state state
+}
+
+// checkpoint writes at most one segment file and the manifest, however many partitions have changed.
+func (x *Indexer) checkpoint() {
+	var all []saved
+	var pinned []piece
+	err := x.listReplicas() // new shards must be in the manifest before their parents' notes are trimmed
+	x.mu.Lock()
+	definitions := x.definitions
+	for p := range x.partitionsLocked() {
+		s := p.currentLocked()
+		s.pieces = slices.Clone(s.pieces)
+		all, pinned = append(all, saved{p, s}), append(pinned, pin(s.pieces)...)
+	}
+	x.disk.dueAt = Never
+	x.mu.Unlock()
+
+	succeeded := false
+	defer func() {
+		x.unpin(pinned)
+		for _, number := range x.endCheckpoint(all, succeeded) {
+			err = errors.Join(err, x.cfg.Files.Remove(number))
+		}
+		if err != nil {
+			x.cfg.Warn(fmt.Errorf("write a checkpoint: %w", err))
+		}
+	}()
+	if err == nil {
+		err = x.pack(all, pinned)
+	}
+	if err == nil {
+		err = x.cfg.Files.SetManifest(encodeManifest(definitions, all))
+	}
+	succeeded = err == nil
+}
+
+// pack moves segments to a new file: those in memory, and those in files that are mostly unused.
+func (x *Indexer) pack(all []saved, pieces []piece) error {
+	used := make(map[*file]int)
+	for _, c := range pieces {
+		used[c.file] += c.bytes + alignment
+	}
+	moves := func(c piece) bool { return c.file == nil || c.Segment != nil && used[c.file] < len(c.file.data)/2 }
+	if !slices.ContainsFunc(pieces, moves) {
+		return nil
+	}
+	goOn, offset := x.polling(func() bool { return true }), 0
+	f, err := x.createFile(func(w io.Writer) error {
+		for _, s := range all {
+			for i, c := range s.state.pieces {
+				if !moves(c) {
+					continue
+				}
+				padding := -c.bytes & (alignment - 1)
+				s.state.pieces[i].offset, offset = offset, offset+c.bytes+padding
+				if err := x.guard(s.partition, goOn, func() error { return c.copyTo(w, padding) }); err != nil {
+					return err
+				}
+				x.cfg.Files.Poll()
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	defer x.unpin([]piece{{file: f}})
+	for _, s := range all {
+		for i := range s.state.pieces {
+			if c := &s.state.pieces[i]; moves(*c) {
+				c.file = f
+				err = errors.Join(err, x.guard(s.partition, goOn, func() error { return x.adopt(s.partition, c, goOn) }))
+			}
+		}
+	}
+	return err
+}
+
+// copyTo writes the segment through a copy, so that a damaged mapping faults here and not in a system call.
+func (c *piece) copyTo(w io.Writer, padding int) error {
+	_, err := w.Write(slices.Concat(c.Data(), make([]byte, padding)))
+	return err
+}
+
+// adopt makes a partition use the new copy of a segment, if it still has the segment.
+func (x *Indexer) adopt(p *partition, moved *piece, goOn func() bool) error {
+	if err := moved.open(p.index, goOn); err != nil {
+		return err
+	}
+	x.edit(p, func(s *state) {
+		if at := indexOf(s.pieces, moved.id); at >= 0 {
+			c := &s.pieces[at]
+			c.Segment, c.file, c.offset = moved.Segment, moved.file, moved.offset
+		}
+	})
+	return nil
+}
+
+// endCheckpoint releases the notes that the new manifest covers, and returns the files to delete. After a failure those
+// include files of the old manifest: dropping an index must free a full disk, and a missing file only causes a rebuild.
+func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	d, now := &x.disk, x.cfg.Now()
+	if d.running, d.failed, d.earliest = false, !succeeded, now+checkpointPause; d.failed {
+		d.dueAt, d.earliest, all = now, now+retryDelay, nil
+	}
+	inManifest, inUse, lowest := make(map[*file]bool), make(map[*file]bool), make(map[*replica]katakv.Index)
+	for _, s := range all {
+		if at, seen := lowest[s.replica]; !seen || s.state.position.Index < at {
+			lowest[s.replica], s.replica.durable = s.state.position.Index, s.state.position.Index
+		}
+		for _, c := range s.state.pieces {
+			inManifest[c.file] = true
+		}
+	}
+	for p := range x.partitionsLocked() {
+		for _, c := range p.state.pieces {
+			inUse[c.file] = true
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(d.files)) {
+		switch f := d.files[number]; {
+		case inUse[f]:
+		case inManifest[f] || f.pins > 0:
+			x.checkpointWithinLocked(checkpointDelay)
+		default:
+			delete(d.files, number)
+			unused = append(unused, number)
+		}
+	}
+	for lane := range Lanes {
+		x.cfg.Wake(lane)
+	}
+	return unused
+}

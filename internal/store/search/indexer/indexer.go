@@ -1,0 +1,368 @@
+package indexer
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// Config has what an [Indexer] needs. All fields are required.
+type Config struct {
+	Engine engine.Engine
+	Files  Files
+	// MemoryBytes is the heap for building and merging segments. All size limits follow from it.
+	MemoryBytes int
+	// Now reads a monotonic clock. Wake asks for a call of [Indexer.Next]. Both are called under a lock: they must
+	// not block or call the Indexer.
+	Now  func() time.Duration
+	Wake func(Lane)
+	// Resume is called when a shard is no longer [Indexer.Backlogged].
+	Resume func(katakv.ShardID)
+	// Warn receives errors from which the indexer recovers by retrying or rebuilding.
+	Warn func(error)
+}
+
+const (
+	// maxStepWork keeps one step of an update, for which queries may wait, to some tens of milliseconds.
+	maxStepWork = 4 << 20
+	// One step is at most one part in stepShare of the memory.
+	stepShare = 16
+	// maxHeapBytes bounds the segments that a crash loses.
+	maxHeapBytes = 64 << 20
+)
+
+// Indexer holds the indexes of all replicas of a node.
+type Indexer struct {
+	cfg       Config
+	stepWork  int
+	heapLimit int // for segments that are only in memory
+
+	filter     atomic.Pointer[notes.Filter]
+	lastPiece  atomic.Uint64
+	backlogged atomic.Int32 // number of replicas
+	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
+	changes, listed atomic.Uint64
+	listing         sync.Mutex
+
+	mu          sync.Mutex
+	definitions []*definition // by ID
+	replicas    map[katakv.ShardID]*replica
+	queues      [Lanes][]*partition // those that may have work, now or later
+	heapBytes   int
+	mergeBytes  int // heap reserved by long merges
+	disk        diskState
+}
+
+// replica has the partitions of one replica. Indexer.mu guards all but shard and id.
+type replica struct {
+	shard      katakv.ShardID
+	id         katakv.ReplicaID
+	partitions map[uint64]*partition
+	// reported is the index of the last commit, and durable the lowest position in the manifest.
+	reported, durable katakv.Index
+	backlog           int
+	rebuilding        int  // number of partitions
+	empty             bool // waits for its first snapshot
+}
+
+// partition is one index in one replica.
+type partition struct {
+	index   *definition
+	replica *replica
+	// turn is held to replace the state, so that concurrent queries do not repeat each other's work.
+	turn    sync.Mutex
+	dropped atomic.Bool
+
+	// Indexer.mu guards the rest.
+	state state
+	// tracked is set once an update has completed. From then on, noted is the last commit that concerned the
+	// partition, and none after the state's position did up to quiet.
+	tracked      bool
+	noted, quiet katakv.Index
+	backlog      int // estimated work of the unread notes
+	// updateAt is when unread notes are due, and changedAt when the last ones arrived.
+	updateAt, changedAt time.Duration
+	lanes               [Lanes]laneState
+}
+
+// Open returns an indexer that continues from the manifest in cfg.Files, if there is a valid one. Call it before log
+// entries are replayed.
+func Open(cfg Config) (*Indexer, error) {
+	x := &Indexer{
+		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork), heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes),
+		replicas: make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
+	}
+	if err := x.load(); err != nil {
+		return nil, err
+	}
+	x.ReplicasChanged()
+	return x, nil
+}
+
+// Define sets which indexes exist. Until its first call they are those in the manifest.
+func (x *Indexer) Define(all []*schema.Index) {
+	x.mu.Lock()
+	old := x.definitions
+	x.mu.Unlock()
+	next := make([]*definition, len(all))
+	for i, ix := range all {
+		if next[i] = find(old, ix.ID); next[i] == nil {
+			next[i] = newDefinition(ix)
+		}
+	}
+	slices.SortFunc(next, func(a, b *definition) int { return cmp.Compare(a.ID, b.ID) })
+	if slices.Equal(old, next) {
+		return
+	}
+	filter := filterOf(next)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.definitions = next
+	x.filter.Store(filter)
+	dropped := slices.DeleteFunc(slices.Clone(old), func(d *definition) bool { return find(next, d.ID) != nil })
+	for _, r := range x.replicasLocked() {
+		for _, d := range dropped {
+			x.dropLocked(r.partitions[d.ID])
+		}
+		for _, d := range next {
+			if r.partitions[d.ID] == nil {
+				x.addLocked(r, d, state{rebuild: r.empty})
+			}
+		}
+	}
+	x.checkpointWithinLocked(0)
+}
+
+func find(definitions []*definition, id uint64) *definition {
+	byID := func(d *definition, id uint64) int { return cmp.Compare(d.ID, id) }
+	if at, found := slices.BinarySearchFunc(definitions, id, byID); found {
+		return definitions[at]
+	}
+	return nil
+}
+
+func filterOf(definitions []*definition) *notes.Filter {
+	scopes := make([]notes.Scope, len(definitions))
+	for i, d := range definitions {
+		scopes[i] = notes.Scope{ID: d.ID, Database: uint8(d.Database), Prefixes: d.prefixes}
+	}
+	return notes.NewFilter(scopes)
+}
+
+// ReplicasChanged must be called after a replica was created, deleted or replaced by a snapshot. It does not block.
+func (x *Indexer) ReplicasChanged() {
+	x.changes.Add(1)
+	x.cfg.Wake(Update)
+}
+
+// listReplicas creates and drops partitions to match the replicas in the engine, if those have changed.
+func (x *Indexer) listReplicas() error {
+	if x.listed.Load() == x.changes.Load() {
+		return nil
+	}
+	x.listing.Lock()
+	defer x.listing.Unlock()
+	changes := x.changes.Load()
+	metas, err := inventory.ListMetas(x.cfg.Engine)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.listed.Store(changes); err != nil {
+		return err
+	}
+	metas = slices.DeleteFunc(metas, func(m inventory.ShardMeta) bool { return m.Slots == nil })
+	for _, r := range x.replicasLocked() {
+		if !slices.ContainsFunc(metas, r.belongsTo) {
+			for _, d := range x.definitions {
+				x.dropLocked(r.partitions[d.ID])
+			}
+			delete(x.replicas, r.shard)
+		}
+	}
+	others := x.replicasLocked()
+	for _, m := range metas {
+		r := x.replicas[m.Shard]
+		if r == nil {
+			r = x.addReplicaLocked(m.Shard, m.Replica)
+			for _, d := range x.definitions {
+				x.addLocked(r, d, inherit(others, d, &m))
+			}
+		}
+		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
+			for _, d := range x.definitions {
+				x.noteLocked(r.partitions[d.ID], m.Applied, 0)
+			}
+		}
+	}
+	return nil
+}
+
+// belongsTo reports whether m is this replica, or its parent that has yet to replay the split after a crash.
+func (r *replica) belongsTo(m inventory.ShardMeta) bool {
+	if m.Shard == r.shard {
+		return m.Replica == r.id
+	}
+	for _, p := range r.partitions {
+		if !m.Empty() && m.Applied < p.state.horizon && m.Slots.Contains(p.state.slots.Last) {
+			return true
+		}
+	}
+	return false
+}
+
+// inherit returns the first state for a new replica. A state with more slots than the replica is that of an ancestor
+// before the split. Whether the replica's notes continue from there is checked when they are read.
+func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
+	best := state{rebuild: true}
+	for _, r := range others {
+		s := r.partitions[d.ID].currentLocked()
+		if !m.Empty() && s.horizon > best.horizon && s.slots != *m.Slots &&
+			s.slots.Contains(m.Slots.First) && s.slots.Contains(m.Slots.Last) {
+			best = s
+		}
+	}
+	return best
+}
+
+func (x *Indexer) addReplicaLocked(shard katakv.ShardID, id katakv.ReplicaID) *replica {
+	x.replicas[shard] = &replica{shard: shard, id: id, partitions: make(map[uint64]*partition)}
+	return x.replicas[shard]
+}
+
+func (x *Indexer) addLocked(r *replica, d *definition, s state) {
+	p := &partition{index: d, replica: r}
+	r.partitions[d.ID] = p
+	x.publishLocked(p, &s)
+}
+
+func (x *Indexer) dropLocked(p *partition) {
+	x.publishLocked(p, &state{})
+	x.addBacklogLocked(p, -p.backlog)
+	p.dropped.Store(true)
+	delete(p.replica.partitions, p.index.ID)
+	x.checkpointWithinLocked(0)
+}
+
+// publishLocked replaces the state of a partition, and schedules the work that follows.
+func (x *Indexer) publishLocked(p *partition, s *state) {
+	if p.dropped.Load() {
+		return
+	}
+	s.pieces = slices.DeleteFunc(slices.Clone(s.pieces), func(c piece) bool { return c.live() == 0 })
+	old := p.state
+	p.state, p.tracked = *s, p.tracked && !s.building()
+	if old.rebuild && old.building() {
+		p.replica.rebuilding--
+	}
+	if s.rebuild && s.building() {
+		p.replica.rebuilding++
+	}
+	if p.staleLocked() {
+		x.enqueueLocked(p, Update)
+	}
+	if old.building() && !s.building() {
+		x.checkpointWithinLocked(0)
+	} else if slices.EqualFunc(old.pieces, s.pieces, func(a, b piece) bool { return a.Live == b.Live }) {
+		return
+	}
+	if x.heapBytes += sizeOf(s.pieces).heapBytes - sizeOf(old.pieces).heapBytes; x.heapBytes >= x.heapLimit/2 {
+		x.cfg.Wake(Checkpoint)
+	}
+	x.enqueueLocked(p, ShortMerge)
+	x.enqueueLocked(p, LongMerge)
+}
+
+// edit publishes a modified copy of a partition's state.
+func (x *Indexer) edit(p *partition, modify func(*state)) {
+	p.turn.Lock()
+	defer p.turn.Unlock()
+	s := x.stateOf(p)
+	s.pieces = slices.Clone(s.pieces)
+	modify(&s)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.publishLocked(p, &s)
+}
+
+func (x *Indexer) stateOf(p *partition) state {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return p.state
+}
+
+func (x *Indexer) partitionOf(shard katakv.ShardID, id uint64) *partition {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.replicas[shard]; r != nil {
+		return r.partitions[id]
+	}
+	return nil
+}
+
+func (x *Indexer) replicasLocked() []*replica {
+	return slices.SortedFunc(maps.Values(x.replicas), func(a, b *replica) int { return cmp.Compare(a.shard, b.shard) })
+}
+
+// partitionsLocked yields all partitions, by shard and index ID.
+func (x *Indexer) partitionsLocked() iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		for _, r := range x.replicasLocked() {
+			for _, d := range x.definitions {
+				if !yield(r.partitions[d.ID]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Reindexing returns the shards, ascending, in which this node is building an index that other replicas probably have.
+func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, r := range x.replicas {
+		if r.rebuilding > 0 {
+			shards = append(shards, r.shard)
+		}
+	}
+	slices.Sort(shards)
+	return shards
+}
+
+// Status describes one index in one replica. It may lag behind writes.
+type Status struct {
+	Shard katakv.ShardID
+	Index uint64
+	Name  string
+	// Building is set during a backfill.
+	Building bool
+	Progress float64
+	// Documents includes keys that failed to index.
+	Documents, Segments, Bytes int
+	// Backlog is the work that waits, in units of one small document.
+	Backlog int
+}
+
+// Status returns a row for each index in each replica, by shard.
+func (x *Indexer) Status() (rows []Status) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for p := range x.partitionsLocked() {
+		s, sum := &p.state, sizeOf(p.state.pieces)
+		rows = append(rows, Status{
+			Shard: p.replica.shard, Index: p.index.ID, Name: p.index.Name,
+			Building: s.building(), Progress: s.progress(p.index),
+			Documents: sum.entries, Segments: len(s.pieces), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
+		})
+	}
+	return rows
+}

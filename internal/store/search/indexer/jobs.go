@@ -1,0 +1,145 @@
+package indexer
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/katakv/katakv/internal/store/search/segment"
+)
+
+// Lane is a kind of background job. Each lane needs its own workers, so that slow jobs do not delay urgent ones.
+type Lane int
+
+// The lanes.
+const (
+	Update     Lane = iota // indexes changed and existing keys
+	ShortMerge             // merges small segments in memory
+	LongMerge              // merges segments into a file, and builds vector graphs
+	Checkpoint             // makes the indexes durable, and deletes unused files
+	Lanes                  // the number of lanes
+)
+
+// Job is background work. It must be run exactly once, and ends early if goOn returns false.
+type Job func(goOn func() bool)
+
+// Never is the time at which a lane without work is due.
+const Never = time.Duration(math.MaxInt64)
+
+const (
+	// updateDelay is how long notes are collected, so that a trickle of writes makes few segments.
+	updateDelay = time.Second
+	// retryDelay is the pause after a failed job.
+	retryDelay = 2 * time.Second
+)
+
+// laneState is the scheduling state of a partition in one lane.
+type laneState struct {
+	queued, running bool
+	failed          bool // the last job did
+	retryAt         time.Duration
+	merging         []piece // the inputs of a running merge
+}
+
+// Next returns a job of a lane. If there is none, it returns the time at which to ask again, unless Config.Wake is
+// called before. Partitions take turns.
+func (x *Indexer) Next(lane Lane) (job Job, at time.Duration) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := x.cfg.Now()
+	switch {
+	case lane == Checkpoint:
+		return x.nextCheckpointLocked(now)
+	case lane == Update && x.listed.Load() != x.changes.Load():
+		return func(func() bool) {
+			if err := x.listReplicas(); err != nil {
+				x.cfg.Warn(err)
+			}
+		}, now
+	case lane <= ShortMerge && x.heapBytes >= x.heapLimit:
+		return nil, Never // the checkpoint wakes these lanes
+	}
+	at, queue := Never, &x.queues[lane]
+	for range len(*queue) {
+		p := (*queue)[0]
+		(*queue)[0], *queue = nil, (*queue)[1:]
+		work, due := x.planLocked(p, lane, now)
+		if p.lanes[lane].queued = work == nil && due != Never; p.lanes[lane].queued {
+			*queue, at = append(*queue, p), min(at, due)
+		}
+		if work != nil {
+			p.lanes[lane].running = true
+			return func(goOn func() bool) { x.run(p, lane, work, goOn) }, now
+		}
+	}
+	return nil, at
+}
+
+// MaxWorkers returns how many updates, and as many short merges, fit into memory at a time.
+func (x *Indexer) MaxWorkers() int { return x.cfg.MemoryBytes / stepShare / x.stepWork }
+
+// task is the part of a job that differs between lanes.
+type task func(goOn func() bool) error
+
+// planLocked returns what a partition has to do now in a lane, or else when it may have.
+func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, time.Duration) {
+	switch l := &p.lanes[lane]; {
+	case p.dropped.Load() || l.running || lane == Update && !p.staleLocked():
+		return nil, Never
+	case l.failed && now < l.retryAt:
+		return nil, l.retryAt
+	case lane != Update:
+		return x.planMergeLocked(p, lane, now)
+	case p.tracked && now < p.updateAt && !x.urgentLocked(p):
+		return nil, p.updateAt
+	}
+	return func(goOn func() bool) error {
+		u := x.newUpdate(p, goOn)
+		defer u.close()
+		p.turn.Lock()
+		defer p.turn.Unlock()
+		if err := u.begin(); err != nil {
+			return err
+		}
+		return u.step()
+	}, now
+}
+
+func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
+	failed := true // also after a panic
+	defer func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		p.lanes[lane] = laneState{queued: p.lanes[lane].queued, failed: failed, retryAt: x.cfg.Now() + retryDelay}
+		if failed && lane == Update {
+			x.addBacklogLocked(p, -p.backlog)
+		}
+		if x.enqueueLocked(p, lane); lane == ShortMerge || !p.lanes[LongMerge].queued {
+			x.enqueueLocked(p, LongMerge)
+		}
+	}()
+	goOn = x.polling(goOn)
+	err := x.guard(p, goOn, func() error { return work(goOn) })
+	failed = err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrStopped) &&
+		!errors.Is(err, errNoMemory)
+	if failed && !errors.Is(err, errUnavailable) {
+		x.cfg.Warn(fmt.Errorf("index %q of %v: %w", p.index.Name, p.replica.shard, err))
+	}
+}
+
+func (x *Indexer) enqueueLocked(p *partition, lane Lane) {
+	if !p.lanes[lane].queued {
+		p.lanes[lane].queued = true
+		x.queues[lane] = append(x.queues[lane], p)
+	}
+	x.cfg.Wake(lane)
+}
+
+// polling returns a goOn that also lets the files release memory.
+func (x *Indexer) polling(goOn func() bool) func() bool {
+	return func() bool {
+		x.cfg.Files.Poll()
+		return goOn()
+	}
+}

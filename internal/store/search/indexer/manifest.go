@@ -1,0 +1,137 @@
+package indexer
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// The manifest describes all partitions of a node. Numbers are uvarints, and strings and lists follow their lengths.
+//
+//	manifest     version, definitions, partitions, CRC-32C of all that (u32, big endian)
+//	definition   ID, database, arguments of FT.CREATE
+//	partition    shard, replica, index ID, first slot, last slot, position, horizon, backfill cursor, segments
+//	segment      file, offset, bytes, entries, has graphs, fields expire, deleted entries (Roaring bitmap or empty)
+const manifestVersion = 1
+
+var errManifest = errors.New("the manifest is damaged or has an unknown version")
+
+func encodeManifest(definitions []*definition, all []saved) []byte {
+	b := layout.AppendUvarints(nil, manifestVersion, uint64(len(definitions)))
+	for _, d := range definitions {
+		args := d.Args()
+		b = layout.AppendUvarints(b, d.ID, uint64(d.Database), uint64(len(args)))
+		for _, arg := range args {
+			b = command.AppendBytes(b, arg)
+		}
+	}
+	b = layout.AppendUvarints(b, uint64(len(all)))
+	for _, p := range all {
+		s := &p.state
+		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), p.index.ID,
+			uint64(s.slots.First), uint64(s.slots.Last), uint64(s.position.Index), uint64(s.horizon))
+		b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
+		for _, c := range s.pieces {
+			b = layout.AppendUvarints(b, c.file.number, uint64(c.offset), uint64(c.bytes), uint64(c.entries))
+			var deleted []byte
+			if c.Deleted != nil {
+				deleted, _ = c.Deleted.ToBytes() // writes to memory
+			}
+			b = command.AppendBytes(layout.AppendFlag(layout.AppendFlag(b, c.graph), c.fieldsExpire), deleted)
+		}
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, layout.Castagnoli))
+}
+
+// load restores the partitions. Their segments are verified on first use, so that the node starts quickly.
+func (x *Indexer) load() error {
+	manifest, files, err := x.cfg.Files.Load()
+	if err != nil {
+		return fmt.Errorf("open the search indexes: %w", err)
+	}
+	for number, data := range files {
+		x.disk.files[number], x.disk.lastFile = &file{number: number, data: data}, max(x.disk.lastFile, number)
+	}
+	if manifest == nil && len(files) == 0 {
+		x.disk.dueAt = Never // otherwise a checkpoint deletes what a crash has left behind
+	}
+	if manifest == nil {
+		return nil
+	}
+	if err := x.decodeManifest(manifest); err != nil {
+		x.cfg.Warn(fmt.Errorf("rebuilding all indexes: %w", err))
+		x.definitions, x.queues = nil, [Lanes][]*partition{}
+		clear(x.replicas)
+	}
+	x.filter.Store(filterOf(x.definitions))
+	return nil
+}
+
+// manifestDecoder reads a manifest whose checksum is right.
+type manifestDecoder struct{ layout.Decoder }
+
+func (d *manifestDecoder) number() uint64 { return d.Uvarint(math.MaxUint64) }
+func (d *manifestDecoder) count() uint64  { return d.Uvarint(uint64(len(d.Data))) }
+
+func (x *Indexer) decodeManifest(data []byte) error {
+	end := len(data) - crc32.Size
+	if end <= 0 || data[0] != manifestVersion ||
+		crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
+		return errManifest
+	}
+	d := &manifestDecoder{layout.Decoder{Data: data[1:end]}}
+	for range d.count() {
+		id, database, args := d.number(), d.number(), make([][]byte, d.count())
+		for i := range args {
+			args[i] = d.Bytes()
+		}
+		ix, err := schema.Parse(args)
+		if err != nil {
+			return err
+		}
+		ix.ID, ix.Database = id, int(database)
+		x.definitions = append(x.definitions, newDefinition(ix))
+	}
+	for range d.count() {
+		shard, id, index := katakv.ShardID(d.number()), katakv.ReplicaID(d.number()), find(x.definitions, d.number())
+		s := x.decodeState(d)
+		if d.Failed || index == nil {
+			return errManifest
+		}
+		if x.replicas[shard] == nil {
+			x.addReplicaLocked(shard, id)
+		}
+		x.addLocked(x.replicas[shard], index, s)
+	}
+	return nil
+}
+
+func (x *Indexer) decodeState(d *manifestDecoder) state {
+	s := state{rebuild: true} // the other replicas have probably finished a backfill meanwhile
+	s.slots.First, s.slots.Last = katakv.Slot(d.number()), katakv.Slot(d.number())
+	s.position.Index, s.horizon, s.cursor = katakv.Index(d.number()), katakv.Index(d.number()), d.Bytes()
+	for range d.count() {
+		number := d.number()
+		c := piece{id: x.lastPiece.Add(1), file: x.disk.files[number]}
+		if c.file == nil {
+			c.file, x.disk.lastFile = &file{number: number}, max(x.disk.lastFile, number)
+		}
+		c.offset, c.bytes, c.entries = int(d.number()), int(d.number()), int(d.number())
+		c.graph, c.fieldsExpire = d.number() != 0, d.number() != 0
+		if deleted := d.Bytes(); len(deleted) > 0 {
+			c.Deleted = roaring.New()
+			d.Failed = c.Deleted.UnmarshalBinary(deleted) != nil || d.Failed
+		}
+		s.pieces = append(s.pieces, c)
+	}
+	return s
+}

@@ -1,0 +1,168 @@
+package indexer
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/katakv/katakv/internal/store/search/segment"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+// idleDelay is the time without writes after which a partition is merged into few segments.
+const idleDelay = time.Second
+
+// merge is a plan to replace some pieces by one.
+type merge struct {
+	inputs []piece
+	graph  bool
+}
+
+// pickMergeLocked chooses among the pieces that are not being merged.
+func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
+	var plain, graphs []piece
+	for _, c := range p.state.pieces {
+		switch {
+		case c.Segment == nil: // not verified since the restart
+			return merge{}
+		case indexOf(p.lanes[ShortMerge].merging, c.id) >= 0, indexOf(p.lanes[LongMerge].merging, c.id) >= 0:
+		case c.graph:
+			graphs = append(graphs, c)
+		default:
+			plain = append(plain, c)
+		}
+	}
+	slices.SortStableFunc(plain, bySize)
+	slices.SortStableFunc(graphs, bySize)
+	l := limits{maxSegmentBytes, x.mergeLimit() / (mergeEntryBytes + p.index.graphRowBytes)}
+	if lane == ShortMerge {
+		l.bytes = x.stepWork
+		return merge{inputs: l.pickTier(plain, false)}
+	}
+	if p.index.graphRowBytes > 0 {
+		if inputs := l.pickGraph(plain, graphs, idle); inputs != nil {
+			return merge{inputs, true}
+		}
+	}
+	if inputs := l.pickTier(plain, idle); inputs != nil && (idle || sizeOf(inputs).bytes > x.stepWork) {
+		return merge{inputs: inputs}
+	}
+	if inputs := pickSparse(graphs); inputs != nil {
+		return merge{inputs, inputs[0].live() >= vector.MinGraphRows}
+	}
+	if !idle { // small segments will be merged anyway
+		plain = slices.DeleteFunc(plain, func(c piece) bool { return c.bytes <= x.stepWork })
+	}
+	return merge{inputs: pickSparse(plain)}
+}
+
+// mergeLimit is the heap for all long merges together.
+func (x *Indexer) mergeLimit() int { return x.cfg.MemoryBytes / 2 }
+
+func (x *Indexer) planMergeLocked(p *partition, lane Lane, now time.Duration) (task, time.Duration) {
+	idleAt := p.changedAt + idleDelay
+	m := x.pickMergeLocked(p, lane, now >= idleAt && !p.staleLocked())
+	reserved := 0
+	if lane == LongMerge {
+		if m.inputs == nil && now < idleAt {
+			return nil, idleAt
+		}
+		reserved = sizeOf(m.inputs).entries * (mergeEntryBytes + p.index.graphRowBytes)
+	}
+	switch {
+	case m.inputs == nil:
+		return nil, Never
+	case reserved > 0 && x.mergeBytes > 0 && x.mergeBytes+reserved > x.mergeLimit():
+		return nil, now + retryDelay // or when another merge ends
+	}
+	x.mergeBytes += reserved
+	p.lanes[lane].merging = pin(m.inputs)
+	inMemory := lane == ShortMerge || !m.graph && sizeOf(m.inputs).bytes <= x.stepWork && x.heapBytes < x.heapLimit
+	return func(goOn func() bool) error {
+		defer func() {
+			x.unpin(m.inputs)
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			if x.mergeBytes -= reserved; inMemory {
+				x.checkpointWithinLocked(checkpointDelay)
+			} else {
+				x.checkpointWithinLocked(0)
+			}
+		}()
+		return x.merge(p, m, inMemory, func() bool { return goOn() && !p.dropped.Load() })
+	}, now
+}
+
+// pending reports whether a partition has merges ahead of it, even without further writes.
+func (x *Indexer) pending(p *partition) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return p.lanes[ShortMerge].running || p.lanes[LongMerge].running ||
+		p.lanes[LongMerge].queued && x.pickMergeLocked(p, LongMerge, true).inputs != nil
+}
+
+func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) (err error) {
+	out := piece{id: x.lastPiece.Add(1), graph: m.graph}
+	var sources []segment.Live
+	for _, c := range m.inputs {
+		sources, out.fieldsExpire = append(sources, c.Live), out.fieldsExpire || c.fieldsExpire
+	}
+	var moved [][]uint32
+	write := func(w io.Writer) (err error) {
+		moved, err = segment.Merge(w, sources, segment.MergeOptions{Graphs: m.graph}, goOn)
+		return err
+	}
+	if inMemory {
+		err = out.build(p.index, sizeOf(m.inputs).bytes, write)
+	} else if out.file, err = x.createFile(write); err == nil {
+		defer x.unpin([]piece{out})
+		out.bytes = len(out.file.data)
+		err = out.open(p.index, goOn)
+	}
+	if err == nil {
+		x.edit(p, func(s *state) { s.replace(m.inputs, moved, out) })
+	}
+	return err
+}
+
+// build makes the piece from a segment that is written to memory.
+func (c *piece) build(ix *definition, expectedBytes int, write func(io.Writer) error) error {
+	buffer := bytes.NewBuffer(make([]byte, 0, expectedBytes))
+	if err := write(buffer); err != nil {
+		return err
+	}
+	s, err := segment.Open(ix.Index, bytes.Clone(buffer.Bytes())) // spare capacity would escape the heap limit
+	if err == nil {
+		c.set(s)
+	}
+	return err
+}
+
+// replace puts the result of a merge in place of its inputs, and carries over the deletions made during the merge. An
+// input that has left the state was deleted entirely.
+func (s *state) replace(inputs []piece, moved [][]uint32, out piece) {
+	deleted := roaring.New()
+	for i, input := range inputs {
+		at := indexOf(s.pieces, input.id)
+		if at < 0 {
+			deleted.AddMany(moved[i])
+			continue
+		}
+		if now := s.pieces[at].Deleted; now != input.Deleted {
+			for entry := range roaring.Values(now) {
+				deleted.Add(moved[i][entry])
+			}
+		}
+		s.pieces = slices.Delete(s.pieces, at, at+1)
+	}
+	deleted.Remove(segment.None)
+	out.delete(deleted)
+	s.pieces = append(s.pieces, out)
+}
+
+func indexOf(pieces []piece, id uint64) int {
+	return slices.IndexFunc(pieces, func(c piece) bool { return c.id == id })
+}

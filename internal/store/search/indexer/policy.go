@@ -1,0 +1,98 @@
+package indexer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+const (
+	// mergeWidth is how many segments of similar size are merged while writes continue. maxMergeWidth bounds the
+	// inputs of any merge.
+	mergeWidth, maxMergeWidth = 8, 128
+	// tinyEntries is the size below which all segments count as equal, since fixed costs dominate.
+	tinyEntries = 4
+	// An idle partition rewrites a segment if the smaller ones add up to one part in idleShare of it.
+	idleShare = 8
+	// A segment is rewritten once one entry in deletedShare is deleted.
+	deletedShare = 3
+
+	// Documents are added to a graph once they are one part in busyGraphShare of it, or in idleGraphShare when idle.
+	// That copies the graph, but until then every query scans them.
+	busyGraphShare, idleGraphShare, minIdleGraphEntries = 4, 50, 64
+
+	// maxSegmentBytes bounds the time and the extra disk space that one merge takes.
+	maxSegmentBytes = 1 << 30
+	// mergeEntryBytes is the heap that a merge takes for each entry, without graphs.
+	mergeEntryBytes = 64
+)
+
+// limits bound the result of a merge.
+type limits struct{ bytes, entries int }
+
+// fitting returns the longest prefix of pieces that may be merged.
+func (l limits) fitting(pieces []piece) []piece {
+	for i := range pieces {
+		c := &pieces[i]
+		l.bytes, l.entries = l.bytes-c.bytes/c.entries*c.live(), l.entries-c.live()
+		if l.bytes < 0 || l.entries < 0 || i == maxMergeWidth {
+			return pieces[:i]
+		}
+	}
+	return pieces
+}
+
+func bySize(a, b piece) int { return cmp.Compare(a.live(), b.live()) }
+
+// pickTier returns pieces whose merge is several times larger than each, so that a document is copied a logarithmic
+// number of times. Like all pick functions, it takes pieces sorted by size.
+func (l limits) pickTier(pieces []piece, idle bool) (picked []piece) {
+	smaller, fitting := 0, l.fitting(pieces)
+	for i := range fitting {
+		entries := max(pieces[i].live(), tinyEntries)
+		if i+1 >= mergeWidth && smaller >= entries*(mergeWidth/2) || idle && smaller*idleShare >= entries {
+			picked = pieces[:i+1]
+		}
+		smaller += entries
+	}
+	return picked
+}
+
+// pickSparse returns a piece with many deleted entries.
+func pickSparse(pieces []piece) []piece {
+	for i := range pieces {
+		if c := &pieces[i]; (c.entries-c.live())*deletedShare >= c.entries {
+			return pieces[i : i+1]
+		}
+	}
+	return nil
+}
+
+// pickGraph returns the smallest graph segment with the pieces to add to it, or the pieces for a new graph if it is
+// full. It never merges two graphs, which would rebuild one of them.
+func (l limits) pickGraph(plain, graphs []piece, idle bool) []piece {
+	if len(plain) == 0 {
+		return nil
+	}
+	if len(graphs) > 0 {
+		wanted := max(vector.MinGraphRows, graphs[0].live()/busyGraphShare)
+		if idle {
+			wanted = max(minIdleGraphEntries, graphs[0].live()/idleGraphShare)
+		}
+		picked := l.fitting(slices.Concat(graphs[:1], plain))
+		if len(picked) > 1 && sizeOf(picked[1:]).entries >= wanted {
+			return picked
+		}
+		if len(picked) > min(len(plain), maxMergeWidth-1) { // it has room, but too little waits
+			return nil
+		}
+	}
+	if picked := l.fitting(plain); sizeOf(picked).entries >= vector.MinGraphRows {
+		return picked
+	}
+	if largest := l.fitting(plain[len(plain)-1:]); sizeOf(largest).entries >= vector.MinGraphRows {
+		return largest
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package indexer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/datatype/json"
+	"github.com/katakv/katakv/internal/store/datatype/json/document"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// A hash has no size limit, but is read into memory. Each field counts pairBytes more, for its slices.
+const maxHashBytes, pairBytes = katakv.MaxValueBytes, 48
+
+// source reads the documents of an index from an engine snapshot. Unlike commands, it ignores transaction locks and
+// leaves no access history for eviction.
+type source struct {
+	snapshot engine.Snapshot
+	meta     layout.Meta
+	index    *definition
+}
+
+// value is a stored hash or JSON document. It implements the read methods of [collection.Store].
+type value struct {
+	collection.Store
+	*source
+	key    []byte // in the engine
+	record layout.Record
+	// nextFieldExpiry is set by content.
+	nextFieldExpiry int64
+	// invalid says why this value cannot be read, and err is an error of the engine.
+	invalid *katakv.Error
+	err     error
+}
+
+// open decodes a record, and reports whether it is an unexpired value of the index's type. Unfinished collections count
+// as expired. A damaged record has no known type, and so is no document.
+func (v *value) open(s *source, key, data []byte) bool {
+	record, err := layout.DecodeRecord(data)
+	*v = value{source: s, key: key, record: record}
+	kind := layout.KindHash
+	if s.index.On == schema.JSON {
+		kind = layout.KindOf(json.ID)
+	}
+	return err == nil && record.Kind == kind && !record.ExpiredAt(max(s.meta.Time, layout.Unfinished))
+}
+
+func (s *source) contentOf(name []byte) (schema.Content, error) {
+	key := s.index.recordKey(name)
+	data, err := s.snapshot.Get(key)
+	if err != nil {
+		return schema.Content{}, fmt.Errorf("read document %q: %w", name, err)
+	}
+	var v value
+	if !v.open(s, key, data) {
+		return schema.Content{}, fmt.Errorf("key %q is not a document of the index", name)
+	}
+	c := v.content(nil)
+	if v.err == nil && v.invalid != nil {
+		return c, v.invalid
+	}
+	return c, v.err
+}
+
+// content returns the whole value. It appends the fields of a hash to pairs.
+func (v *value) content(pairs [][]byte) schema.Content {
+	if v.index.On == schema.JSON {
+		return schema.Content{JSON: document.Text(v)}
+	}
+	size := 0
+	collection.OpenMap(v).AllWithExpiry(func(name, value []byte, expireAt int64) bool {
+		if v.record.MayHaveParts() {
+			name, value = bytes.Clone(name), bytes.Clone(value)
+		}
+		pairs, v.nextFieldExpiry = append(pairs, name, value), earliest(v.nextFieldExpiry, expireAt)
+		if size += len(name) + len(value) + pairBytes; size > maxHashBytes {
+			v.invalid = katakv.Errorf(katakv.CodeTooLarge,
+				"hash %q is larger than %d MiB: search cannot load it", layout.ClientKey(v.key), maxHashBytes>>20)
+		}
+		return v.invalid == nil
+	})
+	return schema.Content{Pairs: pairs}
+}
+
+// indexedContent is like content, but may leave out fields that the index does not use. So a write to a hash with very
+// many fields does not cost a read of all of them.
+func (v *value) indexedContent(pairs [][]byte) (c schema.Content, exists bool) {
+	const manyFields = 128
+	ix := v.index
+	if ix.On == schema.JSON || ix.Filter != "" || v.record.Size <= manyFields+len(ix.Fields) ||
+		layout.NextFieldExpiry(&v.record) != 0 {
+		c = v.content(pairs)
+		return c, len(c.Pairs)+len(c.JSON) > 0 // all fields may have expired
+	}
+	names, m := []string{ix.LanguageField, ix.ScoreField}, collection.OpenMap(v)
+	for i := range ix.Fields {
+		names = append(names, ix.Fields[i].Path)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if value, found := m.Get([]byte(name)); found {
+			pairs = append(pairs, []byte(name), value)
+		}
+	}
+	return schema.Content{Pairs: pairs}, true
+}
+
+// Size implements [collection.Store].
+func (v *value) Size() int { return v.record.Size }
+
+// Head implements [collection.Store].
+func (v *value) Head() []byte { return v.record.Payload }
+
+// Expired implements [collection.Store].
+func (v *value) Expired(at int64) bool { return at <= v.meta.Time }
+
+// MayRead implements [collection.Store].
+func (v *value) MayRead(int) bool { return true }
+
+// Skim implements [collection.Store].
+func (v *value) Skim(read func()) { read() }
+
+// Damaged implements [collection.Store].
+func (v *value) Damaged(what string) {
+	v.invalid = katakv.Errorf(katakv.CodeDamagedValue,
+		"the value of key %q is damaged (%s): delete or overwrite it", layout.ClientKey(v.key), what)
+}
+
+func (v *value) parts() engine.Span {
+	return v.record.ValueID(layout.DatabaseOf(v.key), layout.SlotOf(v.key)).Span()
+}
+
+// Part implements [collection.Store].
+func (v *value) Part(name []byte) ([]byte, bool) {
+	data, err := v.snapshot.Get(append(v.parts().Start, name...))
+	if !errors.Is(err, engine.ErrNotFound) {
+		v.err = errors.Join(v.err, err)
+	}
+	return data, err == nil
+}
+
+// Ascend implements [collection.Store].
+func (v *value) Ascend(from, to []byte, visit func(name, value []byte) bool) {
+	span := v.parts()
+	prefix := span.Start
+	if span.Start = slices.Concat(prefix, from); to != nil {
+		span.End = slices.Concat(prefix, to)
+	}
+	err := v.snapshot.Scan(span, func(key, value []byte) bool { return visit(key[len(prefix):], value) })
+	v.err = errors.Join(v.err, err)
+}

@@ -1,0 +1,171 @@
+package indexer
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/segment"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+// definition is an index with what the indexer derives from it.
+type definition struct {
+	*schema.Index
+	prefixes  []string // ascending; none begins with another
+	filter    *aggregate.Filter
+	invalid   error // of the filter
+	analyzers sync.Pool
+	// graphRowBytes is the heap that building graphs takes for each document; zero without HNSW fields.
+	graphRowBytes int
+}
+
+func newDefinition(ix *schema.Index) *definition {
+	d := &definition{Index: ix}
+	d.analyzers.New = func() any { return schema.NewAnalyzer(ix) }
+	d.filter, d.invalid = aggregate.NewFilter(ix)
+	for _, prefix := range slices.Sorted(slices.Values(ix.Prefixes)) {
+		if n := len(d.prefixes); n == 0 || !strings.HasPrefix(prefix, d.prefixes[n-1]) {
+			d.prefixes = append(d.prefixes, prefix)
+		}
+	}
+	for i := range ix.Fields {
+		if f := &ix.Fields[i]; f.Type == schema.Vector && f.Vector.Algorithm == vector.HNSW {
+			d.graphRowBytes = max(d.graphRowBytes, f.Vector.BuildBytes(vector.MinGraphRows)/vector.MinGraphRows)
+		}
+	}
+	return d
+}
+
+func (d *definition) recordKey(name []byte) []byte {
+	return layout.AppendRecordKey(nil, uint8(d.Database), name)
+}
+
+// covers reports whether a record of the index's database may be a document.
+func (d *definition) covers(recordKey []byte) bool {
+	name := layout.ClientKey(recordKey)
+	return d.Covers(name) && !command.IsStaging(name)
+}
+
+// span returns where the records of the index's database are in some slots. It is the zero Span if there are none.
+func (d *definition) span(slots slot.Range) engine.Span {
+	if d.Database != 0 && !slots.Contains(slot.In(uint8(d.Database), nil)) {
+		return engine.Span{}
+	}
+	return layout.DatabaseIn(slots, layout.PrefixRecord, uint8(d.Database))
+}
+
+// state is one version of a partition; see the package comment. The zero value has not begun its backfill.
+type state struct {
+	slots    slot.Range
+	position notes.Position
+	horizon  katakv.Index
+	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
+	cursor []byte
+	pieces []piece
+	// backfilled is set after the first step of a backfill. rebuild is set during one that other replicas do not need.
+	backfilled, rebuild bool
+}
+
+func (s *state) started() bool  { return s.horizon != 0 }
+func (s *state) building() bool { return !s.started() || len(s.cursor) > 0 }
+
+// progress estimates the completed fraction of the backfill, from the slot or the key checksum in the cursor.
+func (s *state) progress(ix *definition) float64 {
+	switch {
+	case !s.building():
+		return 1
+	case ix.Database == 0 && s.started():
+		return float64(layout.SlotOf(s.cursor)-s.slots.First) / float64(s.slots.Len())
+	case len(s.cursor) >= layout.DatabaseKeyBytes:
+		return float64(binary.BigEndian.Uint32(s.cursor[layout.SlotKeyBytes+1:])) / (1 << 32)
+	}
+	return 0
+}
+
+func (s *state) buildingError(ix *definition) error {
+	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.pieces).entries}
+}
+
+// piece is a segment in a state.
+type piece struct {
+	segment.Live // without a Segment until the first use after a restart
+	// id stays the same when the segment moves to another file.
+	id      uint64
+	file    *file // nil: only in memory
+	offset  int
+	bytes   int
+	entries int // documents and failures, including deleted ones
+	// graph means that the segment was written with vector graphs, where they are useful.
+	graph bool
+	// fieldsExpire means that an entry's expiry time may be that of a hash field, and not of the key.
+	fieldsExpire bool
+	// nextExpiry is a time before which no live entry expires; zero means never.
+	nextExpiry int64
+}
+
+func (c *piece) set(s *segment.Segment) {
+	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
+}
+
+// open verifies the segment in the piece's file.
+func (c *piece) open(ix *definition, goOn func() bool) error {
+	if c.offset+c.bytes > len(c.file.data) {
+		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
+	}
+	s, err := segment.Open(ix.Index, c.file.data[c.offset:c.offset+c.bytes])
+	if err != nil && !errors.Is(err, segment.ErrDamaged) { // another format version needs a rebuild too
+		err = fmt.Errorf("%w: %w", segment.ErrDamaged, err)
+	}
+	if err != nil {
+		return fmt.Errorf("file %d: %w", c.file.number, err)
+	}
+	c.set(s)
+	return nil
+}
+
+func (c *piece) live() int { return c.entries - c.Deletions() }
+
+// delete marks entries, which may be nil, in a copy of the bitmap: earlier states share the old one.
+func (c *piece) delete(entries *roaring.Bitmap) {
+	switch {
+	case entries == nil || entries.IsEmpty():
+	case c.Deleted == nil:
+		c.Deleted = entries
+	default:
+		c.Deleted = roaring.Or(c.Deleted, entries)
+	}
+}
+
+// size sums up pieces.
+type size struct {
+	entries          int // live ones
+	bytes, heapBytes int
+}
+
+// segmentOverhead is the approximate heap use of an open segment.
+const segmentOverhead = 2 << 10
+
+func sizeOf(pieces []piece) (sum size) {
+	for i := range pieces {
+		c := &pieces[i]
+		sum.entries += c.live()
+		if sum.bytes += c.bytes; c.file == nil {
+			sum.heapBytes += c.bytes + segmentOverhead
+		}
+	}
+	return sum
+}

@@ -1,0 +1,142 @@
+package indexer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/segment"
+)
+
+// View has exactly the documents of one index in one engine snapshot of a replica, at the shard's time.
+type View struct {
+	Segments []segment.Live
+	Slots    slot.Range
+	// NextExpiry is a time before which no document or field expires; zero means that none ever does.
+	NextExpiry int64
+	// Pending means that merges, which also build vector graphs, are due or running. It does not affect results.
+	Pending bool
+
+	source *source
+}
+
+// Content returns the value of a document of the view. The caller owns it.
+func (v *View) Content(key []byte) (schema.Content, error) { return v.source.contentOf(key) }
+
+// BuildingError means that a replica is still indexing existing keys.
+type BuildingError struct {
+	Progress  float64 // from 0 to below 1
+	Documents int     // indexed so far
+}
+
+// Error implements error.
+func (e *BuildingError) Error() string {
+	return fmt.Sprintf("the index is still being built (%d%% done): retry later", int(100*e.Progress))
+}
+
+var (
+	errUnavailable = katakv.Errorf(katakv.CodeTryAgain, "this replica cannot serve the index yet: retry")
+	errStopped     = katakv.Errorf(katakv.CodeTryAgain, "the search timed out while indexing recent writes: retry")
+	errNoMemory    = katakv.Errorf(katakv.CodeTryAgain,
+		"the index is waiting to be written to disk: retry, and check the node's free disk space")
+)
+
+// Read calls use with a view that includes all entries that the replica had applied before the call. The view and its
+// segments are valid until use returns. use must poll the goOn that it is given.
+//
+// Read may block on the disk. It returns a [*BuildingError] during a backfill, and an error with
+// [katakv.CodeTryAgain] if the replica or the index is not available here now.
+func (x *Indexer) Read(
+	shard katakv.ShardID, ix *schema.Index, goOn func() bool, use func(v *View, goOn func() bool) error,
+) error {
+	if err := x.listReplicas(); err != nil {
+		return err
+	}
+	p := x.partitionOf(shard, ix.ID)
+	if p == nil {
+		return errUnavailable
+	}
+	u := x.newUpdate(p, goOn)
+	defer u.close()
+	err := x.guard(p, u.goOn, func() error {
+		if err := u.runForQuery(); err != nil {
+			return err
+		}
+		return use(u.view(), u.goOn)
+	})
+	if errors.Is(err, segment.ErrDamaged) {
+		return errUnavailable
+	}
+	return err
+}
+
+// runForQuery brings the partition up to date. It also takes the first step of a backfill, which completes a small one.
+func (u *update) runForQuery() error {
+	if s := u.x.stateOf(u.p); s.building() && s.backfilled {
+		return s.buildingError(u.p.index)
+	}
+	u.p.turn.Lock()
+	defer u.p.turn.Unlock()
+	err := u.begin()
+	for err == nil && !u.complete {
+		if err = u.step(); err == nil && u.state.building() {
+			return u.state.buildingError(u.p.index)
+		}
+		if err == nil && !u.complete && !u.goOn() {
+			return errStopped
+		}
+	}
+	return err
+}
+
+func (u *update) view() *View {
+	v := &View{Slots: u.state.slots, Pending: u.x.pending(u.p), source: &u.source}
+	v.Segments = make([]segment.Live, len(u.state.pieces))
+	for i, c := range u.state.pieces {
+		v.Segments[i], v.NextExpiry = c.Live, earliest(v.NextExpiry, c.nextExpiry)
+	}
+	return v
+}
+
+// guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
+// guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
+func (x *Indexer) guard(p *partition, goOn func() bool, f func() error) (err error) {
+	returned := false
+	defer func() {
+		if !returned && !x.intact(p, goOn) {
+			err = fmt.Errorf("%w: %v", segment.ErrDamaged, recover())
+		}
+		if errors.Is(err, segment.ErrDamaged) {
+			x.cfg.Warn(fmt.Errorf("rebuilding index %q of %v: %w", p.index.Name, p.replica.shard, err))
+			x.edit(p, func(s *state) { *s = state{rebuild: true} })
+		}
+	}()
+	err = f()
+	returned = true
+	return err
+}
+
+// intact verifies the checksums of a partition.
+func (x *Indexer) intact(p *partition, goOn func() bool) bool {
+	x.mu.Lock()
+	pieces := pin(p.state.pieces)
+	x.mu.Unlock()
+	defer x.unpin(pieces)
+	defer func() { _ = recover() }() // reading a truncated file faults
+	for _, c := range pieces {
+		if c.file != nil && c.open(p.index, goOn) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// earliest returns the lower of two expiry times, where zero means never.
+func earliest(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return a + b
+	}
+	return min(a, b)
+}
