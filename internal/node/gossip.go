@@ -17,7 +17,8 @@ func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.survey.own.Load(),
-		Version: h.cfg.Version, DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
+		Reindexing: h.reindexing(),
+		Version:    h.cfg.Version, DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
 		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map),
 	}

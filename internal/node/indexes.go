@@ -22,3 +22,11 @@ func (n *Node) openIndexes(m *backend) (err error) {
 	})
 	return err
 }
+
+// reindexing returns the shards whose indexes this node is rebuilding.
+func (n *Node) reindexing() []katakv.ShardID {
+	if m := n.backend.Load(); m != nil {
+		return m.indexes.Reindexing()
+	}
+	return nil
+}

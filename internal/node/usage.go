@@ -133,6 +133,7 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var full uint64
+	var reindexing []katakv.ShardID
 	for turn := 0; ; turn++ {
 		if turn%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -147,6 +148,10 @@ func (n *Node) measure() {
 		}
 		if bits := n.fullDatabases.bits(); bits != full {
 			full = bits
+			n.machine.GossipSoon()
+		}
+		if shards := n.reindexing(); !slices.Equal(shards, reindexing) {
+			reindexing = shards
 			n.machine.GossipSoon()
 		}
 		now.Copies = n.copyLags()

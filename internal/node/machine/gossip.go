@@ -157,7 +157,8 @@ func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Go
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
 		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
 		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() ||
-		before.Busy != next.Busy || before.Clients.Postponed != next.Clients.Postponed {
+		before.Busy != next.Busy || before.Clients.Postponed != next.Clients.Postponed ||
+		!slices.Equal(before.Reindexing, next.Reindexing) {
 		return true
 	}
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {
@@ -192,10 +193,12 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	stopped, full, slow := false, false, false
 	var suspected []katakv.NodeID
+	var reindexing []katakv.ShardID
 	m.Route(func(r *router.Router) {
 		before := m.lastGossip[from]
 		if before != nil {
 			stopped, full, slow = before.Stopping, before.DiskNearlyFull, before.Latency.Slow()
+			reindexing = before.Reindexing
 			if g.SameMeasured && !before.SameMeasured {
 				g.Measured, g.SameMeasured = before.Measured, false
 			}
@@ -217,6 +220,9 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	}
 	if g.Latency.Slow() != slow {
 		m.onEveryCore(func(c *core.Core) { c.SetSlow(from, g.Latency.Slow()) })
+	}
+	if !slices.Equal(g.Reindexing, reindexing) {
+		m.onEveryCore(func(c *core.Core) { c.SetReindexing(from, g.Reindexing) })
 	}
 	if g.DiskNearlyFull != full {
 		m.onEveryCore(func(c *core.Core) { c.DiskNearlyFull(from, g.DiskNearlyFull) })

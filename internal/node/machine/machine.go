@@ -162,12 +162,14 @@ func (m *Machine) Tick(interval time.Duration) {
 	}
 	m.ticked = now
 	limit := m.ExtendIfDelayed(StallLimit)
-	self, full := m.host.Topology().Self, m.host.Own().DiskNearlyFull
+	own := m.host.Own()
+	self, full, reindexing := m.host.Topology().Self, own.DiskNearlyFull, own.Reindexing
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
 		c.Put(Event{tick: true, Do: func(state *core.Core) error {
 			state.SetStalled(stalled)
 			state.DiskNearlyFull(self, full)
+			state.SetReindexing(self, reindexing)
 			state.Tick()
 			return nil
 		}})

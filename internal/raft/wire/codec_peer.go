@@ -133,7 +133,7 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
-//	busy(1 B) postponed(1 B) [index-stamp building percent (uvarints)]
+//	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -160,10 +160,14 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
-	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) {
+	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 {
 		return dst
 	}
-	return appendUvarints(dst, m.Indexes.Stamp, m.Indexes.Building, m.Indexes.Percent)
+	dst = appendUvarints(dst, m.Indexes.Stamp, m.Indexes.Building, m.Indexes.Percent, uint64(len(m.Reindexing)))
+	for _, shard := range m.Reindexing {
+		dst = binary.AppendUvarint(dst, uint64(shard))
+	}
+	return dst
 }
 
 func decodeGossip(d *decoder) Message {
@@ -205,6 +209,7 @@ func decodeGossip(d *decoder) Message {
 	m.Clients.Postponed = d.more() && d.bool()
 	if d.more() {
 		m.Indexes = Indexes{Stamp: d.uvarint(), Building: d.uvarint(), Percent: d.uvarint()}
+		m.Reindexing = decodeList(d, katakv.MaxShards, func() katakv.ShardID { return katakv.ShardID(d.uvarint()) })
 	}
 	return m
 }

@@ -165,6 +165,8 @@ type Gossip struct {
 	Busy bool
 	// Indexes describes the sender's search indexes. Programs below feature level 12 ignore it.
 	Indexes Indexes
+	// Reindexing are the shards whose search indexes the sender is rebuilding. Other nodes should lead them.
+	Reindexing []katakv.ShardID
 }
 
 // Indexes describes the search indexes of a node.

@@ -112,8 +112,8 @@ func (w *Writer) Commit() error {
 		return w.failed
 	}
 	for i, m := range w.touched {
-		w.notes.Committed(&m.notes)
 		m.touched = false
+		w.notes.Committed(&m.notes)
 		w.touched[i] = nil
 	}
 	w.touched = w.touched[:0]
