@@ -130,8 +130,9 @@ func TestKNNAcrossGraphMergeAndDeletions(t *testing.T) {
 func TestScores(t *testing.T) {
 	// Document 0 has the length 6 and the score 0.5; the average length is 3. Its word "red" has the frequency 3 and
 	// is in one of three documents. Its word "fox" has the frequency 1, is in two, and is two positions from "red".
-	segments := index("SCORE_FIELD s SCHEMA a TEXT WEIGHT 2 b TEXT t TAG n NUMERIC",
-		"a=red=b=red old fox den=s=0.5=t=x=n=1", "b=fox cub", "b=owl")
+	segments := index("SCORE_FIELD s SCHEMA a TEXT WEIGHT 2 b TEXT t TAG n NUMERIC "+
+		"v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+		"a=red=b=red old fox den=s=0.5=t=x=n=1=v="+string(floats(0, 0)), "b=fox cub", "b=owl")
 	const damping = 1.2 * (0.25 + 0.75*6/3)
 	const once = 2.2 / (1 + damping)
 	rare, common := math.Log(1+2.5/1.5), math.Log(1+1.5/2.5)
@@ -155,6 +156,9 @@ func TestScores(t *testing.T) {
 		{"DISMAX", "red fox", 4},
 		{"DISMAX", "red | fox", 3},
 		{"DOCSCORE", "red", 0.5},
+		{"DOCSCORE", "*=>[KNN 1 @v $origin]", 0.5},
+		{"BM25STD", "*=>[KNN 1 @v $origin]", 0},
+		{"BM25STD", "red=>[KNN 1 @v $origin]", 0.5 * red},
 	} {
 		o := match.Options{Scorer: must(match.ParseScorer(c.scorer)), WithScores: true, Limit: 1, InKeys: [][]byte{{'0'}}}
 		_, hits := runShards(t, parse(segments, c.query), o, segments)

@@ -111,8 +111,8 @@ func (c *vectorRange) from(target uint32) neighbor {
 func (s *search) nearest(segments []segment.Live) []*Row {
 	best := ranking{limit: s.query.KNN.K, compare: CompareNearest}
 	_, unfiltered := s.query.Root.(*query.All)
-	if unfiltered {
-		s.scored = false // as in Redis, the score is that of the filter
+	if unfiltered && s.options.Scorer != DocScore {
+		s.scored = false // only the clauses of a filter have scores
 	}
 	for _, live := range segments {
 		vectors := live.Vectors(s.query.KNN.Field)
