@@ -132,6 +132,10 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 			english.Count(written.Damaged, "key"), english.Plural(written.Damaged, "is", "are"))
 	}
 	writeLeftOut(cmd.OutOrStdout(), written.LeftOut)
+	if written.Indexes > 0 {
+		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Search indexes restored: %d. 'katakv status' shows their build progress\n",
+			written.Indexes)
+	}
 	if written.Users > 0 {
 		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Users restored: %d. Clients authenticate as in the old cluster\n",
 			written.Users)

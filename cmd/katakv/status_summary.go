@@ -72,6 +72,11 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 		}
 		fmt.Fprintf(&b, "Standby of %s, replication lag: %s\n", view.Settings.Follow, lag)
 	}
+	for i := range view.Nodes {
+		if n := &view.Nodes[i]; n.IndexBuilds > 0 && !n.Silent {
+			fmt.Fprintf(&b, "Search indexes on %v: building %d, %d%% done\n", n.ID, n.IndexBuilds, n.IndexedPercent)
+		}
+	}
 	b.WriteString(describeArchive(view, now))
 	for database, limit := range view.Settings.Limits {
 		if limit.MaxBytes == 0 {

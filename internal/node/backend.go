@@ -206,6 +206,7 @@ func (n *Node) takePart(m *backend) {
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
 	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
+	n.group.Start(n.Search.Maintain)
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
 	n.group.Start(func() { n.Archive.Run(n.ctx) })

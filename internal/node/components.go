@@ -16,11 +16,13 @@ import (
 	"github.com/katakv/katakv/internal/node/replication"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
+	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/node/steering"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/store/search/indexer"
 )
 
 // components are the parts of a node that have their own state. The client ports use the exported ones directly.
@@ -33,6 +35,7 @@ type components struct {
 	Invalidations *tracking.Reporter
 	Joiner        *membership.Joiner
 	PubSub        *channels.Broker
+	Search        *searches.Service
 	Standby       *replication.Standby
 	Steering      *steering.Director
 
@@ -58,6 +61,10 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
 	n.scripts = scripts.New(n)
+	n.Search = searches.New(n.ctx, searches.Config{
+		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, GossipSoon: n.machine.GossipSoon, Random: newSeed,
+		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
+	})
 	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.histories = &evictionHistories{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})

@@ -20,7 +20,7 @@ func (h host) Own() wire.Gossip {
 		Reindexing: h.reindexing(),
 		Version:    h.cfg.Version, DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
-		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map),
+		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map), Indexes: h.Search.Gossip(),
 	}
 }
 
@@ -34,6 +34,12 @@ func (n *Node) gossipOf(id katakv.NodeID) *wire.Gossip {
 
 // VersionOf returns the program version of a node; empty if it has reported none.
 func (n *Node) VersionOf(id katakv.NodeID) string { return n.gossipOf(id).Version }
+
+// IndexBuildsOf returns how many search indexes a node is building, and their progress.
+func (n *Node) IndexBuildsOf(id katakv.NodeID) (count, percent int) {
+	reported := n.gossipOf(id).Indexes
+	return int(reported.Building), int(reported.Percent)
+}
 
 // ClockOffsetOf returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
 func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.machine.ClockOffset(id) }

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -144,6 +145,10 @@ const longTurn = 500 * time.Millisecond
 // Count answers a long read in a goroutine of its own, once it is its turn. If nobody waits for the answer by then, the
 // read is dropped.
 func (l *coreLoop) Count(c *replica.Count) {
+	if c.Request().Searches() {
+		l.node.answerSearch(c)
+		return
+	}
 	n, asked := l.node, clock.BootByNow()
 	goOn := func() bool { return n.ctx.Err() == nil }
 	answer := func() {
@@ -173,6 +178,22 @@ func (l *coreLoop) Count(c *replica.Count) {
 	})
 	if !started { // the node stops
 		answer()
+	}
+}
+
+// answerSearch answers a search in a goroutine of its own.
+func (n *Node) answerSearch(c *replica.Count) {
+	gone := func() bool { return !n.machine.Awaited(c.Request()) }
+	started := n.group.Start(func() {
+		for n.ctx.Err() == nil && n.machine.Clogged() && !gone() { // the answer could not be sent yet
+			<-clock.After(machine.RouterInterval)
+		}
+		n.coreAnswered([]replica.Completion{c.Search(func(op *command.Operation, latest int64) command.Reply {
+			return n.Search.Answer(op, c.Request().Shard, latest, gone)
+		})})
+	})
+	if !started {
+		n.rejectStopped([]*replica.Request{c.Request()})
 	}
 }
 

@@ -38,6 +38,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 			return
 		}
 		n.Directory.NoteAddress(from, m.Peer) // the map may have an old address until there is a majority
+		n.Search.Hear(m.Indexes)
 		if m.Clients.SentinelUsed {
 			n.Steering.MarkSentinelUsed()
 		}

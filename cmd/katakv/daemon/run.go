@@ -58,6 +58,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
+			DropIndexes: n.Search.DropAll,
 		})
 	}
 	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}

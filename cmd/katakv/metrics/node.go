@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -57,7 +58,17 @@ func (s *Source) Metrics() []admin.Metric {
 	}
 	return slices.Concat(rows, transactionMetrics(&m.Transactions), engineMetrics(&m.Engine), databaseMetrics(&m),
 		logMetrics(&m), coreMetrics(m.Times), trafficMetrics(s.Traffic()), portMetrics(s.Redis),
-		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps))
+		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps), searchMetrics(s.Node.Search.Metrics()))
+}
+
+func searchMetrics(m searches.Metrics) []admin.Metric {
+	return []admin.Metric{
+		gauge("katakv_search_indexes", "Search indexes that the node maintains.", m.Indexes),
+		gauge("katakv_search_indexes_building", "Search indexes that the node is still building.", m.Building),
+		gauge("katakv_search_documents", "Documents in the indexes of the node's replicas.", m.Documents),
+		gauge("katakv_search_index_bytes", "Bytes of the indexes of the node's replicas.", m.Bytes),
+		gauge("katakv_search_backlog", "Writes that wait to be indexed, in units of one small document.", m.Backlog),
+	}
 }
 
 // transactionMetrics returns the metrics of transactions over several slots.

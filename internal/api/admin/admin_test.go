@@ -97,6 +97,8 @@ func (b *fakeBackend) VersionOf(id katakv.NodeID) string {
 
 func (b *fakeBackend) ClockOffsetOf(katakv.NodeID) time.Duration { return 0 }
 
+func (b *fakeBackend) IndexBuildsOf(katakv.NodeID) (count, percent int) { return 0, 0 }
+
 func (b *fakeBackend) FullDatabasesOf(katakv.NodeID) []int { return nil }
 
 func (b *fakeBackend) CertificateExpiryOf(katakv.NodeID) time.Time { return time.Time{} }

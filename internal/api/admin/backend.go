@@ -54,6 +54,8 @@ type Backend interface {
 	CertificateExpiryOf(id katakv.NodeID) time.Time
 	// FullDatabasesOf returns the databases that have recently rejected writes of a node's clients with OOM.
 	FullDatabasesOf(id katakv.NodeID) []int
+	// IndexBuildsOf returns how many search indexes a node is building, and their progress.
+	IndexBuildsOf(id katakv.NodeID) (count, percent int)
 
 	// Checksums computes a checksum of every replica's state, all from one engine snapshot. It reads all data, which
 	// may take long.

@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -23,14 +25,15 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 const (
 	backupExtrasPath  = "/v1/backup/extras"
 	restoreExtrasPath = "/v1/restore/extras"
 
-	// maxExtrasBytes has room for all scripts and users of a backup, with their bytes in base64.
-	maxExtrasBytes = 2 * (backup.MaxScriptsBytes + placement.MaxUsers*placement.MaxRulesBytes)
+	// maxExtrasBytes has room for all scripts, indexes and users of a backup, with their bytes in base64.
+	maxExtrasBytes = 2 * (backup.MaxScriptsBytes + 2*definitions.MaxBytes + placement.MaxUsers*placement.MaxRulesBytes)
 	// scriptPage is how many scripts are read at a time.
 	scriptPage = 100
 	// scriptsTimeout ends the reading of scripts, so that a backup is made without them: katakv backup waits 20 seconds
@@ -177,6 +180,9 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 			written.LeftOut = append(written.LeftOut, "functions: "+err.Error())
 		}
 	}
+	if err := b.restoreIndexes(r.Context(), extras.Indexes, &written); err != nil {
+		return nil, err
+	}
 	switch {
 	case len(extras.Users) == 0:
 	case !user.MayRun("acl|setuser"):
@@ -193,6 +199,35 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 		}
 	}
 	return written, nil
+}
+
+// restoreIndexes defines the search indexes of a backup. The nodes then build them in the background.
+func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported, written *backup.ExtrasWritten) error {
+	switch user, level := auth.UserOf(ctx), b.backend.Topology().Map.FeatureLevel; {
+	case len(all) == 0:
+		return nil
+	case level < feature.Level12:
+		return command.FeatureLevelError("a search index", feature.Level12, level)
+	case !user.MayRun("ft.create"):
+		written.LeftOut = append(written.LeftOut, "search indexes: "+lacks(user, "ft.create"))
+		return nil
+	}
+	ask := func(op command.Operation) command.Reply {
+		calls := []router.Call{{Operation: op}}
+		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+		return calls[0].Reply
+	}
+	random := func() uint64 {
+		var b [8]byte
+		_, _ = rand.Read(b[:]) // never fails
+		return binary.LittleEndian.Uint64(b[:])
+	}
+	change := func(e *definitions.Edit) *katakv.Error { return e.Import(all) }
+	if err := new(definitions.Catalog).Update(ask, random, change); err != nil {
+		return err
+	}
+	written.Indexes = len(all)
+	return nil
 }
 
 func lacks(user *access.User, command string) string {

@@ -54,6 +54,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			ClockOffsetSeconds: int64(backend.ClockOffsetOf(n.ID).Round(time.Second).Seconds()),
 			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
 		}
+		view.Nodes[i].IndexBuilds, view.Nodes[i].IndexedPercent = backend.IndexBuildsOf(n.ID)
 		place[n.ID] = &view.Nodes[i]
 	}
 	for _, u := range survey.Unarchived {

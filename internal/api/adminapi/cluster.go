@@ -71,6 +71,9 @@ type NodeRow struct {
 	CertificateExpiry time.Time `json:"certificateExpiry,omitzero"`
 	// FullDatabases have rejected writes of the node's clients with OOM in the last minute.
 	FullDatabases []int `json:"fullDatabases,omitempty"`
+	// IndexBuilds is the number of search indexes that the node is building, and IndexedPercent their progress.
+	IndexBuilds    int `json:"indexBuilds,omitempty"`
+	IndexedPercent int `json:"indexedPercent,omitempty"`
 	// Version is the program version that the node last reported; missing: it has reported none. FeatureLevel is the
 	// highest that this program supports.
 	Version      string              `json:"version,omitempty"`

@@ -191,6 +191,9 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
+			if isFlush(q.spec) && answers[0].Err == nil {
+				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall"), answers[0])
+			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]
 			if r.push.Tracking() != tracking {

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // rebuilt is the state of a plan as a source of backups.
@@ -46,6 +47,11 @@ func (r *rebuilt) Extras(context.Context) (*backup.Extras, error) {
 		if err != nil {
 			return nil, err
 		}
+		indexes, err := definitions.Export(r.view, p.Shard)
+		if err != nil {
+			return nil, err
+		}
+		extras.Indexes = append(extras.Indexes, indexes...)
 		for scripts, more := logical.NewScriptsExport(r.view, &meta), true; more; {
 			more, err = scripts.Next(func(s *logical.Exported) bool {
 				if s.Database == slot.Functions {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // Extras are what a cluster has besides keys and settings. They are in the manifest, where older releases ignore them.
@@ -15,6 +16,8 @@ type Extras struct {
 	Scripts [][]byte `json:"scripts,omitempty"`
 	// Functions are all libraries of functions, as FUNCTION DUMP returns them.
 	Functions []byte `json:"functions,omitempty"`
+	// Indexes are the definitions of search indexes. They raise the format, so that no older release ignores them.
+	Indexes []definitions.Exported `json:"indexes,omitempty"`
 	// LeftOut says in one sentence each what is missing, and why.
 	LeftOut []string `json:"leftOut,omitempty"`
 }
@@ -29,14 +32,15 @@ type ExtrasWritten struct {
 	Scripts int `json:"scripts,omitempty"`
 	// Libraries is the number of libraries of functions.
 	Libraries int `json:"libraries,omitempty"`
+	Indexes   int `json:"indexes,omitempty"`
 	// LeftOut says in one sentence each what was not written, and why.
 	LeftOut []string `json:"leftOut,omitempty"`
 }
 
-// Public returns a copy of the manifest without users, scripts and functions, which not everybody may see.
+// Public returns a copy of the manifest without users, scripts, functions and indexes, which not everybody may see.
 func (m *Manifest) Public() *Manifest {
 	public := *m
-	public.Users, public.Scripts, public.Functions = nil, nil, nil
+	public.Users, public.Scripts, public.Functions, public.Indexes = nil, nil, nil, nil
 	return &public
 }
 
@@ -46,12 +50,21 @@ func (f *restoreRun) writeExtras(ctx context.Context) error {
 	if f.options.WithoutUsers {
 		extras.Users = nil
 	}
-	if f.options.One || len(extras.Users)+len(extras.Scripts)+len(extras.Functions) == 0 {
+	if f.options.One {
+		extras = Extras{}
+		for _, index := range f.manifest.Indexes {
+			if index.Database == f.options.From {
+				index.Database = f.options.Into
+				extras.Indexes = append(extras.Indexes, index)
+			}
+		}
+	}
+	if len(extras.Users)+len(extras.Scripts)+len(extras.Functions)+len(extras.Indexes) == 0 {
 		return nil
 	}
 	written, err := f.target.WriteExtras(ctx, &extras)
 	if err != nil {
-		return fmt.Errorf("all keys are written; write users, scripts and functions: %w", err)
+		return fmt.Errorf("all keys are written; write users, scripts, functions and indexes: %w", err)
 	}
 	f.written.ExtrasWritten = written
 	return nil

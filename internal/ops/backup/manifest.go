@@ -25,7 +25,7 @@ const (
 	// misunderstand, but not for new fields that they may ignore.
 	Format = 4
 	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
-	// feature level 12 would misread, and no JSON document.
+	// feature level 12 would misread, no JSON document and no search index.
 	formatBeforeStaleMembers = 3
 	// formatBeforeStreams is the Format of what holds no streams, so that releases that know none can read it.
 	formatBeforeStreams = 2

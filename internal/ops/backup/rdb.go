@@ -94,7 +94,9 @@ func (e *export) write(file *os.File, nodes *streams) error {
 	if err != nil {
 		return final(err)
 	}
-	e.done.LeftOut = nodes.functions.LeftOut
+	if e.done.LeftOut = nodes.functions.LeftOut; nodes.functions.Indexes != nil {
+		e.done.LeftOut = append(e.done.LeftOut, "search indexes: create them at the target with FT.CREATE")
+	}
 	for _, one := range nodes.all {
 		for i := range one.heads {
 			if taken := one.heads[i].Time; taken.After(e.done.Time) {

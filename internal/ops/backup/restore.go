@@ -172,7 +172,7 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
 	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.Level12 {
-		const what = "a backup with JSON documents, or with a sorted set after a very large removal,"
+		const what = "a backup with JSON documents, search indexes, or a sorted set after a very large removal,"
 		return errors.New(command.FeatureLevelError(what, feature.Level12, cluster.FeatureLevel).Message)
 	}
 	if m.Format > formatBeforeStreams && cluster.FeatureLevel < feature.Level8 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -159,8 +160,11 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 		return nil, fmt.Errorf("read users and scripts: %w", err)
 	}
 	if s.manifest.Extras = *extras; nodes.consistent {
-		s.manifest.Functions = nodes.functions.Functions
+		s.manifest.Functions, s.manifest.Indexes = nodes.functions.Functions, nodes.functions.Indexes
 		s.manifest.LeftOut = slices.Concat(extras.LeftOut, nodes.functions.LeftOut)
+	}
+	if s.manifest.Indexes != nil {
+		s.manifest.Format = formatFor(feature.Level12)
 	}
 	if err := nodes.each(s.receive); err != nil {
 		return nil, err

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // Snapshot says where the shards of a consistent snapshot are pinned.
@@ -42,8 +44,8 @@ type ShardView struct {
 	View  engine.Reader
 }
 
-// SendSnapshot is [Send] for the pinned shards of a consistent snapshot. The function libraries follow the list of
-// shards, if one of these shards stores them. See [SnapshotRequest] for withoutFunctions.
+// SendSnapshot is [Send] for the pinned shards of a consistent snapshot. Function libraries and index definitions
+// follow the list of shards, if one of these shards stores them. See [SnapshotRequest] for withoutFunctions.
 func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emit func(frame []byte) error) error {
 	s, err := newSending(views, now, emit)
 	if err != nil {
@@ -51,6 +53,13 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 	}
 	var extras Extras
 	for i := range views {
+		indexes, err := definitions.Export(views[i].View, views[i].Shard)
+		if err != nil {
+			return err
+		}
+		if indexes != nil {
+			extras.Indexes, s.heads[i].Format = indexes, formatFor(feature.Level12)
+		}
 		functions, err := readFunctions(views[i].View, &s.metas[i])
 		switch {
 		case err != nil:

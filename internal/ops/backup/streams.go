@@ -102,7 +102,7 @@ func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error
 		return one.readSnapshotHeads(indexes)
 	})
 	for _, one := range s.all {
-		if one.functions.Functions != nil || one.functions.LeftOut != nil {
+		if one.functions.Functions != nil || one.functions.Indexes != nil || one.functions.LeftOut != nil {
 			s.functions = one.functions
 		}
 	}

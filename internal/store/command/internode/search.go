@@ -19,12 +19,8 @@ type Search struct {
 	Timeout time.Duration
 	// Clocked says that the shard's time has been advanced for this search: see [SearchBarrier].
 	Clocked bool
-	// Impatient allows an answer while the index is being built.
-	Impatient bool
-	Message   []byte
+	Message []byte
 }
-
-const searchClocked, searchImpatient = 1, 2
 
 var searchSpec = &command.Spec{
 	Name: "searchindex", Arity: 4, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
@@ -52,14 +48,10 @@ var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
 
 // Operation returns the operation, which may share a batch only with other searches.
 func (s Search) Operation() command.Operation {
-	var flags byte
+	head := make([]byte, 1, 1+2*binary.MaxVarintLen64)
 	if s.Clocked {
-		flags |= searchClocked
+		head[0] = 1
 	}
-	if s.Impatient {
-		flags |= searchImpatient
-	}
-	head := append(make([]byte, 0, 1+2*binary.MaxVarintLen64), flags)
 	head = binary.AppendUvarint(binary.AppendUvarint(head, s.Index), uint64(max(s.Timeout, 0)))
 	return command.Operation{Spec: searchSpec, Args: [][]byte{searchName, syntax.Number(s.Slot), head, s.Message}}
 }
@@ -73,11 +65,8 @@ func SearchOf(op *command.Operation) (Search, bool) {
 		return Search{}, false
 	}
 	d := command.Decoder{Data: op.Args[2]}
-	flags := d.Number(searchClocked | searchImpatient)
-	s := Search{
-		Slot: op.Slot(), Index: d.Number(math.MaxUint64), Timeout: time.Duration(d.Number(math.MaxInt64)),
-		Clocked: flags&searchClocked != 0, Impatient: flags&searchImpatient != 0, Message: op.Args[3],
-	}
+	s := Search{Slot: op.Slot(), Clocked: d.Number(1) == 1, Message: op.Args[3]}
+	s.Index, s.Timeout = d.Number(math.MaxUint64), time.Duration(d.Number(math.MaxInt64))
 	return s, !d.Failed
 }
 

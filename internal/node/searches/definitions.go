@@ -1,0 +1,151 @@
+package searches
+
+import (
+	"context"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/definitions"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// Lookup returns the index with a name or alias, or nil. It costs one strong read.
+func (s *Service) Lookup(ctx context.Context, database uint8, name string) (*schema.Index, *katakv.Error) {
+	c, err := s.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.Lookup(database, name), nil
+}
+
+// List returns the indexes of a database, sorted by name.
+func (s *Service) List(ctx context.Context, database uint8) ([]*schema.Index, *katakv.Error) {
+	c, err := s.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(c.All(), func(ix *schema.Index) bool { return uint8(ix.Database) != database }), nil
+}
+
+// Aliases returns the aliases of an index, sorted.
+func (s *Service) Aliases(ctx context.Context, ix *schema.Index) ([]string, *katakv.Error) {
+	c, err := s.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.Aliases(ix), nil
+}
+
+// Create defines an index in the database that it names. [definitions.ErrExists] costs no more than a Lookup.
+func (s *Service) Create(ctx context.Context, ix *schema.Index) *katakv.Error {
+	switch existing, err := s.Lookup(ctx, uint8(ix.Database), ix.Name); {
+	case err != nil:
+		return err
+	case existing != nil:
+		return definitions.ErrExists
+	}
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Create(ix) })
+}
+
+// Alter replaces a definition from Lookup. Like Drop and SetAlias, it returns [definitions.ErrChanged] if that is
+// outdated.
+func (s *Service) Alter(ctx context.Context, old, next *schema.Index) *katakv.Error {
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
+}
+
+// Drop removes an index and its aliases. The documents stay.
+func (s *Service) Drop(ctx context.Context, ix *schema.Index) *katakv.Error {
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Drop(ix) })
+}
+
+// SetAlias adds an alias. With replace, it may take the alias from another index.
+func (s *Service) SetAlias(ctx context.Context, ix *schema.Index, alias string, replace bool) *katakv.Error {
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.SetAlias(ix, alias, replace) })
+}
+
+// DeleteAlias removes an alias.
+func (s *Service) DeleteAlias(ctx context.Context, database uint8, alias string) *katakv.Error {
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.DeleteAlias(database, alias) })
+}
+
+// DropAll removes the indexes of one database, or of all, after a flush. If this node knows of no index, the flush does
+// not depend on the shard with the definitions being available.
+func (s *Service) DropAll(ctx context.Context, database uint8, all bool) *katakv.Error {
+	if s.checkLevel() != nil {
+		return nil
+	}
+	if s.catalog.Load().Len() == 0 && !s.suspect.Load() {
+		if _, leader := s.cfg.Topology().ShardAt(slot.In(slot.Indexes, nil)); leader == 0 {
+			return nil
+		}
+		if c, err := s.current(ctx); err != nil || c.Len() == 0 {
+			return nil
+		}
+	}
+	if err := s.update(ctx, func(e *definitions.Edit) *katakv.Error { e.DropAll(database, all); return nil }); err != nil {
+		return katakv.Errorf(katakv.CodeUnknown,
+			"the keys are deleted, but search indexes may remain (%s): retry the command", err.Message)
+	}
+	return nil
+}
+
+func (s *Service) checkLevel() *katakv.Error {
+	switch m := s.cfg.Topology().Map; {
+	case m == nil:
+		return router.ErrNoCluster
+	case m.FeatureLevel < feature.Level12:
+		return command.FeatureLevelError("search", feature.Level12, m.FeatureLevel)
+	}
+	return nil
+}
+
+func (s *Service) asker(ctx context.Context) definitions.Ask {
+	return func(op command.Operation) command.Reply {
+		calls := []router.Call{{Operation: op}}
+		s.cfg.Execute(ctx, router.Batch{Calls: calls})
+		return calls[0].Reply
+	}
+}
+
+// current returns a catalog that has every change that was acknowledged before the call.
+func (s *Service) current(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
+	if err := s.checkLevel(); err != nil {
+		return nil, err
+	}
+	c := s.catalog.Load()
+	if current, err := c.IsCurrent(s.asker(ctx)); err != nil || current && s.loaded.Load() {
+		return c, err
+	}
+	return s.load(ctx)
+}
+
+// load reads the definitions. The indexer gets them before any search can name them.
+func (s *Service) load(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	c, err := s.catalog.Load().Refresh(s.asker(ctx))
+	if err == nil && (c != s.catalog.Load() || !s.loaded.Load()) {
+		s.cfg.Indexer().Define(c.All())
+		s.catalog.Store(c)
+		s.loaded.Store(true)
+	}
+	return c, err
+}
+
+func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *katakv.Error) *katakv.Error {
+	// Without the lock, so that callers time out together while the shard is down.
+	if _, err := s.current(ctx); err != nil {
+		return err
+	}
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	if err := s.catalog.Load().Update(s.asker(ctx), s.cfg.Random, change); err != nil {
+		return err
+	}
+	_, _ = s.load(ctx) // starts the build early; Maintain or the next search would too
+	return nil
+}

@@ -1,0 +1,173 @@
+package searches
+
+import (
+	"cmp"
+	"context"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/search"
+	"github.com/katakv/katakv/internal/store/search/gather"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// disconnectGrace is how long a search runs before a disconnect cancels it. A client that has closed only its sending
+// side looks disconnected, and should get quick answers.
+const disconnectGrace = 500 * time.Millisecond
+
+var errCanceled = katakv.Errorf(katakv.CodeClusterDown,
+	"the client disconnected, or the node is stopping: retry on another node")
+
+// Options are those of [Service.Run]. All may be zero.
+type Options struct {
+	Client router.Client
+	// Timeout limits the request; the default is [search.DefaultTimeout]. BuildWait may set a lower limit for the wait
+	// until the index is built.
+	Timeout, BuildWait time.Duration
+}
+
+// caller is the [router.Client] of a search.
+type caller struct {
+	Options
+	ctx   context.Context
+	begun time.Duration
+}
+
+func (c *caller) elapsed() time.Duration { return clock.Monotonic() - c.begun }
+
+func (c *caller) canceled() bool {
+	return c.ctx.Err() != nil || c.Client != nil && c.elapsed() > disconnectGrace && c.Client.Gone()
+}
+
+// Gone reports whether nobody waits for the search any more.
+func (c *caller) Gone() bool { return c.elapsed() >= c.Timeout || c.canceled() }
+
+// Shards returns how many shards a search of a database probably asks. Call it after Lookup has succeeded.
+func (s *Service) Shards(database uint8) int {
+	return len(gather.Ranges(s.cfg.Topology().Map, database))
+}
+
+// Run executes all rounds of a request on an index from Lookup. Each round sees every write that was acknowledged
+// before. The error is a [katakv.Error], such as [definitions.ErrChanged], or a [gather.Building].
+func (s *Service) Run(ctx context.Context, ix *schema.Index, request gather.Request, o Options) error {
+	o.Timeout = cmp.Or(o.Timeout, search.DefaultTimeout)
+	c := &caller{o, ctx, clock.Monotonic()}
+	s.running.Add(1)
+	defer s.running.Add(-1)
+	g := gather.Gather{Index: ix, Request: request, Timeout: o.Timeout, BuildWait: cmp.Or(o.BuildWait, o.Timeout)}
+	for {
+		operations, err := g.Next(s.cfg.Topology().Map, c.elapsed())
+		if err != nil || operations == nil {
+			return err
+		}
+		if c.canceled() || s.ctx.Err() != nil {
+			return errCanceled
+		}
+		pause, err := g.Receive(s.execute(c, operations))
+		if err != nil {
+			return err
+		}
+		if pause > 0 {
+			clock.SleepUnless(ctx.Done(), pause)
+		}
+	}
+}
+
+// execute returns the replies to one step. For the shards that this node leads it sends only the barrier, which
+// usually needs neither the router nor a core, and then executes the tasks itself.
+func (s *Service) execute(c *caller, operations []command.Operation) []command.Reply {
+	t, replies := s.cfg.Topology(), make([]command.Reply, len(operations))
+	var local, remote []int
+	for i := range operations {
+		if _, leader := t.ShardAt(operations[i].Slot()); leader == t.Self && internode.IsSearch(&operations[i]) {
+			local = append(local, i)
+		} else {
+			remote = append(remote, i)
+		}
+	}
+	run := func(positions []int, convert func(command.Operation) command.Operation) []router.Call {
+		calls := make([]router.Call, len(positions))
+		for i, at := range positions {
+			calls[i].Operation = convert(operations[at])
+		}
+		s.cfg.Execute(c.ctx, router.Batch{Calls: calls, Client: c})
+		for i, at := range positions {
+			replies[at] = calls[i].Reply
+		}
+		return calls
+	}
+	forward := func() { run(remote, func(op command.Operation) command.Operation { return op }) }
+	if local == nil {
+		forward()
+		return replies
+	}
+	if remote != nil {
+		var forwarding sync.WaitGroup
+		forwarding.Go(forward)
+		defer forwarding.Wait()
+	}
+	barriers := run(local, func(op command.Operation) command.Operation { return internode.SearchBarrier(op.Slot()) })
+	inParallel(len(local), s.cpu.processors-int(s.running.Load()), func(i int) {
+		switch b, at := &barriers[i], local[i]; {
+		case b.Reply.Err != nil:
+		case b.Served.Node != t.Self, c.Gone(): // the first means that the leader has moved
+			replies[at] = gather.Unavailable()
+		default:
+			replies[at] = s.Answer(&operations[at], b.Served.Shard, b.Reply.Int, c.Gone)
+		}
+	})
+	return replies
+}
+
+// inParallel calls work for 0 to n-1, on this goroutine and up to so many others. It does not wait for one that
+// starts too late to find work.
+func inParallel(n, helpers int, work func(int)) {
+	var next atomic.Int64
+	var unfinished sync.WaitGroup
+	unfinished.Add(n)
+	loop := func() {
+		for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+			work(i - 1)
+			unfinished.Done()
+		}
+	}
+	for range min(helpers, n-1) {
+		go loop()
+	}
+	loop()
+	unfinished.Wait()
+}
+
+// Answer executes a search that has passed the read barrier of a shard on this node: see [gather.Task]. It stops soon
+// after gone has returned true.
+func (s *Service) Answer(op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool) (r command.Reply) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
+	defer panics.Recover("search", func() { r = command.ErrorReply(kv.ErrPanicked) })
+	request, ok := internode.SearchOf(op)
+	if !ok {
+		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "malformed search request"))
+	}
+	ix := s.catalog.Load().ByID(request.Index)
+	if ix == nil {
+		c, err := s.current(s.ctx)
+		if err != nil {
+			return gather.Unavailable()
+		}
+		ix = c.ByID(request.Index)
+	}
+	t := s.cpu.admit(s.ctx, request.Timeout, gone)
+	if t == nil {
+		return gather.Unavailable()
+	}
+	defer t.end()
+	return gather.Answer(&gather.Task{Search: request, Shard: shard, Latest: latest}, ix, s.cfg.Indexer(), t)
+}

@@ -1,0 +1,138 @@
+package searches
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+const (
+	// maxTasks bounds the tasks that have begun, each with an engine snapshot. Further ones wait.
+	maxTasks = 256
+	// maxSlicing bounds the slow tasks that take turns on one CPU, since each holds its intermediate results.
+	maxSlicing = 4
+	// timeSlice is how long a task runs before others get their turn. Most tasks end within their first one.
+	timeSlice = 5 * time.Millisecond
+	// yieldInterval is how often a task lets the cores run. Go would preempt it only after 10 ms.
+	yieldInterval = 500 * time.Microsecond
+	// waitCheck is how often a waiting task checks whether it is still wanted.
+	waitCheck = 100 * time.Millisecond
+)
+
+// scheduler shares the CPUs among tasks. A task's first time slice has a queue of its own, so quick tasks do not wait
+// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, at least one of several, to the rest of the node.
+// Each channel holds a token for each task that it has admitted.
+type scheduler struct {
+	processors                  int
+	tasks, quick, slicing, slow chan struct{}
+}
+
+func newScheduler() *scheduler {
+	n := runtime.GOMAXPROCS(0)
+	slow := max(n*3/4, 1)
+	return &scheduler{
+		processors: n, tasks: make(chan struct{}, maxTasks), quick: make(chan struct{}, n),
+		slicing: make(chan struct{}, slow*maxSlicing), slow: make(chan struct{}, slow),
+	}
+}
+
+// close waits for all tasks, and admits no more.
+func (s *scheduler) close() {
+	for range maxTasks {
+		s.tasks <- struct{}{}
+	}
+}
+
+// task implements [gather.Scheduler].
+type task struct {
+	*scheduler
+	ctx  context.Context
+	gone func() bool
+
+	deadline, yieldAt, sliceEnd time.Duration
+	turn                        chan struct{} // quick or slow while the task has a token of that
+	isSlow                      bool          // it has a token of slicing
+	stopped                     bool
+}
+
+// admit returns a task that must be ended, or nil if it has been stopped while it waited.
+func (s *scheduler) admit(ctx context.Context, timeout time.Duration, gone func() bool) *task {
+	t := &task{scheduler: s, ctx: ctx, gone: gone, deadline: clock.Monotonic() + timeout}
+	if ctx.Err() != nil || !t.acquire(s.tasks) {
+		return nil
+	}
+	return t
+}
+
+func (t *task) end() {
+	if <-t.tasks; t.isSlow {
+		<-t.slicing
+	}
+}
+
+// Run implements [gather.Scheduler]. If the task stops while it waits, work ends at its first call of GoOn.
+func (t *task) Run(work func()) {
+	if t.acquire(t.quick) {
+		t.turn = t.quick
+	}
+	defer t.endTurn()
+	work()
+}
+
+// GoOn implements [gather.Scheduler].
+func (t *task) GoOn() bool {
+	switch now := clock.Monotonic(); {
+	case t.stopped || now < t.yieldAt:
+	case now < min(t.sliceEnd, t.deadline):
+		runtime.Gosched()
+		resumed := clock.Monotonic()
+		t.yieldAt, t.sliceEnd = resumed+yieldInterval, t.sliceEnd+resumed-now
+	case t.wanted() && t.turn != nil:
+		t.endTurn()
+		if t.isSlow = t.isSlow || t.acquire(t.slicing); t.isSlow && t.acquire(t.slow) {
+			t.turn = t.slow
+		}
+	default:
+		t.beginSlice()
+	}
+	return !t.stopped
+}
+
+func (t *task) wanted() bool {
+	t.stopped = t.stopped || clock.Monotonic() >= t.deadline || t.ctx.Err() != nil || t.gone()
+	return !t.stopped
+}
+
+func (t *task) beginSlice() {
+	now := clock.Monotonic()
+	t.yieldAt, t.sliceEnd = now+yieldInterval, now+timeSlice
+}
+
+func (t *task) endTurn() {
+	if t.turn != nil {
+		<-t.turn
+		t.turn = nil
+	}
+}
+
+// acquire waits for a token, and begins a time slice. It returns false if the task has stopped instead.
+func (t *task) acquire(tokens chan struct{}) bool {
+	defer t.beginSlice()
+	select {
+	case tokens <- struct{}{}:
+		return true
+	default:
+	}
+	for {
+		select {
+		case tokens <- struct{}{}:
+			return true
+		case <-clock.After(waitCheck):
+		}
+		if !t.wanted() {
+			return false
+		}
+	}
+}

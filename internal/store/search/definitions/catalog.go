@@ -1,0 +1,162 @@
+package definitions
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// Ask executes an operation on its shard. Reads are strong.
+type Ask func(command.Operation) command.Reply
+
+// Catalog has all definitions as of one change. The zero value is empty.
+type Catalog struct {
+	stamp   []byte
+	entries map[string]entry // by field
+	byID    map[uint64]*schema.Index
+	bytes   int
+}
+
+type entry struct {
+	value string
+	index *schema.Index // nil for an alias
+}
+
+// The kinds of fields, and the length of what precedes their names.
+const indexField, aliasField, fieldHeadBytes = 'i', 'a', 2
+
+func field(kind, database uint8, name string) string { return string([]byte{kind, database}) + name }
+
+func fieldOf(ix *schema.Index) string { return field(indexField, uint8(ix.Database), ix.Name) }
+
+// Stamp identifies the contents. It is zero for an empty catalog.
+func (c *Catalog) Stamp() uint64 {
+	n, _ := binary.Uvarint(c.stamp)
+	return n
+}
+
+// Lookup returns the index with a name or alias, or nil.
+func (c *Catalog) Lookup(database uint8, name string) *schema.Index {
+	if e, found := c.entries[field(indexField, database, name)]; found {
+		return e.index
+	}
+	return c.entries[c.entries[field(aliasField, database, name)].value].index
+}
+
+// Aliases returns the aliases of an index, sorted.
+func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
+	target := fieldOf(ix)
+	for name, e := range c.entries {
+		if e.value == target {
+			aliases = append(aliases, name[fieldHeadBytes:])
+		}
+	}
+	slices.Sort(aliases)
+	return aliases
+}
+
+// ByID returns the index with an ID, or nil.
+func (c *Catalog) ByID(id uint64) *schema.Index { return c.byID[id] }
+
+// Len returns the number of indexes.
+func (c *Catalog) Len() int { return len(c.byID) }
+
+// All returns the indexes, sorted by database and name.
+func (c *Catalog) All() []*schema.Index {
+	return slices.SortedFunc(maps.Values(c.byID), func(a, b *schema.Index) int {
+		return cmp.Or(a.Database-b.Database, cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// IsCurrent reports whether the cluster has the same definitions. It costs one HGET.
+func (c *Catalog) IsCurrent(ask Ask) (bool, *katakv.Error) {
+	reply := ask(internode.DefinitionsStamp())
+	return reply.Err == nil && bytes.Equal(reply.Bulk, c.stamp), reply.Err
+}
+
+// Refresh returns the cluster's catalog, which is c if that is current. Unchanged indexes keep their addresses.
+func (c *Catalog) Refresh(ask Ask) (*Catalog, *katakv.Error) {
+	reply := ask(internode.ReadDefinitions(c.stamp))
+	switch {
+	case reply.Err != nil:
+		return nil, reply.Err
+	case len(reply.Array) < 2:
+		return nil, katakv.Errorf(katakv.CodeInternal, "malformed reply with index definitions")
+	case bytes.Equal(reply.Array[0].Bulk, c.stamp):
+		return c, nil
+	}
+	next := &Catalog{entries: map[string]entry{}, byID: map[uint64]*schema.Index{}}
+	if complete := reply.Array[1].Int == 1; !complete && c.entries != nil {
+		next = &Catalog{entries: maps.Clone(c.entries), byID: maps.Clone(c.byID), bytes: c.bytes}
+	}
+	next.stamp = bytes.Clone(reply.Array[0].Bulk)
+	for pairs := reply.Array[2:]; len(pairs) >= 2; pairs = pairs[2:] {
+		name, e := string(pairs[0].Bulk), c.entries[string(pairs[0].Bulk)]
+		if e.value != string(pairs[1].Bulk) {
+			var err *katakv.Error
+			if e, err = decode(name, pairs[1].Bulk); err != nil {
+				return nil, err
+			}
+		}
+		next.put(name, e)
+	}
+	return next, nil
+}
+
+// put replaces the entry of a field. An empty one deletes it.
+func (c *Catalog) put(name string, e entry) {
+	old := c.entries[name]
+	c.bytes += size(name, e.value) - size(name, old.value)
+	if old.index != nil {
+		delete(c.byID, old.index.ID)
+	}
+	if e.index != nil {
+		c.byID[e.index.ID] = e.index
+	}
+	if c.entries[name] = e; e.value == "" {
+		delete(c.entries, name)
+	}
+}
+
+// size returns what a field counts toward MaxBytes.
+func size(name, value string) int {
+	if value == "" {
+		return 0
+	}
+	return len(name) + len(value)
+}
+
+func encode(id uint64, ix *schema.Index) []byte {
+	value := binary.AppendUvarint(nil, id)
+	for _, arg := range ix.Args() {
+		value = command.AppendBytes(value, arg)
+	}
+	return value
+}
+
+func decode(name string, value []byte) (entry, *katakv.Error) {
+	if len(value) == 0 || len(name) < fieldHeadBytes || name[0] != indexField {
+		return entry{value: string(value)}, nil
+	}
+	d := command.Decoder{Data: value}
+	id := d.Number(math.MaxUint64)
+	var args [][]byte
+	for len(d.Data) > 0 {
+		args = append(args, d.Bytes(MaxBytes))
+	}
+	ix, err := schema.Parse(args)
+	if err != nil || d.Failed {
+		return entry{}, katakv.Errorf(katakv.CodeInternal, "cannot decode the definition of index %q: %v",
+			name[fieldHeadBytes:], cmp.Or(err, command.ErrMalformed))
+	}
+	ix.ID, ix.Database = id, int(name[1])
+	return entry{string(value), ix}, nil
+}

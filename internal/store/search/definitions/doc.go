@@ -1,0 +1,11 @@
+// Package definitions keeps the definitions and aliases of all search indexes in one replicated hash. A [Catalog] is a
+// copy of it, and an [Edit] changes it by compare-and-swap. See docs/decisions/0079.
+//
+//	field                       value
+//	'i' database (1 B) name     ID (uvarint), then the arguments of FT.CREATE, each after its length
+//	'a' database (1 B) alias    'i' database (1 B) name
+//
+// # Concurrency
+//
+// The package is pure. A Catalog is immutable. It reaches the cluster only through an [Ask], which may block.
+package definitions

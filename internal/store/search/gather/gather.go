@@ -1,0 +1,221 @@
+package gather
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/backoff"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/search"
+	"github.com/katakv/katakv/internal/store/search/definitions"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+const (
+	// shardsAtOnce is how many shards one step asks.
+	shardsAtOnce = 64
+	// maxRoundBytes bounds the answers of one round, which the client's node holds in memory.
+	maxRoundBytes = 2 * search.MaxReplyBytes
+)
+
+// pauses starts low, because most builds that a search meets are those of new, small indexes.
+var pauses = backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millisecond}
+
+var errLargeRound = katakv.Errorf(katakv.CodeTooLarge,
+	"the results of the shards exceed %d MiB together: narrow the query, or return fewer fields", maxRoundBytes>>20)
+
+// Request is a command in rounds, such as a [search.Request].
+type Request interface {
+	// Next returns the message for all shards, or false after the last round.
+	Next() (message []byte, more bool)
+	// Receive takes the answers, in the order of their slots.
+	Receive(answers [][]byte) error
+}
+
+// Building is the error of a search that has waited too long for its index. It wraps a [katakv.Error].
+type Building struct {
+	Progress float64 // from 0 to 1
+}
+
+// Error implements error.
+func (b *Building) Error() string { return b.Unwrap().Error() }
+
+// Unwrap returns the error for clients.
+func (b *Building) Unwrap() error {
+	return katakv.Errorf(katakv.CodeTryAgain,
+		"the index is still being built (%d%% done): retry once FT.INFO shows indexing 0", int(b.Progress*100))
+}
+
+// Gather is one request under way. Set the exported fields, then alternate Next and Receive.
+type Gather struct {
+	Index   *schema.Index
+	Request Request
+	// Timeout limits the whole request, and BuildWait the wait for an index that is being built.
+	Timeout, BuildWait time.Duration
+
+	message []byte
+	// Invariant: within a round, each slot of the database is in exactly one part of these three lists.
+	missing, asked, done []part
+	bytes                int // of the answers in done
+	retries              int
+	building             bool   // a shard of the last step is building the index
+	obstacle             []byte // why one of them was unavailable
+}
+
+// part is a range of slots, of which the shard of the first is asked.
+type part struct {
+	slot.Range
+	// behind, if not nil, has the times that the shard must log before it is asked again. Then clocked is set.
+	behind  []int64
+	clocked bool
+	unbuilt float64 // the share of the index that the shard has yet to build
+	answer  []byte
+}
+
+func isBehind(p part) bool { return p.behind != nil }
+
+// Ranges divides the slots of a database by shard.
+func Ranges(m *placement.Map, database uint8) (ranges []slot.Range) {
+	if database != 0 {
+		return []slot.Range{slotsOf(database)}
+	}
+	ranges = make([]slot.Range, 0, len(m.Shards))
+	for i := range m.Shards {
+		if slots := m.Shards[i].Slots; slots != nil {
+			ranges = append(ranges, *slots)
+		}
+	}
+	return ranges
+}
+
+func slotsOf(database uint8) slot.Range {
+	if home := slot.In(database, nil); database != 0 {
+		return slot.Range{First: home, Last: home}
+	}
+	return slot.All
+}
+
+// Next returns the strong reads to execute together, or none if the request is complete. elapsed is the time since the
+// request began. m may be outdated. The reads are either all searches or all barriers.
+func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operation, error) {
+	if len(g.missing) == 0 && !g.beginRound(m) {
+		return nil, nil
+	}
+	switch {
+	case g.building && elapsed >= min(g.BuildWait, g.Timeout):
+		return nil, g.progress()
+	case elapsed >= g.Timeout && g.obstacle != nil:
+		return nil, katakv.Errorf(katakv.CodeTryAgain, "%s", g.obstacle)
+	case elapsed >= g.Timeout:
+		return nil, search.ErrTimeout
+	}
+	barriers := slices.ContainsFunc(g.missing, isBehind)
+	operations := make([]command.Operation, 0, min(len(g.missing), shardsAtOnce))
+	g.asked = slices.Grow(g.asked[:0], cap(operations))
+	g.missing = slices.DeleteFunc(g.missing, func(p part) bool {
+		switch {
+		case len(operations) == shardsAtOnce || isBehind(p) != barriers:
+			return false
+		case barriers:
+			operations = append(operations, internode.SearchBarrier(p.First, p.behind...))
+		default:
+			operations = append(operations, internode.Search{
+				Slot: p.First, Index: g.Index.ID, Timeout: g.Timeout - elapsed, Clocked: p.clocked, Message: g.message,
+			}.Operation())
+		}
+		g.asked = append(g.asked, p)
+		return true
+	})
+	return operations, nil
+}
+
+func (g *Gather) beginRound(m *placement.Map) (more bool) {
+	if g.message, more = g.Request.Next(); !more {
+		return false
+	}
+	ranges := Ranges(m, uint8(g.Index.Database))
+	g.missing, g.done, g.bytes = slices.Grow(g.missing, len(ranges)), slices.Grow(g.done[:0], len(ranges)), 0
+	for _, slots := range ranges {
+		g.missing = append(g.missing, part{Range: slots})
+	}
+	return true
+}
+
+func (g *Gather) progress() *Building {
+	unbuilt := 0.0
+	for _, p := range g.missing {
+		unbuilt += p.unbuilt * float64(p.Len())
+	}
+	const most = 0.99 // clients take 1 for the end
+	return &Building{min(1-unbuilt/float64(slotsOf(uint8(g.Index.Database)).Len()), most)}
+}
+
+// Receive takes the replies to the reads of Next, and returns how long to wait before the next call of that. An error
+// ends the request. It is a [katakv.Error], such as [definitions.ErrChanged], or one of the request.
+func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err error) {
+	g.building, g.obstacle = false, nil
+	for i, p := range g.asked {
+		wait, err := g.take(p, &replies[i])
+		if err != nil {
+			return 0, err
+		}
+		if wait && pause == 0 {
+			pause = pauses.Delay(g.retries)
+			g.retries++
+		}
+	}
+	if len(g.missing) > 0 {
+		return pause, nil
+	}
+	return 0, g.endRound()
+}
+
+// take handles the reply for a part, and reports whether its shard needs time.
+func (g *Gather) take(p part, reply *command.Reply) (wait bool, err error) {
+	if isBehind(p) {
+		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // that one means a split
+			return false, reply.Err
+		}
+		g.missing = append(g.missing, part{Range: p.Range, clocked: reply.Err == nil})
+		return false, nil
+	}
+	o, err := outcomeOf(reply)
+	if err != nil {
+		return false, err
+	}
+	switch covered := o.slotsIn(slotsOf(uint8(g.Index.Database))); {
+	case o.kind == undefined:
+		return false, definitions.ErrChanged
+	case o.kind == clockBehind:
+		p.behind = []int64{o.a, o.b}
+	case o.kind == unavailable && len(o.answer) > 0:
+		g.obstacle = o.answer
+	case o.kind == building:
+		p.unbuilt, g.building = 1-float64(o.a)/progressUnits, true
+	// An answer for further slots is useless, because another shard answers for those too. It comes from a shard
+	// that has yet to apply a split.
+	case o.kind == answered && covered.Valid() && covered.First == p.First && covered.Last <= p.Last:
+		if g.bytes += len(o.answer); g.bytes > maxRoundBytes {
+			return false, errLargeRound
+		}
+		if g.done = append(g.done, part{Range: covered, answer: o.answer}); covered.Last < p.Last {
+			g.missing = append(g.missing, part{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})
+		}
+		return false, nil
+	}
+	g.missing = append(g.missing, p)
+	return !isBehind(p), nil
+}
+
+func (g *Gather) endRound() error {
+	slices.SortFunc(g.done, func(a, b part) int { return int(a.First) - int(b.First) })
+	answers := make([][]byte, len(g.done))
+	for i := range g.done {
+		answers[i] = g.done[i].answer
+	}
+	return g.Request.Receive(answers)
+}

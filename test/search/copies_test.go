@@ -1,0 +1,70 @@
+package search
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+func TestCopiesCarryDefinitions(t *testing.T) {
+	primary := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 3})
+	target := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2})
+	archive, backup, rdb := t.TempDir(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "dump.rdb")
+	harness.Change(t, primary, "set", "feed=true", "archive="+archive)
+	harness.ArchivedAfter(t, archive, time.Now())
+	source, copied := rotate(t, 0, primary.Nodes...), rotate(t, 0, target.Nodes...)
+	source.seed(30)
+	rotate(t, 3, primary.Nodes...).seed(5)
+	wantCopy := func() {
+		t.Helper()
+		awaitIndexCount(t, 2, target.Nodes...)
+		copied.await(30, "DBSIZE")
+		copied.want(30, countSeeded)
+		three := rotate(t, 3, target.Nodes...)
+		three.await(5, "DBSIZE")
+		three.want(5, countSeeded)
+	}
+
+	t.Log("RDB export")
+	harness.WantTold(t, "export", harness.Change(t, primary, "export", rdb), "LEFT OUT: search indexes", "35 keys")
+	if data, err := os.ReadFile(rdb); err != nil || bytes.Contains(data, []byte("definitions")) {
+		t.Errorf("the RDB file has the definitions as a key, or: %v", err)
+	}
+
+	t.Log("backup")
+	harness.Change(t, primary, "backup", backup)
+	harness.WantTold(t, "restore", harness.Change(t, target, "restore", backup), "Search indexes restored: 2")
+	wantCopy()
+	harness.Change(t, target, "restore", backup, "--database", "3", "--into", "9")
+	rotate(t, 9, target.Nodes...).want(5, countSeeded)
+	copied.want("OK", "FLUSHALL")
+
+	t.Log("point-in-time recovery to before FT.DROPINDEX")
+	point := harness.ArchivedAfter(t, archive, time.Now())
+	source.want("OK", "FT.DROPINDEX idx")
+	harness.ArchivedAfter(t, archive, time.Now())
+	harness.Change(t, target, "restore", archive, "--scratch", t.TempDir(), "--at", point.Format(time.RFC3339Nano))
+	wantCopy()
+	copied.want("OK", "FLUSHALL")
+
+	t.Log("standby")
+	harness.Change(t, target, "set", "follow=katakv://"+primary.Nodes[0].Plain)
+	awaitIndexCount(t, 1, target.Nodes...)
+	source.seed(0)
+	wantCopy()
+	copied.want("~read only", "FT.CREATE own SCHEMA t TAG")
+	copied.want("~read only", "FT.DROPINDEX idx")
+	copied.want("~read only", "FLUSHALL")
+	source.want(1, "PEXPIRE doc:1 1500")
+	source.want(1, "DEL doc:2")
+	copied.await(28, countSeeded)
+	harness.Change(t, target, "set", "follow=none")
+	copied.want(1, "HSET doc:new t a")
+	copied.want(29, countSeeded)
+	copied.want("OK", "FT.DROPINDEX idx")
+}
