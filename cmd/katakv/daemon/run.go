@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/membership"
@@ -53,9 +54,10 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
+	search := ft.New(n, n.Search, n.Activity)
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
-			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version,
+			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 			DropIndexes: n.Search.DropAll,

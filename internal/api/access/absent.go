@@ -15,22 +15,22 @@ import (
 
 // absentCategories are those of Redis's arrays and of its bundled modules.
 var absentCategories = []string{
-	"@array", "@bloom", "@cms", "@cuckoo", "@search", "@tdigest", "@timeseries", "@topk",
+	"@array", "@bloom", "@cms", "@cuckoo", "@tdigest", "@timeseries", "@topk",
 }
 
 // hiddenCommands occur in saved rules, but not in applications: Redis 6 has the first three, and modules use the
-// others internally.
-var hiddenCommands = []string{"host:", "post", "stralgo", "_ft.*", "search.*", "timeseries.*"}
+// others internally. A pattern covers only the names that are not in the command table.
+var hiddenCommands = []string{"host:", "post", "stralgo", "ft.*", "_ft.*", "search.*", "timeseries.*"}
 
 // errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.
 var errDatabases = errors.New("per-database permissions are not supported; restrict the user with key patterns")
 
 // isAbsent reports whether a lower-case name is a known command, subcommand or @category that KataKV lacks.
 func isAbsent(name string) bool {
-	if hasSpaces(name) {
+	container, _, _ := strings.Cut(name, "|")
+	if hasSpaces(name) || lookup(container) != nil {
 		return false
 	}
-	container, _, _ := strings.Cut(name, "|")
 	if module, _, found := strings.Cut(container, "."); found {
 		container = module + ".*"
 	}
@@ -48,7 +48,7 @@ func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
 	}
 	for i := range u.selectors {
 		for _, rule := range u.selectors[i].commands.rules {
-			if rule == "-@json" || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
+			if rule == "-@json" || rule == "-@search" || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
 				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
 					"omit it, or finish upgrading the cluster", rule, feature.Level12)
 			}

@@ -9,19 +9,17 @@ import (
 )
 
 // Categories are Redis's command categories, in its order. Some have no commands here.
-// Those of further data types follow.
-var Categories = withDataTypes(
+// Those of further data types and of search follow.
+var Categories = withFamilies(
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub",
 	"admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
 )
 
-func withDataTypes(names ...string) []string {
-	for d := range command.DataTypes {
-		for _, f := range d.Commands {
-			if name, ok := strings.CutPrefix(f.Category, "@"); ok && !slices.Contains(names, name) {
-				names = append(names, name)
-			}
+func withFamilies(names ...string) []string {
+	for _, category := range command.FamilyCategories() {
+		if name := category[1:]; !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	return names

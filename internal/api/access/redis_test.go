@@ -119,8 +119,8 @@ func shared(r *redis) (names []string) {
 func TestJudgesAsRedis(t *testing.T) {
 	r, rng := newRedis(t), rand.New(rand.NewPCG(require.Seed(t), 0))
 	names := shared(r)
-	// The reference server has no JSON module. TestStoredRulesApplyToJSON covers that category.
-	categories := slices.DeleteFunc(slices.Clone(access.Categories), func(name string) bool { return name == "json" })
+	// The reference server has no modules. TestStoredRulesApplyToJSON and TestPrefixes cover their categories.
+	categories := slices.DeleteFunc(slices.Clone(access.Categories), func(name string) bool { return name == "json" || name == "search" })
 	pick := func(list ...string) string { return list[rng.IntN(len(list))] }
 	rule := func() string {
 		switch rng.IntN(12) {

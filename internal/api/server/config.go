@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
@@ -117,6 +118,8 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
+	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
+	Search *ft.Service
 
 	// The following have defaults, used when they are zero.
 	MaxConnections int

@@ -67,6 +67,16 @@ func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv
 	return uint8(n), nil
 }
 
+// selectedAfter returns the selected database after a queued command, given that before it.
+func (d *databaseChoice) selectedAfter(q queuedCommand, selected uint8) uint8 {
+	if q.spec.Name == "select" {
+		if chosen, err := d.parseSelect(q.args); err == nil {
+			return chosen
+		}
+	}
+	return selected
+}
+
 // DefaultDatabase returns the number that operations use for database 0 of this port.
 func (s *Server) DefaultDatabase(m *placement.Map) uint8 {
 	if !s.clustered() && m.Settings.PlainDatabase0 == placement.DatabaseSingle {

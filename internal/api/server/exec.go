@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -84,6 +85,7 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 			return
 		}
 	}
+	r.searched = r.runQueuedSearches(commands)
 	call, err := r.runTransaction(once, traced)
 	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
@@ -158,11 +160,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 		}})
 	}
 	for _, q := range r.transaction.commands {
-		if q.spec.Name == "select" {
-			if chosen, err := r.db.parseSelect(q.args); err == nil {
-				selected = chosen
-			}
-		}
+		selected = r.db.selectedAfter(q, selected)
 		if q.spec.FullName() == "client|caching" && r.push.Tracking().OptIn() {
 			tracks = true
 		}
@@ -199,6 +197,11 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 			if r.push.Tracking() != tracking {
 				r.push.InvalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
 			}
+			continue
+		}
+		if ft.ReadsDocuments(q.spec) {
+			r.writeSearch(r.searched[0])
+			r.searched = r.searched[1:]
 			continue
 		}
 		next := *r

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/commandinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/fanout"
+	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -22,6 +23,8 @@ type request struct {
 	flushed int // bytes that the handler has sent and removed from W
 	// recorded is set by a handler that has passed the command to the activity hub itself.
 	recorded bool
+	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
+	searched []*command.Reply
 }
 
 // handlerNames has the handlers of control commands, by full name. init adds those of the components.
@@ -125,6 +128,9 @@ func init() {
 	}
 	for name, handle := range clusterinfo.Handlers {
 		handlerNames[name] = onClusterPort(func(r *request) { handle(r.server.cluster, &r.Request) })
+	}
+	for name := range ft.Commands() {
+		handlerNames[name] = (*request).search
 	}
 	register(fanout.Handlers, (*request).keyspace)
 	register(monitoring.Handlers, func(r *request) *monitoring.Recorder { return r.server.recorder })

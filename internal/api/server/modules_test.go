@@ -9,14 +9,14 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-const moduleList = `[{"name": "ReJSON" "ver": :80800 "path": "" "args": []}]`
+const moduleList = `[{"name": "ReJSON" "ver": :80800 "path": "" "args": []} {"name": "search" "ver": :80800 "path": "" "args": []}]`
 
 // During a rolling upgrade, clients must not detect a module that older nodes lack.
 func TestModulesWaitForTheFeatureLevel(t *testing.T) {
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.Level11 })
 	c := connect(t, n.address())
 	runSteps(t, c, []step{{"MODULE LIST", "[]"}, {"INFO modules", `"# Modules\r\n"`}})
-	for _, line := range []string{"JSON.SET k $ 1", "JSON.TYPE k", "JSON.MGET a b $", "JSON.DEBUG MEMORY k"} {
+	for _, line := range []string{"JSON.SET k $ 1", "JSON.TYPE k", "JSON.MGET a b $", "JSON.DEBUG MEMORY k", "FT._LIST", "FT.CURSOR DEL i 1"} {
 		if got := c.do(strings.Fields(line)...); !strings.Contains(got, "needs feature level 12") {
 			t.Errorf("%s: got %s", line, got)
 		}

@@ -98,6 +98,9 @@ func lineNumber(line []byte) int {
 
 // SendPartial sends what the handler has written so far. It returns false if the connection must end.
 func (r *request) SendPartial() bool {
+	if r.replyMode.skip || r.push.Active() {
+		return true // only a whole reply can be skipped, and a pushed message must not land inside one
+	}
 	r.flushed += r.W.Len()
 	sent := r.flush(&workspace{writer: r.W})
 	r.closing = r.closing || !sent

@@ -15,7 +15,8 @@ type transaction struct {
 	// open is set by MULTI. broken is set when a command is refused after that: EXEC then executes nothing.
 	open, broken bool
 	commands     []queuedCommand
-	args, bytes  int // of the commands
+	args, bytes  int  // of the commands
+	writes       bool // one of the commands may change keys
 	// watched has the revisions of the watched keys; nil: none are watched.
 	watched      map[watchedKey]katakv.Revision
 	watchedBytes int
@@ -123,6 +124,7 @@ func (r *request) enqueue() *katakv.Error {
 	if t.args > maxTransactionArgs || t.bytes > katakv.MaxCommandBytes {
 		return errLargeTransaction
 	}
+	t.writes = t.writes || r.Spec.Flags.Has(command.SpecWrite)
 	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})
 	return nil
 }
@@ -132,6 +134,9 @@ func (r *request) enqueue() *katakv.Error {
 func (r *request) checkQueued() *katakv.Error {
 	if isFlush(r.Spec) {
 		return nil
+	}
+	if r.Spec.Group == command.GroupSearch {
+		return r.checkQueuedSearch()
 	}
 	if !r.Spec.AllowedInTransaction() {
 		if r.Spec.Flags.Has(command.SpecNoMulti) || r.Spec.RunsOnShards() ||

@@ -39,14 +39,25 @@ func (s *replyShare) awaitRoom(calls []router.Call) bool {
 	if !s.budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
 		return true
 	}
-	s.status.block(true)
-	defer s.status.block(false)
-	if s.budget.resize(s.ctx, 0, 1) {
-		s.budget.tryResize(1, 0)
+	ok := s.awaitBudget()
+	if !ok {
+		refuseUnread(calls)
+	}
+	return ok
+}
+
+// awaitBudget waits while the budget is exceeded. It returns false if that takes too long.
+func (s *replyShare) awaitBudget() bool {
+	if !s.budget.exceeded.Load() {
 		return true
 	}
-	refuseUnread(calls)
-	return false
+	s.status.block(true)
+	defer s.status.block(false)
+	ok := s.budget.resize(s.ctx, 0, 1)
+	if ok {
+		s.budget.tryResize(1, 0)
+	}
+	return ok
 }
 
 func refuseUnread(calls []router.Call) {

@@ -39,6 +39,7 @@ const (
 	queryResetSession
 	queryEvents
 	queryEndFeed
+	queryCursor // from feature level 12
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so
@@ -48,6 +49,7 @@ type query struct {
 	// ID is that of a new HOTKEYS session or of a monitor's feed.
 	ID      uint64
 	Options SessionOptions
+	Cursor  CursorRead
 }
 
 type response struct {
@@ -55,6 +57,7 @@ type response struct {
 	KeyHistory []row[key, bool]
 	Session    *sessionReport
 	Feed       *feedPage
+	Cursor     CursorPage
 }
 
 // queries are those that wait for a response.
@@ -104,6 +107,10 @@ func (h *Hub) respond(from katakv.NodeID, q query) *response {
 	case queryEvents:
 		if page := h.monitors.poll(now, feedID{from, q.ID}); page.Overflowed || len(page.Events) > 0 {
 			return &response{Feed: &page}
+		}
+	case queryCursor:
+		if h.readCursor != nil {
+			return &response{Cursor: h.readCursor(q.Cursor)}
 		}
 	case queryEndFeed:
 		h.monitors.endFeed(feedID{from, q.ID})

@@ -39,6 +39,7 @@ func documentation() string {
 		{command.GroupGeo, "Geospatial"},
 		{command.GroupStream, "Streams"},
 		{command.GroupKeyspace, "Keys"},
+		{command.GroupSearch, "Search"},
 		{command.GroupTransactions, "Transactions"},
 		{command.GroupScripting, "Scripts"},
 		{command.GroupPubSub, "Pub/sub"},

@@ -16,6 +16,16 @@ func Modules(level katakv.FeatureLevel) (names []string) {
 	return names
 }
 
+// FamilyCategories returns the ACL categories of data types and modules, such as "@json". One may be repeated.
+func FamilyCategories() (names []string) {
+	for _, f := range families {
+		if f.Category != "" {
+			names = append(names, f.Category)
+		}
+	}
+	return names
+}
+
 // Module returns the name of the Redis module that has the command, if any.
 func (s *Spec) Module() string {
 	for _, f := range families {

@@ -53,6 +53,7 @@ const (
 	GroupGeo         Group = "geo"
 	GroupStream      Group = "stream"
 	GroupJSON        Group = "json"
+	GroupSearch      Group = "search"
 	GroupKeyspace    Group = "generic"
 	GroupConnection  Group = "connection"
 	GroupServer      Group = "server"

@@ -25,9 +25,17 @@ var UnsupportedCommands = []Unsupported{
 		"KataKV does not support vector sets",
 	},
 	{
-		"bf.* cf.* cms.* ft.* tdigest.* topk.* ts.*",
-		"KataKV does not support modules such as search, time series and probabilistic types",
+		"bf.* cf.* cms.* tdigest.* topk.* ts.*",
+		"KataKV does not support modules such as time series and probabilistic types",
 	},
+	{
+		"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.synadd " +
+			"ft.syndump ft.synupdate",
+		"KataKV does not support spell checking, suggestions or synonyms; use fuzzy or prefix terms in FT.SEARCH",
+	},
+	{"ft.hybrid", "use FT.AGGREGATE with ADDSCORES and a KNN query"},
+	{"ft.profile", "use FT.EXPLAIN and SLOWLOG"},
+	{"ft.add ft.del ft.get ft.mget", "documents are ordinary keys; use the hash or JSON commands"},
 	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},
 	{"pfdebug pfselftest", "it tests the internals of Redis"},
 	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
@@ -36,12 +44,10 @@ var UnsupportedCommands = []Unsupported{
 // UnsupportedReason looks up a command's name in UnsupportedCommands.
 func UnsupportedReason(name []byte) (reason string, known bool) {
 	wanted := string(syntax.Lower(nil, name[:min(len(name), maxNameBytes)]))
-	if module, _, found := strings.Cut(wanted, "."); found {
-		wanted = module + ".*"
-	}
+	module, _, dotted := strings.Cut(wanted, ".")
 	for _, u := range UnsupportedCommands {
 		for listed := range strings.FieldsSeq(u.Names) {
-			if listed == wanted {
+			if listed == wanted || dotted && listed == module+".*" {
 				return u.Reason, true
 			}
 		}

@@ -40,6 +40,6 @@ var (
 // Go initializes imported packages first, so every family is complete here.
 func init() {
 	command.Install(types, &serverCommands, &connectionCommands, &clusterCommands, &transactionCommands,
-		&keyspace.Commands, &kata.Commands, &scripting.Commands,
+		&searchCommands, &keyspace.Commands, &kata.Commands, &scripting.Commands,
 		&txn.Commands, &patch.Commands, &cdc.Commands, &internode.Commands)
 }

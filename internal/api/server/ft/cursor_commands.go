@@ -1,0 +1,85 @@
+package ft
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// openCursor returns the first page of an aggregation, and keeps the other rows.
+func (x execution) openCursor(ix *schema.Index, r *search.Request) (reply command.Reply, err error) {
+	first, rest, id := r.Rows(), r.Rows(), uint64(0)
+	if n := r.Cursor.Rows; n < len(first.Rows) {
+		first.Rows, rest.Rows = first.Rows[:n], rest.Rows[n:]
+		id, err = x.cursors.add(x.node.Topology().Self, newCursor(x.cursorOwner(ix), *r.Cursor, rest))
+	}
+	return x.pageReply(first, id), err
+}
+
+func (x execution) cursorOwner(ix *schema.Index) activity.CursorOwner {
+	return activity.CursorOwner{User: x.User.Name(), Index: ix.ID}
+}
+
+func (x execution) pageReply(rows aggregate.Result, next uint64) command.Reply {
+	return command.Reply{
+		Kind:  command.ReplyArray,
+		Array: []command.Reply{search.RowsReply(rows, x.Protocol), command.IntReply(int64(next))},
+	}
+}
+
+// readCursor is FT.CURSOR READ index cursor [COUNT count].
+func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
+	var read activity.CursorRead
+	// redis-py also repeats MAXIDLE, which stays what FT.AGGREGATE has set.
+	for option := range slices.Chunk(x.Args[4:], 2) {
+		switch n, ok := syntax.ParseInt(option[len(option)-1]); {
+		case ok && n >= 0 && syntax.EqualFold(option[0], "count"):
+			read.Rows = int(n)
+		case !ok || !syntax.EqualFold(option[0], "maxidle"):
+			return command.Reply{}, syntax.Invalidf("Bad arguments for FT.CURSOR READ: expected COUNT and a number")
+		}
+	}
+	page, err := x.askCursor(ix, read)
+	result := aggregate.Result{Total: page.Total, Rows: make([]command.Reply, len(page.Rows))}
+	for i := 0; i < len(page.Rows) && err == nil; i++ {
+		result.Rows[i], _, err = command.DecodeReply(page.Rows[i])
+	}
+	return x.pageReply(result, page.Next), err
+}
+
+// deleteCursor is FT.CURSOR DEL index cursor.
+func (x execution) deleteCursor(ix *schema.Index) (command.Reply, error) {
+	_, err := x.askCursor(ix, activity.CursorRead{Delete: true})
+	return command.OKReply(), err
+}
+
+// askCursor completes a read from the command's arguments, and sends it to the cursor's node.
+func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page activity.CursorPage, _ error) {
+	id, ok := syntax.ParseInt(x.Args[3])
+	if !ok {
+		return page, syntax.Invalidf("Bad cursor ID")
+	}
+	read.ID, read.Owner = uint64(id), x.cursorOwner(ix)
+	switch t, home := x.node.Topology(), katakv.NodeID(read.ID>>randomBits); {
+	case home == t.Self:
+		page = x.cursors.read(read)
+	case t.Node(home) != nil:
+		if page, ok = x.hub.ReadCursor(x.ctx, home, read); !ok {
+			return page, katakv.Errorf(katakv.CodeUnknown,
+				"node %d holds the cursor and did not respond, so rows may be lost: run FT.AGGREGATE again", home)
+		}
+	}
+	switch {
+	case page.Found:
+		return page, nil
+	case read.Delete:
+		return page, syntax.Invalidf("Cursor does not exist")
+	}
+	return page, syntax.Invalidf("Cursor not found, id: %d", id)
+}

@@ -1,0 +1,167 @@
+package ft
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// create is FT.CREATE.
+func (x execution) create() (command.Reply, error) {
+	ix, err := schema.Parse(x.Args[1:])
+	if err == nil {
+		_, err = aggregate.NewFilter(ix)
+	}
+	if err != nil {
+		return command.Reply{}, err
+	}
+	if err := x.authorize(ix, command.NeedsRead); err != nil {
+		return command.Reply{}, err
+	}
+	ix.Database = int(x.Database)
+	return okUnless(x.indexes.Create(x.ctx, ix))
+}
+
+func okUnless(err *katakv.Error) (command.Reply, error) {
+	if err != nil {
+		return command.Reply{}, err
+	}
+	return command.OKReply(), nil
+}
+
+// alter is FT.ALTER.
+func (x execution) alter(ix *schema.Index) (command.Reply, error) {
+	next, err := ix.Alter(x.Args[2:])
+	if err != nil {
+		return command.Reply{}, err
+	}
+	return okUnless(x.indexes.Alter(x.ctx, ix, next))
+}
+
+// drop is FT.DROPINDEX index [DD] and FT.DROP index [KEEPDOCS]. The index goes last, so a failure can be retried.
+func (x execution) drop(ix *schema.Index) (command.Reply, error) {
+	legacy := x.Spec.Name == "ft.drop"
+	deletes := legacy
+	for _, option := range x.Args[2:] {
+		switch {
+		case len(option) == 0: // what redis-py sends for the default
+		case legacy && syntax.EqualFold(option, "keepdocs"), !legacy && syntax.EqualFold(option, "dd"):
+			deletes = !legacy
+		default:
+			return command.Reply{}, syntax.Invalidf("Unknown argument `%s`", syntax.Printable(option))
+		}
+	}
+	if deletes {
+		if err := x.deleteDocuments(ix); err != nil {
+			return command.Reply{}, err
+		}
+	}
+	return okUnless(x.indexes.Drop(x.ctx, ix))
+}
+
+const (
+	// listedAtOnce is how many keys one search of deleteDocuments returns. Each search visits all documents.
+	listedAtOnce = 50_000
+	// deletedAtOnce is the size of a batch, like that of a client's pipeline.
+	deletedAtOnce = 1024
+)
+
+var errRefilled = katakv.Errorf(katakv.CodeUnknown,
+	"documents are added faster than they are deleted, and the index remains: stop the writers, and retry")
+
+// deleteDocuments deletes the indexed keys with ordinary writes.
+func (x execution) deleteDocuments(ix *schema.Index) error {
+	if err := x.authorize(ix, command.NeedsWrite); err != nil {
+		return err
+	}
+	listing := bytes.Fields(fmt.Appendf(nil, "ft.search index * nocontent limit 0 %d", listedAtOnce))
+	for before := int64(math.MaxInt64); ; {
+		r, err := x.run(listing, ix, 0)
+		if err != nil {
+			return err
+		}
+		found := r.Reply(resp.Protocol2).Array
+		total := found[0].Int
+		if total >= before {
+			return errRefilled
+		}
+		for keys := range slices.Chunk(found[1:], deletedAtOnce) {
+			if err := x.unlink(keys); err != nil {
+				return err
+			}
+		}
+		if before = total; total <= listedAtOnce {
+			return nil
+		}
+	}
+}
+
+func (x execution) unlink(keys []command.Reply) error {
+	spec, calls := command.Named("unlink"), make([]router.Call, len(keys))
+	for i, key := range keys {
+		calls[i].Operation = command.Operation{Spec: spec, DB: x.Database, Args: [][]byte{[]byte(spec.Name), key.Bulk}}
+	}
+	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client})
+	for i := range calls {
+		if err := calls[i].Reply.Err; err != nil {
+			return katakv.Errorf(err.Code, "the index remains, but some documents may be deleted. UNLINK: %s", err.Message)
+		}
+	}
+	return nil
+}
+
+// setAlias is FT.ALIASADD and FT.ALIASUPDATE. Taking an alias from an index needs access to that one too.
+func (x execution) setAlias(ix *schema.Index) (command.Reply, error) {
+	alias := string(x.Args[1])
+	former, err := x.indexes.Lookup(x.ctx, x.Database, alias)
+	if former != nil {
+		err = x.authorize(former, command.NeedsRead)
+	}
+	if err == nil {
+		err = x.indexes.SetAlias(x.ctx, ix, alias, x.Spec.Name == "ft.aliasupdate")
+	}
+	return okUnless(err)
+}
+
+// deleteAlias is FT.ALIASDEL.
+func (x execution) deleteAlias(*schema.Index) (command.Reply, error) {
+	return okUnless(x.indexes.DeleteAlias(x.ctx, x.Database, string(x.Args[1])))
+}
+
+// listAliases is FT.ALIASLIST.
+func (x execution) listAliases(ix *schema.Index) (command.Reply, error) {
+	return namesUnless(x.indexes.Aliases(x.ctx, ix))
+}
+
+// list is FT._LIST.
+func (x execution) list() (command.Reply, error) {
+	all, err := x.indexes.List(x.ctx, x.Database)
+	var names []string
+	for _, ix := range all {
+		if x.User.CheckPrefixes(x.Spec, x.Args, ix.Prefixes, command.NeedsRead).Reason == access.Allowed {
+			names = append(names, ix.Name)
+		}
+	}
+	return namesUnless(names, err)
+}
+
+func namesUnless(names []string, err *katakv.Error) (command.Reply, error) {
+	if err != nil {
+		return command.Reply{}, err
+	}
+	reply := command.Reply{Kind: command.ReplySet}
+	for _, name := range names {
+		reply.Array = append(reply.Array, command.BulkReply([]byte(name)))
+	}
+	return reply, nil
+}

@@ -1,0 +1,153 @@
+package ft
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/searches"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/definitions"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Node executes commands on keys.
+type Node interface {
+	Topology() *router.Topology
+	Run(context.Context, router.Batch)
+}
+
+// Service executes the search commands of one node's clients.
+type Service struct {
+	node    Node
+	indexes *searches.Service
+	hub     *activity.Hub
+	cursors cursors
+}
+
+// New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
+func New(node Node, indexes *searches.Service, hub *activity.Hub) *Service {
+	s := &Service{node: node, indexes: indexes, hub: hub}
+	s.cursors.open = make(map[uint64]*cursor)
+	hub.ServeCursors(s.cursors.read)
+	return s
+}
+
+// Call is a command and its client.
+type Call struct {
+	// Spec is the result of [command.Resolve] for Args, and must be in [command.GroupSearch].
+	Spec     *command.Spec
+	Args     [][]byte
+	Database uint8 // the internal number
+	Protocol int   // of RESP, which determines the shape of the reply
+	User     *access.User
+	Client   router.Client // may be nil
+	// Denial is set by Execute if the user lacks a permission.
+	Denial access.Decision
+}
+
+// execution is a call while it runs.
+type execution struct {
+	*Service
+	*Call
+	ctx context.Context
+}
+
+type handler func(execution) (command.Reply, error)
+
+var handlers = map[string]handler{
+	"ft.create":      execution.create,
+	"ft.alter":       onIndex(1, execution.alter),
+	"ft.dropindex":   onIndex(1, execution.drop),
+	"ft.drop":        onIndex(1, execution.drop),
+	"ft.aliasadd":    onIndex(2, execution.setAlias),
+	"ft.aliasupdate": onIndex(2, execution.setAlias),
+	"ft.aliasdel":    onIndex(1, execution.deleteAlias),
+	"ft.aliaslist":   onIndex(1, execution.listAliases),
+	"ft._list":       execution.list,
+	"ft.info":        onIndex(1, execution.info),
+	"ft.search":      onIndex(1, execution.query),
+	"ft.aggregate":   onIndex(1, execution.query),
+	"ft.tagvals":     onIndex(1, execution.query),
+	"ft.explain":     onIndex(1, execution.explain),
+	"ft.explaincli":  onIndex(1, execution.explain),
+	"ft.cursor|read": onIndex(2, execution.readCursor),
+	"ft.cursor|del":  onIndex(2, execution.deleteCursor),
+	"ft.config|get":  execution.getConfig,
+	"ft.config|set":  execution.setConfig,
+}
+
+// Commands returns the full names of the commands that Execute accepts.
+func Commands() iter.Seq[string] { return maps.Keys(handlers) }
+
+// ReadsDocuments reports whether a command's reply depends on the indexed keys.
+func ReadsDocuments(spec *command.Spec) bool {
+	return slices.Contains([]string{"ft.search", "ft.aggregate", "ft.tagvals", "ft.info"}, spec.Name)
+}
+
+// maxAttempts bounds how often a command starts over because its index was altered or replaced meanwhile.
+const maxAttempts = 8
+
+// Execute checks the user's permissions and runs a command. Errors are replies too.
+func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
+	if c.Denial = c.User.Check(c.Spec, c.Args); c.Denial.Reason != access.Allowed {
+		return command.ErrorReply(c.Denial.Error(c.User))
+	}
+	for attempt := 1; ; attempt++ {
+		reply, err := handlers[c.Spec.FullName()](execution{s, c, ctx})
+		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {
+			return command.ReplyUnless(refusal, reply)
+		}
+	}
+}
+
+// coded returns an error as clients see it.
+func coded(err error) *katakv.Error {
+	refusal, ok := errors.AsType[*katakv.Error](err)
+	if err != nil && !ok {
+		return katakv.Errorf(katakv.CodeInternal, "%v", err)
+	}
+	return refusal
+}
+
+// onIndex returns a handler for the index that an argument names. It checks that the user may read the index's keys.
+func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, error)) handler {
+	return func(x execution) (command.Reply, error) {
+		ix, err := x.indexes.Lookup(x.ctx, x.Database, string(x.Args[nameAt]))
+		if ix == nil {
+			return command.Reply{}, cmp.Or(err, x.unknownIndex(x.Args[nameAt]))
+		}
+		if err := x.authorize(ix, command.NeedsRead); err != nil {
+			return command.Reply{}, err
+		}
+		return handle(x, ix)
+	}
+}
+
+// unknownIndex returns the error of Redis Stack, which differs between commands. Frameworks compare the texts.
+func (x execution) unknownIndex(name []byte) *katakv.Error {
+	switch x.Spec.Name {
+	case "ft.dropindex", "ft.drop":
+		return syntax.Invalidf("Unknown Index name")
+	case "ft.info", "ft.alter", "ft.tagvals", "ft.aliasadd", "ft.aliasupdate":
+		return syntax.Invalidf("Unknown index name")
+	case "ft.aliaslist":
+		return syntax.Invalidf("Index not found: %s", syntax.Printable(name))
+	case "ft.aliasdel":
+		return definitions.ErrNoAlias
+	}
+	return syntax.Invalidf("%s: no such index", syntax.Printable(name))
+}
+
+func (x execution) authorize(ix *schema.Index, needs command.Needs) *katakv.Error {
+	x.Denial = x.User.CheckPrefixes(x.Spec, x.Args, ix.Prefixes, needs)
+	return x.Denial.Error(x.User)
+}

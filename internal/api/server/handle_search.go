@@ -1,0 +1,99 @@
+package server
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search"
+)
+
+var (
+	errNoSearch          = katakv.Errorf(katakv.CodeUnsupported, "this port has no search service")
+	errSearchAfterWrites = katakv.Errorf(katakv.CodeUnsupported,
+		"a search cannot see the earlier writes of its transaction: send it after EXEC, or pipeline without MULTI")
+	errDefinitionInMulti = katakv.Errorf(katakv.CodeUnsupported,
+		"indexes and aliases cannot change inside a transaction: send the command outside MULTI")
+	errLargeSearches = katakv.Errorf(katakv.CodeTooLarge,
+		"the search results of this transaction exceed %d MiB: pipeline without MULTI", search.MaxReplyBytes>>20)
+)
+
+// search answers an FT.* command.
+func (r *request) search() {
+	if r.Spec.Flags.Has(command.SpecWrite) && !r.awaitPause(true) {
+		r.closing = true
+		r.Error(errStopping)
+	} else if r.CheckLevel() && !r.Failed(r.recheckAccess(nil)) {
+		r.writeSearch(r.executeSearch(r.Spec, r.Args, r.db.current()))
+	}
+}
+
+func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
+	switch {
+	case r.server.config.Search == nil:
+		return new(command.ErrorReply(errNoSearch))
+	case ft.ReadsDocuments(spec) && r.replies.taken == 0 && !r.replies.awaitBudget(): // never for its own share
+		return new(command.ErrorReply(errUnread))
+	}
+	call := ft.Call{
+		Spec: spec, Args: args, Database: database, Protocol: r.protocol, User: r.identity.user, Client: r.net,
+	}
+	reply := r.server.config.Search.Execute(r.server.ctx, &call)
+	if d := call.Denial; d.Reason != access.Allowed {
+		r.server.recorder.LogDenial(&r.status, d.Reason, d.Object, call.User.Name(), r.transaction.open)
+	}
+	r.replies.hold(&reply)
+	return &reply
+}
+
+// writeSearch writes a reply. It sends a long one in parts, instead of holding a second copy.
+func (r *request) writeSearch(reply *command.Reply) {
+	switch {
+	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:
+		r.W.Error(reply.Err.Message) // Redis's search errors have no prefix, and clients compare their texts
+	case reply.Kind == command.ReplyArray:
+		r.W.ArrayHeader(len(reply.Array))
+	case reply.Kind == command.ReplyMap:
+		r.W.MapHeader(len(reply.Array) / 2)
+	default:
+		r.Reply(reply)
+		return
+	}
+	for i := range reply.Array {
+		if r.W.Len() >= control.FlushBytes && (r.closing || !r.SendPartial()) {
+			return
+		}
+		r.writeSearch(&reply.Array[i])
+	}
+}
+
+// checkQueuedSearch is checkQueued for an FT.* command.
+func (r *request) checkQueuedSearch() *katakv.Error {
+	switch level := r.Topology.Map.FeatureLevel; {
+	case level < r.Spec.FeatureLevel:
+		return command.FeatureLevelError(r.Spec.FullName(), r.Spec.FeatureLevel, level)
+	case r.Spec.Flags.Has(command.SpecWrite):
+		return errDefinitionInMulti
+	case r.transaction.writes && ft.ReadsDocuments(r.Spec):
+		return errSearchAfterWrites
+	}
+	return nil
+}
+
+// runQueuedSearches executes the searches of a transaction before its other commands, whose writes they must not see.
+// It returns the replies in order.
+func (r *request) runQueuedSearches(commands []queuedCommand) (replies []*command.Reply) {
+	selected, size := r.db.selected, 0
+	for _, q := range commands {
+		switch selected = r.db.selectedAfter(q, selected); {
+		case !ft.ReadsDocuments(q.spec):
+		case size > search.MaxReplyBytes:
+			replies = append(replies, new(command.ErrorReply(errLargeSearches)))
+		default:
+			reply := r.executeSearch(q.spec, q.args, r.db.internal(selected))
+			replies, size = append(replies, reply), size+reply.Bytes()
+		}
+	}
+	return replies
+}
