@@ -111,3 +111,10 @@ func TestStatusSaysWhyItGaveUp(t *testing.T) {
 		t.Errorf("got %s", &out)
 	}
 }
+
+func TestStatusShowsIndexBuilds(t *testing.T) {
+	view := &adminapi.ClusterView{Nodes: []adminapi.NodeRow{{ID: 1}, {ID: 2, IndexBuilds: 3, IndexedPercent: 40}}}
+	if got, want := describeOperation(view, time.Time{}), "Search indexes on n2: building 3, 40% done\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -51,6 +51,8 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	harness.WantFailure(t, 1, "in use by another process", "recover", "plan", survivor.Data)
 	harness.WriteAll(t, survivor.Plain, "kept ")
 	conn := harness.Dial(t, survivor.Plain)
+	harness.Do(t, conn, "FT.CREATE", "idx", "SCHEMA", "t", "TAG")
+	harness.Do(t, conn, "HSET", "indexed", "t", "a")
 	token := harness.Do(t, conn, "KATA", "SESSION").Text()
 	harness.SameChecksums(t, c)
 	loseAllBut(t, c, survivor)
@@ -73,6 +75,9 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	}
 	harness.Eventually(t, func() error { return survivor.Ready(t.Context()) })
 	harness.ReadAll(t, survivor.Plain, "kept ")
+	if got := harness.Do(t, harness.Dial(t, survivor.Plain), "FT.SEARCH", "idx", "@t:{a}", "NOCONTENT"); len(got.Elems) != 2 {
+		t.Errorf("FT.SEARCH after the recovery: got %v", got)
+	}
 	harness.WriteAll(t, survivor.Plain, "new ")
 	if _, err := harness.Dial(t, survivor.Plain).Do(t.Context(), "KATA", "SESSION", token); err == nil || !strings.Contains(err.Error(), "belongs to cluster") {
 		t.Errorf("a session token of the lost cluster: got %v, want that it belongs to another cluster", err)

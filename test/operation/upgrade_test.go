@@ -151,6 +151,12 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	r.replace(t, r.Nodes[0], harness.Executable)
 	r.replace(t, r.Nodes[1], harness.Executable)
 	r.wantLevel(t, previousLevel, "n3 supports")
+	createIndex := []any{"FT.CREATE", "idx", "PREFIX", 1, "indexed:", "SCHEMA", "t", "TAG"}
+	conn := harness.Dial(t, r.Nodes[0].Plain)
+	harness.Do(t, conn, "HSET", "indexed:1", "t", "a")
+	if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
+		t.Errorf("FT.CREATE with an old node: got %v", err)
+	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)
 
@@ -163,6 +169,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 
 	r.replace(t, r.Nodes[2], harness.Executable)
 	r.wantLevel(t, katakv.MaxFeatureLevel, "")
+	harness.Do(t, conn, createIndex...)
+	if got := harness.Do(t, conn, "FT.SEARCH", "idx", "@t:{a}", "NOCONTENT"); len(got.Elems) != 2 {
+		t.Errorf("FT.SEARCH after the upgrade: got %v", got)
+	}
 	r.ledger.start(t, r.Nodes)()
 	harness.SameChecksums(t, r.Cluster)
 	finished := time.Now()

@@ -217,6 +217,8 @@ func TestSearchesSeeTransactionsWhileTheClusterChanges(t *testing.T) {
 		func() { harness.Change(t, c, "split", "s3") }, // it has the definitions
 		func() { harness.Change(t, c, "split", "s1") },
 		func() { awaitIndexCount(t, 1, harness.Join(t, c)); harness.Settled(t, c.Nodes[0]) },
+		func() { _ = c.Nodes[3].Pause() },
+		func() { _ = c.Nodes[3].Resume(); harness.Settled(t, c.Nodes[0]) },
 		func() { _ = c.Nodes[2].Kill() },
 	} {
 		change()

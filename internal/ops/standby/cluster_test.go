@@ -104,9 +104,7 @@ func (c *cluster) write(s *kv.ShardState, ops ...command.Operation) []command.Re
 	must(c.t, err)
 	entry, err := e.Entry()
 	if must(c.t, err); entry != nil {
-		e.Proposed(entry)
 		c.apply(s, entry)
-		e.Applied(s.Meta().Applied)
 	}
 	return replies
 }

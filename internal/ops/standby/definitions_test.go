@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// A base copy assembles a large value under a staging key that expires, which no other key of these databases does.
+// A base copy assembles a large value under a staging key, in these databases too.
 func TestLargeValuesInInternalDatabases(t *testing.T) {
 	p := newPair(t, 1, 1)
 	p.primary.execute(operation(slot.Functions, "set", "libraries", strings.Repeat("f", 2<<20)))

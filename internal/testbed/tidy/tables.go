@@ -141,6 +141,9 @@ var Packages = map[string]Rule{
 	// queries and jobs share the indexes; in the simulator nothing runs at the same time
 	"internal/store/search/indexer": {Pure: true, Except: []string{"sync", "sync/atomic"}},
 
+	"internal/store/search/definitions": {Pure: true},
+	"internal/store/search/gather":      {Pure: true},
+
 	"internal/raft/core":      {Pure: true},
 	"internal/raft/liveness":  {Pure: true},
 	"internal/raft/replica":   {Pure: true},
@@ -175,6 +178,7 @@ var Packages = map[string]Rule{
 	"internal/node/indexes":     {Goroutines: true},
 	"internal/node/membership":  {Goroutines: true},
 	"internal/node/mapchange":   {Goroutines: true},
+	"internal/node/searches":    {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
 	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
