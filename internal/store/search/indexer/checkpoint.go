@@ -163,7 +163,7 @@ func (x *Indexer) pack(all []saved, pieces []piece) error {
 	if !slices.ContainsFunc(pieces, moves) {
 		return nil
 	}
-	goOn, offset := x.polling(func() bool { return true }), 0
+	offset := 0
 	f, err := x.createFile(func(w io.Writer) error {
 		for _, s := range all {
 			for i, c := range s.state.pieces {
@@ -172,7 +172,7 @@ func (x *Indexer) pack(all []saved, pieces []piece) error {
 				}
 				padding := -c.bytes & (alignment - 1)
 				s.state.pieces[i].offset, offset = offset, offset+c.bytes+padding
-				if err := x.guard(s.partition, goOn, func() error { return c.copyTo(w, padding) }); err != nil {
+				if err := x.guard(s.partition, func() error { return c.copyTo(w, padding) }); err != nil {
 					return err
 				}
 				x.cfg.Files.Poll()
@@ -188,7 +188,7 @@ func (x *Indexer) pack(all []saved, pieces []piece) error {
 		for i := range s.state.pieces {
 			if c := &s.state.pieces[i]; moves(*c) {
 				c.file = f
-				err = errors.Join(err, x.guard(s.partition, goOn, func() error { return x.adopt(s.partition, c, goOn) }))
+				err = errors.Join(err, x.guard(s.partition, func() error { return x.adopt(s.partition, c) }))
 			}
 		}
 	}
@@ -202,8 +202,8 @@ func (c *piece) copyTo(w io.Writer, padding int) error {
 }
 
 // adopt makes a partition use the new copy of a segment, if it still has the segment.
-func (x *Indexer) adopt(p *partition, moved *piece, goOn func() bool) error {
-	if err := moved.open(p.index, goOn); err != nil {
+func (x *Indexer) adopt(p *partition, moved *piece) error {
+	if err := moved.open(p.index, x.cfg.Files); err != nil {
 		return err
 	}
 	x.edit(p, func(s *state) {

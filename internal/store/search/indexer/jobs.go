@@ -120,7 +120,7 @@ func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
 		}
 	}()
 	goOn = x.polling(goOn)
-	err := x.guard(p, goOn, func() error { return work(goOn) })
+	err := x.guard(p, func() error { return work(goOn) })
 	failed = err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrStopped) &&
 		!errors.Is(err, errNoMemory)
 	if failed && !errors.Is(err, errUnavailable) {

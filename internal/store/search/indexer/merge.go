@@ -120,7 +120,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	} else if out.file, err = x.createFile(write); err == nil {
 		defer x.unpin([]piece{out})
 		out.bytes = len(out.file.data)
-		err = out.open(p.index, goOn)
+		err = out.open(p.index, x.cfg.Files)
 	}
 	if err == nil {
 		x.edit(p, func(s *state) { s.replace(m.inputs, moved, out) })

@@ -122,11 +122,11 @@ func (c *piece) set(s *segment.Segment) {
 }
 
 // open verifies the segment in the piece's file.
-func (c *piece) open(ix *definition, goOn func() bool) error {
+func (c *piece) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
-	s, err := segment.Open(ix.Index, c.file.data[c.offset:c.offset+c.bytes])
+	s, err := segment.OpenPolling(ix.Index, c.file.data[c.offset:c.offset+c.bytes], files.Poll)
 	if err != nil && !errors.Is(err, segment.ErrDamaged) { // another format version needs a rebuild too
 		err = fmt.Errorf("%w: %w", segment.ErrDamaged, err)
 	}

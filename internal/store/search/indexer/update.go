@@ -54,7 +54,7 @@ type batch struct {
 }
 
 func (x *Indexer) newUpdate(p *partition, goOn func() bool) *update {
-	return &update{source: source{index: p.index}, x: x, p: p, goOn: x.polling(goOn)}
+	return &update{source: source{index: p.index}, x: x, p: p, goOn: goOn}
 }
 
 func (u *update) close() {
@@ -87,7 +87,7 @@ func (u *update) begin() (err error) {
 	u.state.pieces = slices.Clone(u.state.pieces)
 	for i := range u.state.pieces {
 		if c := &u.state.pieces[i]; c.Segment == nil {
-			if err := c.open(u.index, u.goOn); err != nil {
+			if err := c.open(u.index, u.x.cfg.Files); err != nil {
 				return err
 			}
 		}

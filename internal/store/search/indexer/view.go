@@ -39,8 +39,7 @@ func (e *BuildingError) Error() string {
 var (
 	errUnavailable = katakv.Errorf(katakv.CodeTryAgain, "this replica cannot serve the index yet: retry")
 	errStopped     = katakv.Errorf(katakv.CodeTryAgain, "the search timed out while indexing recent writes: retry")
-	errNoMemory    = katakv.Errorf(katakv.CodeTryAgain,
-		"the index is waiting to be written to disk: retry, and check the node's free disk space")
+	errNoMemory    = errors.New("the index is waiting to be written to disk")
 )
 
 // Read calls use with a view that includes all entries that the replica had applied before the call. The view and its
@@ -58,9 +57,9 @@ func (x *Indexer) Read(
 	if p == nil {
 		return errUnavailable
 	}
-	u := x.newUpdate(p, goOn)
+	u := x.newUpdate(p, x.polling(goOn))
 	defer u.close()
-	err := x.guard(p, u.goOn, func() error {
+	err := x.guard(p, func() error {
 		if err := u.runForQuery(); err != nil {
 			return err
 		}
@@ -68,6 +67,9 @@ func (x *Indexer) Read(
 	})
 	if errors.Is(err, segment.ErrDamaged) {
 		return errUnavailable
+	}
+	if errors.Is(err, errNoMemory) {
+		return katakv.Errorf(katakv.CodeTryAgain, "%v: retry, and check the node's free disk space", err)
 	}
 	return err
 }
@@ -102,10 +104,10 @@ func (u *update) view() *View {
 
 // guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
 // guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
-func (x *Indexer) guard(p *partition, goOn func() bool, f func() error) (err error) {
+func (x *Indexer) guard(p *partition, f func() error) (err error) {
 	returned := false
 	defer func() {
-		if !returned && !x.intact(p, goOn) {
+		if !returned && !x.intact(p) {
 			err = fmt.Errorf("%w: %v", segment.ErrDamaged, recover())
 		}
 		if errors.Is(err, segment.ErrDamaged) {
@@ -119,14 +121,14 @@ func (x *Indexer) guard(p *partition, goOn func() bool, f func() error) (err err
 }
 
 // intact verifies the checksums of a partition.
-func (x *Indexer) intact(p *partition, goOn func() bool) bool {
+func (x *Indexer) intact(p *partition) bool {
 	x.mu.Lock()
 	pieces := pin(p.state.pieces)
 	x.mu.Unlock()
 	defer x.unpin(pieces)
 	defer func() { _ = recover() }() // reading a truncated file faults
 	for _, c := range pieces {
-		if c.file != nil && c.open(p.index, goOn) != nil {
+		if c.file != nil && c.open(p.index, x.cfg.Files) != nil {
 			return false
 		}
 	}

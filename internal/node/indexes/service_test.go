@@ -1,0 +1,171 @@
+package indexes_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/search/indexer"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+// fixture is one shard on Pebble, with one index and running workers.
+type fixture struct {
+	*indexes.Service
+	t      *testing.T
+	dir    string
+	engine engine.Engine
+	index  *schema.Index
+	shard  *kv.ShardState
+	writer *kv.Writer
+	stop   func()
+}
+
+func must(t *testing.T, err error) {
+	if err != nil {
+		t.Helper()
+		t.Fatal(err)
+	}
+}
+
+func newFixture(t *testing.T) *fixture {
+	e, err := pebble.Open(t.TempDir(), pebble.Options{})
+	must(t, err)
+	f := &fixture{t: t, dir: filepath.Join(t.TempDir(), "search"), engine: e}
+	b := e.NewBatch()
+	layout.WriteMeta(b, 1, &layout.Meta{Replica: 1, Slots: &slot.Split(1)[0], Applied: 1, AppliedTerm: 1})
+	must(t, e.Commit(b))
+	f.index, err = schema.Parse(bytes.Fields([]byte("index SCHEMA n NUMERIC")))
+	must(t, err)
+	f.start()
+	f.Define([]*schema.Index{f.index})
+	t.Cleanup(func() { f.stop(); must(t, e.Close()) })
+	f.await(0)
+	return f
+}
+
+func (f *fixture) start() {
+	var err error
+	f.Service, err = indexes.Open(indexes.Config{
+		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
+		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {},
+	})
+	must(f.t, err)
+	f.shard, err = kv.Open(f.engine, 1)
+	must(f.t, err)
+	f.writer = kv.NewWriter(f.engine)
+	f.writer.Observe(f.Service)
+	ctx, cancel := context.WithCancel(f.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { f.Run(ctx) })
+	f.stop = func() { cancel(); running.Wait(); f.Close() }
+}
+
+func (f *fixture) write(keys ...int) {
+	e, index := kv.NewEvaluator(f.engine, f.shard), f.shard.Meta().Applied+1
+	e.Begin(index, layout.Stamp{})
+	for _, key := range keys {
+		_, err := e.Execute([]command.Operation{command.New("hset", bytes.Fields(fmt.Appendf(nil, "%d n %d", key, index))...)})
+		must(f.t, err)
+	}
+	entry, err := e.Entry()
+	must(f.t, err)
+	_, err = f.writer.Apply(f.shard, index, 1, entry)
+	must(f.t, errors.Join(err, f.writer.Commit()))
+}
+
+func (f *fixture) count() (documents int, err error) {
+	debug.SetPanicOnFault(true)
+	err = f.Read(1, f.index, func() bool { return true }, func(v *indexer.View, goOn func() bool) error {
+		for _, s := range v.Segments {
+			if _, found := s.Find(s.Key(0)); !found || !goOn() {
+				return errors.New("a segment lacks its first key")
+			}
+			documents += s.Documents()
+		}
+		return nil
+	})
+	return documents, err
+}
+
+// await waits until the index answers. Its first answer must be right.
+func (f *fixture) await(want int) {
+	f.t.Helper()
+	clock.Poll(f.t.Context(), time.Millisecond, func() bool {
+		got, err := f.count()
+		if err == nil && got != want {
+			f.t.Fatalf("got %d documents, want %d", got, want)
+		}
+		return err == nil
+	})
+}
+
+func TestConcurrentReadersSeeEveryWrite(t *testing.T) {
+	const keys = 3000
+	f := newFixture(t)
+	var written atomic.Int64
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for before := int64(0); before < keys && !t.Failed(); before = written.Load() {
+				got, err := f.count()
+				if refusal, ok := errors.AsType[*katakv.Error](err); ok && refusal.Code == katakv.CodeTryAgain {
+					continue
+				}
+				if after := written.Load(); err != nil || int64(got) < before || int64(got) > after+1 {
+					t.Errorf("got %d documents, %v; want %d to %d", got, err, before, after+1)
+				}
+				runtime.Gosched()
+			}
+		})
+	}
+	for i := range keys {
+		f.write(i, i/2)
+		written.Add(1)
+		runtime.Gosched()
+	}
+	readers.Wait()
+	f.await(keys)
+	f.stop()
+	f.start()
+	if got, err := f.count(); got != keys || err != nil {
+		t.Errorf("after a restart: got %d documents, %v", got, err)
+	}
+}
+
+func TestFileTruncatedWhileMapped(t *testing.T) {
+	f := newFixture(t)
+	for i := range 300 {
+		f.write(i)
+	}
+	f.await(300)
+	f.stop()
+	f.start()
+	f.await(300)
+	names, _ := filepath.Glob(filepath.Join(f.dir, "*.seg"))
+	truncated := slices.DeleteFunc(names, func(name string) bool { return os.Truncate(name, 0) != nil })
+	if len(truncated) == 0 {
+		t.Fatal("there are no segment files")
+	}
+	f.await(300)
+}

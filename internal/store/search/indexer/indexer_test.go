@@ -1,0 +1,274 @@
+package indexer_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/snapshot"
+	"github.com/katakv/katakv/internal/store/search/indexer"
+)
+
+const (
+	numbers = "PREFIX 1 a: SCHEMA n NUMERIC"
+	// With little memory, one step indexes about 60 documents.
+	little, plenty = 1 << 20, 128 << 20
+)
+
+func (n *node) noteBytes() (size int) {
+	n.must(n.engine.Scan(engine.Span{Start: []byte{layout.PrefixNote}, End: []byte{layout.PrefixNote + 1}}, func(key, value []byte) bool {
+		size += len(key) + len(value)
+		return true
+	}))
+	return size
+}
+
+func (n *node) runOne(lane indexer.Lane) {
+	n.t.Helper()
+	job, _ := n.Next(lane)
+	if job == nil {
+		n.t.Fatalf("lane %d has no job", lane)
+	}
+	job(always)
+}
+
+func TestNothingIsWrittenWithoutIndexes(t *testing.T) {
+	n := newNode(t, 2, little)
+	n.Define(nil)
+	n.fill(0, 10)
+	n.settle()
+	if n.Flush(); n.noteBytes()+n.disk.syncs > 0 {
+		t.Errorf("got %d bytes of notes and %d syncs", n.noteBytes(), n.disk.syncs)
+	}
+}
+
+func TestNotesDoNotChangeTheChecksum(t *testing.T) {
+	var sums [2]uint64
+	for i := range sums {
+		n := newNode(t, 1, little)
+		if i == 0 {
+			n.create(0, numbers)
+		}
+		n.fill(0, 10)
+		var err error
+		sums[i], _, err = snapshot.Checksum(n.engine, 1)
+		n.must(err)
+	}
+	if sums[0] != sums[1] {
+		t.Errorf("got checksums %x", sums)
+	}
+}
+
+func TestNotesAreTrimmed(t *testing.T) {
+	n := newNode(t, 1, plenty)
+	ix, untouched := n.create(0, numbers), n.create(0, "PREFIX 1 b: SCHEMA n NUMERIC")
+	n.do(0, "HSET a:first n 1")
+	n.settle()
+	old := n.disk.manifest
+	files := map[uint64][]byte{}
+	for number, data := range n.disk.files {
+		files[number] = bytes.Clone(data)
+	}
+	for i := range 600 {
+		if n.do(0, "HSET a:%d%s n 1", i, padding); i%20 == 0 {
+			n.settle()
+		}
+	}
+	if size := n.noteBytes(); size > 500<<10 {
+		t.Errorf("got %d bytes of notes after 3 MB", size)
+	}
+	n.wantCount(untouched, 0)
+
+	n.flush()
+	n.disk.manifest, n.disk.files = old, files // its notes are gone
+	n.crash()
+	n.settle()
+	n.wantCount(ix, 601)
+
+	n.Define(nil)
+	if n.fill(0, 1); n.noteBytes() > 0 {
+		t.Errorf("got %d bytes of notes without indexes", n.noteBytes())
+	}
+}
+
+func TestRemovedReplicaLeavesNothing(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 100)
+	n.settle()
+	n.must(kv.Destroy(n.engine, n.shards[1]))
+	n.ReplicasChanged()
+	n.settle()
+	if _, err := n.search(ix); err == nil || n.noteBytes()+len(n.disk.files) > 0 {
+		t.Errorf("got %v, %d bytes of notes and %d files", err, n.noteBytes(), len(n.disk.files))
+	}
+}
+
+func TestBackfillResumesAfterCrash(t *testing.T) {
+	n := newNode(t, 1, little)
+	n.fill(0, 1000)
+	n.flush()
+	n.settle()
+	ix := n.create(0, numbers)
+	for range 8 {
+		n.runOne(indexer.Update)
+	}
+	n.runOne(indexer.Checkpoint)
+	before := n.Status()[0]
+	n.crash()
+	_, err := n.search(ix)
+	if building, ok := errors.AsType[*indexer.BuildingError](err); !ok || before.Progress < 0.3 || building.Progress < before.Progress {
+		t.Fatalf("got %v after %+v", err, before)
+	}
+	n.settle()
+	n.wantCount(ix, 1000)
+}
+
+func TestBackfillSeeksToItsPrefix(t *testing.T) {
+	n := newNode(t, 1, little)
+	for i := range 3000 { // more than one step could pass over
+		n.do(0, "SET other:{%d}%d x", i%10, i)
+	}
+	n.fill(0, 5)
+	n.wantCount(n.create(0, numbers), 5)
+}
+
+func TestSplitsAndCrashesRebuildNothing(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 1000)
+	n.settle()
+	n.fill(1000, 1050)
+	n.split(n.shards[1])
+	n.split(n.shardAt(katakv.SlotCount - 1))
+	for range 2 { // with a manifest from before the splits, and with one that is ahead of the engine
+		n.wantCount(ix, 1050)
+		n.crash()
+		n.work()
+		n.replay(len(n.log))
+		n.wantCount(ix, 1050)
+		n.settle()
+	}
+}
+
+func TestSnapshotCausesRebuild(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 500)
+	n.settle()
+	n.install(func() { n.fill(500, 510) })
+	if _, err := n.search(ix); err == nil || !slices.Equal(n.Reindexing(), []katakv.ShardID{1}) {
+		t.Fatalf("got %v while reindexing %v", err, n.Reindexing())
+	}
+	n.settle()
+	if n.wantCount(ix, 510); n.Reindexing() != nil {
+		t.Errorf("still reindexing %v", n.Reindexing())
+	}
+}
+
+func TestTrickleOfWritesNeedsFewSyncs(t *testing.T) {
+	n := newNode(t, 12, plenty)
+	for range 100 {
+		n.create(0, numbers)
+	}
+	n.settle()
+	n.disk.syncs = 0
+	for i := range 60 {
+		n.fill(i, i+1)
+		n.now += time.Second
+		n.work()
+	}
+	if n.disk.syncs > 12 {
+		t.Errorf("got %d syncs in a minute, want two for each checkpoint", n.disk.syncs)
+	}
+}
+
+func TestSearchAfterEachWriteKeepsFewSegments(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	for i := range 3000 {
+		n.fill(i, i+1)
+		n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
+			if len(v.Segments) > 24 {
+				return fmt.Errorf("%d segments for %d documents", len(v.Segments), i)
+			}
+			return nil
+		}))
+		n.work()
+	}
+	if n.settle(); n.Status()[0].Segments > 3 {
+		t.Errorf("idle with %+v", n.Status())
+	}
+}
+
+func TestGraphsAreBuiltWithoutBlockingUpdates(t *testing.T) {
+	n := newNode(t, 1, plenty)
+	ix := n.create(0, numbers+" v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 EF_CONSTRUCTION 10")
+	var slow indexer.Job
+	for i := range 1500 {
+		n.do(0, "HSET a:%d n 1 v %08d", i%1000, i)
+		if i == 700 {
+			n.wantCount(ix, 701)
+			slow, _ = n.Next(indexer.LongMerge)
+		}
+	}
+	n.now += time.Minute
+	if n.work(); n.Status()[0].Documents != 1000 || len(n.disk.files) == 0 {
+		t.Errorf("got %+v and %d files during a merge", n.Status(), len(n.disk.files))
+	}
+	slow(always)
+	n.settle()
+	n.wantCount(ix, 1000)
+	n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
+		if len(v.Segments) != 1 || v.Pending || !v.Segments[0].Vectors(1).Column.HasGraph() {
+			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending)
+		}
+		return nil
+	}))
+}
+
+func TestBackpressureAndFullDisk(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.settle()
+	if n.fill(0, 200); !n.Backlogged(1) {
+		t.Error("no backpressure")
+	}
+	if n.work(); n.Backlogged(1) || n.resumed != 1 {
+		t.Errorf("resumed %d times, want once", n.resumed)
+	}
+
+	n.disk.full = true
+	n.fill(200, 9000)
+	n.work()
+	if _, err := n.search(ix); err == nil || n.Backlogged(1) || n.Status()[0].Bytes > little {
+		t.Errorf("on a full disk: got %v, backpressure %v, %+v", err, n.Backlogged(1), n.Status())
+	}
+	n.disk.full = false
+	n.settle()
+	n.wantCount(ix, 9000)
+}
+
+func TestLargeAndUnfinishedHashes(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	for i := range 200 {
+		n.do(0, "HSET a:1 f%d x n %d", i, i)
+	}
+	key := layout.AppendRecordKey(nil, 0, []byte("a:1"))
+	data, err := n.engine.Get(key)
+	n.must(err)
+	n.wantCount(ix, 1)
+	record, _ := layout.DecodeRecord(data)
+	record.ExpireAt = layout.Unfinished
+	head := layout.AppendEntryHead(nil, &layout.Entry{Flags: layout.EntrySlots, Slots: n.shards[1].Meta().Slots})
+	n.propose(n.shards[1], layout.AppendEffect(head, layout.EffectPut, key, layout.AppendRecord(nil, &record)))
+	n.wantCount(ix, 0)
+}
