@@ -11,6 +11,7 @@
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
 //	log-N/          the Raft log (raftlog)
 //	state/          the state engine (engine/pebble)
+//	state/search/   the search indexes, which are derived from it (node/indexes)
 //
 // An empty directory belongs to no cluster. A directory with a log, a state or a map belongs to a node, and is refused
 // without a valid IDENTITY: if it were taken for a new one, the node would forget its votes. A bootstrap therefore
