@@ -96,6 +96,8 @@ var Packages = map[string]Rule{
 	"internal/store/datatype/hash":             {Pure: true},
 	"internal/store/search/aggregate":          {Pure: true},
 	"internal/store/search/expression":         {Pure: true},
+	"internal/store/search/match":              {Pure: true},
+	"internal/store/search/segment":            {Pure: true},
 	"internal/store/search/vector":             {Pure: true},
 	"internal/store/datatype/json":             {Pure: true},
 	"internal/store/datatype/json/document":    {Pure: true},
@@ -301,6 +303,10 @@ var Owners = []Owner{
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
 	{"github.com/klauspost/cpuid", []string{"internal/store/search/vector"}},
+	{"github.com/RoaringBitmap/roaring", []string{
+		"internal/store/search/indexer", "internal/store/search/match", "internal/store/search/segment",
+		"internal/store/search/vector",
+	}},
 	{"github.com/minio/minio-go", []string{"internal/ops/archive"}},
 	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
 	{"github.com/anishathalye/porcupine", []string{"internal/lab/check"}},
@@ -308,6 +314,7 @@ var Owners = []Owner{
 	{"github.com/zeebo/xxh3", []string{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
 		"internal/store/kv/workspace", "internal/store/datatype/json/document", "internal/store/datatype/json/value",
+		"internal/store/search/segment",
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one

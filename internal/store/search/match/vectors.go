@@ -100,7 +100,9 @@ func (c *vectorRange) measure(rows *roaring.Bitmap) {
 
 // from returns the first document found that is at least target.
 func (c *vectorRange) from(target uint32) neighbor {
-	i, _ := slices.BinarySearchFunc(c.found, target, func(n neighbor, doc uint32) int { return cmp.Compare(n.doc, doc) })
+	i, _ := slices.BinarySearchFunc(c.found, target, func(n neighbor, doc uint32) int {
+		return cmp.Compare(n.doc, doc)
+	})
 	if i == len(c.found) {
 		return neighbor{doc: segment.None}
 	}

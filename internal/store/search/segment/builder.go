@@ -2,7 +2,6 @@ package segment
 
 import (
 	"cmp"
-	"io"
 	"math"
 	"slices"
 
@@ -131,14 +130,7 @@ func push[T any](s []T, elements ...T) []T {
 	return append(s, elements...)
 }
 
-// WriteTo writes a segment without vector graphs. The builder remains usable.
-func (b *Builder) WriteTo(w io.Writer) (int64, error) {
-	out := &output{w: w, buf: make([]byte, 0, min(b.Bytes()/2, bufferBytes))}
-	err := b.write(out)
-	return int64(out.flushed), err
-}
-
-// Segment returns what WriteTo would write as a segment on the heap.
+// Segment returns a segment on the heap, without vector graphs. The builder remains usable.
 func (b *Builder) Segment() (*Segment, error) {
 	out := &output{buf: make([]byte, 0, b.Bytes()/3)} // about the encoded size
 	if err := b.write(out); err != nil {

@@ -127,7 +127,7 @@ func (o *output) flush() {
 	if o.w == nil {
 		return
 	}
-	if o.goOn != nil && !o.goOn() {
+	if !o.goOn() {
 		o.fail(ErrStopped)
 	}
 	if o.err == nil {

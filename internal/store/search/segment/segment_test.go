@@ -78,10 +78,10 @@ func TestMergeEqualsBuildingTheLiveDocuments(t *testing.T) {
 			}
 			sources, wantMoved = append(sources, live), append(wantMoved, moved)
 		}
-		var merged, built bytes.Buffer
+		var merged bytes.Buffer
 		moved := must(segment.Merge(&merged, sources, segment.MergeOptions{}, always))
-		if size := must(want.WriteTo(&built)); int(size) != merged.Len() || !bytes.Equal(merged.Bytes(), built.Bytes()) {
-			t.Errorf("%d%% deleted: the %d merged bytes differ from the %d built", deletedPercent, merged.Len(), size)
+		if built := must(want.Segment()).Data(); !bytes.Equal(merged.Bytes(), built) {
+			t.Errorf("%d%% deleted: %d merged bytes differ from %d built", deletedPercent, merged.Len(), len(built))
 		}
 		if !slices.EqualFunc(moved, wantMoved, slices.Equal) {
 			t.Errorf("%d%% deleted: wrong new document numbers", deletedPercent)
