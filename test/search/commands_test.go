@@ -202,7 +202,7 @@ func TestSearchPermissions(t *testing.T) {
 }
 
 func TestLargeAndDeepPages(t *testing.T) {
-	const items, pageSize = 10_000, 250
+	const items, pageSize = 10_000, 1000
 	c := harness.Borrow(t)
 	d := openDialog(t, c.Nodes[0].Plain)
 	padding := strings.Repeat("x", harness.Sized(1<<10, 20<<10))

@@ -112,7 +112,7 @@ func replay(t *testing.T, conn *client.Conn, all []recording) {
 		sent[kind]++
 		if got := asRecorded(reply); r.Error == (err != nil) && (r.Error || r.sameReply(got.([]any), want.([]any))) {
 			equal[kind]++
-		} else if differences[kind+"/"+r.Group]++; differences[kind+"/"+r.Group] <= 2 {
+		} else if differences[kind+"/"+r.Group]++; differences[kind+"/"+r.Group] <= 2 && !r.Error {
 			t.Logf("%s: %q: %v\n got %.600s\nwant %.600s", dataset, r.Command, err, fmt.Sprint(got), fmt.Sprint(want))
 		}
 	}

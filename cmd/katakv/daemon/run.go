@@ -54,7 +54,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
-	search := ft.New(n, n.Search, n.Activity)
+	search := ft.New(n, n.Search, n.Activity, cfg.MemoryBytes)
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		return server.New(server.Config{
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,

@@ -30,14 +30,17 @@ func (r *request) search() {
 }
 
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
-	switch {
-	case r.server.config.Search == nil:
+	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
-	case ft.ReadsDocuments(spec) && r.replies.taken == 0 && !r.replies.awaitBudget(): // never for its own share
-		return new(command.ErrorReply(errUnread))
 	}
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.protocol, User: r.identity.user, Client: r.net,
+		AwaitRoom: func() error {
+			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
+				return errUnread
+			}
+			return nil
+		},
 	}
 	reply := r.server.config.Search.Execute(r.server.ctx, &call)
 	if d := call.Denial; d.Reason != access.Allowed {

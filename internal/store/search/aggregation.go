@@ -43,6 +43,7 @@ func parseAggregation(r *Request) (task, error) {
 	}
 	options := aggregate.Options{
 		Dialect: p.query.Dialect, Params: p.query.Params, AddScores: r.match.WithScores, Distances: r.query.Distances,
+		MaxBytes: r.memory.Bytes,
 	}
 	if knn := r.query.KNN; knn != nil {
 		options.Nearest = &aggregate.Nearest{K: knn.K, Distance: slices.Index(options.Distances, knn.As)}

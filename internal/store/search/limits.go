@@ -7,12 +7,14 @@ import (
 )
 
 const (
-	// MaxReplyBytes bounds the documents of one reply, which the client's node holds in memory: 10,000 of 25 KiB.
+	// MaxReplyBytes bounds the documents of one reply, which the client's node holds in memory: 10,000 of 25 KB.
 	MaxReplyBytes = 256 << 20
 	// maxAnswerBytes is what one shard may contribute. It fits into a message between nodes.
 	maxAnswerBytes = 60 << 20
-	// maxRanked bounds the matches that are sorted in memory to find a page. It is Redis's default.
-	maxRanked = 1_000_000
+	// hitBytes is the memory for ranking one match. MaxReplyBytes then allows a million, like Redis's default.
+	hitBytes = 256
+	// maxSkew is how many times its even share of an aggregation's memory a shard may use.
+	maxSkew = 3
 	// maxReturned bounds the fields of RETURN, far above the size of any schema.
 	maxReturned = 10_000
 
@@ -31,13 +33,25 @@ const (
 	defaultCursorRows = 1000
 )
 
-var (
-	// ErrTimeout is the error for work that goOn has stopped.
-	ErrTimeout = katakv.Errorf(katakv.CodeInvalid, "Timeout limit was reached: narrow the query, or raise TIMEOUT")
+// ErrTimeout is the error for work that goOn has stopped.
+var ErrTimeout = katakv.Errorf(katakv.CodeInvalid, "Timeout limit was reached: narrow the query, or raise TIMEOUT")
 
-	errLargeReply = katakv.Errorf(katakv.CodeTooLarge,
-		"the result exceeds %d MiB, or %d MiB from one shard: use a smaller LIMIT, or RETURN fewer fields",
-		MaxReplyBytes>>20, maxAnswerBytes>>20)
-	errDeepPage = katakv.Errorf(katakv.CodeTooLarge,
-		"LIMIT reaches beyond the first %d matches: page by a range of a NUMERIC field instead", maxRanked)
-)
+// Memory is what a request may use for hits, documents, rows and groups. Beyond it, the request fails with
+// [katakv.CodeTooLarge].
+type Memory struct {
+	Bytes int // at most MaxReplyBytes
+	// Provisional means that the caller would try again with more, so the request gives up early.
+	Provisional bool
+}
+
+// maxHits bounds the matches or tags that are sorted in memory.
+func (m Memory) maxHits() int { return m.Bytes / hitBytes }
+
+// share returns what one shard may use for an aggregation.
+func (m Memory) share(shards int) int { return min(m.Bytes, maxSkew*m.Bytes/shards) }
+
+func errLargeResult(limit int) error {
+	return katakv.Errorf(katakv.CodeTooLarge,
+		"the result exceeds %d MiB, or %d MiB from one shard: use a smaller LIMIT, or return fewer fields",
+		limit>>20, min(limit, maxAnswerBytes)>>20)
+}

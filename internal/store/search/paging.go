@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/search/match"
 )
 
@@ -81,12 +82,12 @@ func (s *search) limitHits(n int) {
 // guessWindow sets the window of the first round.
 func (s *search) guessWindow() {
 	from, to := s.ranks(s.capped(math.MaxInt))
-	to = min(to, maxRanked)
+	to = min(to, s.memory.maxHits())
 	mean := float64(to) / float64(s.shards)
 	share := min(to, int(mean+3*math.Sqrt(mean))+2) // three standard deviations above the mean
 	s.maxDepth = to
 	s.limitHits(to)
-	s.window = window{depth: min(to, share+share/4+defaultCount), shardBytes: MaxReplyBytes / s.shards}
+	s.window = window{depth: min(to, share+share/4+defaultCount), shardBytes: s.memory.Bytes / s.shards}
 	switch {
 	case !s.loads():
 	case s.shards == 1 && !s.reorders():
@@ -158,7 +159,9 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 			if err := s.appendFields(&fields, &hits[i], content); err != nil {
 				return nil, err
 			}
-			room -= len(fields)
+			if room -= len(fields); i == from { // growing step by step would copy a large answer five times
+				e = slices.Grow(e, max(0, min(room, (to-from)*len(fields)*9/8)))
+			}
 		}
 		if e.hit(&hits[i]); e.flag(wanted && room >= 0) {
 			e.bytes(fields)
@@ -205,8 +208,9 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	switch {
 	case err != nil:
 		return false, err
-	case to > maxRanked:
-		return false, errDeepPage
+	case to > s.memory.maxHits():
+		return false, katakv.Errorf(katakv.CodeTooLarge,
+			"LIMIT reaches beyond the first %d matches: page by ranges of a NUMERIC field", s.memory.maxHits())
 	case to > len(ranked): // some shard holds more than its share
 		s.window.depth = min(4*s.window.depth, s.maxDepth)
 		return false, nil
@@ -221,8 +225,8 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	case !s.loads() || !slices.ContainsFunc(page, func(d *document) bool { return !d.loaded }):
 		s.page = page
 		return true, nil
-	case overflowed && (s.margin > 0 || s.shards == 1):
-		return false, errLargeReply
+	case overflowed && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
+		return false, errLargeResult(s.memory.Bytes)
 	}
 	s.surround(ranked, from, to)
 	return false, nil
@@ -231,9 +235,9 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 // surround sets the next window to a part of the merged list, with a margin.
 func (s *search) surround(ranked []*document, from, to int) {
 	w := &s.window
-	s.margin = min(8*s.margin+1, maxRanked)
-	w.from, w.to, w.first, w.last = 0, maxRanked, nil, nil
-	w.documentBytes = MaxReplyBytes / (to - from + 2*s.margin)
+	s.margin = min(8*s.margin+1, s.memory.maxHits())
+	w.from, w.to, w.first, w.last = 0, s.memory.maxHits(), nil, nil
+	w.documentBytes = s.memory.Bytes / (to - from + 2*s.margin)
 	if from > s.margin {
 		w.first = &ranked[from-s.margin].Hit
 	}

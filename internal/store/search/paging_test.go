@@ -156,9 +156,14 @@ func TestPagesUnderWrites(t *testing.T) {
 
 func TestOversizedPage(t *testing.T) {
 	c := oneShard(make([]int, 10))
-	c.padding = make([]byte, 31<<20)
-	if _, err := c.run("FT.SEARCH;i;*", 1); err == nil || !strings.Contains(err.Error(), "smaller LIMIT") || c.loads > 2 {
+	c.padding = make([]byte, 61<<20)
+	if _, err := c.run("FT.SEARCH;i;*", 1); err == nil || !strings.Contains(err.Error(), "smaller LIMIT") || c.loads > 1 {
 		t.Errorf("got %v after %d loads", err, c.loads)
+	}
+	// These rows fit into memory, but not into a message between nodes.
+	c.padding = c.padding[:7<<20]
+	if _, err := c.run("FT.AGGREGATE;i;*;LOAD;1;padding", 1); err == nil || !strings.Contains(err.Error(), "from one shard") {
+		t.Errorf("got %v", err)
 	}
 }
 

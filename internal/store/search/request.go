@@ -38,6 +38,7 @@ type Request struct {
 	match  match.Options
 	task   task
 	shards int
+	memory Memory
 	done   bool
 }
 
@@ -58,8 +59,13 @@ type task interface {
 
 // Parse reads a whole command, name included. shards is the expected number of answers; a wrong one only costs time.
 // The request keeps args, and stops with [ErrTimeout] once goOn returns false. Errors are of type *katakv.Error.
-func Parse(args [][]byte, ix *schema.Index, shards int, goOn func() bool) (r *Request, err error) {
-	r = &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), goOn: goOn}
+func Parse(args [][]byte, ix *schema.Index, shards int, goOn func() bool) (*Request, error) {
+	return ParseWithin(Memory{Bytes: MaxReplyBytes}, args, ix, shards, goOn)
+}
+
+// ParseWithin is [Parse] with a lower memory limit.
+func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func() bool) (r *Request, err error) {
+	r = &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), memory: m, goOn: goOn}
 	switch name := strings.ToLower(string(args[0])); {
 	case name == "ft.info":
 		r.task = &Info{index: ix, Progress: 1}
@@ -85,13 +91,14 @@ func (r *Request) lacksStatistics() bool {
 
 // Next returns the message for all shards, or false once the reply is ready. A message is
 //
-//	list(arguments) flag(asks for statistics) flag [bytes(statistics)] parameters of the task
+//	list(arguments) count(memory) flag(asks for statistics) flag [bytes(statistics)] parameters of the task
 func (r *Request) Next() (message []byte, more bool) {
 	if r.done {
 		return nil, false
 	}
 	var e encoder
 	e.list(r.args)
+	e.count(r.memory.share(r.shards))
 	e.flag(r.lacksStatistics())
 	if e.flag(r.match.Statistics != nil) {
 		e.bytes(r.match.Statistics.Append(nil))
@@ -104,11 +111,11 @@ func (r *Request) Next() (message []byte, more bool) {
 func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answer []byte, err error) {
 	defer func() { err = asTimeout(err) }()
 	d := decoder{data: message}
-	args, asksStatistics := d.list(), d.flag()
+	args, memory, asksStatistics := d.list(), Memory{Bytes: d.count()}, d.flag()
 	if d.err != nil || len(args) == 0 {
 		return nil, errMalformed
 	}
-	r, err := Parse(args, ix, 1, goOn)
+	r, err := ParseWithin(memory, args, ix, 1, goOn)
 	if err == nil && d.flag() {
 		r.match.Statistics, err = match.DecodeStatistics(d.bytes())
 	}
@@ -123,7 +130,7 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 		return statistics.Append(nil), nil
 	}
 	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes {
-		return nil, errLargeReply
+		return nil, errLargeResult(MaxReplyBytes)
 	}
 	return answer, err
 }

@@ -19,9 +19,6 @@ type tagValues struct {
 	tags  [][]byte
 }
 
-var errManyTags = katakv.Errorf(katakv.CodeTooLarge,
-	"the field has more than %d tags: use FT.AGGREGATE with a narrower query", maxRanked)
-
 func parseTagValues(r *Request) (task, error) {
 	field, found := r.index.Field(string(r.args[2]))
 	switch {
@@ -50,8 +47,9 @@ func (t *tagValues) receive(answers [][]byte) (done bool, err error) {
 		d := decoder{data: answer}
 		t.tags = append(t.tags, d.list()...)
 		slices.SortFunc(t.tags, bytes.Compare)
-		if t.tags = slices.CompactFunc(t.tags, bytes.Equal); len(t.tags) > maxRanked {
-			return false, errManyTags
+		if t.tags = slices.CompactFunc(t.tags, bytes.Equal); len(t.tags) > t.memory.maxHits() {
+			return false, katakv.Errorf(katakv.CodeTooLarge,
+				"the field has more than %d tags: use FT.AGGREGATE with a narrower query", t.memory.maxHits())
 		}
 		err = cmp.Or(err, d.err)
 	}

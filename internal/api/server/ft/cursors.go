@@ -16,18 +16,13 @@ import (
 )
 
 const (
-	// maxCursors and maxCursorBytes bound the cursors of a node. Redis allows 128 for each index.
-	maxCursors     = 4096
-	maxCursorBytes = 128 << 20
+	// maxCursors bounds the cursors of a node. Redis allows 128 for each index.
+	maxCursors = 4096
 	// maxPageBytes ends a page before COUNT rows, so that it fits into a message between nodes.
 	maxPageBytes = 8 << 20
 	// A cursor id is its node's id, then randomBits. It stays below 2^53, where JavaScript loses precision.
 	randomBits = 32
 )
-
-var errManyCursors = katakv.Errorf(katakv.CodeTooLarge,
-	"the cursors of this node would exceed %d in number or %d MiB: delete unused ones with FT.CURSOR DEL",
-	maxCursors, maxCursorBytes>>20)
 
 // cursor has the unread rows of a finished aggregation, so it holds no snapshot.
 type cursor struct {
@@ -41,6 +36,8 @@ type cursor struct {
 
 // cursors are those that this node's clients have opened.
 type cursors struct {
+	maxBytes int
+
 	mu    sync.Mutex
 	open  map[uint64]*cursor
 	bytes int
@@ -60,8 +57,9 @@ func newCursor(owner activity.CursorOwner, options search.CursorOptions, rest ag
 func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if len(cs.open) >= maxCursors || cs.bytes+c.bytes > maxCursorBytes {
-		return 0, errManyCursors
+	if len(cs.open) >= maxCursors || cs.bytes+c.bytes > cs.maxBytes {
+		return 0, katakv.Errorf(katakv.CodeTooLarge, "this node's cursors would exceed %d in number or %d MiB: "+
+			"ask for fewer rows, or delete unused cursors with FT.CURSOR DEL", maxCursors, cs.maxBytes>>20)
 	}
 	for id == 0 || cs.open[id] != nil {
 		var random [randomBits / 8]byte

@@ -12,13 +12,13 @@ import (
 
 func TestCursorLimitsAndExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cs, row := cursors{open: map[uint64]*cursor{}}, make([]byte, maxPageBytes/2)
+		cs, row := cursors{open: map[uint64]*cursor{}, maxBytes: 1000}, make([]byte, maxPageBytes/2)
 		add := func(bytes int) uint64 {
 			options := search.CursorOptions{Rows: 100, MaxIdle: time.Minute}
 			id, _ := cs.add(1, &cursor{CursorOptions: options, rows: slices.Repeat([][]byte{row}, 9), bytes: bytes})
 			return id
 		}
-		large := add(maxCursorBytes)
+		large := add(cs.maxBytes)
 		if add(1) != 0 {
 			t.Error("the memory limit was exceeded")
 		}
@@ -35,7 +35,7 @@ func TestCursorLimitsAndExpiry(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		if all, _ := cs.count(0); all != 0 || add(maxCursorBytes) == 0 {
+		if all, _ := cs.count(0); all != 0 || add(cs.maxBytes) == 0 {
 			t.Errorf("%d idle cursors or their memory remain", all)
 		}
 	})

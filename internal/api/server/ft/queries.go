@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/store/command"
@@ -20,11 +21,26 @@ const infoBuildWait = 1500 * time.Millisecond
 // run executes a command on all shards. A buildWait of zero waits for the index until the command's timeout.
 func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration) (r *search.Request, err error) {
 	begun := clock.Monotonic()
-	goOn := func() bool { return x.ctx.Err() == nil && clock.Monotonic()-begun < r.Timeout }
-	if r, err = search.Parse(args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
-		return nil, err
+	left := func() time.Duration { return r.Timeout - (clock.Monotonic() - begun) }
+	goOn := func() bool { return x.ctx.Err() == nil && left() > 0 }
+	attempt := func() error {
+		if x.AwaitRoom != nil {
+			if err := x.AwaitRoom(); err != nil {
+				return err
+			}
+		}
+		options := searches.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
+		return x.indexes.Run(x.ctx, ix, r, options)
 	}
-	return r, x.indexes.Run(x.ctx, ix, r, searches.Options{Client: x.Client, Timeout: r.Timeout, BuildWait: buildWait})
+	for _, class := range x.classes {
+		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
+			break
+		}
+		if err = class.admit(x.ctx, left(), attempt); err == nil || coded(err).Code != katakv.CodeTooLarge {
+			break
+		}
+	}
+	return r, err
 }
 
 // query is FT.SEARCH, FT.AGGREGATE and FT.TAGVALS.

@@ -30,13 +30,15 @@ type Service struct {
 	node    Node
 	indexes *searches.Service
 	hub     *activity.Hub
+	classes []sizeClass
 	cursors cursors
 }
 
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
-func New(node Node, indexes *searches.Service, hub *activity.Hub) *Service {
-	s := &Service{node: node, indexes: indexes, hub: hub}
-	s.cursors.open = make(map[uint64]*cursor)
+// memoryBytes is the memory of the whole node.
+func New(node Node, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
+	s := &Service{node: node, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
+	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
 	hub.ServeCursors(s.cursors.read)
 	return s
 }
@@ -50,6 +52,8 @@ type Call struct {
 	Protocol int   // of RESP, which determines the shape of the reply
 	User     *access.User
 	Client   router.Client // may be nil
+	// AwaitRoom, if set, is called before documents are read. It waits while unsent replies take too much memory.
+	AwaitRoom func() error
 	// Denial is set by Execute if the user lacks a permission.
 	Denial access.Decision
 }

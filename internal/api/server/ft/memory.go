@@ -1,0 +1,62 @@
+package ft
+
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/search"
+)
+
+// How much memory a query needs is known only once it runs. So it starts in the smallest size class, and runs again in
+// the next one if that is not enough. The larger classes admit few queries at a time. Large queries therefore queue
+// instead of failing or exhausting the node, and small ones never wait for them.
+
+const (
+	// smallBytes holds a hundred documents with embeddings in JSON.
+	smallBytes = 4 << 20
+	// A large query may use 1/largeShare of the node's memory, up to search.MaxReplyBytes.
+	largeShare = 4
+	// A medium query may use 1/mediumShare of that, and mediumQueries run for each large one.
+	mediumShare, mediumQueries = 8, 4
+	// bytesPerLargeQuery is the node's memory for each large query that runs at a time.
+	bytesPerLargeQuery = 4 << 30
+)
+
+type sizeClass struct {
+	search.Memory
+	running chan struct{} // has a token for each query; nil: any number may run
+}
+
+func largeBytes(nodeBytes int64) int { return int(min(nodeBytes/largeShare, search.MaxReplyBytes)) }
+
+func sizeClasses(nodeBytes int64) []sizeClass {
+	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)
+	return []sizeClass{
+		{search.Memory{Bytes: smallBytes, Provisional: true}, nil},
+		{search.Memory{Bytes: large / mediumShare, Provisional: true}, make(chan struct{}, mediumQueries*queries)},
+		{search.Memory{Bytes: large}, make(chan struct{}, queries)},
+	}
+}
+
+var errLargeQueries = katakv.Errorf(katakv.CodeTryAgain,
+	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
+
+// admit runs a query once the class has room.
+func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
+	if c.running == nil {
+		return query()
+	}
+	if timeout <= 0 {
+		return search.ErrTimeout
+	}
+	select {
+	case c.running <- struct{}{}:
+		defer func() { <-c.running }()
+		return query()
+	case <-clock.After(timeout):
+	case <-ctx.Done():
+	}
+	return errLargeQueries
+}
