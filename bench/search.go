@@ -229,7 +229,8 @@ func (n *searchNode) index(ctx context.Context, schema string, count int, fields
 	if _, err := n.do(ctx, "FT.CREATE "+searchIndex+" STOPWORDS 0 SCHEMA "+schema); err != nil {
 		return err
 	}
-	if err := n.pipeline(ctx, 0, count, func(i int) []any { return append([]any{"HSET", i}, fields(i)...) }); err != nil {
+	hset := func(i int) []any { return append([]any{"HSET", i}, fields(i)...) }
+	if err := n.pipeline(ctx, 0, count, hset); err != nil {
 		return err
 	}
 	return n.awaitIndex(ctx)

@@ -44,7 +44,8 @@ func readImages(count int) (images, error) {
 	const headerBytes = 16
 	var sets [2][][]byte
 	for i, name := range []string{"train", "t10k"} {
-		data, err := readDataset("/usr/share/datasets/fashion-mnist/"+name+"-images-idx3-ubyte.gz", "dataset-fashion-mnist")
+		file := "/usr/share/datasets/fashion-mnist/" + name + "-images-idx3-ubyte.gz"
+		data, err := readDataset(file, "dataset-fashion-mnist")
 		if err != nil {
 			return images{}, err
 		}
@@ -68,7 +69,8 @@ func redisVector(pixels []byte) []byte {
 // truth returns the nearest images of each query, by a scan that shares no code with the servers. If
 // filtered, query q considers only bucket q % imageBuckets.
 func (m images) truth(cache string, filtered, cosine bool) (nearest [][]int, err error) {
-	name := filepath.Join(cache, fmt.Sprintf("fashion-%d-%d-%t-%t.json", len(m.stored), len(m.queries), filtered, cosine))
+	name := filepath.Join(cache,
+		fmt.Sprintf("fashion-%d-%d-%t-%t.json", len(m.stored), len(m.queries), filtered, cosine))
 	if data, err := os.ReadFile(name); err == nil && json.Unmarshal(data, &nearest) == nil {
 		return nearest, nil
 	}

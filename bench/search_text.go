@@ -44,7 +44,8 @@ func (r *searchRun) text(ctx context.Context) error {
 	} {
 		words := func(i int) []string { return queries[i%len(queries)][kind.from:kind.to] }
 		theirs := func(i int) (string, error) {
-			return lite.ask(fmt.Sprintf("SELECT group_concat(rowid) FROM (SELECT rowid FROM t('%s') ORDER BY bm25(t) LIMIT %d);",
+			return lite.ask(fmt.Sprintf(
+				"SELECT group_concat(rowid) FROM (SELECT rowid FROM t('%s') ORDER BY bm25(t) LIMIT %d);",
 				strings.Join(words(i), kind.sqlite), searchTop))
 		}
 		counts := make([]int, len(queries))
@@ -62,8 +63,10 @@ func (r *searchRun) text(ctx context.Context) error {
 			}
 			return err
 		}
-		if err := r.throughput(ctx, fmt.Sprintf("top 10 of %d by BM25, %s", len(entries), kind.title), 1, "queries/s", 1,
-			contender{name: "SQLite FTS5", server: &lite.system, request: func(_, i int) error { _, err := theirs(i); return err }},
+		request := func(_, i int) error { _, err := theirs(i); return err }
+		title := fmt.Sprintf("top 10 of %d by BM25, %s", len(entries), kind.title)
+		if err := r.throughput(ctx, title, 1, "queries/s", 1,
+			contender{name: "SQLite FTS5", server: &lite.system, request: request},
 			contender{name: "KataKV", server: node.system, request: ours},
 		); err != nil {
 			return err

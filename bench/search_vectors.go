@@ -183,7 +183,8 @@ func (r *searchRun) timeLoad(name string, server *system, load func() error) err
 func (r *searchRun) buildGraphs(ctx context.Context, data images, pg *postgres, node *searchNode) error {
 	schema := fmt.Sprintf("bucket TAG v VECTOR HNSW 10 TYPE FLOAT32 DIM %d DISTANCE_METRIC L2 M %d EF_CONSTRUCTION %d",
 		imageDim, graphM, graphEF)
-	err := r.timeLoad("KataKV", node.system, func() error { return node.index(ctx, schema, len(data.stored), data.fields) })
+	load := func() error { return node.index(ctx, schema, len(data.stored), data.fields) }
+	err := r.timeLoad("KataKV", node.system, load)
 	if err != nil {
 		return err
 	}
@@ -275,7 +276,8 @@ func (r *searchRun) exact(ctx context.Context) error {
 		return err
 	}
 	memory := bytes.Repeat([]byte{1}, len(data.stored)*imageDim*4)
-	plain := contender{name: "bytes.IndexByte", server: &system{pids: []int{os.Getpid()}}, request: func(_, _ int) error {
+	self := &system{pids: []int{os.Getpid()}}
+	plain := contender{name: "bytes.IndexByte", server: self, request: func(_, _ int) error {
 		if bytes.IndexByte(memory, 0) >= 0 {
 			return errors.New("the scan ended early")
 		}

@@ -114,8 +114,8 @@ func (b *builder) between(x, y uint32) float64 {
 		d = b.spec.Type.squaredL2(b.vector(x), b.vector(y))
 	}
 	if b.spec.Metric == IP {
-		// The inner product is not a metric. This is the distance after the inversion v/|v|², which brings long vectors,
-		// the likely results, close together. It changes nothing for unit vectors.
+		// The inner product is not a metric. This is the distance after the inversion v/|v|², which brings long
+		// vectors, the likely results, close together. It changes nothing for unit vectors.
 		lengths := cx.length() * cy.length()
 		d /= lengths * lengths
 	}

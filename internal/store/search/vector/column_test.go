@@ -179,7 +179,8 @@ func TestNothingToFind(t *testing.T) {
 	c, query := indexed(generate(spec, MinGraphRows, next)), blob(Float32, next())
 	if got := slices.Concat(
 		must(c.Nearest(query, 0, 0, nil, always)), must(c.Nearest(query, 1, 0, roaring.New(), always)),
-		must(c.Within(query, -1, nil, always)), must(indexed(generate(spec, 0, next)).Nearest(query, 1, 0, nil, always)),
+		must(c.Within(query, -1, nil, always)),
+		must(indexed(generate(spec, 0, next)).Nearest(query, 1, 0, nil, always)),
 	); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
