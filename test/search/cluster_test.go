@@ -244,3 +244,20 @@ func TestIdleNodesLearnOfDefinitions(t *testing.T) {
 	harness.WaitReady(t, c)
 	awaitIndexCount(t, 0, c.Nodes...)
 }
+
+// Database 3 is one shard, so two of the three nodes get its answer over the network.
+func TestLargeAnswersBetweenNodes(t *testing.T) {
+	c := harness.Start(t, localcluster.Options{Shards: 1, Replicas: 1})
+	r, value := rotate(t, 3, c.Nodes...), strings.Repeat("v", 1<<20)
+	r.seed(0)
+	for i := range 70 {
+		harness.Do(t, r.conns[0], "HSET", fmt.Sprint("doc:", i), "t", "a", "v", value)
+	}
+	for _, conn := range r.conns {
+		if got := harness.Do(t, conn, "FT.SEARCH", "idx", "*", "LIMIT", 0, 20); len(got.Elems) != 41 {
+			t.Errorf("got %d elements", len(got.Elems))
+		}
+		r.want("~ mib", "FT.AGGREGATE idx * LOAD 1 @v")
+	}
+	r.want(70, countSeeded)
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -103,7 +104,7 @@ func TestOperationMalformed(t *testing.T) {
 		data []byte
 	}{
 		{"unknown command", commandtest.Encoded("nonsense", "k")},
-		{"unknown database", append([]byte{20}, commandtest.Encoded("get", "k")[1:]...)},
+		{"unknown database", append([]byte{slot.Indexes + 1}, commandtest.Encoded("get", "k")[1:]...)},
 		{"nothing", commandtest.Encoded()},
 		{"get without key", commandtest.Encoded("get")},
 		{"set without value", commandtest.Encoded("set", "k")},
