@@ -133,7 +133,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	}
 	writeLeftOut(cmd.OutOrStdout(), written.LeftOut)
 	if written.Indexes > 0 {
-		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Search indexes restored: %d. 'katakv status' shows their build progress\n",
+		_, _ = fmt.Fprintf(cmd.OutOrStdout(), "Search indexes restored: %d. 'katakv status' shows the progress\n",
 			written.Indexes)
 	}
 	if written.Users > 0 {

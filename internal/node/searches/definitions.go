@@ -86,7 +86,8 @@ func (s *Service) DropAll(ctx context.Context, database uint8, all bool) *katakv
 			return nil
 		}
 	}
-	if err := s.update(ctx, func(e *definitions.Edit) *katakv.Error { e.DropAll(database, all); return nil }); err != nil {
+	drop := func(e *definitions.Edit) *katakv.Error { e.DropAll(database, all); return nil }
+	if err := s.update(ctx, drop); err != nil {
 		return katakv.Errorf(katakv.CodeUnknown,
 			"the keys are deleted, but search indexes may remain (%s): retry the command", err.Message)
 	}

@@ -149,7 +149,9 @@ func inParallel(n, helpers int, work func(int)) {
 
 // Answer executes a search that has passed the read barrier of a shard on this node: see [gather.Task]. It stops soon
 // after gone has returned true.
-func (s *Service) Answer(op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool) (r command.Reply) {
+func (s *Service) Answer(
+	op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool,
+) (r command.Reply) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
 	defer panics.Recover("search", func() { r = command.ErrorReply(kv.ErrPanicked) })
 	request, ok := internode.SearchOf(op)

@@ -22,7 +22,7 @@ const (
 )
 
 // scheduler shares the CPUs among tasks. A task's first time slice has a queue of its own, so quick tasks do not wait
-// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, at least one of several, to the rest of the node.
+// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, rounded up, to the rest of the node.
 // Each channel holds a token for each task that it has admitted.
 type scheduler struct {
 	processors                  int
