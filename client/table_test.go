@@ -27,7 +27,8 @@ func TestCommandTableIsCurrent(t *testing.T) {
 	bit := map[bool]int{true: 1}
 	for _, s := range allSpecs() {
 		want += fmt.Sprintln(s.FullName(), s.Arity*bit[s.Refusal == ""], s.FirstKey*bit[s.RunsOnShards()], s.CountAt,
-			s.StreamsAt, s.CommandAt, s.TimeoutAt, bit[s.Flags.Has(command.SpecWrite)], bit[s.Target == command.TargetDatabase],
+			s.StreamsAt, s.CommandAt, s.TimeoutAt, bit[s.Flags.Has(command.SpecWrite)],
+			bit[s.Target == command.TargetDatabase || s.Group == command.GroupSearch],
 			bit[strings.HasPrefix(s.Complexity, "O(1)")], bit[len(s.Subcommands) > 0])
 	}
 	if *manual.Rewrite {

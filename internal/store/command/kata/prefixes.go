@@ -70,7 +70,7 @@ func ParseIn(args [][]byte) (database uint8, spec *command.Spec, rest [][]byte, 
 	if spec, err = command.Resolve(rest); err != nil {
 		return 0, nil, rest, err
 	}
-	if !spec.RunsOnShards() || spec.Target == command.TargetFunctions ||
+	if !spec.RunsOnShards() && spec.Group != command.GroupSearch || spec.Target == command.TargetFunctions ||
 		spec.CommandAt == inCommandAt && spec.Name == "in" {
 		return 0, nil, rest,
 			syntax.Invalidf("KATA IN takes a command on keys or on a whole database, not '%s'",
