@@ -53,6 +53,14 @@ func TestExamples(t *testing.T) {
 		}
 	}
 
+	search := func(want string, args ...string) {
+		if out, err := example("search", args...).CombinedOutput(); err != nil || string(out) != want {
+			t.Errorf("search %q: got %v, %s, want %s", args, err, out, want)
+		}
+	}
+	search("best matches: [paint:apricot paint:brick]\nnearest colors: [paint:brick paint:apricot]\n")
+	search("best matches: [paint:brick]\nnearest colors: [paint:harbor paint:moss]\n", "-query", "garden -wood", "-color", "0x2060a0")
+
 	if out, err := example("cdc").CombinedOutput(); err == nil || !strings.Contains(string(out), "feed=true") {
 		t.Errorf("cdc without a feed: got %v, %s, want advice to enable it", err, out)
 	}
