@@ -78,7 +78,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	}
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.Standby.FollowAge, Activity: n.Activity,
-		DrainedCut: n.Backups.DrainedCut,
+		DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),

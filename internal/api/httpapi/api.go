@@ -20,7 +20,8 @@ func Owns(r *http.Request) bool { return RouteOf(r) != "" }
 // was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
 func RouteOf(r *http.Request) string {
 	switch path := r.URL.EscapedPath(); {
-	case path == Path, path == ChangesPath, path == ActivityPath:
+	case path == Path, path == ChangesPath, path == ActivityPath,
+		path == indexesPath, path == indexPath, path == searchPath:
 		return path
 	case strings.HasPrefix(path, Path+"/"):
 		return Path + "/{key}"
@@ -53,6 +54,9 @@ var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodPost, Path}:        (*exchange).transact,
 	{http.MethodGet, ChangesPath}:  (*exchange).follow,
 	{http.MethodGet, ActivityPath}: (*exchange).summarize,
+	{http.MethodGet, indexesPath}:  (*exchange).listIndexes,
+	{http.MethodGet, indexPath}:    (*exchange).describeIndex,
+	{http.MethodPost, searchPath}:  (*exchange).search,
 }
 
 // keyMethod is a method for a single key.
@@ -167,8 +171,10 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 			return problem
 		}
 		return serve(x)
-	case path == ChangesPath, path == ActivityPath:
+	case path == ChangesPath, path == ActivityPath, path == indexesPath, path == indexPath:
 		return wrongMethod(w, "GET")
+	case path == searchPath:
+		return wrongMethod(w, "POST")
 	case path == Path:
 		return wrongMethod(w, "GET, POST")
 	}

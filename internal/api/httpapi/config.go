@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // Limits and times of requests.
@@ -53,6 +55,11 @@ type Backend interface {
 	Topology() *router.Topology
 }
 
+// Searcher is an [ft.Service].
+type Searcher interface {
+	Execute(context.Context, *ft.Call) command.Reply
+}
+
 // Config configures an [API]. Backend is required. The other fields have defaults, which replace zero.
 type Config struct {
 	Backend Backend
@@ -69,6 +76,8 @@ type Config struct {
 	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
 	// atomic feeds are refused.
 	DrainedCut func(context.Context) (cuts.Cut, error)
+	// Search executes the FT.* commands. Without it, the search routes are refused.
+	Search Searcher
 }
 
 func (c Config) withDefaults() Config {

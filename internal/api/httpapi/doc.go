@@ -6,6 +6,8 @@
 //	       /v1/json/{key}?path=           the same methods and PATCH, for a JSON document
 //	GET    /v1/kv?prefix=&start=&limit=   lists records as lines of JSON
 //	GET    /v1/changes?after=             tells the changes of keys
+//	GET    /v1/indexes, /v1/index?name=   lists and describes search indexes
+//	POST   /v1/search                     searches an index
 //
 // A key may contain any bytes, percent-encoded. Some keys cannot stand in a path: the empty one, "." and "..". They are
 // given by a parameter, which works for any key: /v1/kv/?key=..

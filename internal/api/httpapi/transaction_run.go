@@ -13,6 +13,14 @@ import (
 // argument is an argument of a command: text, a number, or {"base64": ...} for other bytes.
 type argument []byte
 
+// MarshalJSON implements [json.Marshaler].
+func (a argument) MarshalJSON() ([]byte, error) {
+	if utf8.Valid(a) {
+		return encode(string(a)), nil
+	}
+	return encode(map[string][]byte{"base64": a}), nil
+}
+
 // UnmarshalJSON implements [json.Unmarshaler].
 func (a *argument) UnmarshalJSON(data []byte) error {
 	switch {

@@ -54,6 +54,11 @@ type Call struct {
 	Client   router.Client // may be nil
 	// AwaitRoom, if set, is called before documents are read. It waits while unsent replies take too much memory.
 	AwaitRoom func() error
+	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
+	// over. It may add options to Args.
+	OnIndex func(*schema.Index) error
+	// NoIndex is set by Execute if the named index does not exist.
+	NoIndex bool
 	// Denial is set by Execute if the user lacks a permission.
 	Denial access.Decision
 }
@@ -127,10 +132,16 @@ func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, e
 	return func(x execution) (command.Reply, error) {
 		ix, err := x.indexes.Lookup(x.ctx, x.Database, string(x.Args[nameAt]))
 		if ix == nil {
+			x.NoIndex = err == nil
 			return command.Reply{}, cmp.Or(err, x.unknownIndex(x.Args[nameAt]))
 		}
 		if err := x.authorize(ix, command.NeedsRead); err != nil {
 			return command.Reply{}, err
+		}
+		if x.OnIndex != nil {
+			if err := x.OnIndex(ix); err != nil {
+				return command.Reply{}, err
+			}
 		}
 		return handle(x, ix)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/store/search/vector"
 )
 
 const (
@@ -32,6 +33,8 @@ type Options struct {
 	InFields    []string
 	Slop        *int // nil or negative for any distance
 	InOrder     bool
+	// BindVector, if set, is called before a parameter is read as a vector. It may add the parameter to Params.
+	BindVector func(parameter string, spec vector.Spec)
 }
 
 // Parse parses a query for an index. Vectors in the result alias the parameters.
@@ -219,12 +222,14 @@ func (p *parser) operand() Node {
 }
 
 // parameter parses a dollar sign and a name, and returns the value.
-func (p *parser) parameter() []byte {
+func (p *parser) parameter() []byte { return p.lookUp(p.parameterName()) }
+
+func (p *parser) parameterName() string {
 	if p.legacy {
 		p.syntaxError()
 	}
 	p.expect('$')
-	return p.lookUp(p.word(wordLength(p.rest)))
+	return p.word(wordLength(p.rest))
 }
 
 func (p *parser) lookUp(name string) []byte {

@@ -58,8 +58,12 @@ func (p *parser) vectorRange(name fieldName) Node {
 // vector parses the parameter that holds a vector for a field.
 func (p *parser) vector(name fieldName) (field int, blob []byte) {
 	field, _ = p.field(name, schema.Vector)
-	blob = p.parameter()
-	if want := p.index.Fields[field].Vector.Bytes(); len(blob) != want {
+	parameter, spec := p.parameterName(), p.index.Fields[field].Vector
+	if p.options.BindVector != nil && p.err == nil {
+		p.options.BindVector(parameter, spec)
+	}
+	blob = p.lookUp(parameter)
+	if want := spec.Bytes(); len(blob) != want {
 		p.invalid("Error parsing vector similarity query: query vector blob size (%d) does not match index's "+
 			"expected size (%d).", len(blob), want)
 	}

@@ -1,0 +1,198 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
+
+const (
+	indexesPath = "/v1/indexes"
+	indexPath   = "/v1/index"
+	paramName   = "name"
+)
+
+var errNoSearch = katakv.Errorf(katakv.CodeUnsupported, "this port has no search service")
+
+// onlyParameters refuses parameters other than the given ones and those of all requests.
+func (x *exchange) onlyParameters(known ...string) *Problem {
+	known = append(known, paramDatabase, paramConsistency)
+	for name := range x.r.URL.Query() {
+		if !slices.Contains(known, name) {
+			return problemOf(katakv.Errorf(katakv.CodeInvalid,
+				"unknown parameter %.40q: this request accepts only %s", name, strings.Join(known, ", ")))
+		}
+	}
+	return nil
+}
+
+// executeOnIndexes executes an FT.* command, which checks the user's permissions. It adds the reply, which has the
+// shape of RESP3, to held.
+func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply, *Problem) {
+	if x.api.config.Search == nil {
+		return nil, problemOf(errNoSearch)
+	}
+	if err := x.refreshUser(); err != nil {
+		return nil, problemOf(err)
+	}
+	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
+	call.Database, call.User = x.database, x.user
+	started := clock.Wall()
+	reply := x.api.config.Search.Execute(x.r.Context(), call)
+	x.recordActivity(command.Operation{Spec: call.Spec, Args: call.Args, DB: x.database}, &reply, started)
+	switch size, limit := reply.Bytes(), x.api.config.MaxMemoryBytes; {
+	case call.NoIndex:
+		return nil, NewProblem(http.StatusNotFound, codeNotFound,
+			"no such index in this database: GET "+indexesPath+" lists the indexes")
+	case reply.Kind == command.ReplyError:
+		return nil, problemOf(reply.Err)
+	case size > limit:
+		return nil, problemOf(katakv.Errorf(katakv.CodeTooLarge,
+			`the result exceeds %d MiB: use a smaller "limit", or "return" fewer fields`, limit>>20))
+	case size > pieceBytes && !held.grow(x.r.Context(), size):
+		return nil, problemOf(errNoMemory)
+	}
+	h := x.w.Header()
+	h.Set("Content-Type", "application/json")
+	h.Set("Cache-Control", "no-store")
+	h.Set(headerSession, x.token())
+	x.setFollowAge(h)
+	return &reply, nil
+}
+
+// member returns a value of a map, or a nil reply.
+func member(r *command.Reply, name string) *command.Reply {
+	for pair := range slices.Chunk(r.Array, 2) {
+		if string(pair[0].Bulk) == name {
+			return &pair[1]
+		}
+	}
+	return &command.Reply{}
+}
+
+// sendJSON writes the body of a response. An error would mean that the client has gone.
+func (x *exchange) sendJSON(v any) {
+	_, _ = connectionWriter{x.w, x.api}.Write(append(encode(v), '\n'))
+}
+
+// listIndexes answers GET indexesPath.
+func (x *exchange) listIndexes() *Problem {
+	if problem := x.onlyParameters(); problem != nil {
+		return problem
+	}
+	held := share{memory: &x.api.memory}
+	defer held.shrink(0)
+	reply, problem := x.executeOnIndexes(&ft.Call{Args: appendWords(nil, "ft._list")}, &held)
+	if problem != nil {
+		return problem
+	}
+	names := make([]argument, len(reply.Array))
+	for i := range names {
+		names[i] = reply.Array[i].Bulk
+	}
+	x.sendJSON(map[string]any{"indexes": names})
+	return nil
+}
+
+// indexBody is the description of an index.
+type indexBody struct {
+	Name     argument    `json:"name"`
+	On       string      `json:"on"`
+	Prefixes []argument  `json:"prefixes"`
+	Filter   argument    `json:"filter,omitempty"`
+	Fields   []fieldBody `json:"fields"`
+	Building bool        `json:"building"`
+	Progress float64     `json:"progress"`
+	*indexCounts
+}
+
+// indexCounts are unknown while an index is being built.
+type indexCounts struct {
+	Documents int64    `json:"documents"`
+	Bytes     int64    `json:"bytes"`
+	Failures  int64    `json:"failures"`
+	FailedKey argument `json:"failedKey,omitempty"`
+	Failure   string   `json:"failure,omitempty"`
+}
+
+type fieldBody struct {
+	Name    argument    `json:"name"`
+	Path    argument    `json:"path"`
+	Type    string      `json:"type"`
+	NoIndex bool        `json:"noIndex,omitempty"`
+	Vector  *vectorBody `json:"vector,omitempty"`
+}
+
+type vectorBody struct {
+	Algorithm string `json:"algorithm"`
+	Type      string `json:"type"`
+	Dim       int    `json:"dim"`
+	Metric    string `json:"metric"`
+}
+
+// describeIndex answers GET indexPath.
+func (x *exchange) describeIndex() *Problem {
+	if problem := x.onlyParameters(paramName); problem != nil {
+		return problem
+	}
+	names := x.r.URL.Query()[paramName]
+	if len(names) != 1 {
+		return problemOf(katakv.Errorf(katakv.CodeInvalid, "name one index, as in %s?%s=books", indexPath, paramName))
+	}
+	held := share{memory: &x.api.memory}
+	defer held.shrink(0)
+	var body indexBody
+	info, problem := x.executeOnIndexes(&ft.Call{
+		Args:    appendWords(nil, "ft.info", names[0]),
+		OnIndex: func(ix *schema.Index) error { body = definitionOf(ix); return nil },
+	}, &held)
+	if problem != nil {
+		return problem
+	}
+	body.Building, body.Progress = member(info, "indexing").Int != 0, doubleOf(member(info, "percent_indexed"))
+	if !body.Building {
+		body.indexCounts = countsOf(info)
+	}
+	x.sendJSON(body)
+	return nil
+}
+
+func definitionOf(ix *schema.Index) indexBody {
+	body := indexBody{Name: argument(ix.Name), On: ix.On.String(), Filter: argument(ix.Filter)}
+	for _, prefix := range ix.Prefixes {
+		body.Prefixes = append(body.Prefixes, argument(prefix))
+	}
+	for _, f := range ix.Fields {
+		field := fieldBody{Name: argument(f.Name), Path: argument(f.Path), Type: f.Type.String(), NoIndex: f.NoIndex}
+		if v := f.Vector; f.Type == schema.Vector {
+			field.Vector = &vectorBody{v.Algorithm.String(), v.Type.String(), v.Dim, v.Metric.String()}
+		}
+		body.Fields = append(body.Fields, field)
+	}
+	return body
+}
+
+func countsOf(info *command.Reply) *indexCounts {
+	c := &indexCounts{
+		Documents: member(info, "num_docs").Int, Failures: member(info, "hash_indexing_failures").Int,
+		Bytes: int64(doubleOf(member(info, "total_index_memory_sz_mb")) * (1 << 20)),
+	}
+	if failures := member(info, "Index Errors"); c.Failures > 0 {
+		c.FailedKey = member(failures, "last indexing error key").Bulk
+		c.Failure = string(member(failures, "last indexing error").Bulk)
+	}
+	return c
+}
+
+func doubleOf(r *command.Reply) float64 {
+	f, _ := strconv.ParseFloat(string(r.Bulk), 64) // this node has formatted it
+	return f
+}
