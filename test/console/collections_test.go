@@ -136,6 +136,7 @@ func TestCollections(t *testing.T) {
 			t.Errorf("the browser's log: %s", line)
 		}
 	}
+	testSearch(t, page, n)
 }
 
 // sameItems compares without the order, which a large hash has not.

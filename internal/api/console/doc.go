@@ -18,6 +18,7 @@
 //	entries.js   the fields of a stream's entries, and its consumer groups
 //	document.js  a JSON document, or what a path selects, as indented text
 //	keys.js      the key browser: database and pattern search
+//	search.js    search indexes, and queries on them
 //	ttl.js       TTLs that count down
 //	journey.js   the steps of a request as a timeline
 //	escape.js    bytes as text that can be read, copied and typed

@@ -9,6 +9,7 @@ import './keys.js';
 import { showMoves } from './moves.js';
 import { showLoads, showNodes } from './nodes.js';
 import { showProblems, showState } from './problems.js';
+import './search.js';
 import { showShards } from './shards.js';
 
 const retryMs = 2000;

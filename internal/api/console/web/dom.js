@@ -75,9 +75,10 @@ export function fill(parent, ...children) {
 }
 
 // table builds a table. A cell is one child or a list of children. A title that begins with # marks a numeric column.
+// A title may also be an element.
 export function table(titles, rows) {
   const row = (tag, cells) => el('tr', {}, ...cells.map((cell, i) => el(tag, { class: titles[i][0] === '#' && 'number' }, ...[cell].flat())));
-  return el('table', {}, el('thead', {}, row('th', titles.map((title) => title.replace('#', '')))),
+  return el('table', {}, el('thead', {}, row('th', titles.map((title) => title.replace?.('#', '') ?? title))),
     el('tbody', {}, ...rows.map((cells) => row('td', cells))));
 }
 

@@ -19,6 +19,8 @@ const encoder = new TextEncoder();
 // The current search: its database, the records found, the path of the next page, and a way to cancel it.
 let search = null;
 
+export const databaseOptions = () => Array.from({ length: databases }, (_, n) => el('option', { value: n }, `Database ${n}`));
+
 // keyLink returns a link that opens a key on this page.
 export function keyLink(key, text = key.text) {
   const href = `#/keys?${new URLSearchParams({ database: key.database, key: key.text })}`;
@@ -113,7 +115,7 @@ function navigate() {
   if (search?.database !== Number(database.value)) startSearch();
 }
 
-database.append(...Array.from({ length: databases }, (_, n) => el('option', { value: n }, `Database ${n}`)));
+database.append(...databaseOptions());
 database.addEventListener('change', startSearch);
 byID('list-more').addEventListener('click', loadPage);
 byID('search').addEventListener('submit', (event) => {

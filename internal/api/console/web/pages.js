@@ -1,6 +1,6 @@
 // Navigation. The URL's fragment names the page and its parameters: #/keys?database=2&key=user:1.
 
-const pages = ['overview', 'activity', 'keys'];
+const pages = ['overview', 'activity', 'keys', 'indexes'];
 
 export const currentPage = () => pages.find((page) => location.hash.split('?')[0] === `#/${page}`) ?? pages[0];
 
