@@ -32,7 +32,7 @@ func TestLargeQueriesStayWithinMemory(t *testing.T) {
 	}
 	clients.Wait()
 	d.run(`FT.SEARCH items * LIMIT 0 1000 RETURN %s => -ERR the result exceeds 96 MiB...
-		FT.AGGREGATE items * LOAD %[1]s => -ERR the aggregation needs more than...`,
+		FT.AGGREGATE items * LOAD %[1]s => -ERR the result exceeds 96 MiB...`,
 		"12 padding AS a padding AS b padding AS c padding AS d")
 	peak := harness.Memory(t, n, "VmHWM") >> 20
 	if t.Logf("peak memory: %d MiB", peak); peak > 384 {

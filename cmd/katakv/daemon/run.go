@@ -100,15 +100,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		group.Go(func() { resetPassword(resetting, n, password, logger) })
 	}
 
-	select {
-	case <-ctx.Done():
-		logger.Info("stopping")
-		notify(notifyStopping, logger)
-		err = leave(n, plainServer, cfg, logger)
-	case err = <-n.Failed():
-		err = giveUp(n, err)
-		notify(notifyStopping, logger)
-	}
+	err = awaitStop(ctx, n, plainServer, cfg, logger)
 	// First the client ports answer their running requests and close. Then the node hands its leadership over, so that
 	// clients of other nodes are not disturbed. The HTTP port stops last, to report the node's health until then.
 	group.Go(clusterServer.Stop)
@@ -120,6 +112,20 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	httpServer.Stop()
 	logger.Info("stopped")
 	return err
+}
+
+// awaitStop waits until ctx ends or the node fails, and prepares the shutdown.
+func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cfg *Config, logger *slog.Logger) error {
+	select {
+	case <-ctx.Done():
+		logger.Info("stopping")
+		notify(notifyStopping, logger)
+		return leave(n, plainServer, cfg, logger)
+	case err := <-n.Failed():
+		err = giveUp(n, err)
+		notify(notifyStopping, logger)
+		return err
+	}
 }
 
 // startNode starts the node, and waits until it has the current users and settings.

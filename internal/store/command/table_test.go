@@ -86,9 +86,9 @@ func checkExecution(t *testing.T, s *command.Spec) {
 	if reads && writes {
 		t.Errorf("%s both writes and only reads", s.FullName())
 	}
-	// FLUSHALL is executed as many deletions of slots, MIGRATE and MOVE as DUMP and DEL.
+	// FLUSHALL is executed as many deletions of slots, MIGRATE and MOVE as DUMP and DEL, FT.* as internal requests.
 	if s.RunsOnShards() != (reads || writes) && s.Name != "flushall" && s.Name != "migrate" && s.Name != "move" &&
-		s.Name != "swapdb" {
+		s.Name != "swapdb" && s.Group != command.GroupSearch {
 		t.Errorf("%s: executed by shards %v, but reads %v, writes %v", s.FullName(), s.RunsOnShards(), reads, writes)
 	}
 	if s.Flags.Has(command.SpecDenyOOM) && !writes {

@@ -72,6 +72,13 @@ func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
 }
 
 func (a *aggregation) receive(answers [][]byte) (done bool, err error) {
+	size := 0
+	for _, answer := range answers {
+		size += len(answer)
+	}
+	if size > a.memory.Bytes { // before merging doubles it
+		return false, errLargeResult(a.memory.Bytes)
+	}
 	a.result, err = a.plan.Merge(answers, a.goOn)
 	return true, err
 }

@@ -14,7 +14,7 @@ const (
 	// hitBytes is the memory for ranking one match. MaxReplyBytes then allows a million, like Redis's default.
 	hitBytes = 256
 	// maxSkew is how many times its even share of an aggregation's memory a shard may use.
-	maxSkew = 3
+	maxSkew = 2
 	// maxReturned bounds the fields of RETURN, far above the size of any schema.
 	maxReturned = 10_000
 

@@ -94,6 +94,7 @@ var Packages = map[string]Rule{
 	"internal/store/command/txn":               {Pure: true},
 	"internal/store/datatype":                  {Pure: true},
 	"internal/store/datatype/hash":             {Pure: true},
+	"internal/store/search":                    {Pure: true},
 	"internal/store/search/aggregate":          {Pure: true},
 	"internal/store/search/expression":         {Pure: true},
 	"internal/store/search/match":              {Pure: true},

@@ -114,7 +114,8 @@ func (x execution) unlink(keys []command.Reply) error {
 	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client})
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil {
-			return katakv.Errorf(err.Code, "the index remains, but some documents may be deleted. UNLINK: %s", err.Message)
+			return katakv.Errorf(err.Code,
+				"the index remains, but some documents may be deleted. UNLINK: %s", err.Message)
 		}
 	}
 	return nil
