@@ -42,6 +42,8 @@ var effects = map[string]string{
 	"failing-disk":      "syncs of the log fail and lose what they should have written: the node is lost for good",
 	"corrupt-log":       "a bit of what is durable in the log flips while the node is down",
 	"damaged-state":     "a bit of one record of one replica flips, and no checksum notices: for audits to find",
+	"crash-in-indexer":  "with --search: power is lost just before or after the indexer syncs a file",
+	"corrupt-index":     "with --search: a file of an index is damaged or deleted while the node is down",
 }
 
 // listFaults prints the kinds of fault that a plan can have.

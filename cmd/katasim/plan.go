@@ -25,6 +25,7 @@ type planChanges struct {
 	pebble  string
 	moves   string
 	contend bool
+	search  bool
 }
 
 // register defines the flags of the changes.
@@ -42,6 +43,7 @@ func (c *planChanges) register(flags *flag.FlagSet) {
 	flags.StringVar(&c.moves, "moves", "",
 		"\"yes\" or \"no\" instead of what is drawn: replicas move, nodes come and go")
 	flags.BoolVar(&c.contend, "contend", false, "let transactions over shards hold locks most of the time")
+	flags.BoolVar(&c.search, "search", false, "replace the clients by writers and searchers of indexed documents")
 }
 
 // parsePlanChanges is the inverse of [planChanges.flags]. If a flag is repeated, the last value counts.
@@ -56,6 +58,9 @@ func parsePlanChanges(text string) (planChanges, error) {
 // plan draws a seed's plan and applies the changes.
 func (c *planChanges) plan(seed uint64) (sim.Plan, error) {
 	p := sim.Draw(seed)
+	if c.search {
+		p.Search()
+	}
 	if c.contend && !p.Workload.Contended {
 		p.Contend(rand.New(rand.NewPCG(seed, 1)))
 	}
@@ -168,6 +173,9 @@ func (c *planChanges) flags() string {
 	}
 	if c.contend {
 		b.WriteString(" --contend")
+	}
+	if c.search {
+		b.WriteString(" --search")
 	}
 	return b.String()
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// clockTolerance is how early or late a TTL or a timeout may end: nodes accept clocks that differ by as much.
-const clockTolerance = 2500 * time.Millisecond
+// ClockTolerance is how early or late a TTL or a timeout may end: nodes accept clocks that differ by as much.
+const ClockTolerance = 2500 * time.Millisecond
 
 // ExpiringKey is a key that is written once with a TTL, and then read by one request at a time. It must expire on time
 // and never reappear.
@@ -36,9 +36,9 @@ func (k *ExpiringKey) Observe(exists bool, call, end time.Duration) error {
 	case exists && k.Misses > 0:
 		return fmt.Errorf("key %q reappeared after it had expired", k.Key)
 	case k.WrongClocks:
-	case exists && call > k.Return+k.TTL+clockTolerance:
+	case exists && call > k.Return+k.TTL+ClockTolerance:
 		return fmt.Errorf("key %q with a TTL of %v still exists after %v", k.Key, k.TTL, call-k.Return)
-	case !exists && end < k.Call+k.TTL-clockTolerance:
+	case !exists && end < k.Call+k.TTL-ClockTolerance:
 		return fmt.Errorf("key %q with a TTL of %v is gone after %v", k.Key, k.TTL, end-k.Call)
 	}
 	return nil

@@ -155,7 +155,7 @@ func (w *worker) take(c *Client, done func()) {
 
 // EarliestTimeout returns when a blocking command that was sent at call may time out, if all clocks are right.
 func EarliestTimeout(call, timeout time.Duration) time.Duration {
-	return max(0, call+timeout*9/10-clockTolerance)
+	return max(0, call+timeout*9/10-ClockTolerance)
 }
 
 // takeCommands returns two equivalent blocking commands that take a job.

@@ -282,7 +282,7 @@ func toReply(r *command.Reply) check.Reply {
 		return check.Reply{Kind: check.Int, Int: r.Int}
 	case command.ReplyBulk, command.ReplyDouble:
 		return check.Reply{Kind: check.Bulk, Bulk: string(r.Bulk)}
-	case command.ReplyArray, command.ReplyPairs:
+	case command.ReplyArray, command.ReplyPairs, command.ReplyMap:
 		out := check.Reply{Kind: check.Array}
 		for i := range r.Array {
 			out.Array = append(out.Array, toReply(&r.Array[i]))

@@ -49,6 +49,7 @@ type Cluster struct {
 	evicting *evicting
 	// wasNearlyFull is set once a disk was nearly full.
 	wasNearlyFull bool
+	searchCounts  SearchCounts
 
 	// restoreRand is the random source that Close restores. Meanwhile a seeded one replaces it, because etcd-io/raft
 	// draws its election timeouts from crypto/rand.

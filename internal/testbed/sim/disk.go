@@ -46,6 +46,7 @@ type storage struct {
 	fs      *crashfs.FS
 	engine  engine.Engine  // nil while the node is down
 	memory  *engine.Memory // the in-memory engine, if the plan does not use Pebble
+	indexes indexFiles
 
 	fault        diskFault
 	nearlyFull   bool          // there is room for writes that other nodes replicate here, and little more

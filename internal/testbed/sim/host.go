@@ -127,6 +127,7 @@ func (n *Node) adoptLater(step func()) {
 func (h host) Own() wire.Gossip {
 	return wire.Gossip{
 		Stopping: h.stopping, Measured: h.measured, DiskNearlyFull: h.disk.nearlyFull, Clients: h.clientLoad.gossip,
+		Reindexing: h.reindexing(),
 	}
 }
 
@@ -214,8 +215,12 @@ func (h host) Write(batch *raftlog.Batch, seq uint64) {
 // Stream sends a snapshot.
 func (h host) Stream(s core.SnapshotSend) { h.sendSnapshot(s) }
 
-// Count answers a long read at once: its view of the engine does not change.
+// Count answers a long read at once: its view of the engine does not change. A search has no view yet.
 func (h host) Count(c *replica.Count) {
+	if c.Request().Searches() {
+		h.search.answerLater(c)
+		return
+	}
 	done := c.Answer(func() bool { return true })
 	if c.NeedsLeader() {
 		h.Put(machine.Event{Request: done.Request})

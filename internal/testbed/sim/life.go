@@ -24,11 +24,12 @@ const (
 	crashNowhere    crashPoint = iota
 	crashBeforeSync            // written, but not synced
 	crashAfterSync             // synced, but nothing depends on it yet
+	crashInIndexer             // before or after the indexer writes a file
 )
 
 // String describes the point for the event log.
 func (p crashPoint) String() string {
-	return [...]string{"nowhere", "in the middle of a sync", "just after a sync"}[p]
+	return [...]string{"nowhere", "in the middle of a sync", "just after a sync", "in a job of its indexer"}[p]
 }
 
 // CrashAt makes the node lose power the next time the disk's work reaches the point.
@@ -126,6 +127,9 @@ const longestRedial = 20 * time.Millisecond
 
 // release drops half-received snapshots and closes the core and the log, once the disk's contents have been set aside.
 func (n *Node) release() {
+	if n.search != nil {
+		n.search.end()
+	}
 	for key := range n.staged { // the order does not matter
 		n.dropStaged(key)
 	}

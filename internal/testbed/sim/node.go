@@ -55,6 +55,7 @@ type Node struct {
 	router      *router.Router
 	machine     *machine.Machine
 	executor    *executor.Executor
+	search      *searchNode     // nil without Options.Search
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
 	promises    map[katakv.NodeID]replica.Promise
@@ -175,11 +176,15 @@ func (n *Node) recover() error {
 	for i := range metas {
 		shards[i] = metas[i].Shard
 	}
+	indexes, err := n.openIndexes()
+	if err != nil {
+		return err
+	}
 	leases := n.savedMap.Settings.Leases()
 	n.tickets = newTickets(n)
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
-		Leases: leases, QuietUntil: n.now() + n.promise, Tickets: n.tickets,
+		Leases: leases, QuietUntil: n.now() + n.promise, Tickets: n.tickets, Indexes: indexes,
 		PartCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.promise = max(n.promise, liveness.LongestFirm(leases))

@@ -59,6 +59,7 @@ type Options struct {
 	// selects them.
 	Loads []string
 
+	Search  Search
 	Network Network
 	Disk    Disk
 

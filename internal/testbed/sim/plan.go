@@ -416,6 +416,9 @@ func (p Plan) String() string {
 	if o.Controlled {
 		s += fmt.Sprintf("; nodes are dead after %v", o.DeadAfter)
 	}
+	if o.Search.enabled() {
+		s += fmt.Sprintf("; search %+v", o.Search)
+	}
 	if o.Standby {
 		s += "; a standby"
 	}

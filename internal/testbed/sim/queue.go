@@ -31,6 +31,7 @@ const (
 	kindMap
 	kindHistory
 	kindMeasure
+	kindTask
 )
 
 // event is a function that runs at a simulated time. Events of the same time run in the order in which they were

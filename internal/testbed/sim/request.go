@@ -21,8 +21,10 @@ type request struct {
 	// atomic, if set, is a transaction over several slots in place of op. The reply is an array, or nil if a watched
 	// key has changed.
 	atomic *atomicCommands
-	id     string
-	read   katakv.Consistency
+	// serve, if set, executes op on a node in place of its router.
+	serve func(n *Node, answer func(command.Reply))
+	id    string
+	read  katakv.Consistency
 	// patience is how long the client waits for the answer to each attempt.
 	patience time.Duration
 	// level is the feature level that the command needs, if it is higher than feature level 4.
@@ -104,6 +106,14 @@ func (e *request) sendTo(n *Node) {
 	})
 	if c.trace.hasLog() {
 		c.logf("c%d sends %.100q as %q to %v", e.number, b.Calls[0].Operation.Args, e.id, n.id)
+	}
+	if e.serve != nil {
+		e.serve(n, func(reply command.Reply) {
+			if attempt == e.attempt {
+				e.finishAttempt(outcomeOf(&reply), &router.Call{Reply: reply})
+			}
+		})
+		return
 	}
 	submit := n.submit
 	if e.level >= feature.Level10 {

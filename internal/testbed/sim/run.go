@@ -56,6 +56,7 @@ type Result struct {
 	Split int
 	// Cuts is the number of moments at which all shards could be restored together.
 	Cuts    int
+	Search  SearchCounts
 	History check.History
 }
 
@@ -79,6 +80,9 @@ func Run(p Plan) Result {
 		cs := run.clients
 		r.Acknowledged, r.NotApplied, r.Unknown, r.History = cs.Acknowledged, cs.NotApplied, cs.Unknown, cs.history
 		r.Retries = cs.Retries
+		w := &run.searching.workload
+		r.Search = c.searchCounts
+		r.Search.Searches, r.Acknowledged = w.Searched, r.Acknowledged+w.Acknowledged+w.Searched
 	}
 	if run.mover != nil {
 		r.Moved, r.Split = run.mover.finished+c.moved, c.splits()
@@ -110,6 +114,7 @@ type run struct {
 	workers     *load
 	caching     *caching
 	documents   *documents
+	searching   *searching
 }
 
 // execute runs the safety phase, ends the faults, and runs the liveness phase and the checkers of histories.
@@ -127,7 +132,7 @@ func (r *run) execute() error {
 	r.spread = newSpreadLedger(r.Cluster, r.plan.Workload.Contended)
 	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
 	r.evicts, r.bursts = newEvicting(r.Cluster), newBursts(r.Cluster)
-	r.documents = newDocuments(r.Cluster)
+	r.documents, r.searching = newDocuments(r.Cluster), newSearching(r.Cluster, &r.plan)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
 		return err
@@ -171,6 +176,7 @@ func (r *run) checkLiveness() error {
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
 		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load, &r.documents.load,
+		&r.searching.load, &r.searching.admin,
 	}
 	for _, l := range loads {
 		l.stop()
@@ -262,6 +268,7 @@ func (r *run) checkHistory() error {
 		r.bursts.check(),
 		r.evicts.check(),
 		r.documents.check(),
+		r.searching.check(),
 		r.cuts.Check(),
 	)
 }

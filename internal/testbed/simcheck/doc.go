@@ -9,7 +9,8 @@
 // and [Changes] that of [Commits]: those must get each event first.
 //
 // History checkers run at the end. [StrictlySerializable] checks transactions on any number of keys, [Bank] the total
-// of several keys, [Streams] entries and consumer groups, [Succession] shard splits, and [Cuts] restore points.
+// of several keys, [Streams] entries and consumer groups, [Succession] shard splits, [Cuts] restore points, and
+// [Searches] the results of searches.
 //
 // Every checker has a test with a history or trace that is broken in exactly the way that it must find.
 //

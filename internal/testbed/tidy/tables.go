@@ -218,11 +218,12 @@ var Packages = map[string]Rule{
 	"internal/testbed/checktest":   {TestHelp: true},
 	"internal/testbed/commandtest": {TestHelp: true, Goroutines: true},
 
-	"internal/testbed/crashfs":  {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
-	"internal/testbed/manual":   {TestHelp: true},
-	"internal/testbed/sim":      {OnlyFrom: []string{"cmd/katasim"}},
-	"internal/testbed/simcheck": {Pure: true},
-	"internal/testbed/tidy":     {TestHelp: true},
+	"internal/testbed/crashfs":    {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
+	"internal/testbed/manual":     {TestHelp: true},
+	"internal/testbed/searchload": {Pure: true},
+	"internal/testbed/sim":        {OnlyFrom: []string{"cmd/katasim"}},
+	"internal/testbed/simcheck":   {Pure: true},
+	"internal/testbed/tidy":       {TestHelp: true},
 
 	"cmd/katakv":        {Goroutines: true},
 	"cmd/katakv/daemon": {Goroutines: true},
