@@ -58,8 +58,9 @@ func testSearch(t *testing.T, page *tab, n node) {
 		"FT.CREATE books ON JSON PREFIX 1 book: SCHEMA $.title AS title TEXT $.genre[*] AS genre TAG $.year AS year NUMERIC "+
 			"$.mood AS mood VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
 		"FT.CREATE serials ON JSON PREFIX 1 serial: SCHEMA $ AS n NUMERIC")
-	page.waitText("#index", "Ready", "book:*", "45 documents", "1 key, such as book:draft", "HNSW, 2 × FLOAT32, L2")
+	page.waitText("#index", "Ready", "book:*", "45 documents", "Not indexed", "book:draft", "HNSW, 2 × FLOAT32, L2")
 	page.waitText("#hits-note", "1–20 of 45")
+	page.wait("no field is chosen for sorting", `document.getElementById('sort').selectedIndex === 0`)
 	set("sort", "2")
 	click("#descending")
 	page.waitText(first, "book:44", "travel, nature", "2024")

@@ -110,12 +110,14 @@ function showIndex(next) {
     fact('Keys', users(index.prefixes.map((prefix) => `${textOf(prefix)}*`).join(' ')), ' ', badge(index.on)),
     index.filter && fact('Filter', users(textOf(index.filter))),
     !index.building && fact('Size', `${plural(index.documents, 'document')}, ${bytes(index.bytes)}`),
-    index.failures && fact('Not indexed', `${plural(index.failures, 'key')}, such as `, keyLink(keyOf(index.failedKey ?? '')), el('small', {}, textOf(index.failure))),
+    index.failures && fact('Not indexed', index.failures > 1 ? `${count(index.failures)} keys, such as ` : '', keyLink(keyOf(index.failedKey ?? '')), el('small', {}, textOf(index.failure))),
   ].filter(Boolean));
   Object.assign(byID('index-progress'), { hidden: !index.building, value: index.progress });
   fill(byID('index-fields'), table(['Field', '#Type'], index.fields.map(fieldRow)));
+  const order = byID('sort').value;
   fill(byID('sort'), el('option', { value: '' }, 'Best match first'),
     ...index.fields.flatMap((f, i) => (f.vector ? [] : el('option', { value: i }, `Sort by ${textOf(f.name)}`))));
+  byID('sort').value = order; // replacing the options selects the last one
   byID('index').hidden = byID('results').hidden = false;
   if (first) submit();
 }
