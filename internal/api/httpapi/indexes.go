@@ -44,7 +44,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 		return nil, problemOf(err)
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
-	call.Database, call.User = x.database, x.user
+	call.Database, call.User, call.AwaitRoom = x.database, x.user, x.awaitRoom
 	started := clock.Wall()
 	reply := x.api.config.Search.Execute(x.r.Context(), call)
 	x.recordActivity(command.Operation{Spec: call.Spec, Args: call.Args, DB: x.database}, &reply, started)
@@ -66,6 +66,16 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	h.Set(headerSession, x.token())
 	x.setFollowAge(h)
 	return &reply, nil
+}
+
+// awaitRoom delays a query while the memory budget is exhausted. Otherwise replies that wait for it would pile up.
+func (x *exchange) awaitRoom() error {
+	probe := share{memory: &x.api.memory}
+	defer probe.shrink(0)
+	if !probe.grow(x.r.Context(), pieceBytes) {
+		return errNoMemory
+	}
+	return nil
 }
 
 // member returns a value of a map, or a nil reply.

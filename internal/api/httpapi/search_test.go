@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,9 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 			if bytes.Equal(call.Args[2], []byte("slow")) {
 				(<-meanwhile)()
 			}
+			if err, ok := errors.AsType[*katakv.Error](call.AwaitRoom()); ok {
+				return command.ErrorReply(err)
+			}
 			for range call.Args[1] {
 				reply.Array = append(reply.Array, command.StatusReply("padding"), mib)
 			}
@@ -47,6 +51,8 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 		search("*", 0, 1, 200)
 	}
 	search("slow", 2, 0, 200)
+	// This body takes the whole budget, so the query must not start.
+	d.ask("POST", "/v1/search", `{"index":""}`+strings.Repeat(" ", 4<<20-12)).want(t, "a search without room", 503, "try-again")
 	search("*", 0, 63, 200) // all memory was returned
 	search("*", 4, 0, 413)
 }
