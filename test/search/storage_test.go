@@ -19,15 +19,20 @@ import (
 // TestIndexLargerThanMemory also checks that the index survives a kill without being rebuilt.
 func TestIndexLargerThanMemory(t *testing.T) {
 	const memory, dimensions, pipeline = config.MinMemoryBytes, 1024, 64
-	documents := 100 * pipeline
+	const copies = 4 // of the vector in the index, which shortens the loading
+	const documentBytes = copies * 4 * dimensions
+	documents := 20 * pipeline
 	if require.Full() {
-		documents = 4 * memory / (4 * dimensions)
+		documents = 4 * memory / documentBytes
 	}
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Replicas: 1, Shards: 4, ServeArgs: []string{"--memory", "384MiB"}})
 	node := c.Nodes[0]
 	conn, dir := harness.Dial(t, node.Plain), filepath.Join(node.Data, "state", "search")
-	harness.Do(t, conn, "FT.CREATE", "large", "SCHEMA", "group", "TAG", "title", "TEXT",
-		"v", "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", dimensions, "DISTANCE_METRIC", "L2")
+	create := []any{"FT.CREATE", "large", "SCHEMA", "group", "TAG", "title", "TEXT"}
+	for field := range copies {
+		create = append(create, "v", "AS", fmt.Sprint("v", field), "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", dimensions, "DISTANCE_METRIC", "L2")
+	}
+	harness.Do(t, conn, create...)
 	vectorOf := func(i int) (v []byte) {
 		random := rand.New(rand.NewPCG(uint64(i), 1))
 		for v = make([]byte, 0, 4*dimensions); len(v) < cap(v); {
@@ -46,15 +51,16 @@ func TestIndexLargerThanMemory(t *testing.T) {
 		}
 	}
 	check := func(when string) {
-		for i := documents - 1; i > 0; i -= documents / 3 {
-			reply := harness.Do(t, conn, "FT.SEARCH", "large", "*=>[KNN 1 @v $v]", "PARAMS", 2, "v", vectorOf(i), "NOCONTENT",
+		for field := range copies {
+			i := (documents - 1) * field / (copies - 1)
+			reply := harness.Do(t, conn, "FT.SEARCH", "large", fmt.Sprintf("*=>[KNN 1 @v%d $v]", field), "PARAMS", 2, "v", vectorOf(i), "NOCONTENT",
 				"TIMEOUT", 60_000, "DIALECT", 2)
 			if len(reply.Elems) != 2 || reply.Elems[1].Text() != harness.Key(i) {
 				t.Fatalf("%s: got %v, want %s", when, reply, harness.Key(i))
 			}
 		}
 		harness.Eventually(t, func() error {
-			if size := harness.DiskBytes(t, dir); size < int64(documents*4*dimensions) {
+			if size := harness.DiskBytes(t, dir); size < int64(documents*documentBytes) {
 				return fmt.Errorf("the index has %d bytes on disk", size)
 			}
 			return nil

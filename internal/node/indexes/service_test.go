@@ -32,13 +32,13 @@ import (
 // fixture is one shard on Pebble, with one index and running workers.
 type fixture struct {
 	*indexes.Service
-	t      *testing.T
-	dir    string
-	engine engine.Engine
-	index  *schema.Index
-	shard  *kv.ShardState
-	writer *kv.Writer
-	stop   func()
+	t           *testing.T
+	dir         string
+	engine      engine.Engine
+	index       *schema.Index
+	shard       *kv.ShardState
+	writer      *kv.Writer
+	stopWorkers func()
 }
 
 func must(t *testing.T, err error) {
@@ -78,7 +78,12 @@ func (f *fixture) start() {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { f.Run(ctx) })
-	f.stop = func() { cancel(); running.Wait(); f.Close() }
+	f.stopWorkers = func() { cancel(); running.Wait() }
+}
+
+func (f *fixture) stop() {
+	f.stopWorkers()
+	f.Close()
 }
 
 func (f *fixture) write(keys ...int) {
@@ -168,4 +173,21 @@ func TestFileTruncatedWhileMapped(t *testing.T) {
 		t.Fatal("there are no segment files")
 	}
 	f.await(300)
+}
+
+func TestWaitingQueryCanTimeOut(t *testing.T) {
+	f := newFixture(t)
+	f.stopWorkers()
+	for i := range 30 { // enough for a query to poll goOn while it has the turn
+		f.write(i)
+	}
+	ignore := func(*indexer.View, func() bool) error { return nil }
+	var second error
+	must(t, f.Read(1, f.index, func() bool {
+		second = f.Read(1, f.index, func() bool { return false }, ignore)
+		return true
+	}, ignore))
+	if second == nil {
+		t.Error("the second query did not give up")
+	}
 }

@@ -14,9 +14,5 @@
 // # Concurrency
 //
 // All methods may be called from any goroutine. The package starts none: the caller runs the jobs of [Indexer.Next].
-//
-//	lock, in order    held while                                      taken by cores
-//	partition.turn    the next state is computed, with engine reads   no
-//	Indexer.listing   the replicas are read from the engine           no
-//	Indexer.mu        bookkeeping in memory                           yes
+// Indexer.mu guards only bookkeeping in memory. Cores take it, but never a [Turn].
 package indexer

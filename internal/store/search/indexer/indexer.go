@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// Config has what an [Indexer] needs. All fields are required.
+// Config has what an [Indexer] needs. All fields but NewTurn are required.
 type Config struct {
 	Engine engine.Engine
 	Files  Files
@@ -28,9 +29,32 @@ type Config struct {
 	Wake func(Lane)
 	// Resume is called when a shard is no longer [Indexer.Backlogged].
 	Resume func(katakv.ShardID)
+	// NewTurn may be nil if the indexer is never called concurrently.
+	NewTurn func() Turn
 	// Warn receives errors from which the indexer recovers by retrying or rebuilding.
 	Warn func(error)
 }
+
+// Turn is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each other's
+// work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
+type Turn interface {
+	// Acquire waits for the turn. It returns false without it, soon after goOn has.
+	Acquire(goOn func() bool) bool
+	Release()
+}
+
+// uncontended is the [Turn] of an indexer that is never called concurrently.
+type uncontended struct{ held bool }
+
+// Acquire implements [Turn].
+func (t *uncontended) Acquire(func() bool) bool {
+	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewTurn")
+	t.held = true
+	return true
+}
+
+// Release implements [Turn].
+func (t *uncontended) Release() { t.held = false }
 
 const (
 	// maxStepWork keeps one step of an update, for which queries may wait, to some tens of milliseconds.
@@ -52,7 +76,6 @@ type Indexer struct {
 	backlogged atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
 	changes, listed atomic.Uint64
-	listing         sync.Mutex
 
 	mu          sync.Mutex
 	definitions []*definition // by ID
@@ -63,10 +86,11 @@ type Indexer struct {
 	disk        diskState
 }
 
-// replica has the partitions of one replica. Indexer.mu guards all but shard and id.
+// replica has the partitions of one replica. Indexer.mu guards all but the first three fields.
 type replica struct {
 	shard      katakv.ShardID
 	id         katakv.ReplicaID
+	first      katakv.Slot // which a split does not change
 	partitions map[uint64]*partition
 	// reported is the index of the last commit, and durable the lowest position in the manifest.
 	reported, durable katakv.Index
@@ -79,8 +103,7 @@ type replica struct {
 type partition struct {
 	index   *definition
 	replica *replica
-	// turn is held to replace the state, so that concurrent queries do not repeat each other's work.
-	turn    sync.Mutex
+	turn    Turn
 	dropped atomic.Bool
 
 	// Indexer.mu guards the rest.
@@ -98,9 +121,13 @@ type partition struct {
 // Open returns an indexer that continues from the manifest in cfg.Files, if there is a valid one. Call it before log
 // entries are replayed.
 func Open(cfg Config) (*Indexer, error) {
+	if cfg.NewTurn == nil {
+		cfg.NewTurn = func() Turn { return &uncontended{} }
+	}
 	x := &Indexer{
-		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork), heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes),
-		replicas: make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
+		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),
+		heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes),
+		replicas:  make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
 	}
 	if err := x.load(); err != nil {
 		return nil, err
@@ -170,12 +197,13 @@ func (x *Indexer) listReplicas() error {
 	if x.listed.Load() == x.changes.Load() {
 		return nil
 	}
-	x.listing.Lock()
-	defer x.listing.Unlock()
 	changes := x.changes.Load()
 	metas, err := inventory.ListMetas(x.cfg.Engine)
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if changes <= x.listed.Load() { // a concurrent call was faster
+		return nil
+	}
 	if x.listed.Store(changes); err != nil {
 		return err
 	}
@@ -192,7 +220,7 @@ func (x *Indexer) listReplicas() error {
 	for _, m := range metas {
 		r := x.replicas[m.Shard]
 		if r == nil {
-			r = x.addReplicaLocked(m.Shard, m.Replica)
+			r = x.addReplicaLocked(m.Shard, m.Replica, m.Slots.First)
 			for _, d := range x.definitions {
 				x.addLocked(r, d, inherit(others, d, &m))
 			}
@@ -211,12 +239,7 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 	if m.Shard == r.shard {
 		return m.Replica == r.id
 	}
-	for _, p := range r.partitions {
-		if !m.Empty() && m.Applied < p.state.horizon && m.Slots.Contains(p.state.slots.Last) {
-			return true
-		}
-	}
-	return false
+	return !m.Empty() && m.Slots.Contains(r.first)
 }
 
 // inherit returns the first state for a new replica. A state with more slots than the replica is that of an ancestor
@@ -233,13 +256,13 @@ func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	return best
 }
 
-func (x *Indexer) addReplicaLocked(shard katakv.ShardID, id katakv.ReplicaID) *replica {
-	x.replicas[shard] = &replica{shard: shard, id: id, partitions: make(map[uint64]*partition)}
+func (x *Indexer) addReplicaLocked(shard katakv.ShardID, id katakv.ReplicaID, first katakv.Slot) *replica {
+	x.replicas[shard] = &replica{shard: shard, id: id, first: first, partitions: make(map[uint64]*partition)}
 	return x.replicas[shard]
 }
 
 func (x *Indexer) addLocked(r *replica, d *definition, s state) {
-	p := &partition{index: d, replica: r}
+	p := &partition{index: d, replica: r, turn: x.cfg.NewTurn()}
 	r.partitions[d.ID] = p
 	x.publishLocked(p, &s)
 }
@@ -283,8 +306,8 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 
 // edit publishes a modified copy of a partition's state.
 func (x *Indexer) edit(p *partition, modify func(*state)) {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.turn.Acquire(func() bool { return true })
+	defer p.turn.Release()
 	s := x.stateOf(p)
 	s.pieces = slices.Clone(s.pieces)
 	modify(&s)

@@ -272,3 +272,18 @@ func TestLargeAndUnfinishedHashes(t *testing.T) {
 	n.propose(n.shards[1], layout.AppendEffect(head, layout.EffectPut, key, layout.AppendRecord(nil, &record)))
 	n.wantCount(ix, 0)
 }
+
+func TestCrashAfterOnlyTheParentHasSeenItsSplit(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 500)
+	n.settle()
+	n.flush()
+	n.split(n.shards[1])
+	n.must(n.Read(1, ix, always, func(*indexer.View, func() bool) error { return nil }))
+	n.Flush()
+	n.crash()
+	n.work()
+	n.replay(len(n.log))
+	n.wantCount(ix, 500)
+}

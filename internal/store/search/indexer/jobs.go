@@ -97,8 +97,10 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 	return func(goOn func() bool) error {
 		u := x.newUpdate(p, goOn)
 		defer u.close()
-		p.turn.Lock()
-		defer p.turn.Unlock()
+		if !p.turn.Acquire(goOn) {
+			return segment.ErrStopped
+		}
+		defer p.turn.Release()
 		if err := u.begin(); err != nil {
 			return err
 		}

@@ -19,7 +19,8 @@ import (
 //
 //	manifest     version, definitions, partitions, CRC-32C of all that (u32, big endian)
 //	definition   ID, database, arguments of FT.CREATE
-//	partition    shard, replica, index ID, first slot, last slot, position, horizon, backfill cursor, segments
+//	partition    shard, replica, its first slot, index ID, state
+//	state        first slot, last slot, position, horizon, backfill cursor, segments
 //	segment      file, offset, bytes, entries, has graphs, fields expire, deleted entries (Roaring bitmap or empty)
 const manifestVersion = 1
 
@@ -37,7 +38,7 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 	b = layout.AppendUvarints(b, uint64(len(all)))
 	for _, p := range all {
 		s := &p.state
-		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), p.index.ID,
+		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), uint64(p.replica.first), p.index.ID,
 			uint64(s.slots.First), uint64(s.slots.Last), uint64(s.position.Index), uint64(s.horizon))
 		b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
 		for _, c := range s.pieces {
@@ -102,13 +103,13 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		x.definitions = append(x.definitions, newDefinition(ix))
 	}
 	for range d.count() {
-		shard, id, index := katakv.ShardID(d.number()), katakv.ReplicaID(d.number()), find(x.definitions, d.number())
-		s := x.decodeState(d)
+		shard, id, first := katakv.ShardID(d.number()), katakv.ReplicaID(d.number()), katakv.Slot(d.number())
+		index, s := find(x.definitions, d.number()), x.decodeState(d)
 		if d.Failed || index == nil {
 			return errManifest
 		}
 		if x.replicas[shard] == nil {
-			x.addReplicaLocked(shard, id)
+			x.addReplicaLocked(shard, id, first)
 		}
 		x.addLocked(x.replicas[shard], index, s)
 	}

@@ -152,8 +152,8 @@ func (c *piece) delete(entries *roaring.Bitmap) {
 
 // size sums up pieces.
 type size struct {
-	entries          int // live ones
-	bytes, heapBytes int
+	entries                           int // live ones
+	bytes, heapBytes, unverifiedBytes int
 }
 
 // segmentOverhead is the approximate heap use of an open segment.
@@ -165,6 +165,8 @@ func sizeOf(pieces []piece) (sum size) {
 		sum.entries += c.live()
 		if sum.bytes += c.bytes; c.file == nil {
 			sum.heapBytes += c.bytes + segmentOverhead
+		} else if c.Segment == nil {
+			sum.unverifiedBytes += c.bytes
 		}
 	}
 	return sum

@@ -87,6 +87,9 @@ func (u *update) begin() (err error) {
 	u.state.pieces = slices.Clone(u.state.pieces)
 	for i := range u.state.pieces {
 		if c := &u.state.pieces[i]; c.Segment == nil {
+			if c.bytes > maxVerifiedByQuery && !u.goOn() {
+				return segment.ErrStopped
+			}
 			if err := c.open(u.index, u.x.cfg.Files); err != nil {
 				return err
 			}

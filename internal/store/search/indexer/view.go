@@ -36,7 +36,11 @@ func (e *BuildingError) Error() string {
 	return fmt.Sprintf("the index is still being built (%d%% done): retry later", int(100*e.Progress))
 }
 
+// maxVerifiedByQuery is how many bytes of segments a query verifies itself after a restart. It leaves more to a job.
+const maxVerifiedByQuery = 16 << 20
+
 var (
+	errVerifying   = katakv.Errorf(katakv.CodeTryAgain, "the index files are being verified after a restart: retry")
 	errUnavailable = katakv.Errorf(katakv.CodeTryAgain, "this replica cannot serve the index yet: retry")
 	errStopped     = katakv.Errorf(katakv.CodeTryAgain, "the search timed out while indexing recent writes: retry")
 	errNoMemory    = errors.New("the index is waiting to be written to disk")
@@ -76,11 +80,15 @@ func (x *Indexer) Read(
 
 // runForQuery brings the partition up to date. It also takes the first step of a backfill, which completes a small one.
 func (u *update) runForQuery() error {
-	if s := u.x.stateOf(u.p); s.building() && s.backfilled {
+	switch s := u.x.stateOf(u.p); {
+	case s.building() && s.backfilled:
 		return s.buildingError(u.p.index)
+	case sizeOf(s.pieces).unverifiedBytes > maxVerifiedByQuery:
+		return errVerifying
+	case !u.p.turn.Acquire(u.goOn):
+		return errStopped
 	}
-	u.p.turn.Lock()
-	defer u.p.turn.Unlock()
+	defer u.p.turn.Release()
 	err := u.begin()
 	for err == nil && !u.complete {
 		if err = u.step(); err == nil && u.state.building() {
