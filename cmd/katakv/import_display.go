@@ -125,6 +125,9 @@ func importText(command string, s *keycopy.Switch, p keycopy.Progress) string {
 	for _, problem := range p.Problems {
 		_, _ = fmt.Fprintf(&b, "%q in database %d: %s\n", problem.Key, problem.Database, problem.Problem)
 	}
+	for _, problem := range p.LeftOut {
+		_, _ = fmt.Fprintf(&b, "LEFT OUT: %s\n", problem)
+	}
 	_, _ = fmt.Fprintf(&b, "%s read, %d compared: %d refused, %d differed and were copied again\n",
 		english.Count(p.Keys, "key"), p.Compared, p.Refused, p.Differed)
 	if s == nil || s.Closed == 0 {

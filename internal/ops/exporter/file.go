@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 )
 
 // File is the result of an RDB export.
@@ -56,7 +57,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 		}
 	}
 	if err == nil {
-		f.Name = name
+		f.Name, f.LeftOut = name, noteIndexes(ctx, &config)
 		f.Size, err = out.Seek(0, io.SeekEnd)
 	}
 	if err = cmp.Or(err, out.Sync(), out.Close()); err == nil {
@@ -66,6 +67,20 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 		_ = os.Remove(out.Name())
 	}
 	return f, err
+}
+
+// noteIndexes names the search indexes, which an exported file does not hold.
+func noteIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
+	indexes, err := searchindex.Read(ctx, config.Source)
+	if err != nil {
+		config.OnNote(fmt.Sprintf("LEFT OUT: search indexes, if there are any: %v", err))
+	}
+	for _, ix := range indexes {
+		problem := fmt.Sprintf("%v: export to a running server, or run FT.CREATE after loading the file", ix)
+		config.OnNote("LEFT OUT: " + problem)
+		leftOut = append(leftOut, problem)
+	}
+	return leftOut
 }
 
 func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, config *keycopy.Config) (File, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -68,6 +69,15 @@ func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Surv
 	for _, m := range servers {
 		if err := s.addServer(ctx, m, types, maxValueBytes); err != nil {
 			return nil, err
+		}
+	}
+	indexes, err := searchindex.Read(ctx, servers[0])
+	if err != nil {
+		return nil, err
+	}
+	for _, ix := range indexes {
+		if err := searchindex.Check(ix.SearchIndex); err != nil {
+			s.Obstacles = append(s.Obstacles, fmt.Sprintf("%v: %v", ix, err))
 		}
 	}
 	slices.SortFunc(s.Databases, func(a, b remote.Database) int { return a.Number - b.Number })

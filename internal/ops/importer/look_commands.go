@@ -18,7 +18,7 @@ type MissingCommand struct {
 }
 
 // replicationCommands are sent by replicas and by imports, not by applications.
-var replicationCommands = []string{"psync", "replconf", "sync"}
+var replicationCommands = []string{"psync", "replconf", "sync", "ft.aliaslist", "ft.syndump"}
 
 // addCommands adds the missing commands from one server's INFO commandstats.
 func (s *Survey) addCommands(ctx context.Context, conn *remote.Conn) error {
@@ -32,7 +32,7 @@ func (s *Survey) addCommands(ctx context.Context, conn *remote.Conn) error {
 		name, ok := strings.CutPrefix(field, "cmdstat_")
 		calls := stats.Calls(name)
 		reason, lacks := command.Lacks(name)
-		if !ok || !lacks || calls == 0 || slices.Contains(replicationCommands, name) {
+		if !ok || !lacks || calls == 0 || slices.Contains(replicationCommands, strings.ToLower(name)) {
 			continue
 		}
 		name = strings.ToUpper(strings.ReplaceAll(name, "|", " "))

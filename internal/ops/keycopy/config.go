@@ -88,6 +88,8 @@ type Progress struct {
 	Refused  int64        `json:"refused"`
 	Differed int64        `json:"differed"`
 	Problems []KeyProblem `json:"problems,omitempty"`
+	// LeftOut names the search indexes, or parts of them, that could not be recreated, each with the reason.
+	LeftOut []string `json:"leftOut,omitempty"`
 	// Lag is how old the latest state of the source is that the cluster is known to have.
 	Lag time.Duration `json:"lagNanoseconds"`
 	// Trouble is why nothing succeeds at the moment, or "".

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -62,7 +63,9 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 		report() // not before the file has proved readable
 		key := Key{record.Database, string(record.Key)}
 		if record.Skipped != "" {
-			r.skipped(ctx, key, record, t)
+			if err := r.skipped(ctx, key, record, t); err != nil {
+				return err
+			}
 		} else if !command.IsStaging(key.Name) {
 			v := dump.Value{Payload: dump.Encode(&record.Value), Expires: record.ExpireAt}
 			if len(batch) > 0 && (batch[0].entry.key.Database != key.Database || len(batch) >= batchKeys ||
@@ -80,23 +83,31 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	return cmp.Or(err, context.Cause(ctx))
 }
 
-// skipped handles a record without a value. It loads a function library, and lists a key that cannot be imported for
-// the report at the end.
-func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) {
+// skipped handles a record without a value. It loads a function library or search indexes, and lists a key that cannot
+// be imported for the report at the end.
+func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) error {
 	if t != taskCopy { // the first pass has noted it
-		return
+		return nil
+	}
+	if record.Indexes != nil {
+		var all []searchindex.Index
+		for _, ix := range record.Indexes {
+			all = append(all, searchindex.Index{SearchIndex: ix})
+		}
+		return r.createIndexes(ctx, all)
 	}
 	if record.Library != "" {
 		r.restoreFunctions(ctx, rdb.SealFunctions([]string{record.Library}))
-		return
+		return nil
 	}
 	if record.Key == nil {
 		r.config.OnNote(record.Skipped)
-		return
+		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.refused) < maxRefused {
 		r.mu.refused[key] = record.Skipped
 	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 )
 
 const (
@@ -32,7 +33,8 @@ type run struct {
 	queue      *queue
 	masters    *masters
 	replicas   replicaSet
-	discovered *remote.Sentinels // those of a master that was named by its address; belongs to switchOver
+	discovered *remote.Sentinels   // those of a master that was named by its address; belongs to switchOver
+	indexes    []searchindex.Index // as last read from the source; belongs to copyIndexes
 	reader     dump.Reader
 	closed     atomic.Bool // nobody writes to the source any more
 	// lacksModuleEvents is set if a master's keyspace notifications do not cover documents.
@@ -164,6 +166,9 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 		start(r.reportLag)
 		start(r.runJobs)
 		r.copyFunctions(ctx)
+		if _, err := r.copyIndexes(ctx); err != nil {
+			return err
+		}
 		switch {
 		case r.config.Switch != nil:
 			return r.switchOver(ctx)

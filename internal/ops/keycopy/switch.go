@@ -60,6 +60,9 @@ func (r *run) switchOver(ctx context.Context) error {
 		if err := r.waitForJobs(ctx); err != nil {
 			return err
 		}
+		if err := r.awaitIndexes(ctx); err != nil {
+			return err
+		}
 		checked, complete, err := r.checkChanged(ctx)
 		if err != nil {
 			return err

@@ -65,6 +65,8 @@ type Record struct {
 	Skipped string
 	// Library is the source of a function library, for readers that take it instead of skipping it.
 	Library string
+	// Indexes are the search indexes of database 0, likewise.
+	Indexes []SearchIndex
 }
 
 // Reader reads the keys of an RDB file, in their order there. It holds one value in memory at a time.
@@ -142,7 +144,11 @@ func (r *Reader) next() (*Record, error) {
 			return record, r.damage("a library of functions")
 		case kind == recordModule:
 			name, version := d.moduleID()
-			if d.skipModuleValue(); name == DocumentModule {
+			if name == searchModule || name == valkeySearchModule {
+				if record.Indexes = d.searchIndexes(name, version); len(record.Indexes) == 0 {
+					continue
+				}
+			} else if d.skipModuleValue(); name == DocumentModule {
 				continue // documents do not depend on it
 			}
 			record.Skipped = d.unsupported(fmt.Sprintf("module's data: %s %d", name, version)).Message

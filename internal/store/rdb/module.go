@@ -21,21 +21,29 @@ const (
 // skipModuleValue takes all values up to the end mark.
 func (d *decoder) skipModuleValue() {
 	for !d.failed {
-		switch d.integer() {
-		case moduleEnd:
+		kind := d.integer()
+		if kind == moduleEnd {
 			return
-		case moduleSigned, moduleUnsigned:
-			d.integer()
-		case moduleFloat:
-			d.take(4)
-		case moduleDouble:
-			d.take(8)
-		case moduleText:
-			d.textUpTo(0)
-			d.tooLong = false
-		default:
-			d.failed = true
 		}
+		d.skipModuleField(kind)
+	}
+}
+
+// skipModuleField takes one value whose kind was taken.
+func (d *decoder) skipModuleField(kind uint64) {
+	switch kind {
+	case moduleEnd:
+	case moduleSigned, moduleUnsigned:
+		d.integer()
+	case moduleFloat:
+		d.take(4)
+	case moduleDouble:
+		d.take(8)
+	case moduleText:
+		d.textUpTo(0)
+		d.tooLong = false
+	default:
+		d.failed = true
 	}
 }
 

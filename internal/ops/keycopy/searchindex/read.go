@@ -1,0 +1,97 @@
+package searchindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// Index is a definition and its database.
+type Index struct {
+	rdb.SearchIndex
+	Database int
+}
+
+// String names the index in a message.
+func (ix Index) String() string {
+	if ix.Name == "" {
+		return "search indexes"
+	}
+	return fmt.Sprintf("search index %.60q in database %d", ix.Name, ix.Database)
+}
+
+// Read returns the indexes in the selected databases of a server, which need not support search.
+func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
+	conn, err := server.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, database := range server.Databases() {
+		if database > 0 && !info.IsKataKV() && info["valkey_version"] == "" {
+			break // RediSearch indexes database 0, but lists its indexes in all
+		}
+		var names client.Value
+		if err = conn.Select(ctx, database); err == nil {
+			names, err = conn.Do(ctx, "FT._LIST")
+		}
+		switch {
+		case remote.HasPrefix(err, "ERR"): // there is no search, or no more databases
+			return all, nil
+		case refused(err):
+			return append(all, Index{rdb.SearchIndex{Unreadable: "FT._LIST failed: " + err.Error()}, database}), nil
+		case err != nil:
+			return nil, fmt.Errorf("list the search indexes: %w", err)
+		}
+		for _, name := range slices.Sorted(slices.Values(texts(names))) {
+			ix, err := describe(ctx, conn.Do, name)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, Index{ix, database})
+		}
+	}
+	return all, nil
+}
+
+// describe reads one definition. Not all servers can list aliases and synonyms.
+func describe(ctx context.Context, do remote.Executor, name string) (rdb.SearchIndex, error) {
+	var replies [3]client.Value
+	for i, command := range []string{"FT.INFO", "FT.ALIASLIST", "FT.SYNDUMP"} {
+		var err error
+		switch replies[i], err = do(ctx, command, name); {
+		case err != nil && !refused(err):
+			return rdb.SearchIndex{}, fmt.Errorf("read search index %.60q: %w", name, err)
+		case err != nil && i == 0:
+			return rdb.SearchIndex{Name: name, Unreadable: "FT.INFO failed: " + err.Error()}, nil
+		}
+	}
+	ix := parseInfo(replies[0])
+	ix.Aliases = texts(replies[1])
+	if len(replies[2].Elems) > 0 {
+		ix.Lost = append(ix.Lost, "synonyms")
+	}
+	return ix, nil
+}
+
+// refused reports whether a retry would fail alike. The errors of search commands have no common prefix.
+func refused(err error) bool {
+	return remote.IsReply(err) && !errors.Is(err, client.ErrUnknown) &&
+		!remote.HasPrefix(err, "TRYAGAIN", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")
+}
+
+func texts(list client.Value) (all []string) {
+	for _, v := range list.Elems {
+		all = append(all, v.Text())
+	}
+	return all
+}
