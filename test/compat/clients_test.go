@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // client is one that does the typical work.
@@ -50,11 +48,13 @@ func works(command ...string) func() error {
 }
 
 // installNode installs the packages for node as locked beside this file.
-var installNode = sync.OnceValue(func() error {
+var installNode = sync.OnceValue(func() error { return installPackages(".") })
+
+func installPackages(dir string) error {
 	if err := works("node", "--version")(); err != nil {
 		return err
 	}
-	data, err := os.ReadFile("package.json")
+	data, err := os.ReadFile(dir + "/package.json")
 	if err != nil {
 		return err
 	}
@@ -63,13 +63,13 @@ var installNode = sync.OnceValue(func() error {
 		return err
 	}
 	for name, version := range wanted.Dependencies {
-		installed, err := os.ReadFile("node_modules/" + name + "/package.json")
+		installed, err := os.ReadFile(dir + "/node_modules/" + name + "/package.json")
 		if err != nil || !strings.Contains(string(installed), strconv.Quote(version)) {
-			return works("npm", "ci", "--no-audit", "--no-fund")()
+			return works("npm", "ci", "--prefix", dir, "--no-audit", "--no-fund")()
 		}
 	}
 	return nil
-})
+}
 
 // testWork lets every client do the typical work in each way of connecting. None may complain.
 func testWork(t *testing.T, to target) {

@@ -13,7 +13,8 @@
 // are killed and come back. Each works on a typical job (a file here for Go, a program in the directory software for others) and says what it has added and
 // done; course_test.go then finds what was lost, or done twice.
 //
-// TestDocuments runs go-redis's own JSON specs, and the programs in the directory documents.
+// TestDocuments runs go-redis's own JSON specs, and the programs in the directory documents. TestSearchSpecs runs its
+// search specs, and TestSearchFrameworks the programs in the directory search.
 //
 // testdata/script.json holds single commands and the replies that clients must get. Keys of a run share a prefix of its
 // own, so that runs may share a cluster.

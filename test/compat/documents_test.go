@@ -17,21 +17,15 @@ func TestDocuments(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	to, _ := startKatakv(t)
-	specs := buildGoRedisSpecs(t)
+	specs := buildGoRedisSpecs(t, "json_test.go")
 	for _, protocol := range []string{"2", "3"} {
 		t.Run("go-redis RESP"+protocol, func(t *testing.T) {
-			skip := "RediSearch"
+			args := []string{"-addr", to.plain[0], "-protocol", protocol}
 			if protocol == "2" {
 				// This spec wants 5.0 + 2 to be "7", as go-redis formats a RESP3 double. In RESP2, Redis sends "7.0".
-				skip += `|JSONNumIncrBy with \$`
+				args = append(args, "-ginkgo.skip", `JSONNumIncrBy with \$`)
 			}
-			out, err := exec.CommandContext(t.Context(), specs, "-addr", to.plain[0], "-protocol", protocol,
-				"-ginkgo.no-color", "-ginkgo.seed=1", "-ginkgo.skip", skip).CombinedOutput()
-			counts := regexp.MustCompile(`[1-9]\d* Passed.*`).Find(out)
-			if err != nil || counts == nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-			t.Logf("%s", counts)
+			runGoRedisSpecs(t, specs, args...)
 		})
 		for _, c := range []struct {
 			name, interpreter, program string
@@ -52,16 +46,30 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// buildGoRedisSpecs compiles the JSON specs from the module cache, unmodified, and returns the executable.
-func buildGoRedisSpecs(t *testing.T) string {
+func runGoRedisSpecs(t *testing.T, specs string, args ...string) {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), specs, append(args, "-ginkgo.no-color", "-ginkgo.seed=1")...).CombinedOutput()
+	counts := regexp.MustCompile(`[1-9]\d* Passed.*`).Find(out)
+	if err != nil || counts == nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Logf("%s", counts)
+}
+
+// buildGoRedisSpecs compiles files of specs from the module cache, unmodified, and returns the executable.
+func buildGoRedisSpecs(t *testing.T, files ...string) string {
 	t.Helper()
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/redis/go-redis/v9").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, source := t.TempDir(), filepath.Join(strings.TrimSpace(string(module)), "json_test.go")
+	var pairs []string
+	for _, file := range files {
+		pairs = append(pairs, fmt.Sprintf("%q: %q", "testdata/goredis/"+file, filepath.Join(strings.TrimSpace(string(module)), file)))
+	}
+	dir := t.TempDir()
 	overlay, specs := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "specs")
-	text := fmt.Appendf(nil, `{"Replace": {"testdata/goredis/json_test.go": %q}}`, source)
+	text := fmt.Appendf(nil, `{"Replace": {%s}}`, strings.Join(pairs, ","))
 	if err := os.WriteFile(overlay, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
