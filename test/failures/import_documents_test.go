@@ -17,8 +17,14 @@ import (
 // startMockJSON starts a Redis with a mock of the JSON module that saves an encoding version.
 func startMockJSON(t *testing.T, version int, args ...string) *redisServer {
 	t.Helper()
-	module := filepath.Join(t.TempDir(), "json.so")
-	build := exec.CommandContext(t.Context(), require.Tool(t, "cc"), "-shared", "-fPIC", fmt.Sprint("-DVERSION=", version), "-o", module, "testdata/mockjson.c")
+	return startMock(t, []string{fmt.Sprint("-DVERSION=", version), "testdata/mockjson.c"}, args...)
+}
+
+// startMock compiles a module and starts a Redis with it.
+func startMock(t *testing.T, compilerArgs []string, args ...string) *redisServer {
+	t.Helper()
+	module := filepath.Join(t.TempDir(), "mock.so")
+	build := exec.CommandContext(t.Context(), require.Tool(t, "cc"), append(compilerArgs, "-shared", "-fPIC", "-o", module)...)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -2,7 +2,6 @@ package searchindex
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -85,8 +84,8 @@ func describe(ctx context.Context, do remote.Executor, name string) (rdb.SearchI
 
 // refused reports whether a retry would fail alike. The errors of search commands have no common prefix.
 func refused(err error) bool {
-	return remote.IsReply(err) && !errors.Is(err, client.ErrUnknown) &&
-		!remote.HasPrefix(err, "TRYAGAIN", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY")
+	return remote.IsReply(err) &&
+		!remote.HasPrefix(err, "TRYAGAIN", "CLUSTERDOWN", "MASTERDOWN", "LOADING", "BUSY", "UNKNOWN")
 }
 
 func texts(list client.Value) (all []string) {
