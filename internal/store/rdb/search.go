@@ -101,10 +101,13 @@ func (s *searchDecoder) index() SearchIndex {
 	s.list(func() { fields = append(fields, s.field()...) })
 	ix.Args = []string{"ON", s.text()}
 	ix.Args = append(ix.Args, Counted("PREFIX", s.texts())...)
-	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"} {
+	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD"} {
 		if s.number() != 0 {
 			ix.Args = append(ix.Args, option, s.text())
 		}
+	}
+	if s.number() != 0 {
+		ix.Lost = append(ix.Lost, "PAYLOAD_FIELD "+s.text())
 	}
 	ix.Args = append(ix.Args, "SCORE", s.double(), "LANGUAGE", wordOf(languages, s.number()))
 	s.skipIf(s.version >= searchIndexAll) // it changes no results

@@ -46,13 +46,13 @@ func readIndexes(t *testing.T, module string, version int, words string) string 
 }
 
 const savedIndex = `1 shop 0x34b 3  title 1 $.t 1 0x2b 0 0 2.5  tag 1 $.g 8 0x380 -1 7 ''  n 1 $.n 2 5 1
-	JSON 2 a: b: 1 @n>0 1 $.l 1 $.s 0 0.5 9 0  2 der die  1 auto 1 g1  60000  1 current`
+	JSON 2 a: b: 1 @n>0 1 $.l 1 $.s 1 p 0.5 9 0  2 der die  1 auto 1 g1  60000  1 current`
 
 func TestSearchIndexes(t *testing.T) {
 	want := "[{shop [ON JSON PREFIX 2 a: b: FILTER @n>0 LANGUAGE_FIELD $.l SCORE_FIELD $.s SCORE 0.5 LANGUAGE german " +
 		"STOPWORDS 2 der die NOFREQS SCHEMA $.t AS title TEXT WEIGHT 2.5 NOSTEM PHONETIC dm:en SORTABLE UNF " +
 		"$.g AS tag TAG CASESENSITIVE INDEXEMPTY INDEXMISSING $.n AS n NUMERIC SORTABLE NOINDEX] " +
-		"[current] [synonyms TEMPORARY] }]"
+		"[current] [PAYLOAD_FIELD p synonyms TEMPORARY] }]"
 	if got := readIndexes(t, "ft_index0", 24, savedIndex); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

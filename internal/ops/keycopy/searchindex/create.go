@@ -39,8 +39,8 @@ func canonical(ix rdb.SearchIndex) ([][]byte, error) {
 	return parsed.Args(), nil
 }
 
-// Create gives the target an index and its aliases, and returns what it had to leave out. An existing index with another
-// definition is dropped only if replace is set. After an error, the call may be repeated.
+// Create gives the target an index and its aliases, and returns what it had to leave out. An existing index with
+// another definition is dropped only if replace is set. After an error, the call may be repeated.
 func Create(ctx context.Context, target remote.Executor, ix Index, replace bool) (leftOut []string, err error) {
 	problem, err := define(ctx, target, &ix.SearchIndex, replace)
 	if err != nil {

@@ -68,12 +68,15 @@ func parseInfo(info client.Value) rdb.SearchIndex {
 	if prefixes := texts(remote.Field(definition, "prefixes")); len(prefixes) > 0 {
 		args = append(args, rdb.Counted("PREFIX", prefixes)...)
 	}
-	args = append(args, p.options("FILTER", "LANGUAGE", "LANGUAGE_FIELD", "SCORE", "SCORE_FIELD", "PAYLOAD_FIELD")...)
+	args = append(args, p.options("FILTER", "LANGUAGE", "LANGUAGE_FIELD", "SCORE", "SCORE_FIELD")...)
 	args = append(args, texts(remote.Field(info, "index_options"))...)
 	for _, name := range []string{"stopwords_list", "stop_words"} {
 		if words := remote.Field(info, name); !words.IsNull() {
 			args = append(args, rdb.Counted("STOPWORDS", slices.Sorted(slices.Values(texts(words))))...)
 		}
+	}
+	if field := p["PAYLOAD_FIELD"]; field != "" {
+		ix.Lost = append(ix.Lost, "PAYLOAD_FIELD "+field)
 	}
 	if marks := remote.Field(info, "punctuation"); !marks.IsNull() && marks.Text() != valkeyPunctuation {
 		ix.Lost = append(ix.Lost, "PUNCTUATION")
