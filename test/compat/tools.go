@@ -6,4 +6,5 @@ package compat
 import (
 	_ "github.com/bsm/ginkgo/v2"
 	_ "github.com/bsm/gomega"
+	_ "github.com/redis/go-redis/v9/helper"
 )

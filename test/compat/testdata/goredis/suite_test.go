@@ -8,6 +8,7 @@ import (
 
 	"github.com/bsm/ginkgo/v2"
 	"github.com/bsm/gomega"
+	"github.com/redis/go-redis/v9"
 )
 
 var (
