@@ -3,6 +3,7 @@
 package redis_test
 
 import (
+	"context"
 	"flag"
 	"testing"
 
@@ -15,6 +16,8 @@ var (
 	serverAddr     = flag.String("addr", "", "the server to test; the specs delete all its keys")
 	serverProtocol = flag.Int("protocol", 3, "the RESP version")
 )
+
+var ctx = context.Background() // used by some specs
 
 func TestSpecs(t *testing.T) {
 	if *serverAddr == "" {
