@@ -8,7 +8,21 @@ import (
 
 // skippedSearchSpecs lists parts of the names of specs, by the reason for skipping them.
 var skippedSearchSpecs = map[string][]string{
-	"FT.HYBRID is not supported": {"FT.HYBRID Commands"},
+	"FT.HYBRID is not supported":                                       {"FT.HYBRID Commands"},
+	"spell checking is not supported":                                  {"spellcheck", "FTSpellCheck", "DictBuilder", "FTDict"},
+	"synonyms are not supported":                                       {"SynUpdate", "FTSynDump"},
+	"GEOSHAPE is not supported":                                        {"GeoShape", "geoshapes"},
+	"SVS-VAMANA is not supported":                                      {"with VAMANA algorithm", "test VAMANA"},
+	"vectors are FLOAT32 or FLOAT64":                                   {"FLOAT16 and BFLOAT16", "int8 and uint8"},
+	"SKIPINITIALSCAN is not supported":                                 {"SkipInitialScan"},
+	"PAYLOAD is not supported":                                         {"SearchBuilder with advanced options"},
+	"the last scorer that it tries, HAMMING, needs payloads":           {"should FTSearch WithScores"},
+	"SORTBY a VECTOR field is not supported":                           {"VECTOR with dialect 1"},
+	"a distance of NaN is reported as infinite":                        {"special float scores"},
+	"FT.INFO has placeholders for the statistics of Redis's internals": {"parse FTInfo response with vector fields"},
+	"the module's settings are absent or fixed": {
+		"FTConfigSet and FTConfigGet", "FTConfigGet return multiple", "deprecated configuration keys", "when a timeout occurs",
+	},
 }
 
 // TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves.

@@ -41,7 +41,7 @@ type conn struct {
 	remote bool
 	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and anySlots by KATA CROSSSLOT.
 	readOnly, noTouch, anySlots bool
-	// worker is set once the client has waited for elements: see [router.Batch].
+	// worker is set once the client has waited for elements or used search: see [router.Batch].
 	worker     bool
 	reads      readState
 	redirected redirectedReads

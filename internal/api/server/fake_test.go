@@ -51,6 +51,7 @@ type fakeBackend struct {
 	index  atomic.Uint64                      // counts what Run executed
 	spread atomic.Uint64                      // counts transactions over several slots
 	asked  atomic.Pointer[katakv.Consistency] // of the last batch
+	worker atomic.Bool                        // of the last batch
 	hub    channels.Hub
 }
 
@@ -142,6 +143,7 @@ func (b *fakeBackend) changeMap(call *router.Call) {
 }
 
 func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
+	b.worker.Store(batch.Worker)
 	sequence := pipeline.New(batch)
 	for stage, more := sequence.Next(b.Topology()); more; stage, more = sequence.Next(b.Topology()) {
 		b.runStage(ctx, stage)

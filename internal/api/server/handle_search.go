@@ -30,6 +30,7 @@ func (r *request) search() {
 }
 
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
+	r.worker = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
 	}

@@ -22,3 +22,16 @@ func TestModulesWaitForTheFeatureLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestWritesOfSearchClientsAreRetried(t *testing.T) {
+	var backend *fakeBackend
+	c := connect(t, startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { backend = b }).address())
+	for _, searched := range []bool{false, true} {
+		c.do("HSET", "k", "f", "v")
+		if got := backend.worker.Load(); got != searched {
+			t.Errorf("the router may add request ids: %v, want %v", got, searched)
+		}
+		c.send(encode("FT._LIST"))
+		_, _ = c.receive() // this node has no search service
+	}
+}

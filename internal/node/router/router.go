@@ -54,6 +54,7 @@ type Batch struct {
 	// Client is the connection that waits for the replies; nil: a caller that never goes away.
 	Client Client
 	// Worker is set if the client has waited for elements on this connection, and so probably takes jobs from a queue.
+	// It is also set after a search command, because the frameworks that use search do not retry writes either.
 	Worker bool
 	// Caller is for the submitter; the router does not use it.
 	Caller any

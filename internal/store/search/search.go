@@ -53,7 +53,9 @@ func parseSearch(r *Request) (task, error) {
 		case "WITHPAYLOADS":
 			s.withPayloads = true
 		case "LIMIT":
-			s.offset, s.count = p.number(0), p.number(0)
+			if s.offset, s.count = p.number(0), p.number(0); s.offset > 0 && s.count == 0 {
+				p.fail("LIMIT with a count of 0 needs an offset of 0")
+			}
 		case "RETURN":
 			s.parseReturn(p)
 		case "SORTBY":
