@@ -261,3 +261,24 @@ func TestLargeAnswersBetweenNodes(t *testing.T) {
 	}
 	r.want(70, countSeeded)
 }
+
+func TestSearchesContinueAfterAlter(t *testing.T) {
+	const documents = 4000
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
+	r := rotate(t, 1, c.Nodes...)
+	r.seed(0)
+	const fill = "for i = ARGV[1], ARGV[1] + 999 do redis.call('HSET', 'doc:' .. i, 't', 'a', 'w', ARGV[2]) end return 0"
+	for first := 0; first < documents; first += 1000 {
+		harness.Do(t, r.conns[0], "EVAL", fill, 0, first, strings.Repeat("some words ", 300))
+	}
+	r.want(documents, countSeeded)
+	r.want("OK", "FT.ALTER idx SCHEMA ADD w TEXT")
+	r.want("OK", "FT.ALTER idx SCHEMA ADD n NUMERIC")
+	r.want("idx", "FT._LIST")
+	for i := range 20 {
+		r.want(1, "DEL doc:%d", i)
+		r.want(documents-1-i, countSeeded)
+	}
+	r.want(documents-20, "FT.SEARCH idx words LIMIT 0 0")
+	awaitIndexCount(t, 1, c.Nodes...) // the previous definition is dropped
+}

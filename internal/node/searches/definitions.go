@@ -28,7 +28,7 @@ func (s *Service) List(ctx context.Context, database uint8) ([]*schema.Index, *k
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(c.All(), func(ix *schema.Index) bool { return uint8(ix.Database) != database }), nil
+	return slices.DeleteFunc(c.Indexes(), func(ix *schema.Index) bool { return uint8(ix.Database) != database }), nil
 }
 
 // Aliases returns the aliases of an index, sorted.
@@ -124,17 +124,29 @@ func (s *Service) current(ctx context.Context) (*definitions.Catalog, *katakv.Er
 	return s.load(ctx)
 }
 
-// load reads the definitions. The indexer gets them before any search can name them.
 func (s *Service) load(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
 	s.loading.Lock()
 	defer s.loading.Unlock()
 	c, err := s.catalog.Load().Refresh(s.asker(ctx))
-	if err == nil && (c != s.catalog.Load() || !s.loaded.Load()) {
-		s.cfg.Indexer().Define(c.All())
+	if err == nil {
 		s.catalog.Store(c)
 		s.loaded.Store(true)
 	}
 	return c, err
+}
+
+// define gives the indexer the loaded definitions. Its cost grows with their number, so it waits for a search or for
+// Maintain instead of following each change.
+func (s *Service) define() {
+	s.defining.Lock()
+	defer s.defining.Unlock()
+	if !s.loaded.Load() {
+		return
+	}
+	if c := s.catalog.Load(); c != s.defined.Load() {
+		s.cfg.Indexer().Define(c.All())
+		s.defined.Store(c)
+	}
 }
 
 func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *katakv.Error) *katakv.Error {
@@ -147,6 +159,6 @@ func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *ka
 	if err := s.catalog.Load().Update(s.asker(ctx), s.cfg.Random, change); err != nil {
 		return err
 	}
-	_, _ = s.load(ctx) // starts the build early; Maintain or the next search would too
+	_, _ = s.load(ctx) // while it is one change behind; else the next command would
 	return nil
 }

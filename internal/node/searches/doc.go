@@ -8,4 +8,5 @@
 // ones for remote shards and idle CPUs. [Service.Maintain] returns only after the last task has ended.
 //
 // Service.changing is taken before Service.loading. Both are held while the shard with the definitions answers.
+// Service.defining is held while the indexer is called.
 package searches

@@ -158,12 +158,13 @@ func (s *Service) Answer(
 	if !ok {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "malformed search request"))
 	}
-	ix := s.catalog.Load().ByID(request.Index)
+	ix := s.defined.Load().ByID(request.Index)
 	if ix == nil {
 		c, err := s.current(s.ctx)
 		if err != nil {
 			return gather.Unavailable()
 		}
+		s.define()
 		ix = c.ByID(request.Index)
 	}
 	t := s.cpu.admit(s.ctx, request.Timeout, gone)

@@ -46,11 +46,15 @@ type Service struct {
 
 	// changing queues this node's changes of definitions, which would make each other's compare-and-swap fail.
 	changing sync.Mutex
-	// loading makes catalog and the indexer get the definitions in order.
+	// loading makes catalog get the definitions in order.
 	loading sync.Mutex
 	catalog atomic.Pointer[definitions.Catalog]
 	loaded  atomic.Bool // catalog has been read since the start
 	suspect atomic.Bool // catalog may be outdated
+	// defining does the same for the indexer, which has the definitions in defined.
+	defining sync.Mutex
+	defined  atomic.Pointer[definitions.Catalog]
+
 	gossip  atomic.Pointer[wire.Indexes]
 	running atomic.Int64 // calls of Run
 }
@@ -59,6 +63,7 @@ type Service struct {
 func New(ctx context.Context, cfg Config) *Service {
 	s := &Service{ctx: ctx, cfg: cfg, cpu: newScheduler()}
 	s.catalog.Store(&definitions.Catalog{})
+	s.defined.Store(&definitions.Catalog{})
 	s.gossip.Store(&wire.Indexes{})
 	return s
 }
@@ -85,6 +90,8 @@ func (s *Service) Maintain() {
 				s.suspect.Store(true)
 			}
 		}
+		s.define()
+		s.dropPrevious()
 		now := wire.Indexes{Stamp: s.catalog.Load().Stamp(), Building: uint64(m.Building), Percent: m.percent}
 		if now != *s.gossip.Swap(&now) {
 			s.cfg.GossipSoon()

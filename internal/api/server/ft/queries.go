@@ -43,9 +43,22 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 	return r, err
 }
 
+// runAvailable runs the command. While an altered index is rebuilt, its previous definition answers if it can.
+func (x execution) runAvailable(ix *schema.Index) (*search.Request, error) {
+	previous := x.indexes.Previous(ix)
+	if previous == nil || !search.IgnoresAddedFields(x.Args, previous, ix) {
+		return x.run(x.Args, ix, 0)
+	}
+	r, err := x.run(x.Args, ix, searches.NoBuildWait)
+	if _, building := errors.AsType[*gather.Building](err); building {
+		return x.run(x.Args, previous, 0)
+	}
+	return r, err
+}
+
 // query is FT.SEARCH, FT.AGGREGATE and FT.TAGVALS.
 func (x execution) query(ix *schema.Index) (command.Reply, error) {
-	r, err := x.run(x.Args, ix, 0)
+	r, err := x.runAvailable(ix)
 	switch {
 	case err != nil:
 		return command.Reply{}, err
@@ -65,6 +78,12 @@ func (x execution) info(ix *schema.Index) (command.Reply, error) {
 	info := r.Info()
 	if building {
 		info.Building, info.Progress = true, build.Progress
+		if previous := x.indexes.Previous(ix); previous != nil { // count the documents there
+			err = x.indexes.Run(x.ctx, previous, r, searches.Options{Client: x.Client, BuildWait: searches.NoBuildWait})
+			if _, building = errors.AsType[*gather.Building](err); err != nil && !building {
+				return command.Reply{}, err
+			}
+		}
 	}
 	info.Cursors, info.IndexCursors = x.cursors.count(ix.ID)
 	info.MaxCursors = maxCursors

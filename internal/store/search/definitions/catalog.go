@@ -31,11 +31,13 @@ type entry struct {
 }
 
 // The kinds of fields, and the length of what precedes their names.
-const indexField, aliasField, fieldHeadBytes = 'i', 'a', 2
+const indexField, previousField, aliasField, fieldHeadBytes = 'i', 'p', 'a', 2
 
 func field(kind, database uint8, name string) string { return string([]byte{kind, database}) + name }
 
 func fieldOf(ix *schema.Index) string { return field(indexField, uint8(ix.Database), ix.Name) }
+
+func previousOf(ix *schema.Index) string { return field(previousField, uint8(ix.Database), ix.Name) }
 
 // Stamp identifies the contents. It is zero for an empty catalog.
 func (c *Catalog) Stamp() uint64 {
@@ -63,17 +65,48 @@ func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	return aliases
 }
 
-// ByID returns the index with an ID, or nil.
+// has reports whether a definition is the latest of its index.
+func (c *Catalog) has(ix *schema.Index) bool {
+	latest := c.entries[fieldOf(ix)].index
+	return latest != nil && latest.ID == ix.ID
+}
+
+// Previous returns the definition that an altered index keeps until it is rebuilt, or nil. It lacks the last fields.
+func (c *Catalog) Previous(ix *schema.Index) *schema.Index {
+	if previous := c.entries[previousOf(ix)].index; previous != nil && c.has(ix) {
+		return previous
+	}
+	return nil
+}
+
+// Altered returns the indexes that have a previous definition.
+func (c *Catalog) Altered() []*schema.Index {
+	var altered []*schema.Index
+	for name, e := range c.entries {
+		if name[0] == previousField {
+			altered = append(altered, c.entries[fieldOf(e.index)].index)
+		}
+	}
+	slices.SortFunc(altered, compare)
+	return altered
+}
+
+// ByID returns the latest or previous definition with an ID, or nil.
 func (c *Catalog) ByID(id uint64) *schema.Index { return c.byID[id] }
 
-// Len returns the number of indexes.
+// Len returns the length of All.
 func (c *Catalog) Len() int { return len(c.byID) }
 
-// All returns the indexes, sorted by database and name.
-func (c *Catalog) All() []*schema.Index {
-	return slices.SortedFunc(maps.Values(c.byID), func(a, b *schema.Index) int {
-		return cmp.Or(a.Database-b.Database, cmp.Compare(a.Name, b.Name))
-	})
+// All returns the definitions that nodes must maintain, including previous ones.
+func (c *Catalog) All() []*schema.Index { return slices.SortedFunc(maps.Values(c.byID), compare) }
+
+// Indexes returns the latest definitions, sorted by database and name.
+func (c *Catalog) Indexes() []*schema.Index {
+	return slices.DeleteFunc(c.All(), func(ix *schema.Index) bool { return !c.has(ix) })
+}
+
+func compare(a, b *schema.Index) int {
+	return cmp.Or(a.Database-b.Database, cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 }
 
 // IsCurrent reports whether the cluster has the same definitions. It costs one HGET.
@@ -115,7 +148,7 @@ func (c *Catalog) Refresh(ask Ask) (*Catalog, *katakv.Error) {
 func (c *Catalog) put(name string, e entry) {
 	old := c.entries[name]
 	c.bytes += size(name, e.value) - size(name, old.value)
-	if old.index != nil {
+	if old.index != nil && c.byID[old.index.ID] == old.index { // else it has become the previous definition
 		delete(c.byID, old.index.ID)
 	}
 	if e.index != nil {
@@ -143,7 +176,7 @@ func encode(id uint64, ix *schema.Index) []byte {
 }
 
 func decode(name string, value []byte) (entry, *katakv.Error) {
-	if len(value) == 0 || len(name) < fieldHeadBytes || name[0] != indexField {
+	if len(value) == 0 || len(name) < fieldHeadBytes || name[0] == aliasField {
 		return entry{value: string(value)}, nil
 	}
 	d := command.Decoder{Data: value}

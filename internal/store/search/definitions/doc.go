@@ -3,6 +3,7 @@
 //
 //	field                       value
 //	'i' database (1 B) name     ID (uvarint), then the arguments of FT.CREATE, each after its length
+//	'p' database (1 B) name     the same for the previous definition, while an altered index is rebuilt
 //	'a' database (1 B) alias    'i' database (1 B) name
 //
 // # Concurrency

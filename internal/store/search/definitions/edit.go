@@ -93,21 +93,33 @@ func (e *Edit) Create(ix *schema.Index) *katakv.Error {
 	return nil
 }
 
-// Replace gives an index another definition of the same name.
+// Replace gives an index a definition with more fields. The oldest one stays until DropPrevious.
 func (e *Edit) Replace(old, next *schema.Index) *katakv.Error {
-	if e.base.ByID(old.ID) == nil {
+	if !e.base.has(old) {
 		return ErrChanged
 	}
 	e.values[fieldOf(old)] = string(encode(e.random(), next))
+	if e.base.Previous(old) == nil {
+		e.values[previousOf(old)] = e.base.entries[fieldOf(old)].value
+	}
+	return nil
+}
+
+// DropPrevious removes the previous definition of an index.
+func (e *Edit) DropPrevious(ix *schema.Index) *katakv.Error {
+	if !e.base.has(ix) {
+		return ErrChanged
+	}
+	e.values[previousOf(ix)] = ""
 	return nil
 }
 
 // Drop removes an index and its aliases.
 func (e *Edit) Drop(ix *schema.Index) *katakv.Error {
-	if e.base.ByID(ix.ID) == nil {
+	if !e.base.has(ix) {
 		return ErrChanged
 	}
-	e.values[fieldOf(ix)] = ""
+	e.values[fieldOf(ix)], e.values[previousOf(ix)] = "", ""
 	for _, alias := range e.base.Aliases(ix) {
 		e.values[field(aliasField, uint8(ix.Database), alias)] = ""
 	}
@@ -126,7 +138,7 @@ func (e *Edit) DropAll(database uint8, all bool) {
 // SetAlias adds an alias to an index. With replace, it may take the alias from another index.
 func (e *Edit) SetAlias(ix *schema.Index, alias string, replace bool) *katakv.Error {
 	switch taken := e.base.Lookup(uint8(ix.Database), alias); {
-	case e.base.ByID(ix.ID) == nil:
+	case !e.base.has(ix):
 		return ErrChanged
 	case taken != nil && taken.Name == alias:
 		return errAliasIsIndex

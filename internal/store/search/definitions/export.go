@@ -37,7 +37,7 @@ func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error
 			aliases[e.value] = append(aliases[e.value], []byte(name[fieldHeadBytes:]))
 		}
 	}
-	for _, ix := range c.All() {
+	for _, ix := range c.Indexes() {
 		all = append(all, Exported{uint8(ix.Database), ix.Args(), aliases[fieldOf(ix)]})
 	}
 	return all, nil
@@ -55,6 +55,7 @@ func (e *Edit) Import(all []Exported) *katakv.Error {
 		}
 		ix.Database = int(x.Database)
 		e.put(ix)
+		e.values[previousOf(ix)] = ""
 		for _, alias := range x.Aliases {
 			e.values[field(aliasField, x.Database, string(alias))] = fieldOf(ix)
 		}
