@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -247,6 +248,9 @@ func TestIdleNodesLearnOfDefinitions(t *testing.T) {
 
 // Database 3 is one shard, so two of the three nodes get its answer over the network.
 func TestLargeAnswersBetweenNodes(t *testing.T) {
+	if !require.Full() {
+		t.Skip("writes 70 MiB: only in a full run")
+	}
 	c := harness.Start(t, localcluster.Options{Shards: 1, Replicas: 1})
 	r, value := rotate(t, 3, c.Nodes...), strings.Repeat("v", 1<<20)
 	r.seed(0)
