@@ -75,7 +75,7 @@ func (r prefixRun) refusal(c *prefixCase) string {
 		return "ERR"
 	case p.has("once") && c.largeReply && !p.has("each"):
 		return "more than is remembered"
-	case r.mode == beforeExec:
+	case r.mode == beforeExec, p == "in" && c.Group == command.GroupSearch:
 		return ""
 	case c.op.Spec == nil, p != "in" && !c.HasKeys(), p.has("each") && c.Join == command.JoinNone:
 		return " takes "
@@ -87,7 +87,7 @@ func (r prefixRun) refusal(c *prefixCase) string {
 
 // applies reports whether the run sends a case.
 func (r prefixRun) applies(c *prefixCase) bool {
-	if r.chain != "" && r.mode != beforeExec {
+	if r.mode != beforeExec && (r.chain != "" || c.Group == command.GroupSearch) {
 		return true
 	}
 	// Without KATA IN, a command on the whole database covers only one node on the cluster port.

@@ -205,7 +205,7 @@ func TestLargeAndDeepPages(t *testing.T) {
 	const items, pageSize = 10_000, 1000
 	c := harness.Borrow(t)
 	d := openDialog(t, c.Nodes[0].Plain)
-	padding := strings.Repeat("x", harness.Sized(1<<10, 16<<10)) // a reply may take a quarter of 768 MiB
+	padding := strings.Repeat("x", harness.Sized(300, 16<<10)) // a reply may take a quarter of 768 MiB
 	d.addItems(items, padding)
 	check := func(offset, count int) {
 		page := d.do("FT.SEARCH items * SORTBY n LIMIT %d %d", offset, count).Elems
@@ -227,7 +227,7 @@ func TestLargeAndDeepPages(t *testing.T) {
 	for offset := 0; offset < items; offset += pageSize {
 		check(offset, pageSize)
 	}
-	// Seconds of work.
+	// Far more than a millisecond of work.
 	d.run("FT.AGGREGATE items * TIMEOUT 1 LOAD 1 padding %s => -Timeout limit was reached...",
 		strings.Repeat("FILTER upper(@padding)!=@padding ", 500))
 }
