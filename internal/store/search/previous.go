@@ -21,8 +21,9 @@ func IgnoresAddedFields(args [][]byte, previous, ix *schema.Index) bool {
 		return false
 	}
 	return !slices.ContainsFunc(ix.Fields[len(previous.Fields):], func(f schema.Field) bool {
+		_, pathIsOldName := previous.Field(f.Path)
 		return slices.ContainsFunc(args[2:], func(arg []byte) bool {
-			return mentions(arg, f.Name) || mentions(arg, f.Path)
+			return mentions(arg, f.Name) || !pathIsOldName && mentions(arg, f.Path)
 		})
 	})
 }

@@ -13,7 +13,7 @@ func TestIgnoresAddedFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ix, err := previous.Alter(bytes.Fields([]byte("SCHEMA ADD body TEXT cost AS price NUMERIC")))
+	ix, err := previous.Alter(bytes.Fields([]byte("SCHEMA ADD body TEXT cost AS price NUMERIC title AS exact TAG")))
 	if err != nil {
 		t.Fatal(err)
 	}
