@@ -89,7 +89,8 @@ func (l *Load) FinalReads() [][]workload.FinalRead {
 	var searches, reads []workload.FinalRead
 	for _, ix := range indexes {
 		for _, q := range []query{all, tagged(tags[0]), tagged(tags[1]), tagged(tags[2])} {
-			searches = append(searches, func(c *workload.Client, done func(bool)) { l.search(c, ix, q, everything, done) })
+			search := func(c *workload.Client, done func(bool)) { l.search(c, ix, q, everything, done) }
+			searches = append(searches, search)
 		}
 	}
 	for _, key := range l.History.Keys() {
@@ -98,8 +99,8 @@ func (l *Load) FinalReads() [][]workload.FinalRead {
 	return [][]workload.FinalRead{searches, reads, searches}
 }
 
-// send sends a request, and tells done whether it has succeeded. An error reply is a violation unless it contains one of
-// the expected texts, which are in lower case.
+// send sends a request, and tells done whether it has succeeded. An error reply is a violation unless it contains one
+// of the expected texts, which are in lower case.
 func send(c *workload.Client, request workload.Request, done func(r workload.Result, ok bool), expected ...string) {
 	c.Send(request, func(r workload.Result) {
 		c.Logf("c%d since %v: %.60q: outcome %v, %v", c.Number, r.Call, request.Commands, r.Outcome, r.Reply)

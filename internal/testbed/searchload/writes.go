@@ -122,7 +122,7 @@ func requestOf(edits []edit) workload.Request {
 }
 
 // apply sends a request, and records its edits unless it is known to have failed.
-func (l *Load) apply(c *workload.Client, request workload.Request, edits []edit, done func(ok bool), expected ...string) {
+func (l *Load) apply(c *workload.Client, request workload.Request, edits []edit, done func(bool), expected ...string) {
 	send(c, request, func(r workload.Result, ok bool) {
 		if ok {
 			l.Acknowledged++
@@ -141,7 +141,8 @@ func (l *Load) record(e edit, r workload.Result) {
 	if e.ttl > 0 {
 		l.expiring, w.Expiry = e.key, &simcheck.DocumentExpiry{Latest: check.Never, Rest: e.rest}
 		if !l.WrongClocks && r.Applied() {
-			w.Expiry.Earliest, w.Expiry.Latest = r.Call+e.ttl-workload.ClockTolerance, r.Return+e.ttl+workload.ClockTolerance
+			w.Expiry.Earliest = r.Call + e.ttl - workload.ClockTolerance
+			w.Expiry.Latest = r.Return + e.ttl + workload.ClockTolerance
 		}
 	}
 	l.History.Writes = append(l.History.Writes, w)

@@ -82,9 +82,10 @@ func newSearching(c *Cluster, p *Plan) *searching {
 		return s
 	}
 	w := &s.workload
-	w.Keys, w.WrongClocks = c.opts.Search.Keys, slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == "clock" })
+	w.Keys = c.opts.Search.Keys
+	w.WrongClocks = slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == "clock" })
 	changes := []workload.Action{w.Redefine, w.Redefine}
-	if p.Workload.Clients == 0 && !p.Workload.Contended && len(c.opts.Loads) == 0 { // other clients do not expect a flush
+	if p.Workload.Clients == 0 && !p.Workload.Contended && len(c.opts.Loads) == 0 { // others do not expect a flush
 		changes = append(changes, w.Flush)
 	}
 	admin := newSearcher(&s.admin, 1)
