@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -39,6 +40,17 @@ type Options struct {
 
 // Parse parses a query for an index. Vectors in the result alias the parameters.
 func Parse(source string, ix *schema.Index, o Options) (*Query, error) {
+	q, err := parse(source, ix, o)
+	if refusal, failed := errors.AsType[*katakv.Error](err); failed && o.Dialect < 2 {
+		o.Dialect = 2
+		if _, err := parse(source, ix, o); err == nil {
+			return nil, katakv.Errorf(refusal.Code, "%s: this query needs DIALECT 2", refusal.Message)
+		}
+	}
+	return q, err
+}
+
+func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	o.Language = cmp.Or(o.Language, ix.Language)
 	p := &parser{scanner: scanner{source: source, rest: source, legacy: o.Dialect < 2}, index: ix, options: o}
 	p.scope = p.outermostScope()

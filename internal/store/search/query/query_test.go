@@ -80,7 +80,7 @@ var grammar = []struct {
 	{2, `x @no:{x}`, `ERR Unknown field at offset 2 near no`},
 	{2, `@g:x`, `ERR Expected a TEXT field at offset 0 near g`},
 	{both, `x:y`, `ERR Syntax error at offset 1 near x`},
-	{1, `$w`, `ERR Syntax error at offset 0 near w`},
+	{1, `$w`, `ERR Syntax error at offset 0 near w: this query needs DIALECT 2`},
 	{2, `$no`, "ERR No such parameter `no`"},
 }
 
