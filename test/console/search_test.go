@@ -90,7 +90,7 @@ func testSearch(t *testing.T, page *tab, n node) {
 	click("#index-list button:last-child")
 	page.waitText(first, "9223372036854775807")
 	n.inline(t, "FT.DROPINDEX serials")
-	page.waitText(first, "book:00")
+	page.waitText("#hits-note", "1–20 of 45") // the remaining index
 
 	long := markup + strings.Repeat("w", 400)
 	n.inline(t, "SELECT 3", fmt.Sprintf(`HSET "%[1]s\xff" "#%[1]s" "%[1]s"`, long),

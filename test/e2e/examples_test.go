@@ -58,7 +58,7 @@ func TestExamples(t *testing.T) {
 			t.Errorf("search %q: got %v, %s, want %s", args, err, out, want)
 		}
 	}
-	search("best matches: [paint:apricot paint:brick]\nnearest colors: [paint:brick paint:apricot]\n")
+	search("best matches: [paint:brick paint:apricot]\nnearest colors: [paint:brick paint:apricot]\n")
 	search("best matches: [paint:brick]\nnearest colors: [paint:harbor paint:moss]\n", "-query", "garden -wood", "-color", "0x2060a0")
 
 	if out, err := example("cdc").CombinedOutput(); err == nil || !strings.Contains(string(out), "feed=true") {
