@@ -10,7 +10,8 @@ import (
 
 // Info is FT.INFO. The caller sets the exported fields.
 type Info struct {
-	// Building means that the shards cannot answer yet. Progress is from 0 to 1.
+	// Building means that some shard is still building the index. Once it is set, such a shard counts its keys
+	// instead, because a low num_docs would make LangChain overwrite documents. Progress is from 0 to 1.
 	Building bool
 	Progress float64
 	// Cursors are those of this node, and IndexCursors those of them that belong to the index.
@@ -37,13 +38,23 @@ func (in *Info) answer(_ *decoder, view View) ([]byte, error) {
 			in.failures, in.failedKey, in.failure = in.failures+count, string(key), reason
 		}
 	}
+	return in.encode(), nil
+}
+
+// AcceptsKeyCount reports whether a shard that is building the index should answer a message with [KeyCount].
+func AcceptsKeyCount(message []byte) bool { return (&decoder{data: message}).flag() }
+
+// KeyCount returns the answer of a shard that has so many keys of the index's type and prefixes.
+func KeyCount(keys int) []byte { return (&Info{documents: keys}).encode() }
+
+func (in *Info) encode() []byte {
 	var e encoder
 	for _, counter := range in.counters() {
 		e.count(*counter)
 	}
 	e.bytes([]byte(in.failedKey))
 	e.bytes([]byte(in.failure))
-	return e, nil
+	return e
 }
 
 func (in *Info) receive(answers [][]byte) (done bool, err error) {

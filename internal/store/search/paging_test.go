@@ -113,6 +113,9 @@ func TestPagesAreIndependentOfShards(t *testing.T) {
 		width := (len(whole) - 1) / total
 		for i := range 90 {
 			offset, count := random.IntN(total+20)*random.IntN(2), random.IntN(40)
+			if count == 0 {
+				offset = 0 // as Redis requires
+			}
 			line := fmt.Sprintf("FT.SEARCH;i;%s;LIMIT;%d;%d", q, offset, count)
 			want := slices.Concat(whole[:1], whole[1+width*min(offset, total):1+width*min(offset+count, total)])
 			got := must([]*cluster{single, even, skewed}[i%3].run(line, 1+11*random.IntN(2)))

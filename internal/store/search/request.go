@@ -91,12 +91,14 @@ func (r *Request) lacksStatistics() bool {
 
 // Next returns the message for all shards, or false once the reply is ready. A message is
 //
-//	list(arguments) count(memory) flag(asks for statistics) flag [bytes(statistics)] parameters of the task
+//	flag(accepts a key count) list(arguments) count(memory) flag(asks for statistics) flag [bytes(statistics)]
+//	parameters of the task
 func (r *Request) Next() (message []byte, more bool) {
 	if r.done {
 		return nil, false
 	}
 	var e encoder
+	e.flag(r.Info() != nil && r.Info().Building)
 	e.list(r.args)
 	e.count(r.memory.share(r.shards))
 	e.flag(r.lacksStatistics())
@@ -111,6 +113,7 @@ func (r *Request) Next() (message []byte, more bool) {
 func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answer []byte, err error) {
 	defer func() { err = asTimeout(err) }()
 	d := decoder{data: message}
+	d.flag() // for AcceptsKeyCount
 	args, memory, asksStatistics := d.list(), Memory{Bytes: d.count()}, d.flag()
 	if d.err != nil || len(args) == 0 {
 		return nil, errMalformed

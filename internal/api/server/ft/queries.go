@@ -2,6 +2,7 @@ package ft
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// infoBuildWait is how long FT.INFO waits for a build before it reports progress instead of an exact count. LangChain
-// numbers new keys by that count, right after FT.CREATE. The wait is below the usual read timeouts of clients.
+// infoBuildWait is how long FT.INFO waits for a build before it reports progress and counts keys. That also
+// keeps a polling client from scanning the keys continuously, and is below the usual read timeouts.
 const infoBuildWait = 1500 * time.Millisecond
 
 // run executes a command on all shards. A buildWait of zero waits for the index until the command's timeout.
@@ -78,11 +79,9 @@ func (x execution) info(ix *schema.Index) (command.Reply, error) {
 	info := r.Info()
 	if building {
 		info.Building, info.Progress = true, build.Progress
-		if previous := x.indexes.Previous(ix); previous != nil { // count the documents there
-			err = x.indexes.Run(x.ctx, previous, r, searches.Options{Client: x.Client, BuildWait: searches.NoBuildWait})
-			if _, building = errors.AsType[*gather.Building](err); err != nil && !building {
-				return command.Reply{}, err
-			}
+		counted := cmp.Or(x.indexes.Previous(ix), ix) // after FT.ALTER, the previous index saves a scan of the keys
+		if err := x.indexes.Run(x.ctx, counted, r, searches.Options{Client: x.Client}); err != nil {
+			return command.Reply{}, err
 		}
 	}
 	info.Cursors, info.IndexCursors = x.cursors.count(ix.ID)

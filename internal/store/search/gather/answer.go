@@ -47,11 +47,14 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err
 	})
+	if b, ok := errors.AsType[*indexer.BuildingError](err); ok {
+		if !search.AcceptsKeyCount(t.Message) {
+			return outcome{kind: building, a: int64(b.Progress * progressUnits)}.reply()
+		}
+		s.Run(func() { o, err = countKeys(t, ix, indexes, s.GoOn) })
+	}
 	if err == nil {
 		return o.reply()
-	}
-	if b, ok := errors.AsType[*indexer.BuildingError](err); ok {
-		return outcome{kind: building, a: int64(b.Progress * progressUnits)}.reply()
 	}
 	switch refusal, ok := errors.AsType[*katakv.Error](err); {
 	case !s.GoOn():
@@ -62,4 +65,10 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		return command.ErrorReply(refusal)
 	}
 	return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "search %v: %v", t.Shard, err))
+}
+
+// countKeys answers FT.INFO while the shard builds the index.
+func countKeys(t *Task, ix *schema.Index, indexes *indexer.Indexer, goOn func() bool) (outcome, error) {
+	keys, slots, err := indexes.CountKeys(t.Shard, ix, goOn)
+	return outcome{kind: answered, a: int64(slots.First), b: int64(slots.Last), answer: search.KeyCount(keys)}, err
 }

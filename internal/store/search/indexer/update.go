@@ -74,14 +74,10 @@ func (u *update) begin() (err error) {
 	u.state, u.backlog = p.currentLocked(), p.backlog
 	u.pinned = pin(u.state.pieces)
 	x.mu.Unlock()
-	u.snapshot = x.cfg.Engine.NewSnapshot()
-	if u.meta, err = layout.ReadMeta(u.snapshot, p.replica.shard); err != nil && !errors.Is(err, engine.ErrNotFound) {
+	if err := u.takeSnapshot(); err != nil {
 		return err
 	}
-	if u.meta.Empty() || u.meta.Replica != p.replica.id || u.meta.Applied < u.state.horizon {
-		return errUnavailable
-	}
-	if u.span = u.index.span(*u.meta.Slots); !u.state.started() {
+	if !u.state.started() {
 		u.restart(u.state.rebuild)
 	}
 	u.state.pieces = slices.Clone(u.state.pieces)
@@ -99,6 +95,19 @@ func (u *update) begin() (err error) {
 		err = u.narrow()
 	}
 	return errors.Join(err, u.index.invalid)
+}
+
+func (u *update) takeSnapshot() (err error) {
+	x, p := u.x, u.p
+	u.snapshot = x.cfg.Engine.NewSnapshot()
+	if u.meta, err = layout.ReadMeta(u.snapshot, p.replica.shard); err != nil && !errors.Is(err, engine.ErrNotFound) {
+		return err
+	}
+	if u.meta.Empty() || u.meta.Replica != p.replica.id || u.meta.Applied < u.state.horizon {
+		return errUnavailable
+	}
+	u.span = u.index.span(*u.meta.Slots)
+	return nil
 }
 
 // restart discards the state, and begins a backfill.
@@ -331,11 +340,7 @@ func (u *update) backfill() {
 	s := &u.state
 	rest := engine.Span{Start: s.cursor, End: u.span.End}
 	s.cursor, s.backfilled = nil, true
-	var skip engine.Skip
-	if u.index.Database == 0 { // other databases are ordered by checksum
-		skip = u.index.nextCandidate
-	}
-	err := engine.ScanSkipping(u.snapshot, rest, func(key, data []byte) bool {
+	err := u.scan(rest, func(key, data []byte) bool {
 		if !u.spend(skipWork) {
 			s.cursor = bytes.Clone(key)
 			return false
@@ -345,8 +350,17 @@ func (u *update) backfill() {
 			u.add(key, data)
 		}
 		return true
-	}, skip)
+	})
 	u.err = errors.Join(u.err, err)
+}
+
+// scan visits the records in a span, except some of those without a prefix of the index.
+func (u *update) scan(span engine.Span, visit func(key, data []byte) bool) error {
+	var skip engine.Skip
+	if u.index.Database == 0 { // other databases are ordered by checksum
+		skip = u.index.nextCandidate
+	}
+	return engine.ScanSkipping(u.snapshot, span, visit, skip)
 }
 
 // nextCandidate is an [engine.Skip] to the next prefix of the index. Records are sorted by name within each slot.
