@@ -98,7 +98,10 @@ var Packages = map[string]Rule{
 	"internal/store/search/aggregate":          {Pure: true},
 	"internal/store/search/expression":         {Pure: true},
 	"internal/store/search/match":              {Pure: true},
+	"internal/store/search/query":              {Pure: true},
+	"internal/store/search/schema":             {Pure: true},
 	"internal/store/search/segment":            {Pure: true},
+	"internal/store/search/text":               {Pure: true},
 	"internal/store/search/vector":             {Pure: true},
 	"internal/store/datatype/json":             {Pure: true},
 	"internal/store/datatype/json/document":    {Pure: true},
@@ -304,6 +307,7 @@ var Owners = []Owner{
 		"internal/store/collection/collectiontest",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
+	{"github.com/blevesearch/snowballstem", []string{"internal/store/search/text"}},
 	{"github.com/klauspost/cpuid", []string{"internal/store/search/vector"}},
 	{"github.com/RoaringBitmap/roaring", []string{
 		"internal/store/search/indexer", "internal/store/search/match", "internal/store/search/segment",
