@@ -159,6 +159,6 @@ func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *ka
 	if err := s.catalog.Load().Update(s.asker(ctx), s.cfg.Random, change); err != nil {
 		return err
 	}
-	_, _ = s.load(ctx) // while it is one change behind; else the next command would
+	_, _ = s.load(ctx) // starts the build sooner; the next command would too
 	return nil
 }

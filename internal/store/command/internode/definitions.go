@@ -3,7 +3,6 @@ package internode
 import (
 	"bytes"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -14,9 +13,12 @@ import (
 // indexes, whose fields package search/definitions encodes. It is absent while there are none.
 var DefinitionsKey = []byte("definitions")
 
-// Two more fields describe the latest change. stampField has a random name for the hash's contents; an absent hash has
-// the empty stamp. changeField has the previous stamp and the changed fields, each after its length.
+// There are two more fields. stampField has a random name for the hash's contents; an absent hash has the empty stamp.
+// changeField lists the latest changes, newest first: {bytes(bytes(previous stamp) bytes(changed field)*)}*.
 var stampField, changeField = []byte("stamp"), []byte("change")
+
+// maxChangeBytes holds about a hundred changes. A node that is further behind reads all definitions.
+const maxChangeBytes = 4 << 10
 
 func definitionsOperation(name string, args ...[]byte) command.Operation {
 	op := command.New(name, append([][]byte{DefinitionsKey}, args...)...)
@@ -57,12 +59,11 @@ func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
 		}
 		return true
 	}
-	change, found := h.Get(changeField)
-	switch d := (command.Decoder{Data: change}); {
+	changes, _ := h.Get(changeField)
+	switch names, known := changedSince(changes, args[2]); {
 	case bytes.Equal(stamp, args[2]):
-	case found && bytes.Equal(d.Bytes(katakv.MaxKeyBytes), args[2]):
-		for len(d.Data) > 0 {
-			name := d.Bytes(katakv.MaxKeyBytes)
+	case known:
+		for _, name := range names {
 			value, _ := h.Get(name)
 			add(name, value)
 		}
@@ -71,6 +72,18 @@ func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
 		h.All(add)
 	}
 	return command.Reply{Kind: command.ReplyArray, Array: array}
+}
+
+// changedSince returns the fields that have changed since the hash had a stamp, if the list reaches back that far.
+func changedSince(changes, stamp []byte) (names [][]byte, known bool) {
+	for list := (command.Decoder{Data: changes}); len(list.Data) > 0 && !known; {
+		change := command.Decoder{Data: list.Bytes(maxChangeBytes)}
+		known = bytes.Equal(change.Bytes(maxChangeBytes), stamp) && !change.Failed // the oldest one may be cut off
+		for len(change.Data) > 0 {
+			names = append(names, change.Bytes(maxChangeBytes))
+		}
+	}
+	return names, known
 }
 
 func writeDefinitions(tx command.Tx, args [][]byte) command.Reply {
@@ -87,7 +100,9 @@ func writeDefinitions(tx command.Tx, args [][]byte) command.Reply {
 			h.Set(pairs[0], pairs[1])
 		}
 	}
-	if h.Set(changeField, change); h.Len() == 2 { // no definition is left
+	older, _ := h.Get(changeField)
+	changes := append(command.AppendBytes(nil, change), older...)
+	if h.Set(changeField, changes[:min(len(changes), maxChangeBytes)]); h.Len() == 2 { // no definition is left
 		h.Delete(stampField)
 		h.Delete(changeField)
 	}

@@ -126,13 +126,16 @@ func TestConcurrentChanges(t *testing.T) {
 	}
 }
 
-func TestOneChangeIsReadAlone(t *testing.T) {
+func TestOnlyChangesAreRead(t *testing.T) {
 	c, catalog := newCluster(t), &definitions.Catalog{}
 	for i := range 600 {
 		if err := c.create(catalog, c.index(0, fmt.Sprint(i))); err != nil {
 			t.Fatal(err)
 		}
-		if catalog = c.refresh(catalog); c.elements != 4 {
+		if i%10 != 9 {
+			continue
+		}
+		if catalog = c.refresh(catalog); c.elements != 2+2*10 {
 			t.Fatalf("index %d: the reply has %d elements", i, c.elements)
 		}
 	}
