@@ -47,7 +47,7 @@ async function fluent() {
   ]) {
     equal([`${filter}`, years(await store.similaritySearch("sour apples", 5, filter))], [`${filter}`, want]);
   }
-  await store.delete({ deleteAll: true });
+  ok(await store.dropIndex(true), "FT.DROPINDEX DD failed");
 }
 
 await repeat(() => Promise.all([basic(), fluent()]));

@@ -72,8 +72,9 @@ func (x execution) drop(ix *schema.Index) (command.Reply, error) {
 const (
 	// listedAtOnce is how many keys one search of deleteDocuments returns. Each search visits all documents.
 	listedAtOnce = 50_000
-	// deletedAtOnce is the size of a batch, like that of a client's pipeline.
-	deletedAtOnce = 1024
+	// deletedAtOnce is the size of a batch. With the default number of shards, each shard's part is small enough
+	// for the router to retry it if the leader fails.
+	deletedAtOnce = 384
 )
 
 var errRefilled = katakv.Errorf(katakv.CodeUnknown,
@@ -111,7 +112,7 @@ func (x execution) unlink(keys []command.Reply) error {
 	for i, key := range keys {
 		calls[i].Operation = command.Operation{Spec: spec, DB: x.Database, Args: [][]byte{[]byte(spec.Name), key.Bulk}}
 	}
-	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client})
+	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client, Worker: true})
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil {
 			return katakv.Errorf(err.Code,
