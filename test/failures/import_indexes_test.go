@@ -28,7 +28,9 @@ func TestMigrateSearchIndexes(t *testing.T) {
 	run := func(args []string, words ...string) {
 		t.Helper()
 		p := startImport(t, append(args, "--addr", addr)...)
-		p.wantSuccess(t)
+		if err := p.Wait(); err != nil {
+			t.Fatalf("%q: %v", args, err)
+		}
 		for _, want := range words {
 			if p.said(want) != nil {
 				t.Errorf("%q did not say %q:\n%s", args, want, p.output())
@@ -65,15 +67,19 @@ func TestMigrateSearchIndexes(t *testing.T) {
 	wantAll(here, "late", "@color:{red}")
 	wantAll(here, "shapes", "rad")
 
+	harness.Do(t, there, "SAVE")
+	run([]string{"import", filepath.Join(redis.dir, "dump.rdb")})
+	wantAll(here, "latest", "@color:{red}")
+
 	harness.Do(t, here, "SELECT", 2)
 	if got := harness.Do(t, here, "FT._LIST"); len(got.Elems) > 0 {
 		t.Errorf("database 2 has %v", got)
 	}
-	harness.Do(t, there, "SAVE")
-	run([]string{"import", filepath.Join(redis.dir, "dump.rdb"), "--database", "2"})
-	wantAll(here, "latest", "@color:{red}")
+	harness.Do(t, there, "CONFIG", "SET", "min-slaves-to-write", 0)
+	run([]string{"import", redis.url() + "/0", "--database", "2", "--state", state + "2", "--switch"})
+	wantAll(here, "late", "@color:{red}")
 
-	const named = `LEFT OUT: search index "saved" in database 2`
+	const named = `LEFT OUT: search index "late" in database 2`
 	run([]string{"export", filepath.Join(t.TempDir(), "dump.rdb")}, named)
 	run([]string{"export", startRedis(t).url()}, named, "unknown command")
 
@@ -83,6 +89,7 @@ func TestMigrateSearchIndexes(t *testing.T) {
 	run([]string{"export", "redis://" + otherAddr}, `"late" in database 0: the target has another definition`)
 	wantAll(other, "late", "@color:red")
 	wantAll(other, "shapes", "rad")
-	harness.Do(t, other, "SELECT", 2)
 	wantAll(other, "latest", "@color:{red}")
+	harness.Do(t, other, "SELECT", 2)
+	wantAll(other, "late", "@color:{red}")
 }

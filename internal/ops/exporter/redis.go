@@ -82,6 +82,13 @@ func (s *redisTarget) Do(ctx context.Context, database int, args []any) error {
 	return s.Run(ctx, database, [][]any{args})[0].Err
 }
 
+func (s *redisTarget) Executor(database int) remote.Executor {
+	return func(ctx context.Context, args ...any) (client.Value, error) {
+		result := s.pool.Run(ctx, database, args)[0]
+		return result.Value, result.Err
+	}
+}
+
 func (s *redisTarget) Transact(ctx context.Context, database int, commands [][]any) error {
 	return s.TransactAll(ctx, database, [][][]any{commands})[0]
 }

@@ -41,6 +41,10 @@ func (c clusterTarget) Do(ctx context.Context, database int, args []any) error {
 	return err
 }
 
+func (c clusterTarget) Executor(database int) remote.Executor {
+	return c.client.With(client.Database(database), client.WithoutRequestID()).Do
+}
+
 func (c clusterTarget) Transact(ctx context.Context, database int, commands [][]any) error {
 	var batch client.Batch
 	for _, args := range commands {

@@ -5,15 +5,17 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 )
 
+// indexAttempts outlast a failover. GiveUpAfter does not end the retries, because the copying of keys keeps succeeding.
+const indexAttempts = 20
+
 // copyIndexes recreates the source's search indexes at the target, and returns them.
 func (r *run) copyIndexes(ctx context.Context) (all []searchindex.Index, err error) {
-	if _, ordinary := r.config.Target.(Restartable); !ordinary { // a standby replicates the definitions itself
+	if _, ok := r.config.Target.(Searchable); !ok {
 		return nil, nil
 	}
 	source := r.masters.all[0]
@@ -45,8 +47,12 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 	replace := !ok || target.Durable()
 	noted, leftOut := r.progress().LeftOut, []string(nil)
 	for _, ix := range all {
+		attempts := 0
 		err := r.insist(ctx, func() error {
 			problems, err := searchindex.Create(ctx, r.executorFor(ix.Database), ix, replace)
+			if attempts++; err != nil && attempts == indexAttempts {
+				problems, err = []string{err.Error()}, nil
+			}
 			leftOut = append(leftOut, problems...)
 			return err
 		})
@@ -70,9 +76,12 @@ func (r *run) awaitIndexes(ctx context.Context) error {
 	all, err := r.copyIndexes(ctx)
 	waited := false
 	for len(all) > 0 && err == nil {
-		var building bool
+		building, attempts := false, 0
 		err = r.insist(ctx, func() (err error) {
 			building, err = searchindex.Building(ctx, r.executorFor(all[0].Database), all[0].Name)
+			if attempts++; err != nil && attempts == indexAttempts {
+				return remote.Permanentf("check %v before the cutover: %w", all[0], err)
+			}
 			return err
 		})
 		if !building {
@@ -92,8 +101,5 @@ func (r *run) awaitIndexes(ctx context.Context) error {
 
 // executorFor executes commands in the target's database for one of the source's.
 func (r *run) executorFor(database int) remote.Executor {
-	return func(ctx context.Context, args ...any) (client.Value, error) {
-		result := r.config.Target.Run(ctx, r.databaseFor(database), [][]any{args})[0]
-		return result.Value, result.Err
-	}
+	return r.config.Target.(Searchable).Executor(r.databaseFor(database))
 }

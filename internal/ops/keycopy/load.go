@@ -89,7 +89,7 @@ func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) 
 	if t != taskCopy { // the first pass has noted it
 		return nil
 	}
-	if record.Indexes != nil {
+	if _, ok := r.config.Target.(Searchable); ok && record.Indexes != nil {
 		var all []searchindex.Index
 		for _, ix := range record.Indexes {
 			all = append(all, searchindex.Index{SearchIndex: ix})

@@ -40,6 +40,12 @@ type Restartable interface {
 	Durable() bool
 }
 
+// Searchable is a [Target] that gets the source's search indexes. A standby replicates them by itself.
+type Searchable interface {
+	// Executor executes commands without keys in a database.
+	Executor(database int) remote.Executor
+}
+
 // checkTarget schedules passes over all keys if the target has restarted since the last call. The caller holds
 // r.settling, so that a saved state has the new processes only together with these passes.
 func (r *run) checkTarget(ctx context.Context) error {
