@@ -70,8 +70,12 @@ func pickSparse(pieces []piece) []piece {
 }
 
 // pickGraph returns the smallest graph segment with the pieces to add to it, or the pieces for a new graph if it is
-// full. It never merges two graphs, which would rebuild one of them.
+// full. Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
 func (l limits) pickGraph(plain, graphs []piece, idle bool) []piece {
+	half := limits{l.bytes / 2, l.entries / 2}
+	if small := half.fitting(graphs); len(small) > 1 {
+		return small
+	}
 	if len(plain) == 0 {
 		return nil
 	}

@@ -21,7 +21,8 @@ func TestPickGraph(t *testing.T) {
 		{"first graph", []int{300, 400}, nil, []int{300, 400}, false},
 		{"waits during writes", []int{900}, []int{8000}, nil, false},
 		{"grows when idle", []int{900}, []int{8000}, []int{8000, 900}, true},
-		{"grows the smallest", []int{900}, []int{1000, 2000}, []int{1000, 900}, false},
+		{"grows the smallest", []int{900}, []int{1000, 6000}, []int{1000, 900}, false},
+		{"shrunken graphs", nil, []int{1000, 2000, 6000}, []int{1000, 2000}, false},
 		{"full graph", []int{900}, []int{9500}, []int{900}, true},
 		{"only the largest fits", []int{100, 9950}, nil, []int{9950}, true},
 	} {
