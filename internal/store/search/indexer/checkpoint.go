@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -226,8 +227,9 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	}
 	inManifest, inUse, lowest := make(map[*file]bool), make(map[*file]bool), make(map[*replica]katakv.Index)
 	for _, s := range all {
-		if at, seen := lowest[s.replica]; !seen || s.state.position.Index < at {
-			lowest[s.replica], s.replica.durable = s.state.position.Index, s.state.position.Index
+		r := cmp.Or(s.replica.holder, s.replica)
+		if at, seen := lowest[r]; !seen || s.state.position.Index < at {
+			lowest[r], r.durable = s.state.position.Index, s.state.position.Index
 		}
 		for _, c := range s.state.pieces {
 			inManifest[c.file] = true

@@ -92,6 +92,8 @@ type replica struct {
 	id         katakv.ReplicaID
 	first      katakv.Slot // which a split does not change
 	partitions map[uint64]*partition
+	// holder has the notes of this replica: its parent while a split awaits replay, otherwise itself or nil.
+	holder *replica
 	// reported is the index of the last commit, and durable the lowest position in the manifest.
 	reported, durable katakv.Index
 	backlog           int
@@ -209,7 +211,9 @@ func (x *Indexer) listReplicas() error {
 	}
 	metas = slices.DeleteFunc(metas, func(m inventory.ShardMeta) bool { return m.Slots == nil })
 	for _, r := range x.replicasLocked() {
-		if !slices.ContainsFunc(metas, r.belongsTo) {
+		if at := slices.IndexFunc(metas, r.belongsTo); at >= 0 {
+			r.holder = x.replicas[metas[at].Shard]
+		} else {
 			for _, d := range x.definitions {
 				x.dropLocked(r.partitions[d.ID])
 			}

@@ -52,6 +52,9 @@ func TestViewsMatchTheEngine(t *testing.T) {
 	}
 }
 
+// A parent that replays its log must keep the notes that its child will inherit again.
+func TestReplayedSplitKeepsNotes(t *testing.T) { runModel(t, 253) }
+
 func runModel(t *testing.T, seed uint64) {
 	m := &model{random: rand.New(rand.NewPCG(seed, 0)), faulty: seed%2 == 0, built: map[uint64]bool{}}
 	m.node = newNode(t, 1+m.random.IntN(2), pick(m, 48<<10, 160<<10, 4<<20))
