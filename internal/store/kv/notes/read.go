@@ -56,9 +56,10 @@ type Position struct {
 
 // Read visits the notes from a position up to the state meta, until visit declines one, and returns where to continue.
 // end is empty for a single record. The notes include those of other scopes, and may begin before the position.
+// block is an index at or after the change.
 func Read(
 	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, scope uint64, at Position,
-	visit func(key, end []byte) bool,
+	visit func(key, end []byte, block katakv.Index) bool,
 ) (Position, error) {
 	if at.Index == meta.Applied {
 		return at, nil
@@ -71,7 +72,7 @@ func Read(
 		d.Data = block
 		for d.Take(uint64(at.offset)); len(d.Data) > 0; at.offset = len(block) - len(d.Data) {
 			start, end := d.Bytes(), d.Bytes()
-			if declined = d.Failed || !visit(start, end); declined {
+			if declined = d.Failed || !visit(start, end, katakv.Index(numberOf(key))); declined {
 				return false
 			}
 		}

@@ -29,8 +29,9 @@ type Files interface {
 const (
 	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from their notes.
 	checkpointDelay = 10 * time.Second
-	// checkpointPause is the least time between checkpoints, unless memory is short.
-	checkpointPause = 250 * time.Millisecond
+	// checkpointPause is the least time between checkpoints, unless memory is short. Each partition makes a checkpoint
+	// slower, and adds partitionPause.
+	checkpointPause, partitionPause = 250 * time.Millisecond, 200 * time.Microsecond
 	// alignment is that of the segments in a file: one cache line, for vectors.
 	alignment = 64
 )
@@ -222,7 +223,8 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	d, now := &x.disk, x.cfg.Now()
-	if d.running, d.failed, d.earliest = false, !succeeded, now+checkpointPause; d.failed {
+	d.earliest = now + checkpointPause + time.Duration(len(all))*partitionPause
+	if d.running, d.failed = false, !succeeded; d.failed {
 		d.dueAt, d.earliest, all = now, now+retryDelay, nil
 	}
 	inManifest, inUse, lowest := make(map[*file]bool), make(map[*file]bool), make(map[*replica]katakv.Index)

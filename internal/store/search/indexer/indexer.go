@@ -107,6 +107,8 @@ type partition struct {
 	replica *replica
 	turn    Turn
 	dropped atomic.Bool
+	// readAt has the applied index at which large documents were last indexed, by engine key. It needs the turn.
+	readAt map[string]katakv.Index
 
 	// Indexer.mu guards the rest.
 	state state

@@ -287,3 +287,26 @@ func TestCrashAfterOnlyTheParentHasSeenItsSplit(t *testing.T) {
 	n.replay(len(n.log))
 	n.wantCount(ix, 500)
 }
+
+func TestLargeDocumentIsReadOnceForManyNotes(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	for i := range 10 { // each fills a step
+		n.do(0, "HSET a:%d n 0 text %s", i, bytes.Repeat([]byte(padding), 15))
+	}
+	n.settle()
+	for i := range 300 {
+		n.do(0, "HINCRBY a:%d n 1", i%10)
+	}
+	steps := 0
+	n.now += time.Minute
+	for job, _ := n.Next(indexer.Update); job != nil; job, _ = n.Next(indexer.Update) {
+		job(always)
+		if steps++; steps == 5 {
+			n.do(0, "HINCRBY a:0 n 1") // after it was read
+		}
+	}
+	if n.wantCount(ix, 10); steps > 11 {
+		t.Errorf("took %d steps for 10 documents", steps)
+	}
+}

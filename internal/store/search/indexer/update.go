@@ -7,6 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/notes"
@@ -20,6 +21,9 @@ const (
 	keyWork, skipWork = 1 << 10, 64
 	// pollWork is the work between two calls of goOn.
 	pollWork = 16 << 10
+	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise each of
+	// their notes would cost another analysis. maxRemembered is more than backpressure lets accumulate.
+	largeWork, maxRemembered = 4 << 10, 16 << 10
 )
 
 // update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds partition.turn.
@@ -47,6 +51,7 @@ type batch struct {
 	builder      *segment.Builder
 	fieldsExpire bool
 	seen         map[string]bool
+	large        []string          // the seen keys of large documents
 	replaced     []*roaring.Bitmap // by piece
 	work, polled int
 	full         bool
@@ -112,7 +117,7 @@ func (u *update) takeSnapshot() (err error) {
 
 // restart discards the state, and begins a backfill.
 func (u *update) restart(rebuild bool) {
-	u.batch = batch{}
+	u.batch, u.p.readAt = batch{}, nil
 	u.state = state{
 		slots: *u.meta.Slots, position: notes.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
 		cursor: u.span.Start, rebuild: rebuild,
@@ -178,9 +183,24 @@ func (u *update) step() error {
 		c.set(built)
 		s.pieces = append(s.pieces, c)
 	}
+	u.rememberLarge()
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
 	u.x.advanced(u.p, s, done, u.complete)
 	return nil
+}
+
+// rememberLarge updates partition.readAt after a successful step.
+func (u *update) rememberLarge() {
+	if !u.full || len(u.p.readAt) > maxRemembered {
+		u.p.readAt = nil
+		return
+	}
+	if u.p.readAt == nil {
+		u.p.readAt = make(map[string]katakv.Index)
+	}
+	for _, key := range u.large {
+		u.p.readAt[key] = u.meta.Applied
+	}
 }
 
 // spend reports whether the batch has room for more work. The first piece of work always fits.
@@ -194,11 +214,12 @@ func (u *update) spend(work int) bool {
 	return !u.full
 }
 
-func (u *update) takeNote(key, end []byte) bool {
+func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
+		u.p.readAt = nil // their entries may be dropped
 		return u.takeFlush(key, end)
 	}
-	if !u.span.Contains(key) || !u.index.covers(key) ||
+	if !u.span.Contains(key) || !u.index.covers(key) || block <= u.p.readAt[string(key)] ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
 	}
@@ -241,7 +262,10 @@ func (u *update) reindex(key []byte) bool {
 	u.seen[string(key)] = true
 	u.remove(layout.ClientKey(key))
 	if data, err := u.snapshot.Get(key); err == nil {
-		u.add(key, data)
+		before := u.work
+		if u.add(key, data); u.work-before >= largeWork {
+			u.large = append(u.large, string(key))
+		}
 	} else if !errors.Is(err, engine.ErrNotFound) {
 		u.err = err
 	}

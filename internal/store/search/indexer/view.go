@@ -113,19 +113,20 @@ func (u *update) view() *View {
 // guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
 // guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
 func (x *Indexer) guard(p *partition, f func() error) (err error) {
-	returned := false
 	defer func() {
-		if !returned && !x.intact(p) {
-			err = fmt.Errorf("%w: %v", segment.ErrDamaged, recover())
+		if cause := recover(); cause != nil {
+			// The file that has faulted may have left the partition since.
+			if _, fault := cause.(interface{ Addr() uintptr }); !fault && x.intact(p) {
+				panic(cause)
+			}
+			err = fmt.Errorf("%w: %v", segment.ErrDamaged, cause)
 		}
 		if errors.Is(err, segment.ErrDamaged) {
 			x.cfg.Warn(fmt.Errorf("rebuilding index %q of %v: %w", p.index.Name, p.replica.shard, err))
 			x.edit(p, func(s *state) { *s = state{rebuild: true} })
 		}
 	}()
-	err = f()
-	returned = true
-	return err
+	return f()
 }
 
 // intact verifies the checksums of a partition.
