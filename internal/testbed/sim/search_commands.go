@@ -25,10 +25,16 @@ const (
 
 func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(nil, op)[0].Reply }
 
+// followDefinitions refreshes the definitions, and drops those that altered indexes had before. Unlike a real node it
+// does not wait for the rebuild, which only makes searches wait. The next turn repeats what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
 		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 {
-			_ = s.refresh() // the next turn retries
+			_ = s.refresh()
+		}
+		for _, ix := range s.catalog.Altered() {
+			drop := func(e *definitions.Edit) *katakv.Error { return e.DropPrevious(ix) }
+			_ = s.catalog.Update(s.ask, s.rng.Uint64, drop)
 		}
 	}
 }
@@ -79,6 +85,9 @@ func (s *searchNode) command(database uint8, args [][]byte) command.Reply {
 	case name == "ft.dropindex":
 		change = func(e *definitions.Edit) *katakv.Error { return e.Drop(ix) }
 	default:
+		if previous := s.catalog.Previous(ix); previous != nil && search.IgnoresAddedFields(args, previous, ix) {
+			ix = pick(s.rng, ix, previous) // both must give the right result
+		}
 		return s.query(ix, args)
 	}
 	return command.ReplyUnless(s.catalog.Update(s.ask, s.rng.Uint64, change), command.OKReply())

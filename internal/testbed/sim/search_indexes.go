@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -56,9 +57,10 @@ func (n *Node) openIndexes() (_ core.Indexes, err error) {
 	}
 	n.search = s
 	s.indexer, err = indexer.Open(indexer.Config{
-		Engine: n.disk.engine, Files: s, MemoryBytes: s.opts.MemoryBytes, Now: s.indexerTime,
-		Wake:   func(lane indexer.Lane) { s.pollWithin(lane, 0) },
-		Resume: func(shard katakv.ShardID) { n.tellCore(func(c *core.Core) { c.BacklogEnded(shard) }) },
+		Engine: preemptedEngine{n.disk.engine, s}, Files: s, MemoryBytes: s.opts.MemoryBytes, Now: s.indexerTime,
+		NewTurn: func() indexer.Turn { return &indexTurn{search: s} },
+		Wake:    func(lane indexer.Lane) { s.pollWithin(lane, 0) },
+		Resume:  func(shard katakv.ShardID) { n.tellCore(func(c *core.Core) { c.BacklogEnded(shard) }) },
 		Warn: func(err error) {
 			if c.logf("the indexer of %v warns: %v", n.id, err); !s.ended && !s.files.faulty {
 				c.fail(fmt.Errorf("the indexer of %v fails on a good disk: %w", n.id, err))
@@ -83,6 +85,53 @@ func (s *searchNode) indexerTime() time.Duration { return s.node.now() * time.Du
 // delay draws how long a goroutine is not scheduled.
 func (s *searchNode) delay() time.Duration { return between(s.rng, stepDelay, s.opts.MaxDelay) }
 
+// preempt sometimes lets other events pass the running task. It returns false if the node has ended.
+func (s *searchNode) preempt() bool {
+	if chance(s.rng, 0.3) {
+		s.sleep(s.delay())
+	}
+	return !s.ended
+}
+
+// preemptedEngine lets the core commit between the indexer's reads of the engine and of its own state.
+type preemptedEngine struct {
+	engine.Engine
+	search *searchNode
+}
+
+// NewSnapshot implements [engine.Engine].
+func (e preemptedEngine) NewSnapshot() engine.Snapshot {
+	e.search.preempt()
+	defer e.search.preempt()
+	return e.Engine.NewSnapshot()
+}
+
+// Scan implements [engine.Engine].
+func (e preemptedEngine) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	defer e.search.preempt()
+	return e.Engine.Scan(span, visit)
+}
+
+// indexTurn is an [indexer.Turn] that a suspended task may hold.
+type indexTurn struct {
+	search *searchNode
+	held   bool
+}
+
+// Acquire implements [indexer.Turn].
+func (t *indexTurn) Acquire(goOn func() bool) bool {
+	for t.held {
+		if !t.search.sleep(t.search.delay()) || !goOn() {
+			return false
+		}
+	}
+	t.held = true
+	return true
+}
+
+// Release implements [indexer.Turn].
+func (t *indexTurn) Release() { t.held = false }
+
 func (s *searchNode) pollWithin(lane indexer.Lane, d time.Duration) {
 	l, at := &s.lanes[lane], s.node.cluster.Now()+d+stepDelay
 	if s.ended || l.pollAt != 0 && l.pollAt <= at {
@@ -99,8 +148,6 @@ func (s *searchNode) pollWithin(lane indexer.Lane, d time.Duration) {
 
 // poll starts the jobs of a lane that are due.
 func (s *searchNode) poll(lane indexer.Lane) {
-	// An update holds its partition's lock, so only other jobs can be suspended in the middle.
-	goOn := func() bool { return lane == indexer.Update || chance(s.rng, 0.7) || s.sleep(s.delay()) }
 	for l := &s.lanes[lane]; l.workers < workersPerLane; l.workers++ {
 		job, at := s.indexer.Next(lane)
 		if job == nil {
@@ -110,7 +157,7 @@ func (s *searchNode) poll(lane indexer.Lane) {
 			return
 		}
 		s.start(s.delay(), func() {
-			job(goOn)
+			job(s.preempt)
 			l.workers--
 			s.node.cluster.searchCounts.Jobs[lane]++
 			s.pollWithin(lane, 0)
