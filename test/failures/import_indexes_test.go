@@ -48,10 +48,10 @@ func TestMigrateSearchIndexes(t *testing.T) {
 	for i := range items {
 		harness.Do(t, there, "HSET", fmt.Sprint("item:", i), "color", "red")
 	}
-	run([]string{"import", redis.url(), "--look"}, `Problem: search index "shapes"`, "GEOSHAPE")
+	run([]string{"import", "redis://" + redis.addr, "--look"}, `Problem: search index "shapes"`, "GEOSHAPE")
 
 	state := filepath.Join(t.TempDir(), "state")
-	following := startImport(t, "import", redis.url(), "--addr", addr, "--state", state)
+	following := startImport(t, "import", "redis://"+redis.addr, "--addr", addr, "--state", state)
 	following.waitToFollow(t)
 	harness.Eventually(t, func() error { return following.said(`LEFT OUT: search index "shapes"`) })
 	following.interrupt(t)
@@ -61,7 +61,7 @@ func TestMigrateSearchIndexes(t *testing.T) {
 	harness.Do(t, there, "HSET", "indexes", "changed", "TAG", "late", "TAG")
 	harness.Do(t, here, "FT.ALIASADD", "mine", "changed")
 	harness.Do(t, here, "FT.CREATE", "shapes", "SCHEMA", "color", "TEXT", "PHONETIC", "dm:en")
-	run([]string{"import", redis.url(), "--state", state, "--switch"}, `LEFT OUT: synonyms of search index "late"`)
+	run([]string{"import", "redis://" + redis.addr, "--state", state, "--switch"}, `LEFT OUT: synonyms of search index "late"`)
 	wantAll(here, "same", "@color:red")
 	wantAll(here, "mine", "@color:{red}")
 	wantAll(here, "late", "@color:{red}")
@@ -76,12 +76,12 @@ func TestMigrateSearchIndexes(t *testing.T) {
 		t.Errorf("database 2 has %v", got)
 	}
 	harness.Do(t, there, "CONFIG", "SET", "min-slaves-to-write", 0)
-	run([]string{"import", redis.url() + "/0", "--database", "2", "--state", state + "2", "--switch"})
+	run([]string{"import", redis.url(), "--database", "2", "--state", state + "2", "--switch"})
 	wantAll(here, "late", "@color:{red}")
 
 	const named = `LEFT OUT: search index "late" in database 2`
 	run([]string{"export", filepath.Join(t.TempDir(), "dump.rdb")}, named)
-	run([]string{"export", startRedis(t).url()}, named, "unknown command")
+	run([]string{"export", "redis://" + startRedis(t).addr}, named, "unknown command")
 
 	otherAddr := harness.Start(t, localcluster.Options{Nodes: 1}).Nodes[0].Plain
 	other := harness.Dial(t, otherAddr)

@@ -107,7 +107,7 @@ func (s *Service) checkLevel() *katakv.Error {
 func (s *Service) asker(ctx context.Context) definitions.Ask {
 	return func(op command.Operation) command.Reply {
 		calls := []router.Call{{Operation: op}}
-		s.cfg.Execute(ctx, router.Batch{Calls: calls})
+		s.cfg.Execute(ctx, router.Batch{Calls: calls, Worker: true}) // so that a write survives a leader failure
 		return calls[0].Reply
 	}
 }
