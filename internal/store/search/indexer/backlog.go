@@ -30,7 +30,7 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
 		if p := r.partitions[id]; p != nil {
-			x.noteLocked(p, applied, report.Keys[id]*(keyWork+report.Bytes/report.Records))
+			x.noteLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.noteWork.Load())))
 		}
 	}
 	r.reported = applied

@@ -103,10 +103,11 @@ type replica struct {
 
 // partition is one index in one replica.
 type partition struct {
-	index   *definition
-	replica *replica
-	turn    Turn
-	dropped atomic.Bool
+	index    *definition
+	replica  *replica
+	turn     Turn
+	dropped  atomic.Bool
+	noteWork atomic.Int64 // the recent mean work for one note
 	// readAt has the applied index at which large documents were last indexed, by engine key. It needs the turn.
 	readAt map[string]katakv.Index
 

@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -308,5 +311,71 @@ func TestLargeDocumentIsReadOnceForManyNotes(t *testing.T) {
 	}
 	if n.wantCount(ix, 10); steps > 11 {
 		t.Errorf("took %d steps for 10 documents", steps)
+	}
+}
+
+func TestUnchangedDocumentKeepsItsEntry(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 10)
+	n.do(0, "EXPIRE a:0 1000")
+	n.settle()
+	n.fill(10, 20)
+	n.wantCount(ix, 20)
+	n.now += time.Minute
+	merge, _ := n.Next(indexer.LongMerge)
+	before := n.Status()[0]
+	for _, line := range []string{"HINCRBY a:0 views 1", "HSET a:0 n 0", "EXPIRE a:0 5000"} {
+		n.do(0, "%s", line)
+		if n.wantCount(ix, 20); n.Status()[0] != before {
+			t.Fatalf("%s: got %+v, want %+v", line, n.Status()[0], before)
+		}
+	}
+	merge(always) // the longer TTL must survive a concurrent merge, and a crash
+	n.settle()
+	n.flush()
+	n.crash()
+	for _, want := range []int{20, 19} {
+		n.now += 3000 * time.Second
+		n.advanceTime(n.shards[1])
+		n.wantCount(ix, want)
+	}
+
+	n.fill(1, 2)
+	n.execute(keyspace.FlushRange(slot.All, true))
+	n.fill(1, 2)
+	n.wantCount(ix, 1)
+}
+
+func TestBackpressureCountsDocumentSizes(t *testing.T) {
+	n := newNode(t, 1, little)
+	n.create(0, numbers)
+	for i := range 30 {
+		n.do(0, "HSET a:%d n 0 text %s", i, padding)
+	}
+	n.settle()
+	for i := range 30 {
+		n.do(0, "HINCRBY a:%d n 1", i)
+	}
+	if !n.Backlogged(1) {
+		t.Errorf("no backpressure with %+v", n.Status())
+	}
+}
+
+// A parent that replays its log must keep the notes that its child will inherit again.
+func TestReplayedSplitKeepsNotes(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 500)
+	n.settle()
+	n.flush()
+	n.fill(500, 510)
+	n.split(n.shards[1])
+	n.must(n.Read(1, ix, always, func(*indexer.View, func() bool) error { return nil }))
+	n.Flush()
+	n.crash()
+	n.work()
+	if obsolete := n.Noted(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
+		t.Errorf("notes up to %d count as obsolete, but the child has not read them", obsolete)
 	}
 }

@@ -21,7 +21,7 @@ import (
 //	definition   ID, database, arguments of FT.CREATE
 //	partition    shard, replica, its first slot, index ID, state
 //	state        first slot, last slot, position, horizon, backfill cursor, segments
-//	segment      file, offset, bytes, entries, has graphs, fields expire, deleted entries (Roaring bitmap or empty)
+//	segment      file, offset, bytes, entries, has graphs, recheck, deleted entries (Roaring bitmap or empty)
 const manifestVersion = 1
 
 var errManifest = errors.New("the manifest is damaged or has an unknown version")
@@ -47,7 +47,7 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 			if c.Deleted != nil {
 				deleted, _ = c.Deleted.ToBytes() // writes to memory
 			}
-			b = command.AppendBytes(layout.AppendFlag(layout.AppendFlag(b, c.graph), c.fieldsExpire), deleted)
+			b = command.AppendBytes(layout.AppendFlag(layout.AppendFlag(b, c.graph), c.recheck), deleted)
 		}
 	}
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, layout.Castagnoli))
@@ -127,7 +127,7 @@ func (x *Indexer) decodeState(d *manifestDecoder) state {
 			c.file, x.disk.lastFile = &file{number: number}, max(x.disk.lastFile, number)
 		}
 		c.offset, c.bytes, c.entries = int(d.number()), int(d.number()), int(d.number())
-		c.graph, c.fieldsExpire = d.number() != 0, d.number() != 0
+		c.graph, c.recheck = d.number() != 0, d.number() != 0
 		if deleted := d.Bytes(); len(deleted) > 0 {
 			c.Deleted = roaring.New()
 			d.Failed = c.Deleted.UnmarshalBinary(deleted) != nil || d.Failed

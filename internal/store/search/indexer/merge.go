@@ -108,7 +108,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	out := piece{id: x.lastPiece.Add(1), graph: m.graph}
 	var sources []segment.Live
 	for _, c := range m.inputs {
-		sources, out.fieldsExpire = append(sources, c.Live), out.fieldsExpire || c.fieldsExpire
+		sources = append(sources, c.Live)
 	}
 	var moved [][]uint32
 	write := func(w io.Writer) (err error) {
@@ -156,6 +156,7 @@ func (s *state) replace(inputs []piece, moved [][]uint32, out piece) {
 				deleted.Add(moved[i][entry])
 			}
 		}
+		out.recheck = out.recheck || s.pieces[at].recheck
 		s.pieces = slices.Delete(s.pieces, at, at+1)
 	}
 	deleted.Remove(segment.None)

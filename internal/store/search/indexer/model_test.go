@@ -52,9 +52,6 @@ func TestViewsMatchTheEngine(t *testing.T) {
 	}
 }
 
-// A parent that replays its log must keep the notes that its child will inherit again.
-func TestReplayedSplitKeepsNotes(t *testing.T) { runModel(t, 253) }
-
 func runModel(t *testing.T, seed uint64) {
 	m := &model{random: rand.New(rand.NewPCG(seed, 0)), faulty: seed%2 == 0, built: map[uint64]bool{}}
 	m.node = newNode(t, 1+m.random.IntN(2), pick(m, 48<<10, 160<<10, 4<<20))
@@ -146,11 +143,14 @@ func (m *model) write() {
 	line := pick(m,
 		"HSET K n N", "HSET K n N", "HSET K n N", "HSET K n N t word", "HSET K n N large L", "HSET K n bad", "HDEL K n", "HINCRBY K n 1",
 		`JSON.SET K $ {"n":N}`, `JSON.SET K $ {"a":"L","n":N,"b":"L"}`, "JSON.NUMINCRBY K $.n 1",
-		"DEL K", "SET K text PX 500", "RENAME K O", "COPY K O REPLACE", "PERSIST K",
+		"DEL K", "SET K text PX 500", "RENAME K O", "COPY K O REPLACE", "PERSIST K", "HINCRBY K views 1", "JSON.SET K $.views N", "PEXPIRE K N GT", "HPERSIST K FIELDS 1 n",
 		"PEXPIRE K N", "HPEXPIRE K N FIELDS 1 n", "HPEXPIRE K N FIELDS 1 t", "TIME", "TIME")
 	if line == "TIME" {
 		m.advanceTime(m.shards[pick(m, m.shardIDs()...)])
 		return
+	}
+	if number%3 == 0 && strings.Contains(line, "SET") {
+		number = 0 // often the value that the key already has
 	}
 	name, args, _ := strings.Cut(line, " K")
 	args = strings.NewReplacer("REPLACE", "REPLACE", "FIELDS", "FIELDS", "N", strconv.Itoa(number), "L", padding,

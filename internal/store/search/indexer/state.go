@@ -111,8 +111,8 @@ type piece struct {
 	entries int // documents and failures, including deleted ones
 	// graph means that the segment was written with vector graphs, where they are useful.
 	graph bool
-	// fieldsExpire means that an entry's expiry time may be that of a hash field, and not of the key.
-	fieldsExpire bool
+	// recheck means that a key may outlive its entry's expiry time: that of a hash field, or one that was extended.
+	recheck bool
 	// nextExpiry is a time before which no live entry expires; zero means never.
 	nextExpiry int64
 }

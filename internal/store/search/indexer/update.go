@@ -19,6 +19,8 @@ const (
 	// Indexing work is counted in bytes of content, plus keyWork for each key that is read, and skipWork for each
 	// that is passed over.
 	keyWork, skipWork = 1 << 10, 64
+	// Content that is read but not analyzed counts one part in readShare.
+	readShare = 8
 	// pollWork is the work between two calls of goOn.
 	pollWork = 16 << 10
 	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise each of
@@ -49,11 +51,14 @@ type update struct {
 // batch collects the changes of one step.
 type batch struct {
 	builder      *segment.Builder
-	fieldsExpire bool
+	recheck      bool
 	seen         map[string]bool
 	large        []string          // the seen keys of large documents
+	kept         []string          // the seen keys whose entries stay
+	keys         int               // noted or backfilled, with repetitions
 	replaced     []*roaring.Bitmap // by piece
 	work, polled int
+	skipped      int // the part of work that was spent on keys of no interest
 	full         bool
 	err          error
 }
@@ -160,12 +165,14 @@ func (u *update) step() error {
 	if s.position.Index == u.meta.Applied {
 		done = u.backlog
 	}
+	u.measureKeys()
 	u.expire()
 	if s.building() && u.err == nil {
-		u.work, u.polled = u.work/2, 0 // so that a steady stream of notes cannot starve the backfill
+		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that notes cannot starve the backfill
 		wasFull := u.full
 		u.full = false
 		u.backfill()
+		u.measureKeys()
 		u.full = u.full || wasFull
 	}
 	if u.err != nil {
@@ -179,7 +186,7 @@ func (u *update) step() error {
 		if err != nil {
 			return err
 		}
-		c := piece{id: u.x.lastPiece.Add(1), fieldsExpire: u.fieldsExpire}
+		c := piece{id: u.x.lastPiece.Add(1), recheck: u.recheck}
 		c.set(built)
 		s.pieces = append(s.pieces, c)
 	}
@@ -187,6 +194,14 @@ func (u *update) step() error {
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
 	u.x.advanced(u.p, s, done, u.complete)
 	return nil
+}
+
+// measureKeys lets backpressure expect of each further note what one has cost in this batch. The size of a write says
+// little about that: it may change one field of a large document.
+func (u *update) measureKeys() {
+	if u.keys > 0 {
+		u.p.noteWork.Store(int64((u.work - u.skipped) / u.keys))
+	}
 }
 
 // rememberLarge updates partition.readAt after a successful step.
@@ -216,14 +231,21 @@ func (u *update) spend(work int) bool {
 
 func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
-		u.p.readAt = nil // their entries may be dropped
+		for _, key := range u.kept { // the flush may drop existing entries, so later notes must not be skipped
+			delete(u.seen, key)
+		}
+		u.p.readAt, u.large, u.kept = nil, nil, nil
 		return u.takeFlush(key, end)
 	}
-	if !u.span.Contains(key) || !u.index.covers(key) || block <= u.p.readAt[string(key)] ||
+	if !u.span.Contains(key) || !u.index.covers(key) ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
 	}
-	return u.reindex(key)
+	if block > u.p.readAt[string(key)] && !u.reindex(key) {
+		return false
+	}
+	u.keys++
+	return true
 }
 
 // takeFlush handles a deleted range. Whatever exists in it now has a later note.
@@ -260,81 +282,117 @@ func (u *update) reindex(key []byte) bool {
 		u.seen = make(map[string]bool)
 	}
 	u.seen[string(key)] = true
-	u.remove(layout.ClientKey(key))
-	if data, err := u.snapshot.Get(key); err == nil {
-		before := u.work
-		if u.add(key, data); u.work-before >= largeWork {
-			u.large = append(u.large, string(key))
-		}
-	} else if !errors.Is(err, engine.ErrNotFound) {
+	old, before := u.find(layout.ClientKey(key)), u.work
+	data, err := u.snapshot.Get(key)
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
 		u.err = err
+	}
+	if err == nil && u.add(key, data, old) {
+		u.kept = append(u.kept, string(key))
+	} else {
+		u.remove(old)
+	}
+	if u.work-before >= largeWork {
+		u.large = append(u.large, string(key))
 	}
 	return true
 }
 
-func (u *update) remove(name []byte) {
-	pieces := u.state.pieces
-	for i := len(pieces) - 1; i >= 0; i-- {
-		entry, found := pieces[i].Find(name)
-		if !found || pieces[i].IsDeleted(entry) {
-			continue
-		}
-		if u.replaced == nil {
-			u.replaced = make([]*roaring.Bitmap, len(pieces))
-		}
-		if u.replaced[i] == nil {
-			u.replaced[i] = roaring.New()
-		}
-		u.replaced[i].Add(entry)
-		return
-	}
+// location is the place of a key's live entry, if found is set.
+type location struct {
+	found bool
+	piece int
+	entry uint32
 }
 
-// add analyzes a record, and adds it to the batch if it is a document.
-func (u *update) add(key, data []byte) {
+func (u *update) find(name []byte) location {
+	pieces := u.state.pieces
+	for i := len(pieces) - 1; i >= 0; i-- {
+		if entry, found := pieces[i].Find(name); found && !pieces[i].IsDeleted(entry) {
+			return location{true, i, entry}
+		}
+	}
+	return location{}
+}
+
+func (u *update) remove(old location) {
+	if !old.found {
+		return
+	}
+	if u.replaced == nil {
+		u.replaced = make([]*roaring.Bitmap, len(u.state.pieces))
+	}
+	if u.replaced[old.piece] == nil {
+		u.replaced[old.piece] = roaring.New()
+	}
+	u.replaced[old.piece].Add(old.entry)
+}
+
+// add adds a record to the batch if it is a document. It returns true instead if the old entry can stay.
+func (u *update) add(key, data []byte, old location) (kept bool) {
 	v, name := &u.value, layout.ClientKey(key)
 	if !v.open(&u.source, key, data) {
-		return
+		return false
 	}
 	content, exists := v.indexedContent(u.pairs[:0])
 	u.pairs, u.err = content.Pairs, v.err
-	u.work += len(content.JSON)
+	size := len(content.JSON)
 	for _, text := range content.Pairs {
-		u.work += len(text)
+		size += len(text)
+	}
+	if u.analyzer == nil {
+		u.analyzer = u.index.analyzers.Get().(*schema.Analyzer)
 	}
 	accepted := v.invalid != nil || exists && u.index.filter.Accepts(name, content)
-	if !accepted && v.nextFieldExpiry == 0 {
-		return
+	fingerprint, expireAt := uint64(0), earliest(v.record.ExpireAt, v.nextFieldExpiry)
+	if accepted && v.invalid == nil {
+		fingerprint = u.analyzer.Fingerprint(content)
 	}
-	if u.builder == nil {
+	if kept = u.keep(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
+		u.work += size / readShare
+		return kept
+	}
+	if u.work += size; u.builder == nil {
 		if u.x.heapExhausted() {
 			u.err = errNoMemory
-			return
+			return false
 		}
 		u.builder = segment.NewBuilder(u.index.Index)
 	}
-	u.fieldsExpire = u.fieldsExpire || v.nextFieldExpiry != 0
-	expireAt := earliest(v.record.ExpireAt, v.nextFieldExpiry)
+	u.recheck = u.recheck || v.nextFieldExpiry != 0
 	switch {
 	case !accepted: // a placeholder, since the filter may accept the hash once a field has expired
 		u.builder.AddFailure(name, "", expireAt)
 	case v.invalid != nil:
 		u.builder.AddFailure(name, v.invalid.Message, expireAt)
 	default:
-		u.analyze(name, content, expireAt)
+		u.analyze(name, content, fingerprint, expireAt)
 	}
+	return false
 }
 
-func (u *update) analyze(name []byte, content schema.Content, expireAt int64) {
-	if u.analyzer == nil {
-		u.analyzer = u.index.analyzers.Get().(*schema.Analyzer)
+// keep reports whether an entry is still right for the current value. It may expire too early, since its key is read
+// again at that time, but not too late.
+func (u *update) keep(old location, fingerprint uint64, expireAt int64) bool {
+	if !old.found || fingerprint == 0 {
+		return false
 	}
+	c := &u.state.pieces[old.piece]
+	indexed, until := c.Source(old.entry)
+	if indexed != fingerprint || earliest(until, expireAt) != until || until != 0 && until <= u.meta.Time {
+		return false
+	}
+	c.recheck = c.recheck || until != u.value.record.ExpireAt
+	return true
+}
+
+func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64, expireAt int64) {
 	doc, err := u.analyzer.Analyze(name, content)
 	if err != nil {
 		u.builder.AddFailure(name, err.Error(), expireAt)
 		return
 	}
-	doc.ExpireAt = expireAt
+	doc.Fingerprint, doc.ExpireAt = fingerprint, expireAt
 	u.builder.Add(doc)
 }
 
@@ -347,7 +405,7 @@ func (u *update) expire() {
 			continue
 		}
 		expired := c.ExpiredBy(u.meta.Time)
-		if c.fieldsExpire && expired != nil {
+		if c.recheck && expired != nil {
 			for entry := range roaring.Values(expired) {
 				if !c.IsDeleted(entry) && !u.reindex(u.index.recordKey(c.Key(entry))) {
 					return
@@ -369,9 +427,10 @@ func (u *update) backfill() {
 			s.cursor = bytes.Clone(key)
 			return false
 		}
-		if u.index.covers(key) {
-			u.work += keyWork
-			u.add(key, data)
+		if u.skipped += skipWork; u.index.covers(key) {
+			u.work, u.skipped = u.work+keyWork, u.skipped-skipWork
+			u.add(key, data, location{})
+			u.keys++
 		}
 		return true
 	})

@@ -14,6 +14,8 @@ type Document struct {
 	Score float32
 	// Length is the number of words, each counted [Field.Frequency] times.
 	Length uint32
+	// Fingerprint is set by the caller; see [Analyzer.Fingerprint].
+	Fingerprint uint64
 	// ExpireAt is set by the caller, in Unix milliseconds. Zero means never.
 	ExpireAt int64
 	Values   []Value // by field number

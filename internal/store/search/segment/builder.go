@@ -73,7 +73,9 @@ func (b *Builder) Add(d *schema.Document) uint32 {
 	b.tables[recordTable].extend(doc, record.append(make([]byte, 0, recordBytes))...)
 	b.tables[keyTable].extend(doc, d.Key...)
 	b.lists[hashList] = push(b.lists[hashList], pair{xxh3.Hash(d.Key), doc})
+	b.tables[sourceTable].extend(doc, le.AppendUint64(make([]byte, 0, 8), d.Fingerprint)...)
 	if d.ExpireAt > 0 {
+		b.tables[sourceTable].extend(doc, le.AppendUint64(make([]byte, 0, 8), uint64(d.ExpireAt))...)
 		b.lists[expiryList] = push(b.lists[expiryList], pair{uint64(d.ExpireAt), doc})
 	}
 	return doc

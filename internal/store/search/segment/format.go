@@ -36,6 +36,7 @@ const (
 	recordTable = iota // score f32 | length u32 | highest term frequency u32 | slot u16
 	keyTable
 	reasonTable // why a key could not be indexed
+	sourceTable // fingerprint u64 | expiry u64, unless there is none
 	fieldTables
 )
 

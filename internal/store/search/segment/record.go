@@ -69,3 +69,10 @@ func (in *input) summary(ix *schema.Index) summary {
 	slots := slot.Range{First: katakv.Slot(le.Uint16(data[8:])), Last: katakv.Slot(le.Uint16(data[10:]))}
 	return summary{length: le.Uint64(data), slots: slots}
 }
+
+// Source returns the Fingerprint and ExpireAt with which a document was added.
+func (s *Segment) Source(doc uint32) (fingerprint uint64, expireAt int64) {
+	var source [16]byte
+	copy(source[:], s.tables[sourceTable].at(int(doc)))
+	return le.Uint64(source[:]), int64(le.Uint64(source[8:]))
+}
