@@ -257,11 +257,21 @@ func TestLargeAnswersBetweenNodes(t *testing.T) {
 	for i := range 70 {
 		harness.Do(t, r.conns[0], "HSET", fmt.Sprint("doc:", i), "t", "a", "v", value)
 	}
+	complete := 0
 	for _, conn := range r.conns {
 		if got := harness.Do(t, conn, "FT.SEARCH", "idx", "*", "LIMIT", 0, 20); len(got.Elems) != 41 {
 			t.Errorf("got %d elements", len(got.Elems))
 		}
-		r.want("~ mib", "FT.AGGREGATE idx * LOAD 1 @v")
+		for command, want := range map[string]int{"FT.AGGREGATE idx * LOAD 1 @v": 71, "FT.SEARCH idx * LIMIT 0 70": 141} {
+			if got, err := conn.Do(t.Context(), dialogArgs(command)...); len(got.Elems) == want {
+				complete++
+			} else if !strings.Contains(fmt.Sprint(err), "60 MiB from one shard that another node leads") {
+				t.Errorf("%s: got %d elements and %v", command, len(got.Elems), err)
+			}
+		}
+	}
+	if complete != 2 {
+		t.Errorf("got %d complete results, want the two of the shard's leader", complete)
 	}
 	r.want(70, countSeeded)
 }

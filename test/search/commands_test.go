@@ -205,7 +205,7 @@ func TestLargeAndDeepPages(t *testing.T) {
 	const items, pageSize = 10_000, 1000
 	c := harness.Borrow(t)
 	d := openDialog(t, c.Nodes[0].Plain)
-	padding := strings.Repeat("x", harness.Sized(300, 16<<10)) // a reply may take a quarter of 768 MiB
+	padding := strings.Repeat("x", harness.Sized(300, 20<<10))
 	d.addItems(items, padding)
 	check := func(offset, count int) {
 		page := d.do("FT.SEARCH items * SORTBY n LIMIT %d %d", offset, count).Elems

@@ -86,6 +86,9 @@ type Memory struct {
 // itself, and peaks between collections.
 const goLimitNumerator, goLimitDenominator = 7, 8
 
+// minUncountedBytes applies where an eighth is less. The program alone takes about 40 MiB.
+const minUncountedBytes = 64 << 20
+
 // copiesInFlight is how many copies of a write exist at a time: in the client's buffer, the entry, the frames to two
 // followers, and the batches of the log and the engine.
 const copiesInFlight = 6
@@ -110,7 +113,7 @@ func (c *Config) Memory() Memory {
 		WindowBytes:   min(int(m/12), maxWindowBytes),
 		InputBytes:    max(int(m/8), 2*katakv.MaxCommandBytes),
 	}
-	shared.GoLimitBytes = c.MemoryBytes / goLimitDenominator * goLimitNumerator
+	shared.GoLimitBytes = min(c.MemoryBytes/goLimitDenominator*goLimitNumerator, c.MemoryBytes-minUncountedBytes)
 	if engineAllocatesInC {
 		shared.GoLimitBytes -= pebble.BlockBytes(shared.CacheBytes, shared.MemTableBytes)
 	}

@@ -39,7 +39,7 @@ type Hub struct {
 	queries     queries
 	frequencies frequencies
 	bigKeys     Keyspace
-	readCursor  func(CursorRead) CursorPage // nil: the node has no cursors
+	readCursor  func(context.Context, CursorRead) CursorPage // nil: the node has no cursors
 }
 
 // New returns a hub that has recorded nothing.

@@ -78,10 +78,10 @@ func (q *queries) newID() uint64 {
 // Receive handles a message of another node, without blocking.
 func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
 	if !m.Response {
-		h.cfg.Go(func(context.Context) {
+		h.cfg.Go(func(ctx context.Context) {
 			var q query
 			if decode(m.Body, &q) {
-				h.cfg.Send(from, &wire.Activity{ID: m.ID, Response: true, Body: encode(h.respond(from, q))})
+				h.cfg.Send(from, &wire.Activity{ID: m.ID, Response: true, Body: encode(h.respond(ctx, from, q))})
 			}
 		})
 		return
@@ -96,7 +96,7 @@ func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
 }
 
 // respond returns this node's response; nil if it has no fields.
-func (h *Hub) respond(from katakv.NodeID, q query) *response {
+func (h *Hub) respond(ctx context.Context, from katakv.NodeID, q query) *response {
 	switch now := clock.Wall(); q.Kind {
 	case queryReport:
 		return &response{Report: h.recorder.report(now)}
@@ -110,7 +110,7 @@ func (h *Hub) respond(from katakv.NodeID, q query) *response {
 		}
 	case queryCursor:
 		if h.readCursor != nil {
-			return &response{Cursor: h.readCursor(q.Cursor)}
+			return &response{Cursor: h.readCursor(ctx, q.Cursor)}
 		}
 	case queryEndFeed:
 		h.monitors.endFeed(feedID{from, q.ID})
@@ -170,7 +170,7 @@ func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*re
 	for i, id := range peers {
 		group.Go(func() { theirs[i] = h.ask(ctx, id, q, queryTimeout) })
 	}
-	responses = append(responses, h.respond(0, q))
+	responses = append(responses, h.respond(ctx, 0, q))
 	group.Wait()
 	for i, r := range theirs {
 		if r == nil {

@@ -122,7 +122,8 @@ func (s *Service) execute(c *caller, operations []command.Operation) []command.R
 		case b.Served.Node != t.Self, c.Gone(): // the first means that the leader has moved
 			replies[at] = gather.Unavailable()
 		default:
-			replies[at] = s.Answer(&operations[at], b.Served.Shard, b.Reply.Int, c.Gone)
+			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Local: true}
+			replies[at] = s.answer(&operations[at], task, c.Gone)
 		}
 	})
 	return replies
@@ -149,9 +150,11 @@ func inParallel(n, helpers int, work func(int)) {
 
 // Answer executes a search that has passed the read barrier of a shard on this node: see [gather.Task]. It stops soon
 // after gone has returned true.
-func (s *Service) Answer(
-	op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool,
-) (r command.Reply) {
+func (s *Service) Answer(op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool) command.Reply {
+	return s.answer(op, gather.Task{Shard: shard, Latest: latest}, gone)
+}
+
+func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bool) (r command.Reply) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
 	defer panics.Recover("search", func() { r = command.ErrorReply(kv.ErrPanicked) })
 	request, ok := internode.SearchOf(op)
@@ -172,5 +175,6 @@ func (s *Service) Answer(
 		return gather.Unavailable()
 	}
 	defer t.end()
-	return gather.Answer(&gather.Task{Search: request, Shard: shard, Latest: latest}, ix, s.cfg.Indexer(), t)
+	task.Search = request
+	return gather.Answer(&task, ix, s.cfg.Indexer(), t)
 }

@@ -49,21 +49,34 @@ func parseAggregation(r *Request) (task, error) {
 		options.Nearest = &aggregate.Nearest{K: knn.K, Distance: slices.Index(options.Distances, knn.As)}
 	}
 	plan, err := steps.Plan(r.index, options)
+	if err == nil && r.Cursor != nil {
+		if stream := plan.NewStream(r.goOn); stream != nil {
+			r.Scan = &Scan{Room: r.memory.Bytes, batchKeys: firstBatchKeys}
+			return &batch{Request: r, stream: stream}, nil
+		}
+	}
 	return &aggregation{Request: r, plan: plan}, err
 }
 
 func (*aggregation) ask(*encoder) {}
 
-func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
+// documents returns a function that converts the matches of a view. It reuses its result.
+func documents(view View) func(*match.Row) *aggregate.Document {
 	var row *match.Row
 	doc := aggregate.Document{
 		Content: func() (schema.Content, error) { return view.Content(row.Key) },
 		SortKey: func(field int) schema.SortKey { return row.SortKeyOf(field) },
 	}
-	shard := a.plan.NewShard(a.goOn)
-	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(next *match.Row) error {
+	return func(next *match.Row) *aggregate.Document {
 		row, doc.Key, doc.Score, doc.Distances = next, next.Key, next.Score, next.Distances
-		return shard.Add(&doc)
+		return &doc
+	}
+}
+
+func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
+	shard, documentOf := a.plan.NewShard(a.goOn), documents(view)
+	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(row *match.Row) error {
+		return shard.Add(documentOf(row))
 	})
 	if err != nil {
 		return nil, err

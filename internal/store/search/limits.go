@@ -9,7 +9,7 @@ import (
 const (
 	// MaxReplyBytes bounds the documents of one reply, which the client's node holds in memory: 10,000 of 25 KB.
 	MaxReplyBytes = 256 << 20
-	// maxAnswerBytes is what one shard may contribute. It fits into a message between nodes.
+	// maxAnswerBytes is what a shard on another node may contribute. It fits into a message between nodes.
 	maxAnswerBytes = 60 << 20
 	// hitBytes is the memory for ranking one match. MaxReplyBytes then allows a million, like Redis's default.
 	hitBytes = 256
@@ -17,6 +17,9 @@ const (
 	maxSkew = 2
 	// maxReturned bounds the fields of RETURN, far above the size of any schema.
 	maxReturned = 10_000
+
+	// A cursor's batches start small, for a quick first page. They grow until the cost of a round hardly matters.
+	firstBatchKeys, batchGrowth, maxBatchKeys, batchBytes = 128, 4, 8192, 1 << 20
 
 	// DefaultTimeout ends runaway queries. It is far longer than Redis's, since a timeout is always an error here.
 	DefaultTimeout = time.Minute
@@ -50,8 +53,11 @@ func (m Memory) maxHits() int { return m.Bytes / hitBytes }
 // share returns what one shard may use for an aggregation.
 func (m Memory) share(shards int) int { return min(m.Bytes, maxSkew*m.Bytes/shards) }
 
+const largeResultAdvice = "use a smaller LIMIT, return fewer fields, or use FT.AGGREGATE WITHCURSOR"
+
+var errLargeAnswer = katakv.Errorf(katakv.CodeTooLarge,
+	"the result has more than %d MiB from one shard that another node leads: %s", maxAnswerBytes>>20, largeResultAdvice)
+
 func errLargeResult(limit int) error {
-	return katakv.Errorf(katakv.CodeTooLarge,
-		"the result exceeds %d MiB, or %d MiB from one shard: use a smaller LIMIT, or return fewer fields",
-		limit>>20, min(limit, maxAnswerBytes)>>20)
+	return katakv.Errorf(katakv.CodeTooLarge, "the result exceeds %d MiB: %s", limit>>20, largeResultAdvice)
 }

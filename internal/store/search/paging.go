@@ -17,6 +17,9 @@ import (
 // Otherwise the next window is bounded by the hits at the two ends of the page. Writes may move the page out of it
 // meanwhile. The margin around the page then grows with each round, so the search ends however busy the index is.
 
+// listedBytes is the usual size of an encoded hit, rounded up.
+const listedBytes = 64
+
 // window tells a shard which hits to list and which to load.
 type window struct {
 	depth int // how many to list
@@ -124,7 +127,7 @@ func (s *search) decodeWindow(d *decoder) window {
 
 // answer returns
 //
-//	count(matches) count(hits) {hit flag [bytes(fields)]}* flag(some documents did not fit)
+//	count(matches) count(hits) {hit flag [bytes(fields)]}* flag(some documents did not fit) [flag(into a message)]
 func (s *search) answer(d *decoder, view View) ([]byte, error) {
 	w, order := s.decodeWindow(d), s.ranking()
 	if d.err != nil {
@@ -140,7 +143,11 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 		return i >= w.from && (w.first == nil || order(&hits[i], w.first) >= 0)
 	})
 	to := sort.Search(len(hits), func(i int) bool { return i >= w.to || w.last != nil && order(&hits[i], w.last) > 0 })
-	room := min(max(w.shardBytes, (to-from)*w.documentBytes), maxAnswerBytes)
+	room := max(w.shardBytes, (to-from)*w.documentBytes)
+	limitedByMessage := !view.Local && room > maxAnswerBytes
+	if limitedByMessage {
+		room = maxAnswerBytes
+	}
 
 	var e, fields encoder
 	e.count(total)
@@ -160,19 +167,22 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 				return nil, err
 			}
 			if room -= len(fields); i == from { // growing step by step would copy a large answer five times
-				e = slices.Grow(e, max(0, min(room, (to-from)*len(fields)*9/8)))
+				e = slices.Grow(e, min(room+len(fields), (to-from)*len(fields)*9/8)+(len(hits)-i)*listedBytes)
 			}
 		}
 		if e.hit(&hits[i]); e.flag(wanted && room >= 0) {
 			e.bytes(fields)
 		}
 	}
-	e.flag(room < 0)
+	if e.flag(room < 0) {
+		e.flag(limitedByMessage)
+	}
 	return e, nil
 }
 
 // merge returns the best hits of all shards, as far as none can be missing between them. It sets the total.
-func (s *search) merge(answers [][]byte) (ranked []*document, overflowed bool, err error) {
+// overflow names the limit that has kept a shard from loading documents, if any.
+func (s *search) merge(answers [][]byte) (ranked []*document, overflow, err error) {
 	s.total = 0
 	for _, answer := range answers {
 		d := decoder{data: answer}
@@ -186,16 +196,20 @@ func (s *search) merge(answers [][]byte) (ranked []*document, overflowed bool, e
 			}
 			ranked = append(ranked, doc)
 		}
-		s.total, overflowed = s.capped(s.total+total), d.flag() || overflowed
+		if s.total = s.capped(s.total + total); d.flag() {
+			if overflow = errLargeResult(s.memory.Bytes); d.flag() {
+				overflow = errLargeAnswer
+			}
+		}
 		if d.err != nil || len(listed) != min(total, s.window.depth) {
-			return nil, false, errMalformed
+			return nil, nil, errMalformed
 		}
 	}
 	sortDocuments(ranked, s.ranking())
 	if end := slices.IndexFunc(ranked, func(d *document) bool { return d.endsList }); end >= 0 {
 		ranked = ranked[:end+1]
 	}
-	return ranked, overflowed, nil
+	return ranked, overflow, nil
 }
 
 func sortDocuments(documents []*document, order func(a, b *match.Hit) int) {
@@ -203,7 +217,7 @@ func sortDocuments(documents []*document, order func(a, b *match.Hit) int) {
 }
 
 func (s *search) receive(answers [][]byte) (done bool, err error) {
-	ranked, overflowed, err := s.merge(answers)
+	ranked, overflow, err := s.merge(answers)
 	from, to := s.ranks(s.total)
 	switch {
 	case err != nil:
@@ -225,8 +239,8 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	case !s.loads() || !slices.ContainsFunc(page, func(d *document) bool { return !d.loaded }):
 		s.page = page
 		return true, nil
-	case overflowed && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
-		return false, errLargeResult(s.memory.Bytes)
+	case overflow != nil && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
+		return false, overflow
 	}
 	s.surround(ranked, from, to)
 	return false, nil

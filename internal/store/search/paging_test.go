@@ -66,13 +66,23 @@ func (c *cluster) fill(numbers []int, shards int, shardOf func(key int) int) *cl
 func (c *cluster) run(line string, expectedShards int) (command.Reply, error) {
 	c.rounds, c.loads = 0, 0
 	r, err := search.Parse(words(line), index, expectedShards, always)
-	for ; err == nil; c.rounds++ {
+	if err == nil {
+		err = c.execute(r)
+	}
+	if err != nil {
+		return command.Reply{}, err
+	}
+	return r.Reply(2), nil
+}
+
+func (c *cluster) execute(r *search.Request) (err error) {
+	for c.rounds = 0; err == nil; c.rounds++ {
 		message, more := r.Next()
 		if !more {
-			return r.Reply(2), nil
+			return nil
 		}
 		if c.rounds > 20 {
-			panic("too many rounds for " + line)
+			panic("too many rounds")
 		}
 		if c.rounds > 0 && c.afterRound != nil {
 			c.afterRound()
@@ -85,7 +95,7 @@ func (c *cluster) run(line string, expectedShards int) (command.Reply, error) {
 			err = r.Receive(answers)
 		}
 	}
-	return command.Reply{}, err
+	return err
 }
 
 func oneShard(numbers []int) *cluster {
@@ -167,6 +177,12 @@ func TestOversizedPage(t *testing.T) {
 	c.padding = c.padding[:7<<20]
 	if _, err := c.run("FT.AGGREGATE;i;*;LOAD;1;padding", 1); err == nil || !strings.Contains(err.Error(), "from one shard") {
 		t.Errorf("got %v", err)
+	}
+	c.views[0].Local = true
+	for line, want := range map[string]int{"FT.SEARCH;i;*": 21, "FT.AGGREGATE;i;*;LOAD;1;padding": 11} {
+		if reply, err := c.run(line, 1); len(reply.Array) != want {
+			t.Errorf("%s on a local shard: got %d elements and %v", line, len(reply.Array), err)
+		}
 	}
 }
 

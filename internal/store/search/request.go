@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/match"
@@ -22,6 +23,10 @@ type View struct {
 	Content func(key []byte) (schema.Content, error)
 	// PendingMerges is the background work that FT.INFO reports.
 	PendingMerges int
+	// Slots, if not nil, saves looking up the keys of other shards.
+	Slots *slot.Range
+	// Local means that the answer stays on this node, and so need not fit into a message.
+	Local bool
 }
 
 // Request is a command that reads an index.
@@ -30,6 +35,8 @@ type Request struct {
 	Timeout time.Duration
 	// Cursor is set by WITHCURSOR. The caller then hands out [Request.Rows] in pages.
 	Cursor *CursorOptions
+	// Scan is set if the cursor computes its rows in batches instead: see [Request.Continue].
+	Scan *Scan
 
 	args   [][]byte
 	index  *schema.Index
@@ -84,8 +91,9 @@ func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn fun
 }
 
 // lacksStatistics reports whether scores depend on other shards, whose statistics must be collected first.
+// A scan collects them even from a single shard, to keep them.
 func (r *Request) lacksStatistics() bool {
-	return r.shards > 1 && r.query != nil && r.match.Statistics == nil &&
+	return (r.shards > 1 || r.Scan != nil) && r.query != nil && r.match.Statistics == nil &&
 		match.NeedsStatistics(r.index, r.query, r.match)
 }
 
@@ -100,7 +108,11 @@ func (r *Request) Next() (message []byte, more bool) {
 	var e encoder
 	e.flag(r.Info() != nil && r.Info().Building)
 	e.list(r.args)
-	e.count(r.memory.share(r.shards))
+	if r.Scan != nil {
+		e.count(r.memory.Bytes) // for a single row
+	} else {
+		e.count(r.memory.share(r.shards))
+	}
 	e.flag(r.lacksStatistics())
 	if e.flag(r.match.Statistics != nil) {
 		e.bytes(r.match.Statistics.Append(nil))
@@ -132,8 +144,8 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 		}
 		return statistics.Append(nil), nil
 	}
-	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes {
-		return nil, errLargeResult(MaxReplyBytes)
+	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes && !view.Local {
+		return nil, errLargeAnswer
 	}
 	return answer, err
 }

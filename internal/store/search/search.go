@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/match"
 	"github.com/katakv/katakv/internal/store/search/query"
@@ -160,7 +161,10 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 		} else if found = !math.IsNaN(h.Distances[c.distance]); found {
 			value = strconv.AppendFloat(nil, h.Distances[c.distance], 'g', 12, 64)
 		}
-		if found && len(*e) <= maxAnswerBytes { // a longer document is refused anyway
+		if found && len(*e) > katakv.MaxValueBytes {
+			return katakv.Errorf(katakv.CodeTooLarge,
+				"RETURN yields more than %d MiB for one document: return fewer fields", katakv.MaxValueBytes>>20)
+		} else if found {
 			e.bytes(c.name)
 			e.bytes(value)
 		}

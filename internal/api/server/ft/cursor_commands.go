@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
@@ -12,25 +13,52 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// openCursor returns the first page of an aggregation, and keeps the other rows.
-func (x execution) openCursor(ix *schema.Index, r *search.Request) (reply command.Reply, err error) {
-	first, rest, id := r.Rows(), r.Rows(), uint64(0)
-	if n := r.Cursor.Rows; n < len(first.Rows) {
-		first.Rows, rest.Rows = first.Rows[:n], rest.Rows[n:]
-		id, err = x.cursors.add(x.node.Topology().Self, newCursor(x.cursorOwner(ix), *r.Cursor, rest))
+// openCursor returns the first page of an aggregation, and keeps a cursor if more follow.
+func (x execution) openCursor(ix *schema.Index, r *search.Request) (_ command.Reply, err error) {
+	c := newCursor(x.cursorOwner(ix), ix, x.Args, r)
+	if err = x.fill(c); err != nil {
+		return command.Reply{}, err
 	}
-	return x.pageReply(first, id), err
+	page := c.takePage()
+	if !c.exhausted() {
+		page.Next, err = x.cursors.add(x.node.Topology().Self, c)
+	}
+	return x.pageReply(page, err)
+}
+
+// fill computes batches until a cursor has more than a page, so that the last page is known as such. If a FILTER drops
+// so many rows that this takes until the timeout, a shorter page will do.
+func (x execution) fill(c *cursor) error {
+	for begun := clock.Monotonic(); c.scan != nil && len(c.rows) <= c.Rows && c.rowBytes <= maxPageBytes; {
+		if clock.Monotonic()-begun > c.timeout {
+			if len(c.rows) == 0 {
+				return search.ErrTimeout
+			}
+			break
+		}
+		x.cursor = c
+		x.Call = &Call{Args: c.args, Database: uint8(c.index.Database), Client: x.Client, AwaitRoom: x.AwaitRoom}
+		if _, err := x.runAvailable(c.index); err != nil {
+			return err
+		}
+		c.takeBatch()
+	}
+	return nil
 }
 
 func (x execution) cursorOwner(ix *schema.Index) activity.CursorOwner {
 	return activity.CursorOwner{User: x.User.Name(), Index: ix.ID}
 }
 
-func (x execution) pageReply(rows aggregate.Result, next uint64) command.Reply {
+func (x execution) pageReply(page activity.CursorPage, err error) (command.Reply, error) {
+	result := aggregate.Result{Total: page.Total, Rows: make([]command.Reply, len(page.Rows))}
+	for i := 0; i < len(page.Rows) && err == nil; i++ {
+		result.Rows[i], _, err = command.DecodeReply(page.Rows[i])
+	}
 	return command.Reply{
 		Kind:  command.ReplyArray,
-		Array: []command.Reply{search.RowsReply(rows, x.Protocol), command.IntReply(int64(next))},
-	}
+		Array: []command.Reply{search.RowsReply(result, x.Protocol), command.IntReply(int64(page.Next))},
+	}, err
 }
 
 // readCursor is FT.CURSOR READ index cursor [COUNT count].
@@ -45,12 +73,7 @@ func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
 			return command.Reply{}, syntax.Invalidf("Bad arguments for FT.CURSOR READ: expected COUNT and a number")
 		}
 	}
-	page, err := x.askCursor(ix, read)
-	result := aggregate.Result{Total: page.Total, Rows: make([]command.Reply, len(page.Rows))}
-	for i := 0; i < len(page.Rows) && err == nil; i++ {
-		result.Rows[i], _, err = command.DecodeReply(page.Rows[i])
-	}
-	return x.pageReply(result, page.Next), err
+	return x.pageReply(x.askCursor(ix, read))
 }
 
 // deleteCursor is FT.CURSOR DEL index cursor.
@@ -68,7 +91,7 @@ func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page a
 	read.ID, read.Owner = uint64(id), x.cursorOwner(ix)
 	switch t, home := x.node.Topology(), katakv.NodeID(read.ID>>randomBits); {
 	case home == t.Self:
-		page = x.cursors.read(read)
+		page = x.cursors.read(read, x.fill)
 	case t.Node(home) != nil:
 		if page, ok = x.hub.ReadCursor(x.ctx, home, read); !ok {
 			return page, katakv.Errorf(katakv.CodeUnknown,
@@ -76,6 +99,8 @@ func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page a
 		}
 	}
 	switch {
+	case page.Err != nil:
+		return page, page.Err
 	case page.Found:
 		return page, nil
 	case read.Delete:

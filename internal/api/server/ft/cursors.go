@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
-	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
 const (
@@ -20,17 +21,29 @@ const (
 	maxCursors = 4096
 	// maxPageBytes ends a page before COUNT rows, so that it fits into a message between nodes.
 	maxPageBytes = 8 << 20
+	// A batch may use 1/roomShare of the cursors' free memory, and at least minRoom. So when memory runs short, open
+	// cursors slow down instead of failing.
+	roomShare, minRoom = 4, 64 << 10
 	// A cursor id is its node's id, then randomBits. It stays below 2^53, where JavaScript loses precision.
 	randomBits = 32
 )
 
-// cursor has the unread rows of a finished aggregation, so it holds no snapshot.
+// cursor has the unread rows of an aggregation, and what it takes to compute more. It holds no snapshot.
 type cursor struct {
 	search.CursorOptions
-	owner  activity.CursorOwner
-	total  int64
-	rows   [][]byte // encoded by command.AppendReply
-	bytes  int      // when it was opened
+	owner   activity.CursorOwner
+	index   *schema.Index
+	args    [][]byte
+	timeout time.Duration
+	total   int64
+
+	// turn has a token during a read, which owns Rows and these fields.
+	turn     chan struct{}
+	scan     *search.Scan // nil once all rows are computed
+	rows     [][]byte     // encoded by command.AppendReply
+	rowBytes int
+
+	bytes  int // as counted in cursors.bytes, and guarded like that
 	expiry *time.Timer
 }
 
@@ -43,18 +56,69 @@ type cursors struct {
 	bytes int
 }
 
-func newCursor(owner activity.CursorOwner, options search.CursorOptions, rest aggregate.Result) *cursor {
-	const sliceBytes = 24
-	c := &cursor{CursorOptions: options, owner: owner, total: rest.Total, rows: make([][]byte, len(rest.Rows))}
-	for i := range c.rows {
-		c.rows[i] = command.AppendReply(nil, &rest.Rows[i])
-		c.bytes += sliceBytes + cap(c.rows[i])
+func newCursor(owner activity.CursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
+	c := &cursor{CursorOptions: *r.Cursor, owner: owner, index: ix, timeout: r.Timeout, scan: r.Scan}
+	if c.scan == nil {
+		c.total = r.Rows().Total
+		for _, row := range r.Rows().Rows {
+			c.push(command.AppendReply(nil, &row))
+		}
+		return c
 	}
+	for _, arg := range args {
+		c.args = append(c.args, slices.Clone(arg))
+	}
+	c.total = c.scan.Total
+	c.takeBatch()
 	return c
+}
+
+const sliceBytes = 24
+
+func (c *cursor) push(row []byte) {
+	c.rows, c.rowBytes = append(c.rows, row), c.rowBytes+sliceBytes+cap(row)
+}
+
+func (c *cursor) takeBatch() {
+	for _, row := range c.scan.Rows {
+		c.push(row)
+	}
+	if c.scan.Rows = nil; c.scan.Done {
+		c.scan, c.args = nil, nil
+	}
+}
+
+func (c *cursor) takePage() activity.CursorPage {
+	page := activity.CursorPage{Found: true, Total: c.total}
+	for size := 0; len(page.Rows) < c.Rows && len(c.rows) > 0; c.rows = c.rows[1:] {
+		row := c.rows[0]
+		if size += len(row); page.Rows != nil && size > maxPageBytes {
+			break
+		}
+		page.Rows, c.rows[0], c.rowBytes = append(page.Rows, row), nil, c.rowBytes-sliceBytes-cap(row)
+	}
+	return page
+}
+
+func (c *cursor) exhausted() bool { return c.scan == nil && len(c.rows) == 0 }
+
+func (c *cursor) memory() int {
+	if c.scan == nil {
+		return c.rowBytes
+	}
+	return c.rowBytes + c.scan.Bytes() + activity.RequestBytes(c.args)
+}
+
+// room returns the memory for a cursor's next batch.
+func (cs *cursors) room() int {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return max((cs.maxBytes-cs.bytes)/roomShare, minRoom)
 }
 
 // add returns the id of the cursor. It is random, so that an id from before a restart finds nothing.
 func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
+	c.turn, c.bytes = make(chan struct{}, 1), c.memory()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if len(cs.open) >= maxCursors || cs.bytes+c.bytes > cs.maxBytes {
@@ -67,38 +131,55 @@ func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
 		id = uint64(self)<<randomBits | uint64(binary.BigEndian.Uint32(random[:]))
 	}
 	cs.open[id], cs.bytes = c, cs.bytes+c.bytes
-	c.expiry = clock.AfterFunc(c.MaxIdle, func() { cs.read(activity.CursorRead{ID: id, Owner: c.owner, Delete: true}) })
+	c.expiry = clock.AfterFunc(c.MaxIdle, func() {
+		cs.settle(id, c, false)
+	})
 	return id, nil
 }
 
-// read removes the next page from a cursor, and deletes the cursor after the last one.
-func (cs *cursors) read(r activity.CursorRead) activity.CursorPage {
+// read removes the next page from a cursor, after fill has computed it. It deletes the cursor after the last page.
+func (cs *cursors) read(r activity.CursorRead, fill func(*cursor) error) (page activity.CursorPage) {
+	cs.mu.Lock()
+	c := cs.open[r.ID]
+	cs.mu.Unlock()
+	switch {
+	case c == nil || c.owner != r.Owner:
+		return page
+	case r.Probe:
+		return activity.CursorPage{Found: len(c.turn) > 0}
+	case r.Delete:
+		cs.settle(r.ID, c, false)
+		return activity.CursorPage{Found: true}
+	}
+	c.turn <- struct{}{}
+	defer func() { <-c.turn }()
+	c.expiry.Stop()
+	c.Rows = cmp.Or(r.Rows, c.Rows) // as in Redis, COUNT also applies to later reads
+	if page.Err = coded(fill(c)); page.Err == nil {
+		page = c.takePage()
+	}
+	if !c.exhausted() {
+		page.Next = r.ID
+	}
+	cs.settle(r.ID, c, page.Next != 0)
+	return page
+}
+
+// settle accounts for a cursor after a read and restarts its idle time, or else deletes it.
+func (cs *cursors) settle(id uint64, c *cursor, keep bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	c := cs.open[r.ID]
-	if c == nil || c.owner != r.Owner {
-		return activity.CursorPage{}
+	if cs.open[id] != c {
+		return
 	}
-	if r.Delete {
-		c.rows = nil
-	}
-	c.Rows = cmp.Or(r.Rows, c.Rows) // as in Redis, COUNT also applies to later reads
-	n := 0
-	for size := 0; n < min(c.Rows, len(c.rows)); n++ {
-		if size += len(c.rows[n]); n > 0 && size > maxPageBytes {
-			break
-		}
-	}
-	page := activity.CursorPage{Found: true, Total: c.total, Rows: c.rows[:n]}
-	if c.rows = c.rows[n:]; len(c.rows) > 0 {
+	if cs.bytes -= c.bytes; keep {
+		c.bytes = c.memory()
+		cs.bytes += c.bytes
 		c.expiry.Reset(c.MaxIdle)
-		page.Next = r.ID
 	} else {
 		c.expiry.Stop()
-		cs.bytes -= c.bytes
-		delete(cs.open, r.ID)
+		delete(cs.open, id)
 	}
-	return page
 }
 
 func (cs *cursors) count(index uint64) (all, ofIndex int) {

@@ -12,10 +12,10 @@ import (
 
 func TestCursorLimitsAndExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cs, row := cursors{open: map[uint64]*cursor{}, maxBytes: 1000}, make([]byte, maxPageBytes/2)
+		cs, row := cursors{open: map[uint64]*cursor{}, maxBytes: 5 * maxPageBytes}, make([]byte, maxPageBytes/2)
 		add := func(bytes int) uint64 {
 			options := search.CursorOptions{Rows: 100, MaxIdle: time.Minute}
-			id, _ := cs.add(1, &cursor{CursorOptions: options, rows: slices.Repeat([][]byte{row}, 9), bytes: bytes})
+			id, _ := cs.add(1, &cursor{CursorOptions: options, rows: slices.Repeat([][]byte{row}, 9), rowBytes: bytes})
 			return id
 		}
 		large := add(cs.maxBytes)
@@ -30,7 +30,18 @@ func TestCursorLimitsAndExpiry(t *testing.T) {
 		}
 		for range 3 { // each read restarts the idle time
 			time.Sleep(40 * time.Second)
-			if page := cs.read(activity.CursorRead{ID: large}); len(page.Rows) != 2 || page.Next != large {
+			read := activity.CursorRead{ID: large}
+			failed := cs.read(read, func(*cursor) error { // neither a slow batch nor its failure ends the cursor
+				time.Sleep(time.Hour)
+				if !cs.read(activity.CursorRead{ID: large, Probe: true}, nil).Found {
+					t.Error("the probe has missed a read")
+				}
+				return search.ErrTimeout
+			})
+			if failed.Err == nil || failed.Rows != nil {
+				t.Fatalf("got %d rows and %v", len(failed.Rows), failed.Err)
+			}
+			if page := cs.read(read, func(*cursor) error { return nil }); len(page.Rows) != 2 || page.Next != large {
 				t.Fatalf("got %d rows and cursor %d, want 2 and %d", len(page.Rows), page.Next, large)
 			}
 		}

@@ -16,8 +16,9 @@ import (
 const (
 	// smallBytes holds a hundred documents with embeddings in JSON.
 	smallBytes = 4 << 20
-	// A large query may use 1/largeShare of the node's memory, up to search.MaxReplyBytes.
-	largeShare = 4
+	// A large query may use 1/largeShare of the node's memory beyond fixedBytes, up to search.MaxReplyBytes. The
+	// program and its buffers take fixedBytes on a node of any size.
+	largeShare, fixedBytes = 3, 96 << 20
 	// A medium query may use 1/mediumShare of that, and mediumQueries run for each large one.
 	mediumShare, mediumQueries = 8, 4
 	// bytesPerLargeQuery is the node's memory for each large query that runs at a time.
@@ -29,7 +30,9 @@ type sizeClass struct {
 	running chan struct{} // has a token for each query; nil: any number may run
 }
 
-func largeBytes(nodeBytes int64) int { return int(min(nodeBytes/largeShare, search.MaxReplyBytes)) }
+func largeBytes(nodeBytes int64) int {
+	return int(min((nodeBytes-fixedBytes)/largeShare, search.MaxReplyBytes))
+}
 
 func sizeClasses(nodeBytes int64) []sizeClass {
 	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)

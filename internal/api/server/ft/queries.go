@@ -30,12 +30,22 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 				return err
 			}
 		}
+		if r.Scan != nil {
+			r.Scan.Room = x.cursors.room()
+		}
 		options := searches.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
 		return x.indexes.Run(x.ctx, ix, r, options)
 	}
-	for _, class := range x.classes {
+	classes := x.classes
+	if x.cursor != nil && x.cursor.scan.NeedsList() {
+		classes = classes[1:]
+	}
+	for _, class := range classes {
 		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
 			break
+		}
+		if x.cursor != nil {
+			r.Continue(x.cursor.scan)
 		}
 		if err = class.admit(x.ctx, left(), attempt); err == nil || coded(err).Code != katakv.CodeTooLarge {
 			break

@@ -39,7 +39,9 @@ type Service struct {
 func New(node Node, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
 	s := &Service{node: node, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
-	hub.ServeCursors(s.cursors.read)
+	hub.ServeCursors(func(ctx context.Context, r activity.CursorRead) activity.CursorPage {
+		return s.cursors.read(r, execution{Service: s, Call: new(Call), ctx: ctx}.fill)
+	})
 	return s
 }
 
@@ -68,6 +70,8 @@ type execution struct {
 	*Service
 	*Call
 	ctx context.Context
+	// cursor is set while its next batch is computed.
+	cursor *cursor
 }
 
 type handler func(execution) (command.Reply, error)
@@ -111,7 +115,7 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
 	for attempt := 1; ; attempt++ {
-		reply, err := handlers[c.Spec.FullName()](execution{s, c, ctx})
+		reply, err := handlers[c.Spec.FullName()](execution{Service: s, Call: c, ctx: ctx})
 		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {
 			return command.ReplyUnless(refusal, reply)
 		}

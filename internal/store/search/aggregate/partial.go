@@ -14,7 +14,7 @@ type Shard struct{ run *run }
 
 // NewShard starts the plan on a shard. The work ends with [ErrStopped] once goOn returns false.
 func (p *Plan) NewShard(goOn func() bool) *Shard {
-	return &Shard{newRun(p.stages[0], &budget{goOn: goOn, maxBytes: p.maxBytes})}
+	return &Shard{newRun(p.stages[0], &budget{goOn: goOn, maxBytes: p.maxBytes, scope: " in one shard"})}
 }
 
 // Add processes a document, and copies what it keeps. After an error the Shard is unusable.
@@ -38,11 +38,13 @@ type Result struct {
 	Rows  []command.Reply // a map for each row
 }
 
-// Merge completes the aggregation from the partial results of all shards.
+// Merge completes the aggregation from the partial results of all shards. It clears the list as it goes, so that
+// their memory is released.
 func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 	b := &budget{goOn: goOn, maxBytes: p.maxBytes}
 	r := newRun(p.stages[0], b)
-	for _, partial := range partials {
+	for i, partial := range partials {
+		partials[i] = nil
 		d := &command.Decoder{Data: partial}
 		r.passed += int64(d.Number(maxRows))
 		if r.collector.merge(d); d.Failed || len(d.Data) > 0 {

@@ -30,8 +30,9 @@ type Nearest struct {
 type Plan struct {
 	stages   []stage // at least two; the last one has no collector
 	outputs  []output
-	pairs    int // the column with all fields of a hash, or none
-	counted  int // the stage that yields [Result.Total] rows
+	pairs    int     // the column with all fields of a hash, or none
+	counted  int     // the stage that yields [Result.Total] rows
+	streamed *window // the only collector, if a [Stream] can run the plan
 	maxBytes int
 }
 
@@ -84,6 +85,9 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	}
 	if s.window == nil {
 		p.plan.counted = len(p.plan.stages)
+	}
+	if p.grouped || o.Nearest != nil {
+		p.plan.streamed = nil
 	}
 	p.endStage(nil)
 	for _, property := range p.properties {
@@ -181,6 +185,7 @@ func (p *planner) arrange(w window) {
 }
 
 func (p *planner) keep(w window) {
+	p.plan.streamed = &w
 	p.endStage(func(r *run) collector { return newSorter(r, w) })
 }
 

@@ -18,6 +18,7 @@ var ErrStopped = errors.New("the aggregation was stopped")
 type budget struct {
 	goOn     func() bool
 	maxBytes int
+	scope    string // where maxBytes applies, for the error
 
 	untilPoll int
 	err       error
@@ -145,8 +146,9 @@ func (r *run) hold(bytes int) bool {
 // check applies the memory limit, and reports whether to continue.
 func (b *budget) check(bytes int) bool {
 	if bytes > b.maxBytes && b.err == nil {
-		b.err = katakv.Errorf(katakv.CodeTooLarge, "the aggregation needs more than %d MiB of memory; "+
-			"narrow the query, load fewer fields, form fewer groups, or lower LIMIT", b.maxBytes>>20)
+		b.err = katakv.Errorf(katakv.CodeTooLarge, "the aggregation needs more than %d MiB of memory%s; "+
+			"narrow the query, load fewer fields, form fewer groups, lower LIMIT, or use WITHCURSOR without GROUPBY",
+			b.maxBytes>>20, b.scope)
 	}
 	return b.work(entryBytes)
 }

@@ -123,6 +123,9 @@ func (s *sorter) collect() {
 	}
 }
 
+// append allocates once. Growing step by step would leave four times the result as garbage.
+func (s *sorter) append(dst []byte) []byte { return s.top.append(slices.Grow(dst, s.rowBytes)) }
+
 func (s *sorter) merge(d *command.Decoder) {
 	for range entries(d) {
 		if s.offer(decodeRow(d, s.run.row)); !s.run.check(s.rowBytes) {
@@ -138,5 +141,9 @@ func (s *sorter) drain() iter.Seq[[]value] {
 		}
 		return compareRows(s.keys, a, b)
 	})
-	return slices.Values(s.rows[min(s.offset, len(s.rows)):])
+	return func(yield func([]value) bool) {
+		for i := s.offset; i < len(s.rows) && yield(s.rows[i]); i++ {
+			s.rows[i] = nil // the next stage has its own copy
+		}
+	}
 }

@@ -17,6 +17,8 @@ type Task struct {
 	Shard katakv.ShardID
 	// Latest is the highest time that the shard's clock may have reached at the barrier.
 	Latest int64
+	// Local means that this is also the client's node.
+	Local bool
 }
 
 // Scheduler gives CPU time to one task.
@@ -40,7 +42,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 			return nil
 		}
 		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
-		view := search.View{Segments: v.Segments, Content: v.Content}
+		view := search.View{Segments: v.Segments, Content: v.Content, Slots: &v.Slots, Local: t.Local}
 		if v.Pending {
 			view.PendingMerges = 1
 		}

@@ -217,5 +217,6 @@ func (g *Gather) endRound() error {
 	for i := range g.done {
 		answers[i] = g.done[i].answer
 	}
+	clear(g.done) // or the answers would stay in memory throughout the next round
 	return g.Request.Receive(answers)
 }

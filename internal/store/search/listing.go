@@ -1,0 +1,117 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/match"
+)
+
+// entry is a document's place in the order of a cursor. Its position is unique, and ends with its key.
+type entry struct {
+	position []byte
+	keyBytes int
+}
+
+func compareEntries(a, b entry) int { return bytes.Compare(a.position, b.position) }
+
+// listing keeps the first entries that fit into its room, and at least one.
+type listing struct {
+	room    int
+	entries []entry // in any order
+	last    *entry  // if not nil, later entries are left out
+}
+
+func (l *listing) excludes(e entry) bool { return l.last != nil && compareEntries(e, *l.last) > 0 }
+
+// offer copies an entry. A full listing drops about its later half. Unlike a heap, that takes constant time per entry
+// even if they arrive in reverse order.
+func (l *listing) offer(e entry) {
+	const entryBytes, samples = 48, 32
+	if l.excludes(e) {
+		return
+	}
+	l.entries = append(l.entries, entry{bytes.Clone(e.position), e.keyBytes})
+	for l.room -= entryBytes + len(e.position); l.room < 0 && len(l.entries) > 1; {
+		var sample []entry
+		for part := range slices.Chunk(l.entries, len(l.entries)/samples+1) {
+			sample = append(sample, part[0])
+		}
+		slices.SortFunc(sample, compareEntries)
+		l.last = &sample[(len(sample)-1)/2]
+		l.entries = slices.DeleteFunc(l.entries, func(e entry) bool {
+			dropped := l.excludes(e)
+			if dropped {
+				l.room += entryBytes + len(e.position)
+			}
+			return dropped
+		})
+	}
+}
+
+// list returns a shard's first entries after a position, in any order:
+//
+//	count(matches) flag [bytes(last position, if more follow)] {bytes(position) count(key bytes)}*
+func (b *batch) list(d *decoder, view View, room int) ([]byte, error) {
+	var after, position []byte
+	continues := d.flag()
+	if continues {
+		after = d.bytes()
+	}
+	l, total, documentOf := listing{room: room}, 0, documents(view)
+	err := match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
+		var ok bool
+		position, ok, err = b.stream.AppendPosition(position[:0], documentOf(row))
+		if total++; ok && (!continues || bytes.Compare(position, after) > 0) {
+			l.offer(entry{position, len(row.Key)})
+		}
+		return err
+	})
+	var e encoder
+	if e.count(total); e.flag(l.last != nil) {
+		e.bytes(l.last.position)
+	}
+	for _, listed := range l.entries {
+		e.bytes(listed.position)
+		e.count(listed.keyBytes)
+	}
+	return e, cmp.Or(d.err, err)
+}
+
+// receiveKeys merges the listings of all shards, as far as no entry can be missing between them.
+func (b *batch) receiveKeys(s *Scan, answers [][]byte) error {
+	var l listing
+	for _, answer := range answers {
+		d := decoder{data: answer}
+		if total := d.count(); s.after == nil {
+			s.Total += int64(total)
+		}
+		if d.flag() {
+			if last := (entry{position: d.bytes()}); !l.excludes(last) {
+				l.last = &last
+			}
+		}
+		for d.more() {
+			position := d.bytes()
+			l.entries = append(l.entries, entry{position, min(d.count(), len(position))})
+		}
+		if d.err != nil {
+			return d.err
+		}
+	}
+	l.entries = slices.DeleteFunc(l.entries, l.excludes)
+	slices.SortFunc(l.entries, compareEntries)
+	var keys encoder
+	for _, e := range l.entries {
+		if s.counted < b.stream.Offset && !b.stream.Filters {
+			s.counted++ // skipped without being loaded
+		} else {
+			keys.bytes(e.position[len(e.position)-e.keyBytes:])
+		}
+	}
+	if s.keys, s.listBytes, s.listedAll = keys, cap(keys), l.last == nil; !s.listedAll {
+		s.after = bytes.Clone(l.last.position)
+	}
+	return nil
+}
