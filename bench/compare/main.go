@@ -75,12 +75,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		measure = func() error { return compareCaches(ctx, options, *caches, stdout) }
 	case *collections != "":
 		all := bench.CollectionsOptions{PeersOptions: options, Connections: max(*connections, 1)}
-		if *commands != "" {
-			all.Commands = strings.Split(*commands, ",")
-		}
+		all.Commands = strings.FieldsFunc(*commands, func(r rune) bool { return r == ',' })
 		measure = func() error { return compareCollections(ctx, all, *collections, stdout) }
 	}
-	if err := measure(); err != nil {
+	return exitCode(measure(), stderr)
+}
+
+func exitCode(err error, stderr io.Writer) int {
+	if err != nil {
 		_, _ = fmt.Fprintln(stderr, "compare:", err)
 		return 1
 	}

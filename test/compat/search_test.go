@@ -25,7 +25,7 @@ func TestSearchFrameworks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	to, _ := startKatakv(t, "--serve-args", "--request-timeout 20s") // an election can be slow on a busy machine
+	to, _ := startKatakv(t)
 	to.spreadLeaders(t)
 	// Every framework finishes some rounds before the kill, without the node, and after its return.
 	survive := func(node *localNode, rounds int64, running ...*framework) {
