@@ -150,6 +150,7 @@ func (n *Node) measure() {
 			full = bits
 			n.machine.GossipSoon()
 		}
+		n.backend.Load().indexes.LimitMemory()
 		if shards := n.reindexing(); !slices.Equal(shards, reindexing) {
 			reindexing = shards
 			n.machine.GossipSoon()

@@ -30,7 +30,12 @@ func TestIndexLargerThanMemory(t *testing.T) {
 	conn, dir := harness.Dial(t, node.Plain), filepath.Join(node.Data, "state", "search")
 	create := []any{"FT.CREATE", "large", "SCHEMA", "group", "TAG", "title", "TEXT"}
 	for field := range copies {
-		create = append(create, "v", "AS", fmt.Sprint("v", field), "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", dimensions, "DISTANCE_METRIC", "L2")
+		algorithm := []any{"FLAT", 6}
+		if field == 0 { // building graphs takes memory too; this EF_RUNTIME makes the result exact
+			algorithm = []any{"HNSW", 10, "EF_CONSTRUCTION", 16, "EF_RUNTIME", documents}
+		}
+		create = slices.Concat(create, []any{"v", "AS", fmt.Sprint("v", field), "VECTOR"}, algorithm,
+			[]any{"TYPE", "FLOAT32", "DIM", dimensions, "DISTANCE_METRIC", "L2"})
 	}
 	harness.Do(t, conn, create...)
 	vectorOf := func(i int) (v []byte) {

@@ -31,6 +31,8 @@ const (
 	// Mapped pages are released when less than one part in reserveShare of the memory is left, if they have grown by
 	// one part in releaseShare.
 	reserveShare, releaseShare = 12, 64
+	// minReserveBytes is the reserve of small nodes. Scattered reads can map tens of MiB between two measurements.
+	minReserveBytes = 128 << 20
 )
 
 var errDiskFull = errors.New("the disk is nearly full")
@@ -181,7 +183,8 @@ func (f *files) Poll() {
 	f.mu.Lock() // other readers wait here during a release, instead of mapping more
 	defer f.mu.Unlock()
 	limit := f.cfg.MemoryBytes
-	if total, shared := f.resident(); total > limit-limit/reserveShare && shared > f.unreleased+limit/releaseShare {
+	reserve := max(limit/reserveShare, minReserveBytes)
+	if total, shared := f.resident(); total > limit-reserve && shared > f.unreleased+limit/releaseShare {
 		for _, data := range f.mapped {
 			_ = unix.Madvise(data, unix.MADV_DONTNEED) // only advice
 		}

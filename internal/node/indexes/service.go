@@ -88,6 +88,9 @@ func (s *Service) Run(ctx context.Context) {
 	run(ctx, func(func() bool) { s.Flush() })
 }
 
+// LimitMemory releases mapped pages if memory is short. Call it regularly: the heap also grows while no index is read.
+func (s *Service) LimitMemory() { s.files.Poll() }
+
 // Close unmaps the files. Run and all reads must have returned.
 func (s *Service) Close() { s.files.close() }
 
