@@ -21,7 +21,7 @@ var serviceVariable = regexp.MustCompile(`^KATAKV(_[A-Z0-9_]+)?_` +
 // testVariables are read by the project's own tests and by its continuous integration, whose nodes inherit them.
 var testVariables = []string{
 	"KATAKV_BIN", "KATAKV_CI_INNER", "KATAKV_FIGURES", "KATAKV_INTEGRATION", "KATAKV_REQUIRE", "KATAKV_SCREENSHOTS",
-	"KATAKV_SEED", "KATAKV_SEEDS",
+	"KATAKV_SEED", "KATAKV_SEEDS", "KATAKV_SHARED_DATA",
 }
 
 // Strays returns the variables in environ, which is in the format of os.Environ, that begin with KATAKV_ and that no
