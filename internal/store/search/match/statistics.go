@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
@@ -97,21 +99,13 @@ func (s *Statistics) Append(dst []byte) []byte {
 
 // DecodeStatistics is the inverse of [Statistics.Append].
 func DecodeStatistics(data []byte) (*Statistics, error) {
-	valid := true
-	next := func() uint64 {
-		value, size := binary.Uvarint(data)
-		data, valid = data[max(size, 0):], valid && size > 0
-		return value
+	d := command.Decoder{Data: data}
+	s := &Statistics{documents: d.Number(math.MaxUint64), length: d.Number(math.MaxUint64)}
+	for len(d.Data) > 0 {
+		field, documents := d.Number(math.MaxUint64), d.Number(math.MaxUint64)
+		s.count(termKey{int(field) - 1, string(d.Bytes(len(data)))}, documents)
 	}
-	s := &Statistics{documents: next(), length: next()}
-	for valid && len(data) > 0 {
-		field, documents, size := next(), next(), next()
-		if valid = valid && size <= uint64(len(data)); valid {
-			s.count(termKey{int(field) - 1, string(data[:size])}, documents)
-			data = data[size:]
-		}
-	}
-	if !valid {
+	if d.Failed {
 		return nil, errors.New("malformed search statistics")
 	}
 	return s, nil
