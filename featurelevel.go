@@ -21,8 +21,8 @@ package katakv
 //	11     consistent backups; timelines of the history of changes; WATCH of absent keys; flushes in cross-slot
 //	       transactions; cross-slot writes that a full database accepts; tracking of scripts' undeclared keys; raising
 //	       max-value-bytes; standbys that apply key patches; annotations for change feeds
-//	12     see docs/formats.md
+//	12, 13 see docs/formats.md
 type FeatureLevel uint32
 
 // MaxFeatureLevel is the highest level that this program supports.
-const MaxFeatureLevel FeatureLevel = 12
+const MaxFeatureLevel FeatureLevel = 13

@@ -16,4 +16,5 @@ const (
 	Level10
 	Level11
 	Level12
+	Level13
 )
