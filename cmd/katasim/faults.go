@@ -18,6 +18,7 @@ var effects = map[string]string{
 	"power-of-all":   "every node loses its power at once",
 	"pause":          "a node is suspended for up to 6 s, sometimes 20 s, while its clock goes on",
 	"slow-processor": "each pass of the core begins late",
+	"clock-leap":     "the wall clocks of a majority are wrong alike for some seconds, by up to a year",
 	"clock": "the monotonic clock runs fast or slow and may jump, " +
 		"within what leases assume where there are leases; the wall clock is up to an hour wrong",
 	"terminate":         "an orderly stop: leadership is handed over first",

@@ -44,6 +44,12 @@ func (n *Node) IndexBuildsOf(id katakv.NodeID) (count, percent int) {
 // ClockOffsetOf returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
 func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.machine.ClockOffset(id) }
 
+// ClockStepsOf returns the step of a node's wall clock that it does not follow yet, and its latest recent step.
+func (n *Node) ClockStepsOf(id katakv.NodeID) (held, recent time.Duration) {
+	steps := n.machine.ClockSteps(id)
+	return steps.Held, steps.Recent
+}
+
 // CertificateExpiryOf returns when a node's TLS certificate expires; zero if it has reported none.
 func (n *Node) CertificateExpiryOf(id katakv.NodeID) time.Time {
 	seconds := n.gossipOf(id).CertificateExpiry

@@ -127,6 +127,20 @@ func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promis
 // Promises returns the promises of other nodes.
 func (h host) Promises() map[katakv.NodeID]replica.Promise { return *h.promises.Load() }
 
+// ClockChanged logs a step of the wall clock.
+func (h host) ClockChanged(change machine.ClockChange) {
+	log := h.cfg.Logger.With("step", change.Distance.Round(time.Second))
+	switch change.Outcome {
+	case machine.ClockHeld:
+		log.Warn("the wall clock has stepped; key expiry keeps the previous time until the step proves to last: " +
+			"check NTP")
+	case machine.ClockReverted:
+		log.Info("the wall clock is back at the previous time; key expiry did not follow its step")
+	case machine.ClockFollowed:
+		log.Warn("the step of the wall clock has lasted; this node uses the new time")
+	}
+}
+
 // Judged logs that a node is suspected, or answers again.
 func (h host) Judged(v liveness.Verdict) {
 	h.Steering.SignalMembersChanged()

@@ -95,6 +95,8 @@ func (b *fakeBackend) VersionOf(id katakv.NodeID) string {
 	return map[katakv.NodeID]string{1: "1.2.3", 2: "test"}[id]
 }
 
+func (b *fakeBackend) ClockStepsOf(katakv.NodeID) (held, recent time.Duration) { return 0, 0 }
+
 func (b *fakeBackend) ClockOffsetOf(katakv.NodeID) time.Duration { return 0 }
 
 func (b *fakeBackend) IndexBuildsOf(katakv.NodeID) (count, percent int) { return 0, 0 }

@@ -48,6 +48,8 @@ type Backend interface {
 	// VersionOf returns the program version that a node last reported; empty: it has reported none.
 	VersionOf(id katakv.NodeID) string
 
+	// ClockStepsOf returns the step of a node's wall clock that it does not follow yet, and its latest recent step.
+	ClockStepsOf(id katakv.NodeID) (held, recent time.Duration)
 	// ClockOffsetOf returns how far a node's clock is ahead of this node's, and CertificateExpiryOf when its TLS
 	// certificate expires. Zero means unknown.
 	ClockOffsetOf(id katakv.NodeID) time.Duration

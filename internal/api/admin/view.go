@@ -51,10 +51,12 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			Silent: slices.Contains(health.Suspects, n.ID), Version: backend.VersionOf(n.ID),
 			FeatureLevel: n.FeatureLevel, CertificateExpiry: backend.CertificateExpiryOf(n.ID),
 			FullDatabases:      backend.FullDatabasesOf(n.ID),
-			ClockOffsetSeconds: int64(backend.ClockOffsetOf(n.ID).Round(time.Second).Seconds()),
+			ClockOffsetSeconds: wholeSeconds(backend.ClockOffsetOf(n.ID)),
 			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
 		}
 		view.Nodes[i].IndexBuilds, view.Nodes[i].IndexedPercent = backend.IndexBuildsOf(n.ID)
+		held, recent := backend.ClockStepsOf(n.ID)
+		view.Nodes[i].ClockHeldSeconds, view.Nodes[i].ClockStepSeconds = wholeSeconds(held), wholeSeconds(recent)
 		place[n.ID] = &view.Nodes[i]
 	}
 	for _, u := range survey.Unarchived {
@@ -132,3 +134,5 @@ func newReplicaRows(rows []core.Status) []adminapi.ReplicaRow {
 	}
 	return view
 }
+
+func wholeSeconds(d time.Duration) int64 { return int64(d.Round(time.Second).Seconds()) }

@@ -67,6 +67,10 @@ type NodeRow struct {
 	ArchiveProblem string    `json:"archiveProblem,omitempty"`
 	// ClockOffsetSeconds is how far the node's clock is ahead of that of the responding node.
 	ClockOffsetSeconds int64 `json:"clockOffsetSeconds,omitempty"`
+	// ClockHeldSeconds is a step of the node's clock that key expiry does not follow yet, and ClockStepSeconds its
+	// latest step in the last ten minutes. Steps back are negative.
+	ClockHeldSeconds int64 `json:"clockHeldSeconds,omitempty"`
+	ClockStepSeconds int64 `json:"clockStepSeconds,omitempty"`
 	// CertificateExpiry is when the node's TLS certificate chain expires; missing: it has reported none.
 	CertificateExpiry time.Time `json:"certificateExpiry,omitzero"`
 	// FullDatabases have rejected writes of the node's clients with OOM in the last minute.

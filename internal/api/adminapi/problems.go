@@ -23,7 +23,9 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 			DiskNearlyFull: n.DiskNearlyFull, Replicas: n.Replicas, LaggingReplicas: n.Lagging,
 			ClockOffset: time.Duration(n.ClockOffsetSeconds) * time.Second, CertificateExpiry: n.CertificateExpiry,
 			ArchivedUntil: n.ArchivedUntil, ArchiveError: n.ArchiveProblem, FullDatabases: n.FullDatabases,
-			SlowDisk: n.SlowDisk, SlowNetwork: n.SlowNetwork,
+			ClockHeld: time.Duration(n.ClockHeldSeconds) * time.Second,
+			ClockStep: time.Duration(n.ClockStepSeconds) * time.Second,
+			SlowDisk:  n.SlowDisk, SlowNetwork: n.SlowNetwork,
 		}
 	}
 	for i := range v.Shards {

@@ -28,6 +28,8 @@ type Node struct {
 	// ClockOffset is how far the node's wall clock is ahead of the observer's.
 	ClockOffset       time.Duration
 	CertificateExpiry time.Time
+	// ClockHeld is a step of the node's wall clock that key expiry does not follow yet, and ClockStep a recent one.
+	ClockHeld, ClockStep time.Duration
 	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads.
 	ArchivedUntil time.Time
 	ArchiveError  string

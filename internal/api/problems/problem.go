@@ -68,6 +68,7 @@ var Rules = []Rule{
 	{"standby-partial", Warning, 0, standbyPartial},
 	{"replica-lag", Warning, transient, replicaLag},
 	{"clock-skew", Warning, transient, clockSkew},
+	{"clock-step", Warning, 0, clockStep},
 	{"certificate-expiring", Warning, 0, certificateExpiring},
 	{"mixed-versions", Warning, 0, mixedVersions},
 }

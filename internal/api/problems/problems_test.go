@@ -90,6 +90,8 @@ func TestFind(t *testing.T) {
 		{"slow", 3, 3, func(f *facts) {
 			f.Nodes[1].SlowDisk, f.Nodes[2].SlowNetwork = &problems.Slowness{LatencyMillis: 300}, &problems.Slowness{}
 		}, "slow-node", "n2: disk latency is about 300 ms; n3: the network was slow until recently"},
+		{"held leap", 1, 1, func(f *facts) { f.Nodes[0].ClockHeld = time.Hour }, "clock-step", "1h0m0s forward, which"},
+		{"recent step", 3, 3, func(f *facts) { f.Nodes[1].ClockStep = -time.Minute }, "clock-step", "n2: 1m0s back"},
 		{"small skew", 3, 3, func(f *facts) { f.Nodes[1].ClockOffset = 2 * time.Second }, "", ""},
 		{"own clock", 3, 3, func(f *facts) {
 			f.Nodes[1].ClockOffset, f.Nodes[2].ClockOffset = time.Minute, time.Minute

@@ -16,3 +16,13 @@ func TestClockOffsetFollowsProbes(t *testing.T) {
 		}
 	}
 }
+
+func TestClockStepsOfPeersAreReported(t *testing.T) {
+	m, h := start(t, 3)
+	for _, want := range []wire.ClockSteps{{Held: time.Hour, Recent: time.Hour}, {Recent: -time.Minute}, {}} {
+		m.Receive(2, &wire.ProbeAnswer{Boot: 1, Sent: h.Boot(), Wall: h.Time().Wall, ClockSteps: want})
+		if got, offset := m.ClockSteps(2), m.ClockOffset(2); got != want || offset != want.Held {
+			t.Errorf("got %+v and an offset of %v, want %+v", got, offset, want)
+		}
+	}
+}

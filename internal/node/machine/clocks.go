@@ -12,7 +12,7 @@ import (
 
 // Keys expire by the wall clock, and any node's may be wrong. So nodes report theirs in the answers to probes. If the
 // clocks of a majority agree, they are taken to be right, and the shards that this node leads may set their clocks to
-// them at once, whatever this node's own clock shows.
+// them at once, whatever this node's own clock shows. What a node reports and compares is its [steadyClock].
 
 // clockTolerance is how far apart two wall clocks may be that count as equal: more than a probe takes, and too little
 // to matter for the expiry of keys.
@@ -23,6 +23,12 @@ type walls struct {
 	// shown has, for each other node, how far its wall clock is ahead of this node's monotonic clock, which never
 	// jumps.
 	shown map[katakv.NodeID]time.Duration
+	// steps has the clock steps of the other nodes that report any.
+	steps map[katakv.NodeID]wire.ClockSteps
+	own   steadyClock
+	// changes are those of this node's clock that the host has yet to log.
+	changes []ClockChange
+	holding bool // the value of [replica.Time.Holding] that the cores have
 	// state is the result that the cores have, and ahead how far the wall clock that they use is ahead of the monotonic
 	// clock.
 	state replica.Walls
@@ -51,7 +57,70 @@ func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
 	if !known {
 		return 0
 	}
-	return shown - m.host.Time().WallAhead()
+	return shown + m.walls.steps[node].Held - m.host.Time().WallAhead()
+}
+
+// stepNotice is for how long a clock step is reported after it has ended.
+const stepNotice = 10 * time.Minute
+
+// recentStep is the latest step of this node's wall clock, or of the time of a shard that it leads. The lock of the
+// router guards it.
+type recentStep struct{ distance, until time.Duration }
+
+// noteClockStep records a step for reports.
+func (m *Machine) noteClockStep(distance time.Duration) {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	m.clockStep = recentStep{distance, m.host.Boot() + stepNotice}
+}
+
+// ClockSteps returns the steps of a node's clock, which may be this node.
+func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
+	m.locks.Watch.Lock()
+	defer m.locks.Watch.Unlock()
+	if node != m.host.Topology().Self {
+		return m.walls.steps[node]
+	}
+	return m.ownClockSteps()
+}
+
+func (m *Machine) ownClockSteps() wire.ClockSteps {
+	steps := wire.ClockSteps{Held: m.walls.own.held}
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	if s := m.clockStep; s.distance != 0 && m.host.Boot() < s.until {
+		steps.Recent = s.distance
+	}
+	return steps
+}
+
+// observeWall reads this node's wall clock into its steady clock, and returns the reading. The probation of a step
+// protects the time on which the nodes agree. So there is none if they agree on the new time, or on none.
+func (m *Machine) observeWall() replica.Time {
+	w, now := &m.walls, m.host.Time()
+	confirmed := w.state == replica.WallsDiffer || w.state == replica.WallsAgree && near(now.WallAhead(), w.ahead)
+	if change := w.own.observe(now, confirmed); change.Outcome != 0 {
+		w.changes = append(w.changes, change)
+		m.noteClockStep(change.Distance)
+	}
+	return now
+}
+
+// reportWall adds this node's clock to its answer to a probe.
+func (m *Machine) reportWall(answer *wire.ProbeAnswer) {
+	now := m.observeWall()
+	answer.Wall, answer.ClockSteps = (now.Monotonic + m.walls.own.ahead).Milliseconds(), m.ownClockSteps()
+}
+
+// logClockChanges passes the changes of this node's clock to the host, outside the lock.
+func (m *Machine) logClockChanges() {
+	m.locks.Watch.Lock()
+	changes := m.walls.changes
+	m.walls.changes = nil
+	m.locks.Watch.Unlock()
+	for _, change := range changes {
+		m.host.ClockChanged(change)
+	}
 }
 
 // recordWall records the wall clock that another node has reported in its answer to a probe. It ignores the report if
@@ -62,7 +131,10 @@ func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 		return
 	}
 	if m.walls.shown == nil {
-		m.walls.shown = make(map[katakv.NodeID]time.Duration)
+		m.walls.shown, m.walls.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
+	}
+	if m.walls.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
+		delete(m.walls.steps, from)
 	}
 	shown := time.Duration(answer.Wall)*time.Millisecond + took/2 - m.host.Time().Monotonic
 	before, known := m.walls.shown[from]
@@ -82,18 +154,23 @@ func (m *Machine) updateWalls() {
 	if m.walls.since == 0 {
 		m.walls.since = m.host.Boot()
 	}
-	own := m.host.Time().WallAhead()
+	m.observeWall()
+	own, holding := m.walls.own.ahead, m.walls.own.held > 0
 	others := t.Map.Others(t.Self)
 	known := []time.Duration{own}
 	for _, id := range others {
 		if shown, heard := m.walls.shown[id]; heard {
-			known = append(known, shown)
+			known, holding = append(known, shown), holding || m.walls.steps[id].Held > 0
 		}
 	}
 	judged, ahead := m.chooseWall(own, known, len(others)+1)
 	if judged != m.walls.state || (ahead-m.walls.ahead).Abs() > replica.WallStep/2 {
 		m.walls.state, m.walls.ahead = judged, ahead
 		m.onEveryCore(func(c *core.Core) { c.SetWalls(judged, ahead) })
+	}
+	if holding != m.walls.holding { // after the time, so that a followed leap does not look like a reverted one
+		m.walls.holding = holding
+		m.onEveryCore(func(c *core.Core) { c.SetHolding(holding) })
 	}
 }
 

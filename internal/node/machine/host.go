@@ -51,6 +51,8 @@ type Host interface {
 	Promises() map[katakv.NodeID]replica.Promise
 	// Judged is called when a node becomes suspected, or answers again.
 	Judged(v liveness.Verdict)
+	// ClockChanged is called when the node's wall clock steps, and when that step is followed or reverted.
+	ClockChanged(change ClockChange)
 
 	// Adopt makes a cluster map durable if it is newer than the current one, and then calls [Machine.SetMap] and
 	// [Machine.Follow].

@@ -46,6 +46,8 @@ type Machine struct {
 	history  mapHistory
 	boot     katakv.BootID
 	use      use
+	// clockStep is reported to other nodes and in the status.
+	clockStep recentStep
 
 	// Under the lock of the watch:
 	watch  *liveness.Watch // nil before TakePart and after StopProbing

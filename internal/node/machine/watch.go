@@ -65,7 +65,7 @@ func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 	}
 	for _, f := range fx.Frames {
 		if answer, ok := f.Message.(*wire.ProbeAnswer); ok {
-			answer.Wall = m.host.Time().Wall
+			m.reportWall(answer)
 		}
 		if m.host.Send(f.To, f.Message) { // a lost probe needs no handling: silence is what the watch looks for
 			m.probes++
@@ -96,6 +96,7 @@ func (m *Machine) Pulse() (next time.Duration) {
 			next = w.Next()
 		}
 	})
+	m.logClockChanges()
 	return next
 }
 
@@ -127,6 +128,7 @@ func (m *Machine) applyPromiseChange(h liveness.PromiseChange) {
 // be the nodes that it shares shards with. This node may not watch those: it asks them.
 func (m *Machine) applyVerdict(v liveness.Verdict) {
 	if v.Suspect {
+		delete(m.walls.steps, v.Node) // it may never report their end
 		m.watch.Ask(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
 	}
 	m.Route(func(r *router.Router) {

@@ -16,6 +16,8 @@ type walls struct {
 	judged replica.Walls
 	// ahead is how far the accepted wall clock is ahead of this node's monotonic clock.
 	ahead time.Duration
+	// holding is [replica.Time.Holding].
+	holding bool
 	// alarmed is set while this node's wall clock differs from the accepted one by more than wallAlarm.
 	alarmed bool
 }
@@ -28,6 +30,7 @@ func (c *Core) SetTime(now replica.Time) {
 		invariant.Check(false, "monotonic time goes back from %v to %v", c.now.Monotonic, now.Monotonic)
 	}
 	c.now = now.Judged(c.walls.judged, c.walls.ahead)
+	c.now.Holding = c.walls.holding
 	c.alarm(now.WallAhead() - c.now.WallAhead())
 }
 
@@ -39,6 +42,16 @@ func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
 	for _, m := range c.ordered {
 		m.Lease.RenewTicket()
 		c.markDirty(m)
+	}
+}
+
+// SetHolding sets [replica.Time.Holding].
+func (c *Core) SetHolding(holding bool) {
+	c.walls.holding, c.now.Holding = holding, holding
+	if holding {
+		for _, m := range c.ordered {
+			m.NoteHeldLeap()
+		}
 	}
 }
 
@@ -54,7 +67,6 @@ func (c *Core) alarm(wrong time.Duration) {
 		where = "behind"
 	}
 	c.cfg.Warn(fmt.Sprintf(
-		"this node's wall clock is %v %s those of a majority of nodes, whose time is used for key expiry: check NTP "+
-			"on this node",
+		"this node's wall clock is %v %s the time by which the cluster expires keys: check NTP on this node",
 		wrong.Abs().Round(time.Second), where))
 }

@@ -113,6 +113,9 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	if len(e.GetData()) > 0 { // an empty entry has no stamp and stores no request ids
 		r.noteClocks()
 	}
+	if effective && layout.IsClockStep(e.GetData()) {
+		r.writes.steppedClock(index)
+	}
 	switch {
 	case mine == nil:
 	case !effective:
@@ -137,6 +140,9 @@ func (r *Replica) Finish(out *Output) {
 		out.Expired += r.writes.evaluator.TakeExpired()
 		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
 		r.writes.evaluator.EndTurn()
+	}
+	if r.clocks.stepped != 0 {
+		out.ClockStep, r.clocks.stepped = r.clocks.stepped, 0
 	}
 	r.reportWritten(out)
 	for _, m := range r.committed.responses {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -19,6 +20,8 @@ type Time struct {
 	// Latest is set if the nodes' wall clocks differ: it is the highest time among those that may be right, in
 	// milliseconds. Zero means the same as Wall.
 	Latest int64
+	// Holding is set while some node's wall clock has leapt ahead, and that node keeps its earlier time for now.
+	Holding bool
 }
 
 // WallAhead returns by how much the wall clock is ahead of the monotonic clock. It changes when somebody sets the wall
@@ -41,20 +44,20 @@ const (
 	WallsAlone                // no other node has answered for a while: this node's own clock counts
 )
 
+// trusted reports whether shards may set their time to the chosen clock.
+func (w Walls) trusted() bool { return w == WallsAgree || w == WallsAlone }
+
 // Judged returns t with the wall clock that the comparison of nodes has chosen. That clock was ahead of the monotonic
-// one by ahead. If a majority agrees, Wall becomes the time of those nodes, whatever this node's clock shows or is set
-// to. If the clocks differ, ahead belongs to the latest one, and Latest is set from it. If no other node has answered
-// and this node's clock was set since the comparison, the result is WallsDiffer.
+// one by ahead. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If the clocks
+// differ, ahead belongs to the latest one, and Latest is set from it.
 func (t Time) Judged(walls Walls, ahead time.Duration) Time {
 	t.Walls, t.Latest = walls, 0
 	wrong := (t.WallAhead() - ahead).Abs() > WallStep
 	switch {
 	case walls == WallsDiffer:
 		t.Latest = (t.Monotonic + ahead).Milliseconds()
-	case wrong && walls == WallsAgree:
+	case wrong && walls.trusted():
 		t.Wall = (t.Monotonic + ahead).Milliseconds()
-	case wrong && walls == WallsAlone:
-		t.Walls = WallsDiffer
 	}
 	return t
 }
@@ -71,12 +74,30 @@ const (
 type clocks struct {
 	requests pace // the clock by which request ids are forgotten
 	keys     pace // the clock by which keys expire
+	// heldFrom is the first index that was applied while a leap of the wall clock was held back; zero if there is none.
+	heldFrom katakv.Index
+	// stepped is the distance of a clock step that this leader has yet to report.
+	stepped time.Duration
 }
 
 // note records the shard's clocks after an entry was applied.
 func (c *clocks) note(meta *layout.Meta, now Time) {
 	c.requests.note(meta.Clock, now)
-	c.keys.note(meta.Time, now)
+	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
+		c.keys.note(meta.Time, now)
+	}
+	c.noteHold(meta.Applied, now)
+}
+
+// noteHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
+func (c *clocks) noteHold(index katakv.Index, now Time) {
+	switch {
+	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
+	case !now.Holding:
+		c.heldFrom = 0
+	case c.heldFrom == 0:
+		c.heldFrom = index
+	}
 }
 
 // beginTerm must be called when a leadership begins.
@@ -100,8 +121,9 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 // earlier entry than twice the time since that entry.
 //
 // The clock by which keys expire may leap, if the wall clocks of a majority of nodes agree: they are right then, and a
-// cluster that was down for a weekend must not keep its keys for two days more. The clock by which request ids are
-// forgotten never leaps.
+// cluster that was down for a weekend must not keep its keys for two days more. From feature level 13 on, a leap
+// beyond [StepTolerance] takes an entry of its own: see clock_step.go. The clock by which request ids are forgotten
+// never leaps.
 //
 // The first stamp of a shard is the wall clock itself. If the nodes' clocks differ, it is the latest that may be right:
 // from an earlier one the shard's clock would leap once a majority agrees, and what was written meanwhile would expire
@@ -110,6 +132,7 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 // have moved slowly since.
 type pace struct {
 	leaps bool // may follow the wall clock at once where a majority agrees
+	steps bool // leaves leaps beyond StepTolerance to clock steps
 	// seen is the shard's clock after the last entry that was applied.
 	seen moment
 	// last is what the next stamp is measured from: seen or, if own is set, the last stamp of this leadership. Stamps
@@ -153,16 +176,27 @@ func (p *pace) next(now Time) int64 {
 	elapsed := max(now.Monotonic-p.last.since, 0)
 	slowest := p.last.clock + (elapsed / clockRate).Milliseconds()
 	fastest := p.last.clock + (elapsed * clockRate).Milliseconds()
-	if p.leaps && (now.Walls == WallsAgree || now.Walls == WallsAlone) {
-		return max(now.Wall, slowest)
+	switch current := p.current(now); {
+	case !p.leaps || !now.Walls.trusted():
+		return min(max(now.Wall, slowest), fastest)
+	case p.steps && now.Wall > current && isStep(now.Wall-current):
+		return current
 	}
-	return min(max(now.Wall, slowest), fastest)
+	return max(now.Wall, slowest)
 }
+
+// current returns the shard's clock if it has run at normal speed since the last stamp.
+func (p *pace) current(now Time) int64 {
+	return p.last.clock + max(now.Monotonic-p.last.since, 0).Milliseconds()
+}
+
+// restart makes later stamps continue from a clock step that this leader has proposed and applied.
+func (p *pace) restart(at moment) { p.seen, p.last, p.own = at, at, true }
 
 // highest returns the highest stamp that an entry could get now, whatever becomes known of other wall clocks.
 func (p *pace) highest(now Time) int64 {
 	now.Walls = WallsAgree
-	return p.next(now)
+	return max(p.next(now), now.Wall)
 }
 
 // alarm returns a warning when the wall clock begins to differ too much from the last stamp, otherwise "". It does not

@@ -47,7 +47,7 @@ func (r *readPath) count(q read, done Completion) *Count {
 		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
 	}
 	if !c.reads && r.writes.evaluable {
-		c.state = r.raft.state.FrozenAt(r.clocks.keys.stamp(r.cfg.now()))
+		c.state = r.raft.state.FrozenAt(r.writes.countingTime())
 	}
 	r.raft.state.ShareCensus(c.state, q.Operations)
 	return c

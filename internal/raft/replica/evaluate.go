@@ -40,6 +40,7 @@ type writePath struct {
 	waits     waits
 	blocked   blocked
 	limits    limits
+	stepping  proposedStep
 	// answered are the completions that the next Finish hands out, after the engine has committed.
 	answered []Completion
 }
@@ -51,15 +52,15 @@ func (w *writePath) refuse(req *Request, err *katakv.Error) {
 
 // hasWork reports whether propose would do something.
 func (w *writePath) hasWork() bool {
-	return w.hasAdmitted() && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue()
+	return w.hasAdmitted() && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue() || w.stepDue()
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
-// have committed, no split is about to change the shard's slots, writes are not held back for a moment of all shards,
+// have committed, no split or clock step is about to be applied, writes are not held back for a moment of all shards,
 // no very large entry waits to be applied, and there is room for more replies.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
-		w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
+		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
 }
 
 // beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
@@ -93,16 +94,17 @@ func (w *writePath) expires() bool {
 }
 
 // endEvaluating discards the effects of this leadership's proposals, which may never be applied. It is also called when
-// the shard's slots have changed.
+// the shard's slots have changed, or its clock has stepped.
 func (w *writePath) endEvaluating() {
 	w.evaluable, w.evaluator, w.limits.evicted = false, nil, 0
-	w.blocked.releases = 0
+	w.blocked.releases, w.stepping = 0, proposedStep{}
 	w.unblock()
 }
 
 // propose evaluates the queued requests and proposes their effects, until Raft accepts no more. If there are none, it
 // may propose what is due by time: the deletion of expired keys, and claims of idle stream entries.
 func (w *writePath) propose() error {
+	w.proposeStep()
 	p, due := &w.proposals, w.expires() || w.claimsDue()
 	if len(p.queue) == 0 && !due || !w.mayEvaluate() {
 		return nil

@@ -36,10 +36,12 @@ func (w *writePath) block(req *Request) {
 	w.refuseParts()
 }
 
-// refuseParts tells the evaluator whether to reject new parts: while a request or a snapshot waits for all open ones.
+// refuseParts tells the evaluator whether to reject new parts: while a request, a snapshot or a clock step waits for
+// all open ones.
 func (w *writePath) refuseParts() {
 	if w.evaluator != nil {
-		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen()
+		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen() ||
+			!w.raft.state.Meta().Step.Pending && w.wantsShift()
 	}
 }
 

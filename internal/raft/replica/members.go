@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
@@ -84,6 +85,7 @@ type membership struct {
 // SetMembers sets who should take part in the shard. The replica keeps the slices in m.
 func (r *Replica) SetMembers(m Members) {
 	r.target = m
+	r.clocks.keys.steps = m.FeatureLevel >= feature.ClockSteps
 	r.setMissEvents()
 	if !r.members.settled() || r.split.wanted() || r.History.wantsChange() {
 		r.quiescence.wake()

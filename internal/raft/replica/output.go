@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
@@ -41,6 +43,8 @@ type Effects struct {
 	Events []keyevent.Event
 	// Expired is how many expired keys leaders have deleted or replaced.
 	Expired int
+	// ClockStep is how far a leader has stepped its shard's expiry time because of a wrong wall clock; zero if none has.
+	ClockStep time.Duration
 	// Counts are requests to answer outside the core, because they take long.
 	Counts []*Count
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].

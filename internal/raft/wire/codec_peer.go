@@ -280,15 +280,23 @@ func decodeProbe(d *decoder) Message {
 func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	dst = appendSession(append(dst, byte(kindProbeAnswer)), m.Session)
 	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Promise))
-	return binary.AppendUvarint(binary.AppendUvarint(dst, m.GossipVersion), uint64(m.Wall))
+	dst = appendUvarints(dst, m.GossipVersion, uint64(m.Wall))
+	if m.ClockSteps != (ClockSteps{}) {
+		dst = appendUvarints(dst, uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
+	}
+	return dst
 }
 
 func decodeProbeAnswer(d *decoder) Message {
-	return &ProbeAnswer{
+	m := &ProbeAnswer{
 		Session: d.session(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),
 		Promise:       time.Duration(d.uvarint()),
 		GossipVersion: d.uvarint(), Wall: int64(d.uvarint()),
 	}
+	if d.more() {
+		m.ClockSteps = ClockSteps{Held: time.Duration(d.uvarint()), Recent: time.Duration(d.uvarint())}
+	}
+	return m
 }
 
 func appendSession(dst []byte, s Session) []byte {

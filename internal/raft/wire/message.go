@@ -247,8 +247,16 @@ type ProbeAnswer struct {
 	Promise time.Duration
 	// GossipVersion is the version of the receiver's gossip that the sender of the answer has; 0: none.
 	GossipVersion uint64
-	// Wall is the sender's wall clock, in milliseconds since 1970.
+	// Wall is the sender's wall clock without a step that it holds back, in milliseconds since 1970.
 	Wall int64
+	// ClockSteps is only sent if it is not zero. Programs below feature level 13 ignore it.
+	ClockSteps ClockSteps
+}
+
+// ClockSteps describes the steps of a node's wall clock. Steps back are negative.
+type ClockSteps struct {
+	// Held is a step that the node does not follow yet, and Recent the latest step of the last minutes.
+	Held, Recent time.Duration
 }
 
 // Class returns ClassControl.

@@ -27,9 +27,10 @@ type Map struct {
 // What the flags say, beside the [Encoding] in their last bits.
 const (
 	// The last bits of the flags are the [Encoding].
-	flagEncoding = 1<<2 - 1
-	flagParts    = 1 << 2 // each element has a part
-	flagTimes    = 1 << 3 // some element expires
+	flagEncoding   = 1<<2 - 1
+	flagParts      = 1 << 2 // each element has a part
+	flagTimes      = 1 << 3 // some element expires
+	flagTimeOffset = 1 << 4 // see map_shift.go
 )
 
 const (
@@ -64,7 +65,10 @@ func openMap(s Store, isSet bool) *Map {
 
 // headValid checks the head without its elements.
 func (m *Map) headValid() bool {
-	return m.head[0] < 2*flagTimes && m.Encoding() <= Hashtable && m.elementsStart() <= len(m.head) &&
+	const withOffset = flagTimeOffset | flagTimes | flagParts
+	flags := m.head[0] &^ flagEncoding
+	return (flags < flagTimeOffset || flags == withOffset && TimeOffset(m.head) != 0) &&
+		m.Encoding() <= Hashtable && m.elementsStart() <= len(m.head) &&
 		m.size > 0 && (m.inParts() || m.size <= len(m.head)-m.elementsStart())
 }
 

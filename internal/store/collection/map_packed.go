@@ -15,7 +15,10 @@ type element struct {
 
 // elementsStart returns the offset of the first packed element in the head.
 func (m *Map) elementsStart() int {
-	if m.head[0]&flagTimes != 0 {
+	switch {
+	case m.head[0]&flagTimeOffset != 0:
+		return offsetHeadBytes
+	case m.head[0]&flagTimes != 0:
 		return 1 + timeBytes
 	}
 	return 1
@@ -23,19 +26,24 @@ func (m *Map) elementsStart() int {
 
 // element reads the packed element at an offset of the head, and returns the offset of the next one.
 func (m *Map) element(at int) (e element, end int) {
-	var ok bool
-	e.Name, at, ok = ReadText(m.head, at)
-	if ok && !m.isSet {
-		e.Value, at, ok = ReadText(m.head, at)
-	}
-	if ok && m.head[0]&flagTimes != 0 {
-		e.expireAt, at, ok = readTime(m.head, at)
-	}
+	e, end, ok := readPacked(m.head, at, m.isSet)
 	if !ok {
 		m.store.Damaged("an element in its head is cut short")
 		return element{}, len(m.head)
 	}
-	return e, at
+	return e, end
+}
+
+// readPacked is [Map.element] for a head without a store; ok is false if the element is cut short.
+func readPacked(head []byte, at int, isSet bool) (e element, end int, ok bool) {
+	e.Name, at, ok = ReadText(head, at)
+	if ok && !isSet {
+		e.Value, at, ok = ReadText(head, at)
+	}
+	if ok && head[0]&flagTimes != 0 {
+		e.expireAt, at, ok = readTime(head, at)
+	}
+	return e, at, ok
 }
 
 func (m *Map) appendElement(dst []byte, e element) []byte {
@@ -127,7 +135,7 @@ func (m *Map) pack() {
 			return cmp.Compare(x, y)
 		})
 	}
-	packed := append([]byte{m.head[0] &^ flagParts}, m.head[1:]...)
+	packed := append([]byte{m.head[0] &^ (flagParts | flagTimeOffset)}, m.head[1:min(len(m.head), 1+timeBytes)]...)
 	for _, e := range all {
 		m.deletePart(PartName(e.Name), e.expireAt)
 		packed = m.appendElement(packed, e)

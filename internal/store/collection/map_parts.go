@@ -67,7 +67,7 @@ func (m *Map) setPart(e *element, before int64) {
 	name := PartName(e.Name)
 	var part []byte
 	if !m.isSet {
-		part = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(e.expireAt))
+		part = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(m.storedTime(e.expireAt)))
 	}
 	if len(e.Name) > MaxShortName {
 		part = appendText(part, e.Name)
@@ -77,10 +77,10 @@ func (m *Map) setPart(e *element, before int64) {
 		return
 	}
 	if before != 0 {
-		m.store.DeletePart(timePart(before, name))
+		m.store.DeletePart(timePart(m.storedTime(before), name))
 	}
 	if e.expireAt != 0 {
-		m.store.SetPart(timePart(e.expireAt, name), nil)
+		m.store.SetPart(timePart(m.storedTime(e.expireAt), name), nil)
 	}
 }
 
@@ -88,7 +88,7 @@ func (m *Map) setPart(e *element, before int64) {
 func (m *Map) deletePart(name []byte, at int64) {
 	m.store.DeletePart(name)
 	if at != 0 {
-		m.store.DeletePart(timePart(at, name))
+		m.store.DeletePart(timePart(m.storedTime(at), name))
 	}
 	m.size--
 	m.changed = true
@@ -119,7 +119,7 @@ func (m *Map) readPart(part, data []byte) (e element) {
 		m.store.Damaged("the part of an element is cut short")
 		return element{}
 	}
-	e.Value = data[at:]
+	e.Value, e.expireAt = data[at:], m.actualTime(e.expireAt)
 	return e
 }
 

@@ -33,7 +33,7 @@ func (m *Map) setHasTimes(hasTimes bool) {
 		return
 	}
 	old := *m
-	m.head, m.ownsHead = []byte{old.head[0] ^ flagTimes}, true
+	m.head, m.ownsHead = []byte{old.head[0]&^flagTimeOffset ^ flagTimes}, true
 	if hasTimes {
 		m.head = append(m.head, make([]byte, timeBytes)...)
 	}
@@ -74,7 +74,7 @@ func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 				m.store.Damaged("when an element expires is cut short")
 				return false
 			}
-			return visit(int64(binary.BigEndian.Uint64(part[1:])), part[1+timeBytes:])
+			return visit(m.actualTime(int64(binary.BigEndian.Uint64(part[1:]))), part[1+timeBytes:])
 		})
 		return
 	}

@@ -99,7 +99,7 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 	pace := walker{tx: t}
 	t.fail(t.view.reader.Scan(span, func(key, data []byte) bool {
 		name := layout.ClientKey(key)
-		r, err := layout.DecodeRecord(data)
+		r, err := t.view.decodeRecord(data)
 		if err != nil {
 			t.refuseDamaged(name, err)
 			return false

@@ -64,6 +64,8 @@ type expiries struct {
 	// visited are the new states of the places that the entry being made has looked into. They count once the entry is
 	// proposed.
 	visited []visited
+	// rebased is the progress after a clock step, and rebasing what it will be once the entry being made is proposed.
+	rebased, rebasing rebaseProgress
 }
 
 // place is what a leader knows about the notes in one place: none is earlier than first, and there are none if first is
@@ -133,6 +135,9 @@ func (e *Evaluator) ExpiryDue(now int64) bool { return e.expiryDue(now) && e.exp
 
 // expiryDue reports whether an entry that is made anyway should delete expired records.
 func (e *Evaluator) expiryDue(now int64) bool {
+	if e.shard.meta.Step.Pending {
+		return !e.Rebased()
+	}
 	return e.shard.meta.Slots != nil && e.expiries.next <= now && e.expiries.rest <= now
 }
 
@@ -142,7 +147,11 @@ func (e *Evaluator) expire() {
 	x.prepare(e.shard)
 	x.visited = make([]visited, 0, expireSteps/placeSteps)
 	e.tx.begin()
-	if e.tx.view.standby(e.shard.shard).following {
+	if e.shard.meta.Step.Pending {
+		x.rebasing = e.rebase()
+		return
+	}
+	if e.IsFollowing() {
 		e.hideExpired()
 		return
 	}
@@ -198,7 +207,7 @@ func (x *expiries) settle() {
 	for _, v := range x.visited {
 		x.places[v.at] = v.place
 	}
-	x.visited, x.next = nil, never
+	x.visited, x.next, x.rebased = nil, never, x.rebasing
 	for i := range x.places {
 		if first := x.places[i].first; first != 0 {
 			x.next = min(x.next, first)

@@ -119,7 +119,7 @@ func (k *walker) stored(key, data []byte) bool {
 	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.view.cleared(key) {
 		return true
 	}
-	r, err := layout.DecodeRecord(data)
+	r, err := k.tx.view.decodeRecord(data)
 	if err != nil {
 		k.tx.refuseDamaged(layout.ClientKey(key), err)
 		return false

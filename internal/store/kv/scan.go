@@ -93,7 +93,7 @@ func (s *scanner) seek(last katakv.Slot) {
 		if command.IsStaging(key) {
 			return true
 		}
-		record, err := layout.DecodeRecord(data)
+		record, err := s.tx.view.decodeRecord(data)
 		if err != nil {
 			s.tx.refuseDamaged(key, err)
 			return false

@@ -207,7 +207,7 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	if !present {
 		return
 	}
-	r, err := layout.DecodeRecord(data)
+	r, err := t.view.decodeRecord(data)
 	if err != nil {
 		t.last.damage = err
 		return
@@ -302,7 +302,13 @@ func (t *tx) mayWrite(key []byte) bool {
 		invariant.Check(false, "a command that reads writes %q", key)
 	}
 	t.changes++
-	return t.refusal == nil && t.mayUse(slot.In(t.database, key), key)
+	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) {
+		return false
+	}
+	if t.shard.meta.Step.Pending {
+		t.writer.rebaseKey(t.database, key)
+	}
+	return true
 }
 
 // Set implements [command.Tx].

@@ -202,6 +202,9 @@ func (w *Writer) applyEntry(
 	if e.Flags&layout.EntrySplit != 0 {
 		return true, w.applySplit(m, index, term, e.Data)
 	}
+	if e.Flags&layout.EntryClockStep != 0 {
+		return true, m.applyClockStep(&e)
+	}
 	if e.Flags&layout.EntryHistory != 0 {
 		return true, w.history.Change(&m.history, index, e.Data)
 	}
@@ -309,7 +312,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	}
 	child.Applied, child.AppliedTerm, child.Slots, child.Level = index, term, &slots, meta.Level
 	child.Clock, child.Time, child.Remembered, child.SweepAt = meta.Clock, meta.Time, remembered, meta.SweepAt
-	child.Transactions = transactions
+	child.Transactions, child.Step = transactions, meta.Step
 	if meta.History.On() {
 		child.History = layout.History{From: index + 1, Since: meta.History.Since}
 	}

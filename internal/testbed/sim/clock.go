@@ -18,6 +18,9 @@ type nodeClock struct {
 // epoch is what correct wall clocks show at the start of a run, since 1970: a day in 2026.
 const epoch = 20_545 * 24 * time.Hour
 
+// WallTime returns what correct wall clocks show now.
+func (c *Cluster) WallTime() time.Time { return time.Unix(0, 0).Add(epoch + c.queue.now) }
+
 // read returns what the clock shows at the true time now.
 func (c *nodeClock) read(now time.Duration) time.Duration {
 	return c.base + time.Duration(int64(now-c.since)*c.rate/million)

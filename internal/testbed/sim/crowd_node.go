@@ -198,6 +198,9 @@ func (n *crowdNode) Answered() uint64 { return 0 }
 func (n *crowdNode) SetPromises(promises map[katakv.NodeID]replica.Promise) { n.promises = promises }
 func (n *crowdNode) Promises() map[katakv.NodeID]replica.Promise            { return n.promises }
 
+// ClockChanged does nothing.
+func (n *crowdNode) ClockChanged(machine.ClockChange) {}
+
 // Judged does nothing.
 func (n *crowdNode) Judged(liveness.Verdict) {}
 

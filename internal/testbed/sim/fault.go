@@ -32,7 +32,7 @@ const (
 var (
 	// faultKinds are those that any plan may draw. allFaults also has those that only certain plans draw.
 	faultKinds = slices.Concat(processFaults, networkFaults, diskFaults)
-	allFaults  = slices.Concat(faultKinds, stateFaults, roomFaults, indexFaults)
+	allFaults  = slices.Concat(faultKinds, stateFaults, roomFaults, indexFaults, clockFaults)
 )
 
 // FaultNames returns the names of all kinds of fault.
@@ -60,6 +60,8 @@ type nemesis struct {
 	strikes map[string]int
 	// nextJump is the earliest time at which a clock may jump again.
 	nextJump time.Duration
+	// nextLeap is the same for the fault clockLeap.
+	nextLeap time.Duration
 }
 
 // newNemesis schedules the first strike of every fault.

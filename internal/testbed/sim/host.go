@@ -76,6 +76,11 @@ func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promis
 // Promises returns the stored promises.
 func (h host) Promises() map[katakv.NodeID]replica.Promise { return h.promises }
 
+// ClockChanged logs a step of the wall clock.
+func (h host) ClockChanged(change machine.ClockChange) {
+	h.cluster.logf("the clock of %v: %+v", h.id, change)
+}
+
 // Judged logs that the failure detector suspects a node.
 func (h host) Judged(v liveness.Verdict) {
 	if v.Suspect {

@@ -99,6 +99,9 @@ func Draw(seed uint64) Plan {
 	if rng := newRand(seed, "slow node"); p.Severed == SeveredNot && chance(rng, slowShare) {
 		p.Slow = pick(rng, SlowDisk, SlowLink)
 	}
+	if rng := newRand(seed, "clock leaps"); chance(rng, leapingShare) {
+		p.leapClocks(rng)
+	}
 	return p
 }
 

@@ -1,6 +1,7 @@
 package hash
 
 import (
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -15,6 +16,9 @@ var Type = &command.DataType{
 	Bytes: collection.Bytes, Elements: collection.MapParts{Expiring: true},
 	Encoding: func(s collection.Store) string { return collection.OpenMap(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
+	HeadLevel: func(head []byte) katakv.FeatureLevel {
+		return command.LevelIf(collection.TimeOffset(head) != 0, feature.ClockSteps)
+	},
 }
 
 var commands = command.Family{

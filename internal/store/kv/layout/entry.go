@@ -25,10 +25,10 @@ import (
 //	         3 (delete range)  first key, end key (exclusive)
 //
 // Keys and values are encoded as a uvarint length and the bytes. Flag 4 marks the index at which replicas are audited.
-// In place of effects, flag 8 has a split, and flag 16 a change of the history. Clock and time are the shard's clocks,
-// see [Stamp]; time is encoded as its difference from clock. The slots are those of the shard when the entry was made:
-// if the shard has other slots when the entry is applied, the entry has no effect. The level is the feature level that
-// a program needs to apply the entry.
+// In place of effects, flag 8 has a split, flag 16 a change of the history, and flag 128 a [ClockStep]. Clock and time
+// are the shard's clocks, see [Stamp]; time is encoded as its difference from clock. The slots are those of the shard
+// when the entry was made: if the shard has other slots when the entry is applied, the entry has no effect. The level
+// is the feature level that a program needs to apply the entry.
 //
 // Entries of the versions 1 and 2 hold commands: see package commandlog. Raft's own empty entries have no payload.
 const (
@@ -43,6 +43,10 @@ const (
 	EntryTransactions = 32
 	// EntryAnnotated needs feature level 11.
 	EntryAnnotated = 64
+	// EntryClockStep needs feature level 13.
+	EntryClockStep = 128
+	// EntryWithoutEffects are the flags of entries whose data is not a list of effects.
+	EntryWithoutEffects = EntrySplit | EntryHistory | EntryClockStep
 
 	// MaxStamp limits clocks that are read. It is far beyond any date, and sums with it do not overflow.
 	MaxStamp = 1 << 60
@@ -111,7 +115,7 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		return e, err
 	}
 	e.Level, e.Flags = data[1], data[2]
-	if e.Flags&^(EntrySlots|EntryMemory|EntryAudit|EntrySplit|EntryHistory|EntryTransactions|EntryAnnotated) != 0 {
+	if e.Flags&EntryClockStep != 0 && katakv.FeatureLevel(e.Level) < feature.ClockSteps {
 		return e, fmt.Errorf("log entry has unknown flags %#x", e.Flags)
 	}
 	r := Decoder{Data: data[3:]}
@@ -166,7 +170,8 @@ func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
 	return kind, key, value, r.Data, nil
 }
 
-// Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Neither ever goes back.
+// Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Only a [ClockStep] moves
+// Time back, and nothing moves Clock back.
 type Stamp struct {
 	// Clock decides when requests are forgotten. It runs evenly, even when wall clocks jump.
 	Clock int64

@@ -32,7 +32,7 @@ import (
 //	+--------------+---------------+---------------+---------------+
 //
 // Version 6 also has the number of records of transactions (u64) before the configuration, and is only written while
-// there are any.
+// there are any. Version 7 has that number and then the latest [ClockStep], and is written once there was one.
 //
 // Flag 1 is set if the shard has slots, which are first to last. Flag 2 is set if there is a configuration. This
 // consists of four lists of replica ids (voters, learners, outgoing voters, next learners), each a uvarint count and
@@ -68,6 +68,8 @@ type Meta struct {
 	// Transactions is how many parts and decisions of transactions over several slots the shard stores. Without any,
 	// nobody looks for locked keys.
 	Transactions int64
+	// Step is the latest step of Time.
+	Step ClockStep
 }
 
 // Empty reports whether the replica has no state yet and waits for its first snapshot. It has applied nothing then; all
@@ -75,7 +77,8 @@ type Meta struct {
 func (m *Meta) Empty() bool { return m.Applied == 0 }
 
 const (
-	metaVersion        = 6 // with transactions
+	metaStepVersion    = 7 // with a clock step
+	metaVersion        = 6 // without one, with transactions
 	metaHistoryVersion = 5 // without them, with a history
 	metaPlainVersion   = 4 // without both
 	metaHasSlots       = 1
@@ -85,6 +88,7 @@ const (
 	metaPlainBytes   = 73
 	metaHistoryBytes = 97
 	metaBytes        = 105
+	metaStepBytes    = metaBytes + clockStepBytes
 
 	// maxConfMembers limits each list of replica ids that is decoded. It is far above the size of any real
 	// configuration.
@@ -94,11 +98,14 @@ const (
 // metaHeaders maps each version to the length of the fixed part, which precedes the configuration.
 var metaHeaders = map[byte]int{
 	1: 38, 2: 56, 3: 64, metaPlainVersion: metaPlainBytes, metaHistoryVersion: metaHistoryBytes, metaVersion: metaBytes,
+	metaStepVersion: metaStepBytes,
 }
 
 // HeaderBytes returns the length of the fixed part.
 func (m *Meta) HeaderBytes() int {
 	switch {
+	case m.Step.Index != 0:
+		return metaStepBytes
 	case m.Transactions > 0:
 		return metaBytes
 	case m.History.On():
@@ -110,15 +117,19 @@ func (m *Meta) HeaderBytes() int {
 // PutMetaHeader encodes the fixed part of m into dst, which has its length.
 func PutMetaHeader(dst []byte, m *Meta) {
 	dst[0] = metaPlainVersion
-	if m.Transactions > 0 || m.History.On() {
+	if len(dst) >= metaHistoryBytes {
 		dst[0] = metaHistoryVersion
 		binary.BigEndian.PutUint64(dst[73:], uint64(m.History.From))
 		binary.BigEndian.PutUint64(dst[81:], m.History.Total)
 		binary.BigEndian.PutUint64(dst[89:], uint64(m.History.Since))
 	}
-	if m.Transactions > 0 {
+	if len(dst) >= metaBytes {
 		dst[0] = metaVersion
 		binary.BigEndian.PutUint64(dst[97:], uint64(m.Transactions))
+	}
+	if len(dst) >= metaStepBytes {
+		dst[0] = metaStepVersion
+		m.Step.appendTo(dst[:metaBytes])
 	}
 	binary.BigEndian.PutUint64(dst[1:], uint64(m.Replica))
 	binary.BigEndian.PutUint64(dst[9:], uint64(m.Applied))
@@ -154,7 +165,7 @@ func AppendConf(dst []byte, cs *raftpb.ConfState) []byte {
 
 // EncodeMeta encodes m in the oldest version that can hold it.
 func EncodeMeta(m *Meta) []byte {
-	data := make([]byte, m.HeaderBytes(), metaBytes+32)
+	data := make([]byte, m.HeaderBytes(), metaStepBytes+32)
 	PutMetaHeader(data, m)
 	return AppendConf(data, m.ConfState)
 }
@@ -166,14 +177,15 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	}
 	header, known := metaHeaders[data[0]]
 	if !known {
-		return Meta{}, fmt.Errorf("meta record has version %d, want at most %d: upgrade KataKV", data[0], metaVersion)
+		return Meta{}, fmt.Errorf("meta record has version %d, want at most %d: upgrade KataKV",
+			data[0], metaStepVersion)
 	}
 	if len(data) < header {
 		return Meta{}, fmt.Errorf("meta record of %d bytes, shorter than its header", len(data))
 	}
 	// Each version only appends fields, so those that an older one lacks read as zero.
 	rest := data[header:]
-	var padded [metaBytes]byte
+	var padded [metaStepBytes]byte
 	copy(padded[:], data[:header])
 	data = padded[:]
 	m := Meta{
@@ -205,6 +217,11 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	m.Transactions = int64(binary.BigEndian.Uint64(data[97:]))
 	if err := placement.CheckLevel(0, katakv.FeatureLevel(m.Level)); err != nil {
 		return Meta{}, err
+	}
+	if header == metaStepBytes {
+		if m.Step, err = DecodeClockStep(data[metaBytes:]); err != nil {
+			return Meta{}, fmt.Errorf("meta record: %w", err)
+		}
 	}
 	if flags&metaHasConf != 0 {
 		if m.ConfState, rest, err = decodeConf(rest); err != nil {

@@ -186,6 +186,14 @@ func NextFieldExpiry(r *Record) int64 {
 	return collection.NextExpiry(r.Payload)
 }
 
+// FieldTimeOffset returns what must be added to the expiry times in the parts of a hash; zero for other records.
+func FieldTimeOffset(r *Record) int64 {
+	if r.Kind != KindHash {
+		return 0
+	}
+	return collection.TimeOffset(r.Payload)
+}
+
 // ValueID identifies the parts of a record that is stored in a database and slot.
 func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 	return ValueID{database, s, r.Creation}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -26,7 +27,7 @@ func Changes(
 	index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange),
 ) error {
 	e, err := decodeEffects(payload)
-	if err != nil {
+	if err != nil || e.Flags&layout.EntryClockStep != 0 {
 		return err
 	}
 	if e.Flags&layout.EntrySplit != 0 {
@@ -197,7 +198,7 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 		return true
 	}
 	e, err := decodeEffects(payload)
-	if err != nil || e.Flags&layout.EntrySplit != 0 {
+	if err != nil || e.Flags&(layout.EntrySplit|layout.EntryClockStep) != 0 {
 		return false
 	}
 	flushed := false
@@ -268,6 +269,10 @@ func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 		return
 	}
 	w := p[string(layout.AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.Creation))]
+	offset := layout.FieldTimeOffset(r)
+	if w == nil && offset != 0 { // a clock step may have moved the expiry times of all fields
+		return
+	}
 	if w == nil { // only its expiry
 		w = &writtenParts{}
 	}
@@ -282,7 +287,7 @@ func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 		}
 		if counts {
 			changed = append(changed, cdc.ElementChange{
-				Name: e.Name, Value: e.Value, ExpireAt: e.ExpireAt, Deleted: e.Deleted,
+				Name: e.Name, Value: e.Value, ExpireAt: collection.ShiftTime(e.ExpireAt, offset), Deleted: e.Deleted,
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -28,6 +29,7 @@ type Exported struct {
 type Export struct {
 	view engine.Reader
 	now  int64
+	step layout.ClockStep
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
 	// opened is the collection whose remaining pieces come next; nil if there is none.
@@ -39,7 +41,7 @@ type Export struct {
 // NewExport returns an export of the shard whose replica has this Meta in the view.
 func NewExport(view engine.Reader, meta *layout.Meta) *Export {
 	all := layout.RecordSpans(*meta.Slots)
-	return &Export{view: view, now: meta.Time, spans: all[:]}
+	return &Export{view: view, now: meta.Time, step: meta.Step, spans: all[:]}
 }
 
 // NewScriptsExport is like NewExport, but visits only the databases [slot.Scripts] and [slot.Functions].
@@ -72,7 +74,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 				return true // they are in the manifest of a backup
 			}
 			r, err := layout.DecodeRecord(data)
-			if err == nil && r.ExpiredAt(e.now) {
+			if e.step.Rebase(&r); err == nil && r.ExpiredAt(e.now) {
 				return true
 			}
 			out.Value, out.ExpireAt, out.Collects = r.Payload, r.ExpireAt, r.IsCollection()
@@ -89,7 +91,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 					// The parts are read after this scan has ended, so nothing may alias its buffers.
 					parts := r.ValueID(out.Database, layout.SlotOf(key)).Span()
 					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
-					e.opened = &opened{out: out, piece: piece, parts: parts, head: len(parts.Start)}
+					e.open(&out, &piece, parts, layout.FieldTimeOffset(&r))
 					e.spans[0].Start = append(bytes.Clone(key), 0) // the next possible key
 					return false
 				}
@@ -133,6 +135,17 @@ type opened struct {
 	piece patch.Piece
 	parts engine.Span // the parts that are still to be read
 	head  int         // length before the name in the engine key of a part
+	// offset is added to the expiry times in the parts of a hash.
+	offset int64
+}
+
+// open makes the pieces of a collection come next. The time offset of a hash is moved from its head into its parts, so
+// that the backup can be restored at any feature level.
+func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offset int64) {
+	e.opened = &opened{out: *out, piece: *piece, parts: parts, head: len(parts.Start), offset: offset}
+	if offset != 0 {
+		e.opened.piece.Head = collection.HeadWithoutOffset(piece.Head)
+	}
 }
 
 // pieces visits the remaining pieces of the open collection until visit returns false.
@@ -145,7 +158,11 @@ func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
 				o.piece.Last, o.parts.Start = false, bytes.Clone(key)
 				return false
 			}
-			o.piece.Parts = command.AppendBytes(command.AppendBytes(o.piece.Parts, key[o.head:]), value)
+			name := key[o.head:]
+			if o.offset != 0 {
+				name, value = collection.ShiftPart(name, value, o.offset)
+			}
+			o.piece.Parts = command.AppendBytes(command.AppendBytes(o.piece.Parts, name), value)
 			return true
 		})
 		if err != nil {

@@ -23,7 +23,7 @@ func Patches(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 		return nil, nil
 	}
 	e, err := decodeEffects(payload)
-	if err != nil || e.Flags&(layout.EntrySplit|layout.EntryHistory) != 0 {
+	if err != nil || e.Flags&layout.EntryWithoutEffects != 0 {
 		return nil, err
 	}
 	c := newConverter(index)

@@ -51,7 +51,7 @@ func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
 	content := layout.EncodeMeta(&layout.Meta{
 		Applied: meta.Applied, Slots: meta.Slots, Clock: meta.Clock, Time: meta.Time,
 		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
-		Transactions: meta.Transactions,
+		Transactions: meta.Transactions, Step: meta.Step,
 	})
 	d := Digest{Applied: meta.Applied, Sum: crc64.Update(0, layout.CRCTable, content), Bytes: int64(len(content))}
 	return d.add(r, shard, &meta, layout.SlotSpans(*meta.Slots))

@@ -43,6 +43,7 @@ type value struct {
 // as expired. A damaged record has no known type, and so is no document.
 func (v *value) open(s *source, key, data []byte) bool {
 	record, err := layout.DecodeRecord(data)
+	s.meta.Step.Rebase(&record)
 	*v = value{source: s, key: key, record: record}
 	kind := layout.KindHash
 	if s.index.On == schema.JSON {

@@ -1,0 +1,39 @@
+package problems
+
+import (
+	"fmt"
+	"time"
+)
+
+// clockStep reports wall clocks that were stepped, also if all nodes agree on the new time or there is only one node.
+func clockStep(c *cluster) *Problem {
+	describe := func(n *Node) string {
+		switch {
+		case n.down():
+			return ""
+		case n.ClockHeld != 0:
+			return describeStep(n.ClockHeld) + ", which key expiry does not follow yet"
+		case n.ClockStep != 0:
+			return describeStep(n.ClockStep) + " in the last 10 minutes"
+		}
+		return ""
+	}
+	nodes := c.nodes(func(n *Node) bool { return describe(n) != "" })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The clock has stepped on " + List(nodes),
+		Cause:   join(c.groupNodes(describe), "; "),
+		Risk:    "If a majority of the clocks stays ahead for two minutes, keys expire by that time.",
+		Action:  "Check the time and its synchronization with NTP.",
+		Nodes:   nodes,
+	}
+}
+
+func describeStep(distance time.Duration) string {
+	if distance < 0 {
+		return fmt.Sprintf("%v back", -distance)
+	}
+	return fmt.Sprintf("%v forward", distance)
+}

@@ -1,0 +1,165 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// Ordinary entries move a shard's expiry time evenly. If the nodes' time is far from it, the leader proposes a
+// [layout.ClockStep], and evaluates nothing until that is applied. There are four cases:
+//
+//	the nodes' time is                        expiry times
+//	behind                                    move back with it: nothing revives, and no TTL grows
+//	ahead, by as much as a recent step back   move forward with it: the step back was the error
+//	ahead, after the nodes held back a leap   move forward if they were written while the leap was held
+//	ahead otherwise, as after downtime        stay, so that keys expire
+
+const (
+	// StepTolerance is the largest difference between two clocks that is not treated as a step. It lies above the
+	// differences between clocks that agree. A shard's time closes it within ten seconds by running slower.
+	StepTolerance = 5 * time.Second
+	// undoWindow is for how long a leap forward may undo a step back, in milliseconds. Later it counts as downtime.
+	undoWindow = 24 * 60 * 60 * 1000
+	// earliestWall is the start of 2025, in milliseconds. An earlier wall clock, as after the loss of a machine's
+	// battery, is certainly wrong: no shard steps back to it.
+	earliestWall = 1_735_689_600_000
+)
+
+// clockState is what a clock step is decided by.
+type clockState struct {
+	// last is the shard's latest step.
+	last layout.ClockStep
+	// current is the shard's time if it has run evenly since its last entry, and wall is the nodes' time.
+	current, wall int64
+	// heldFrom is the first index that was written while a leap was held back; zero if none was.
+	heldFrom katakv.Index
+}
+
+// isStep reports whether two times differ by more than [StepTolerance].
+func isStep(distance int64) bool { return max(distance, -distance) > StepTolerance.Milliseconds() }
+
+// step returns the shard's latest step after an entry at index that moves its time to the nodes' time.
+func (c *clockState) step(index katakv.Index) layout.ClockStep {
+	distance, tolerance := c.wall-c.current, StepTolerance.Milliseconds()
+	next := layout.ClockStep{Index: index, From: index, Time: c.wall, Distance: distance}
+	undoable := c.last.Shift < 0 && c.current < c.last.Time+undoWindow
+	switch {
+	case distance < 0:
+		next.From, next.Shift = 0, distance
+		if -distance <= c.last.Distance+tolerance { // it corrects the last leap: earlier records are right
+			next.From = c.last.From
+		}
+	case c.heldFrom != 0:
+		next.From, next.Shift = c.heldFrom, distance
+		if undoable {
+			next.From = c.last.From
+		}
+	case undoable && distance >= -c.last.Shift-tolerance:
+		next.From, next.Shift = c.last.From, min(distance, -c.last.Shift)
+	case undoable || c.last.Pending: // the last step is still needed
+		return c.last
+	}
+	next.Pending = next.Shift != 0
+	return next
+}
+
+// proposedStep is a clock step that this leader has proposed and not applied yet.
+type proposedStep struct {
+	index katakv.Index // zero if there is none
+	// at is the time that it sets, and when that was read; zero if it only ends a conversion.
+	at moment
+}
+
+// wantedStep returns the step that would move the shard's time to the nodes' time, if they are far apart.
+func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
+	keys := &w.clocks.keys
+	if !w.evaluable || !keys.steps || keys.last.clock == 0 || w.raft.slots() == nil {
+		return step, false
+	}
+	now := w.cfg.now()
+	current := keys.current(now)
+	if !isStep(now.Wall-current) || !now.Walls.trusted() || now.Wall < min(current, earliestWall) {
+		return step, false
+	}
+	state := clockState{last: w.raft.state.Meta().Step, current: current, wall: now.Wall, heldFrom: w.clocks.heldFrom}
+	index := w.raft.nextIndex()
+	if step = state.step(index); step.Index == index && step.Shift != 0 && w.evaluator.IsFollowing() {
+		step.Shift, step.Pending = 0, false
+	}
+	return step, true
+}
+
+// wantsShift reports whether a step is wanted that shifts expiry times. It has to wait until no transaction has locked
+// a key, because a prepared part is applied with the time of its trial.
+func (w *writePath) wantsShift() bool {
+	step, wanted := w.wantedStep()
+	return wanted && step.Shift != 0 && step != w.raft.state.Meta().Step
+}
+
+// dueStep returns the clock step that this leader should propose now, and the time that it sets.
+func (w *writePath) dueStep() (step layout.ClockStep, at moment, due bool) {
+	last := &w.raft.state.Meta().Step
+	step, due = w.wantedStep()
+	switch {
+	case last.Pending && w.evaluable && w.evaluator.Rebased():
+		step, due = *last, true
+		step.Pending = false
+	case due:
+		now := w.cfg.now()
+		at, due = moment{now.Wall, now.Monotonic}, !w.wantsShift() || !last.Pending && !w.evaluator.LocksFrom(0)
+	}
+	return step, at, due && w.mayEvaluate() && !w.raft.stalled && w.raft.hearsMajority(w.cfg.silent)
+}
+
+// stepDue reports whether proposeStep would do something.
+func (w *writePath) stepDue() bool {
+	_, _, due := w.dueStep()
+	return due
+}
+
+// proposeStep proposes the clock step that is due, if any.
+func (w *writePath) proposeStep() {
+	step, at, due := w.dueStep()
+	if index := w.raft.nextIndex(); due && w.proposals.proposeInternal(w.raft, step.Entry(w.raft.slots(), at.clock)) {
+		w.stepping = proposedStep{index, at}
+	}
+}
+
+// steppedClock must be called when the clock step at index has been applied. Whatever holds a time is renewed.
+func (w *writePath) steppedClock(index katakv.Index) {
+	step, proposed := w.raft.state.Meta().Step, w.stepping
+	w.lease.RenewTicket()
+	w.endEvaluating()
+	if proposed.index == index && proposed.at.clock != 0 {
+		w.clocks.keys.restart(proposed.at) // the time that the entry took to commit has passed, too
+	}
+	if step.Index != index {
+		return
+	}
+	w.clocks.heldFrom = 0
+	if step.Distance < 0 {
+		w.raft.state.ForgetTraces()
+	}
+	if proposed.index == index && (step.Distance < 0 || step.Shift != 0) {
+		w.clocks.stepped = time.Duration(step.Distance) * time.Millisecond
+		if w.cfg.Warn != nil {
+			w.cfg.Warn(fmt.Sprintf("%v: the expiry clock stepped by %v to follow the wall clock; "+
+				"expired keys stay expired, and recently written keys keep their TTLs",
+				w.raft.shard, w.clocks.stepped.Round(time.Second)))
+		}
+	}
+}
+
+// NoteHeldLeap must be called when [Time.Holding] becomes set. It tells the leap from downtime if the shard is idle.
+func (r *Replica) NoteHeldLeap() { r.clocks.noteHold(r.raft.applied()+1, r.cfg.now()) }
+
+// countingTime returns the time by which this leader counts keys without an entry.
+func (w *writePath) countingTime() int64 {
+	if step, wanted := w.wantedStep(); wanted && step.Distance > 0 && step.Shift == 0 {
+		return step.Time // the keys that expired during downtime are left out before the step is applied
+	}
+	return w.clocks.keys.stamp(w.cfg.now())
+}

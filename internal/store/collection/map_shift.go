@@ -1,0 +1,93 @@
+package collection
+
+import (
+	"encoding/binary"
+	"math"
+)
+
+// When a shard's clock steps, the expiry times of all elements move by the same amount. A packed map is rewritten. A
+// map with parts may be too large for that, so its head gets an offset, which is added to the times in its parts:
+//
+//	+-----------------+--------------------+------------+
+//	| flags, with     | u64 when the first | i64 offset |
+//	| flagTimeOffset  | element expires    |            |
+//	+-----------------+--------------------+------------+
+//
+// The offset is dropped when no element expires any more, or the map is packed.
+
+// offsetHeadBytes is the length of a head with an offset.
+const offsetHeadBytes = 1 + 2*timeBytes
+
+// minShiftedTime is the lowest result of a shift. The times below it have special meanings.
+const minShiftedTime = 2
+
+// ShiftTime moves an expiry time by delta milliseconds. Zero, which means never, stays zero.
+func ShiftTime(at, delta int64) int64 {
+	switch {
+	case at == 0 || delta == 0:
+		return at
+	case delta > 0 && at > math.MaxInt64-delta:
+		return math.MaxInt64
+	}
+	return max(at+delta, minShiftedTime)
+}
+
+// TimeOffset returns what must be added to the expiry times in the parts of a map with this head.
+func TimeOffset(head []byte) int64 {
+	if len(head) != offsetHeadBytes || head[0]&flagTimeOffset == 0 {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(head[1+timeBytes:]))
+}
+
+// ShiftHead returns a copy of a hash's head in which every element expires delta milliseconds later. [NextExpiry] of
+// head must not be zero. A damaged head is left for the next command to report.
+func ShiftHead(head []byte, delta int64) []byte {
+	next := ShiftTime(NextExpiry(head), delta)
+	if head[0]&flagParts != 0 {
+		return partsHead(head[0], next, TimeOffset(head)+delta)
+	}
+	shifted := binary.BigEndian.AppendUint64([]byte{head[0]}, uint64(next))
+	for at := 1 + timeBytes; at < len(head); {
+		e, end, ok := readPacked(head, at, false)
+		if !ok {
+			return head
+		}
+		e.expireAt = ShiftTime(e.expireAt, delta)
+		shifted, at = (&Map{head: head}).appendElement(shifted, e), end
+	}
+	return shifted
+}
+
+// partsHead returns the head of a map with parts, of which some expire.
+func partsHead(flags byte, next, offset int64) []byte {
+	head := binary.BigEndian.AppendUint64([]byte{flags &^ flagTimeOffset}, uint64(next))
+	if offset != 0 {
+		head[0] |= flagTimeOffset
+		head = binary.BigEndian.AppendUint64(head, uint64(offset))
+	}
+	return head
+}
+
+// HeadWithoutOffset returns the head that goes with parts that [ShiftPart] has moved by the [TimeOffset] of head,
+// which must not be zero.
+func HeadWithoutOffset(head []byte) []byte { return partsHead(head[0], NextExpiry(head), 0) }
+
+// ShiftPart returns the name and value of a hash's part with its expiry time moved by delta. The order of names is
+// preserved.
+func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
+	if len(name) >= 1+timeBytes && name[0] == firstTimePart {
+		return timePart(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
+	}
+	at, end, ok := readTime(value, 0)
+	if !ok || at == 0 {
+		return name, value
+	}
+	return name, append(binary.AppendUvarint(nil, uint64(ShiftTime(at, delta))), value[end:]...)
+}
+
+// storedTime converts an expiry time to the form in which the map's parts hold it.
+func (m *Map) storedTime(at int64) int64 { return ShiftTime(at, -TimeOffset(m.head)) }
+
+// actualTime is the inverse of storedTime.
+func (m *Map) actualTime(stored int64) int64 { return ShiftTime(stored, TimeOffset(m.head)) }

@@ -1,0 +1,99 @@
+package layout
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
+)
+
+// ClockStep describes the latest discontinuity of a shard's expiry time. It is part of the [Meta], and the data of an
+// entry with [EntryClockStep]. All numbers are big endian, and times are in milliseconds:
+//
+//	+-------+------+------+----------+-------+---------+
+//	| index | from | time | distance | shift | pending |
+//	| u64   | u64  | u64  | i64      | i64   | 1 B     |
+//	+-------+------+------+----------+-------+---------+
+//
+// A step with a shift preserves TTLs: the expiry times of records move by as much as the shard's time. That takes
+// effect at once, because readers pass each record through [ClockStep.Rebase]. The leader then rewrites the stored
+// records in the background, and clears Pending.
+type ClockStep struct {
+	// Index is that of the step's entry; zero if the shard has never stepped.
+	Index katakv.Index
+	// From is the first index whose records are shifted. Earlier ones were written by a clock that was right.
+	From katakv.Index
+	// Time is the shard's time after the step, and Distance how far the step has moved it.
+	Time, Distance int64
+	// Shift is added to the expiry times of the records that were written from From up to Index.
+	Shift int64
+	// Pending is set while some stored records may lack the shift.
+	Pending bool
+}
+
+const clockStepBytes = 41
+
+// Rebase converts a stored record to the shard's time after the step, and reports whether that changed it. A changed
+// record gets the step's revision: that tells it from unconverted ones, and fails the validation of a transaction that
+// has read the stored one. The stored payload is not modified.
+func (s *ClockStep) Rebase(r *Record) bool { return s.Pending && s.rebase(r) }
+
+func (s *ClockStep) rebase(r *Record) bool {
+	index, first := r.Revision.Index(), NextFieldExpiry(r)
+	if first == 0 || r.ExpireAt != 0 && r.ExpireAt < first {
+		first = r.ExpireAt
+	}
+	if first == 0 || r.ExpireAt == Unfinished || index >= s.Index {
+		return false
+	}
+	// A step back would revive what has expired, so that is shifted however old the record is.
+	if revives := s.Shift < 0 && first <= s.Time-s.Shift; index < s.From && !revives {
+		return false
+	}
+	r.Revision, r.ExpireAt = katakv.NewRevision(s.Index, 0), collection.ShiftTime(r.ExpireAt, s.Shift)
+	if NextFieldExpiry(r) != 0 {
+		r.Payload = collection.ShiftHead(r.Payload, s.Shift)
+	}
+	return true
+}
+
+// Entry returns the payload of the entry that makes s the latest step of a shard with these slots. The entry sets the
+// shard's time to time, unless that is zero.
+func (s *ClockStep) Entry(slots *slot.Range, time int64) []byte {
+	head := Entry{
+		Level: byte(feature.ClockSteps), Flags: EntrySlots | EntryClockStep, Slots: slots, Stamp: Stamp{Time: time},
+	}
+	return s.appendTo(AppendEntryHead(nil, &head))
+}
+
+// IsClockStep reports whether an entry's payload is a clock step.
+func IsClockStep(data []byte) bool {
+	return len(data) > 2 && data[0] == EntryVersion && data[2]&EntryClockStep != 0
+}
+
+func (s *ClockStep) appendTo(dst []byte) []byte {
+	for _, n := range [...]uint64{uint64(s.Index), uint64(s.From), uint64(s.Time), uint64(s.Distance), uint64(s.Shift)} {
+		dst = binary.BigEndian.AppendUint64(dst, n)
+	}
+	return AppendFlag(dst, s.Pending)
+}
+
+// DecodeClockStep decodes the Data of an entry with [EntryClockStep].
+func DecodeClockStep(data []byte) (ClockStep, error) {
+	if len(data) != clockStepBytes {
+		return ClockStep{}, fmt.Errorf("clock step of %d bytes, want %d", len(data), clockStepBytes)
+	}
+	s := ClockStep{
+		Index: katakv.Index(binary.BigEndian.Uint64(data)), From: katakv.Index(binary.BigEndian.Uint64(data[8:])),
+		Time: int64(binary.BigEndian.Uint64(data[16:])), Distance: int64(binary.BigEndian.Uint64(data[24:])),
+		Shift: int64(binary.BigEndian.Uint64(data[32:])), Pending: data[40] == 1,
+	}
+	if s.Index == 0 || s.Index > katakv.MaxRevision.Index() || data[40] > 1 ||
+		max(s.Time, s.Distance, s.Shift) > MaxStamp || min(s.Time, s.Distance, s.Shift) < -MaxStamp {
+		return ClockStep{}, fmt.Errorf("malformed clock step %x", data)
+	}
+	return s, nil
+}

@@ -1,0 +1,110 @@
+package kv
+
+import (
+	"bytes"
+
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// After a clock step that shifts expiry times (see [layout.ClockStep]), commands see converted records, while the
+// engine still holds the old ones with their old expiry notes. The leader stores the converted record before a command
+// writes its key, and goes through all expiry notes for the other records. That takes the place of the expiry sweep,
+// which trusts the times in the notes.
+
+// rebaseSteps is how many expiry notes one entry visits. Each costs a read and three writes: some 2 ms in all.
+const rebaseSteps = 200
+
+// rebaseProgress says how far a leader has gone through the expiry notes. A new leader starts from the beginning.
+type rebaseProgress struct {
+	// next is the engine key of the first note that is left.
+	next []byte
+	done bool
+}
+
+// decodeRecord decodes a stored record as commands must see it.
+func (v *view) decodeRecord(data []byte) (layout.Record, error) {
+	r, err := layout.DecodeRecord(data)
+	v.meta.Step.Rebase(&r)
+	return r, err
+}
+
+// Rebased reports whether the proposed entries convert all records for the shard's pending clock step.
+func (e *Evaluator) Rebased() bool { return e.expiries.rebased.done }
+
+// rebase adds the conversion of a portion of records to the entry, and returns the progress after it.
+func (e *Evaluator) rebase() rebaseProgress {
+	t, slots, left := &e.tx, *e.shard.meta.Slots, rebaseSteps
+	progress := rebaseProgress{done: true}
+	for _, prefix := range []byte{layout.PrefixExpiry - layout.Capital, layout.PrefixExpiry} {
+		span := layout.SlotSpan(prefix, slots)
+		if from := e.expiries.rebased.next; bytes.Compare(from, span.Start) > 0 {
+			span.Start = from
+		}
+		if !progress.done || bytes.Compare(span.Start, span.End) >= 0 {
+			continue
+		}
+		t.fail(t.view.reader.Scan(span, func(note, value []byte) bool {
+			database, at, key, err := layout.SplitExpiryKey(note)
+			t.fail(err, "convert expiry times")
+			locked := len(e.draft.locks) > 0 && e.draft.locks.OfKey(database, key) != nil
+			if err != nil || locked || left == 0 || e.draft.bytes > maxSweptBytes {
+				progress = rebaseProgress{next: bytes.Clone(note)}
+				return false
+			}
+			left--
+			key = bytes.Clone(key)
+			if e.rebaseKey(database, key); bytes.Equal(value, []byte{fieldsNote}) {
+				e.dropObsoleteNote(database, key, at)
+			}
+			return true
+		}), "convert expiry times")
+	}
+	return progress
+}
+
+// rebaseKey stores the converted record of a key and moves its expiry notes, unless that is done or not needed. It
+// changes nothing that a command can see.
+func (e *Evaluator) rebaseKey(database uint8, key []byte) {
+	if e.draft.hasRecord(database, key) {
+		return
+	}
+	data, present := e.tx.view.readBeforeDraft(layout.AppendRecordKey(nil, database, key), engine.Reader.Get)
+	if !present {
+		return
+	}
+	stored, err := layout.DecodeRecord(data)
+	converted := stored
+	if err != nil || !e.shard.meta.Step.Rebase(&converted) { // commands report damaged records
+		return
+	}
+	e.records.forgetExpiry(database, key, stored.ExpireAt)
+	e.records.forgetFields(database, key, &stored)
+	e.records.put(database, key, converted)
+	e.draft.level = max(e.draft.level, byte(feature.ClockSteps))
+}
+
+// dropObsoleteNote deletes a note for the fields of a hash if nothing expires at its time. Commands leave such notes to
+// the expiry sweep, which after a step back might not reach them for years.
+func (e *Evaluator) dropObsoleteNote(database uint8, key []byte, at int64) {
+	t := &e.tx
+	t.database, t.last = database, found{key: key}
+	t.readRecord(slot.In(database, key), key)
+	if r := &t.last.record; r.ExpireAt != at && layout.NextFieldExpiry(r) != at {
+		e.records.forgetExpiry(database, key, at)
+	}
+	t.begin()
+}
+
+// IsFollowing reports whether the shard applies the changes of a primary cluster, whose clock its expiry times are in.
+func (e *Evaluator) IsFollowing() bool { return e.tx.view.standby(e.shard.shard).following }
+
+// applyClockStep applies an entry with [layout.EntryClockStep].
+func (m *ShardState) applyClockStep(e *layout.Entry) (err error) {
+	if m.meta.Step, err = layout.DecodeClockStep(e.Data); e.Stamp.Time != 0 {
+		m.meta.Time, m.censuses = e.Stamp.Time, nil
+	}
+	return err
+}
