@@ -115,6 +115,9 @@ func fewestMoves(m *Map) int {
 	if len(p.nodes) == 0 {
 		return 0
 	}
+	if p.m.Growth.Replicas > 0 || p.keepsSoleVoters { // nodes get no shares, and no planned move is optional
+		return len(Plan(m))
+	}
 	fewest := 0
 	for _, g := range p.groups() {
 		fewest += p.fewestMoves(&g)

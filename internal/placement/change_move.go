@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var errNoShard = errors.New("there is no such shard")
@@ -18,16 +19,19 @@ type BeginMove struct {
 	Configured katakv.Epoch   `json:"configured,omitempty"`
 	Source     katakv.NodeID  `json:"source,omitempty"`
 	Target     katakv.NodeID  `json:"target,omitempty"`
+	// SecondTarget takes a shard from one voter to three: it gets a replica too, which is promoted or cancelled
+	// together with that on Target. It needs [feature.PairedLearners].
+	SecondTarget katakv.NodeID `json:"secondTarget,omitempty"`
 }
 
-// PromoteMove makes the target a voter and lets the source leave. It may be proposed once the shard's leader has
-// reported that the target has caught up.
+// PromoteMove makes the targets voters and lets the source leave. It may be proposed once the shard's leader has
+// reported that every target has caught up.
 type PromoteMove struct {
 	Shard      katakv.ShardID `json:"shard"`
 	Configured katakv.Epoch   `json:"configured,omitempty"`
 }
 
-// CancelMove lets the target leave. It is refused once the target is a voter.
+// CancelMove lets the targets leave. It is refused once they are voters.
 type CancelMove struct {
 	Shard      katakv.ShardID `json:"shard"`
 	Configured katakv.Epoch   `json:"configured,omitempty"`
@@ -43,6 +47,8 @@ type FinishMove struct {
 // String says what the step does.
 func (b *BeginMove) String() string {
 	switch {
+	case b.SecondTarget != 0:
+		return fmt.Sprintf("begin to add replicas of %v on %v and %v", b.Shard, b.Target, b.SecondTarget)
 	case b.Source == 0:
 		return fmt.Sprintf("begin to add a replica of %v on %v", b.Shard, b.Target)
 	case b.Target == 0:
@@ -72,7 +78,7 @@ func (b *BeginMove) apply(m *Map) (*Map, error) {
 		if m.IsSplitting(s) {
 			return errSplitting
 		}
-		if err := next.checkMove(s, b.Source, b.Target); err != nil {
+		if err := cmp.Or(next.checkMove(s, b.Source, b.Target), next.checkSecondTarget(s, b)); err != nil {
 			return err
 		}
 		source, _ := s.ReplicaOn(b.Source)
@@ -80,13 +86,33 @@ func (b *BeginMove) apply(m *Map) (*Map, error) {
 		if b.Target == 0 {
 			next.retireSource(s)
 		} else {
-			s.Move.Target = next.NextReplica
-			next.NextReplica++
-			s.Replicas = append(s.Replicas, Replica{ID: s.Move.Target, Node: b.Target, Learner: true})
+			s.Move.Target = next.addLearner(s, b.Target)
+		}
+		if b.SecondTarget != 0 {
+			s.Move.SecondTarget = next.addLearner(s, b.SecondTarget)
 		}
 		next.reconfigure(s)
 		return nil
 	})
+}
+
+// addLearner gives the shard a learner on the node, and returns its id.
+func (m *Map) addLearner(s *Shard, node katakv.NodeID) katakv.ReplicaID {
+	id := m.NextReplica
+	m.NextReplica++
+	s.Replicas = append(s.Replicas, Replica{ID: id, Node: node, Learner: true})
+	return id
+}
+
+// checkSecondTarget returns the reason why the move cannot have its second target, if it has one.
+func (m *Map) checkSecondTarget(s *Shard, b *BeginMove) error {
+	switch {
+	case b.SecondTarget == 0:
+		return nil
+	case len(s.Replicas) != 1 || b.Source != 0 || b.SecondTarget == b.Target:
+		return errors.New("a second target needs a shard with one replica, no source, and two different nodes")
+	}
+	return cmp.Or(m.RequireLevel("moves with two targets", feature.PairedLearners), m.checkMove(s, 0, b.SecondTarget))
 }
 
 // checkMove returns the reason why the shard, which has no move, cannot begin this one.
@@ -115,13 +141,15 @@ func (m *Map) checkMove(s *Shard, source, target katakv.NodeID) error {
 	return nil
 }
 
-// apply makes the target a voter and lets the source leave, in one change of members.
+// apply makes the targets voters and lets the source leave, in one change of members.
 func (p *PromoteMove) apply(m *Map) (*Map, error) {
 	return m.withShard(p.Shard, p.Configured, func(next *Map, s *Shard) error {
 		if err := s.expectStage(MoveCopying); err != nil {
 			return err
 		}
-		s.replicaRef(s.Move.Target).Learner = false
+		for _, target := range s.Targets() {
+			s.replicaRef(target.ID).Learner = false
+		}
 		if s.Move.Source != 0 {
 			next.retireSource(s)
 		}
@@ -135,7 +163,9 @@ func (c *CancelMove) apply(m *Map) (*Map, error) {
 		if err := s.expectStage(MoveCopying); err != nil {
 			return err
 		}
-		s.replicaRef(s.Move.Target).Leaving = true
+		for _, target := range s.Targets() {
+			s.replicaRef(target.ID).Leaving = true
+		}
 		next.reconfigure(s)
 		return nil
 	})

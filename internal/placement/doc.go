@@ -10,7 +10,7 @@
 // until all return nothing:
 //
 //	PlanCancels(m)    // cancel moves whose target is no longer active
-//	Plan(m)           // begin moves, the most urgent first
+//	Plan(m)           // begin moves, the most urgent first; see also PairAdditions
 //	PlanLeaders(m)    // choose the leaders of shards
 //	PlanLevel(m)      // raise the feature level to what all nodes support
 //

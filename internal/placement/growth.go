@@ -8,7 +8,8 @@ type Growth struct {
 	// Shards means that the cluster began with one shard per write thread. More shards give one node no parallelism,
 	// and make more commands cross-shard.
 	Shards bool `json:"shards,omitempty"`
-	// Replicas is the replication factor to set once there are that many active nodes. [SetReplicas] clears it.
+	// Replicas is the replication factor to set once there are that many active nodes. Until then replicas are not
+	// rebalanced. [SetReplicas] clears it.
 	Replicas int `json:"replicas,omitempty"`
 }
 
@@ -30,6 +31,17 @@ func PlanReplicas(m *Map) *SetReplicas {
 		return &SetReplicas{Replicas: n}
 	}
 	return nil
+}
+
+// withReplicasDue returns the map as it will be once the change of [PlanReplicas], if any, is applied.
+func (m *Map) withReplicasDue() *Map {
+	due := PlanReplicas(m)
+	if due == nil {
+		return m
+	}
+	next := *m
+	next.Settings.Replicas, next.Growth.Replicas = due.Replicas, 0
+	return &next
 }
 
 // keepsFewShards reports whether shards are split only for their size.

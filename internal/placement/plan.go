@@ -23,6 +23,10 @@ import (
 // If there are fewer active nodes than a shard should have voters, each active node has a replica of every shard, and
 // replicas on other nodes stay until there is an active node for them.
 //
+// There are two exceptions, so that a cluster on one node does not come to depend on a second one. While it waits for
+// the nodes of [Growth.Replicas], only replicas on draining and dead nodes move. And a shard that should have three or
+// more voters gets no second one unless it can also get a third.
+//
 // A shard's moves are carried out one after the other: [Map.Apply] refuses the later ones until they are planned anew.
 // After each move a new plan has one move less.
 func Plan(m *Map, full ...katakv.NodeID) []BeginMove {
@@ -56,10 +60,14 @@ type planner struct {
 	nodes    []Node
 	position map[katakv.NodeID]int
 	full     []katakv.NodeID // see Plan
+	// keepsSoleVoters is set if there is no node for a third voter, and a second one would make another node
+	// indispensable.
+	keepsSoleVoters bool
 }
 
-// newPlanner numbers the active nodes of the map.
+// newPlanner numbers the active nodes of the map. It plans for the replication factor that is due.
 func newPlanner(m *Map) *planner {
+	m = m.withReplicasDue()
 	p := &planner{m: m, position: map[katakv.NodeID]int{}}
 	meta := m.nodesAfterMove(&m.Shards[0])
 	for _, withMeta := range []bool{true, false} {
@@ -71,6 +79,7 @@ func newPlanner(m *Map) *planner {
 			}
 		}
 	}
+	p.keepsSoleVoters = len(p.nodes) < tolerantVoters && m.Settings.Replicas >= tolerantVoters && m.dependsOnOneNode()
 	return p
 }
 
@@ -92,6 +101,9 @@ func (p *planner) groups() []group {
 
 // place returns the positions of the nodes that each shard should be on.
 func (p *planner) place() [][]int {
+	if p.m.Growth.Replicas > 0 {
+		return p.placeUnreplicated()
+	}
 	var members [][]int
 	for _, g := range p.groups() {
 		members = append(members, p.placeGroup(&g)...)
@@ -225,6 +237,12 @@ func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urge
 	})
 	// Too few active nodes: some replicas stay on draining or dead nodes, which is better than no replica.
 	sources = sources[:max(0, len(sources)-(p.m.WantedVoters(s.ID)-len(members)))]
+	if len(before) == 1 && len(targets) == 1 && p.keepsSoleVoters {
+		return plan
+	}
+	if len(before) == 1 && len(targets) > len(sources) { // the only voter leaves last, once there are other copies
+		sources = append(make([]katakv.NodeID, len(targets)-len(sources)), sources...)
+	}
 	for i := range max(len(sources), len(targets)) {
 		move := BeginMove{Shard: s.ID, Configured: s.Configured}
 		if i < len(sources) {

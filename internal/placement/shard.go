@@ -44,7 +44,20 @@ type Replica struct {
 type Move struct {
 	Source katakv.ReplicaID `json:"source,omitempty"`
 	Target katakv.ReplicaID `json:"target,omitempty"`
+	// SecondTarget passes through the same stages as Target, at the same epochs. See [BeginMove.SecondTarget].
+	SecondTarget katakv.ReplicaID `json:"secondTarget,omitempty"`
 }
+
+// Targets returns the replicas that the shard's move adds: none, one or two.
+func (s *Shard) Targets() []Replica {
+	if s.Move == nil {
+		return nil
+	}
+	return s.filter(func(r Replica) bool { return s.Move.adds(r.ID) })
+}
+
+// adds reports whether the replica is a target of the move.
+func (m *Move) adds(id katakv.ReplicaID) bool { return id == m.Target || id == m.SecondTarget }
 
 // MoveStage is the progress of a move.
 type MoveStage string

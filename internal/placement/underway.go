@@ -1,6 +1,10 @@
 package placement
 
-import "github.com/katakv/katakv"
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+)
 
 // nodesAfterMove returns the nodes of a shard's voters once its move has finished. A move whose target is not active
 // will be cancelled, so it changes nothing.
@@ -8,7 +12,7 @@ func (m *Map) nodesAfterMove(s *Shard) []katakv.NodeID {
 	var nodes []katakv.NodeID
 	willFinish := s.MoveStage() == MoveCopying && !m.targetInactive(s)
 	for _, r := range s.Replicas {
-		if r.Votes() && !(willFinish && r.ID == s.Move.Source) || willFinish && r.ID == s.Move.Target {
+		if r.Votes() && !(willFinish && r.ID == s.Move.Source) || willFinish && s.Move.adds(r.ID) {
 			nodes = append(nodes, r.Node)
 		}
 	}
@@ -20,8 +24,7 @@ func (m *Map) targetInactive(s *Shard) bool {
 	if s.MoveStage() != MoveCopying {
 		return false
 	}
-	target, _ := s.Replica(s.Move.Target)
-	return m.Node(target.Node).State != NodeActive
+	return slices.ContainsFunc(s.Targets(), func(r Replica) bool { return m.Node(r.Node).State != NodeActive })
 }
 
 // PlanCancels returns the cancellations of moves whose target has been drained or declared dead meanwhile. [Plan]

@@ -92,7 +92,7 @@ func (s *Shard) validateMove() error {
 		}
 	}
 	for _, r := range s.Replicas {
-		if !r.Votes() && r.ID != move.Source && r.ID != move.Target {
+		if !r.Votes() && r.ID != move.Source && !move.adds(r.ID) {
 			return fmt.Errorf("replica %v is not a voter, and not part of a move", r.ID)
 		}
 	}
@@ -104,6 +104,14 @@ func (s *Shard) validateMove() error {
 	promoted := hasTarget && target.Votes() || s.Move != nil && !hasTarget
 	if hasSource && (source.Learner || source.Leaving != promoted) || target.Leaving && !target.Learner {
 		return fmt.Errorf("no stage of a move has the states of replicas %+v and %+v", source, target)
+	}
+	if move.SecondTarget == 0 {
+		return nil
+	}
+	second, hasSecond := s.Replica(move.SecondTarget)
+	if !hasSecond || !hasTarget || hasSource || second.ID == target.ID ||
+		second.Learner != target.Learner || second.Leaving != target.Leaving {
+		return fmt.Errorf("move %+v does not add two replicas at the same stage", move)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func (c *Controller) propose() {
 	if raise := placement.PlanLevel(d.m); raise != nil {
 		d.add(placement.Change{RaiseFeatureLevel: raise})
 	}
-	if replicas := placement.PlanReplicas(d.m); replicas != nil {
+	if replicas := placement.PlanReplicas(d.m); replicas != nil && c.countHeard(d.m) >= replicas.Replicas {
 		d.add(placement.Change{SetReplicas: replicas})
 	}
 	if master := affinity.PlanMaster(d.m, c.liveness.Reports); master != nil {

@@ -16,6 +16,7 @@
 //     and from which nodes are silent. What it remembers only saves work.
 //   - A shard has one move at a time, and a node few: see [Limits].
 //   - It adds or removes a voter only if most voters of the shard are then on live nodes.
+//   - It takes a shard from one voter to three in one step, once both learners have caught up and are heard.
 //   - It declares a node dead once a majority does not hear the node and this node has not heard it for as long as the
 //     settings say. It declares the node active again when the node is heard. It never declares draining nodes dead,
 //     since their replicas leave in any case.

@@ -12,6 +12,7 @@ import (
 func newSingleModel(t *testing.T, threads int) *model {
 	w := newModel(t, 1, threads, 1)
 	w.m.Growth, w.m.Settings.AutoSplit = placement.Growth{Shards: true, Replicas: 3}, true
+	w.m.FeatureLevel, w.m.Nodes[0].FeatureLevel = katakv.MaxFeatureLevel, katakv.MaxFeatureLevel
 	w.crash = 0.01
 	return w
 }

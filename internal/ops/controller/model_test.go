@@ -88,7 +88,9 @@ func (w *model) apply(c placement.Change) error {
 func (w *model) join() katakv.NodeID {
 	w.t.Helper()
 	id := w.m.NextNode
-	w.change(placement.Change{AddNode: &placement.AddNode{Token: fmt.Sprint("t", id), Addresses: addressesOf(int(id))}})
+	w.change(placement.Change{AddNode: &placement.AddNode{
+		Token: fmt.Sprint("t", id), Addresses: addressesOf(int(id)), FeatureLevel: w.m.FeatureLevel,
+	}})
 	return id
 }
 
@@ -133,9 +135,10 @@ func (w *model) check(c *placement.Change) {
 	case c.BeginMove != nil:
 		w.moves++
 	case c.PromoteMove != nil:
-		s := w.m.Shard(c.PromoteMove.Shard)
-		if !w.ready[s.Move.Target] {
-			w.t.Errorf("%v, which has not caught up", c)
+		for _, target := range w.m.Shard(c.PromoteMove.Shard).Targets() {
+			if !w.ready[target.ID] {
+				w.t.Errorf("%v, which has not caught up", c)
+			}
 		}
 	case c.FinishSplit != nil:
 		if w.follow[c.FinishSplit.Shard].ID == 0 {
@@ -149,7 +152,7 @@ func (w *model) check(c *placement.Change) {
 	traffic := map[katakv.NodeID]int{}
 	for i := range w.m.Shards {
 		if s := &w.m.Shards[i]; s.Move != nil {
-			for _, id := range []katakv.ReplicaID{s.Move.Source, s.Move.Target} {
+			for _, id := range []katakv.ReplicaID{s.Move.Source, s.Move.Target, s.Move.SecondTarget} {
 				if r, ok := s.Replica(id); ok {
 					traffic[r.Node]++
 				}

@@ -25,9 +25,7 @@ func (c *Controller) advanceMoves(d *draft) {
 		}
 		switch s.MoveStage() {
 		case placement.MoveCopying:
-			target, _ := s.Replica(s.Move.Target)
-			if upToDate && slices.Contains(w.status.Ready, target.ID) &&
-				c.keepsMajority(s, s.Move.Source, target.Node) {
+			if upToDate && c.mayPromote(s, w.status.Ready) {
 				d.add(placement.Change{PromoteMove: &placement.PromoteMove{Shard: s.ID, Configured: s.Configured}})
 			}
 		case placement.MovePromoted, placement.MoveCancelled:
@@ -36,6 +34,19 @@ func (c *Controller) advanceMoves(d *draft) {
 			}
 		}
 	}
+}
+
+// mayPromote reports whether the targets of the shard's move may become voters. ready are the learners that have caught
+// up. Two targets must both be heard, because the shard would depend on the other one if one were lost already.
+func (c *Controller) mayPromote(s *placement.Shard, ready []katakv.ReplicaID) bool {
+	targets := s.Targets()
+	if slices.ContainsFunc(targets, func(r placement.Replica) bool { return !slices.Contains(ready, r.ID) }) {
+		return false
+	}
+	if len(targets) > 1 {
+		return c.isHeard(targets[0].Node) && c.isHeard(targets[1].Node)
+	}
+	return c.keepsMajority(s, s.Move.Source, targets[0].Node)
 }
 
 // keepsMajority reports whether most voters of the shard are on live nodes after one replica is removed and another is

@@ -56,6 +56,22 @@ func (c *Controller) recordSilence(liveness Liveness) {
 // isLive reports whether no majority misses the node at the moment.
 func (c *Controller) isLive(id katakv.NodeID) bool { return !slices.Contains(c.liveness.Silent, id) }
 
+// isHeard reports whether neither this node nor a majority misses the node at the moment.
+func (c *Controller) isHeard(id katakv.NodeID) bool {
+	return c.isLive(id) && !slices.Contains(c.liveness.Suspects, id)
+}
+
+// countHeard counts the active nodes that are heard. The others may have been discarded without being removed.
+func (c *Controller) countHeard(m *placement.Map) int {
+	heard := 0
+	for i := range m.Nodes {
+		if n := &m.Nodes[i]; n.State == placement.NodeActive && c.isHeard(n.ID) {
+			heard++
+		}
+	}
+	return heard
+}
+
 // updateNodeStates declares nodes dead that this node has not heard for too long and that a majority does not hear
 // either. It declares dead nodes active that are heard again.
 func (c *Controller) updateNodeStates(d *draft) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -14,6 +15,7 @@ type plannedMoves struct {
 	moves    []placement.BeginMove
 	nodes    []placement.Node
 	settings placement.Settings
+	growth   placement.Growth
 	full     []katakv.NodeID // the nodes whose disks are nearly full
 	// idleEpoch is the newest epoch of the map at which neither moves nor leaders had to change. leadersMovedEpoch is
 	// the newest one at which moveLeadersAway has run.
@@ -32,8 +34,9 @@ func (p *plannedMoves) plan(m *placement.Map) []placement.BeginMove {
 	if p.idleEpoch == m.Epoch {
 		return nil
 	}
-	if len(p.moves) == 0 || p.settings != m.Settings || !slices.Equal(p.nodes, m.Nodes) {
-		p.moves, p.nodes, p.settings = placement.Plan(m, p.full...), m.Nodes, m.Settings
+	if len(p.moves) == 0 || p.settings != m.Settings || p.growth != m.Growth || !slices.Equal(p.nodes, m.Nodes) {
+		p.moves = placement.PairAdditions(m, placement.Plan(m, p.full...))
+		p.nodes, p.settings, p.growth = m.Nodes, m.Settings, m.Growth
 	}
 	return p.moves
 }
@@ -62,8 +65,11 @@ func (c *Controller) beginMoves(d *draft, moves []placement.BeginMove) (left []p
 			left = append(left, move)
 			continue
 		}
+		if d.m.FeatureLevel < feature.PairedLearners {
+			move.SecondTarget = 0 // the next plan adds it
+		}
 		if d.add(placement.Change{BeginMove: &move}) { // a move that does not fit was planned for an older map
-			active.add(move.Source, move.Target)
+			active.add(move.Source, move.Target, move.SecondTarget)
 		}
 	}
 	return left
@@ -101,8 +107,12 @@ func (c *Controller) moveLeadersAway(d *draft) {
 
 // mayBegin reports whether the limits and the live nodes allow the move now.
 func (c *Controller) mayBegin(m *placement.Map, move *placement.BeginMove, active *activeMoves) bool {
-	if active.byNode[move.Source] >= c.limits.NodeMoves || active.byNode[move.Target] >= c.limits.NodeMoves {
+	if max(active.byNode[move.Source], active.byNode[move.Target], active.byNode[move.SecondTarget]) >=
+		c.limits.NodeMoves {
 		return false
+	}
+	if move.SecondTarget != 0 {
+		return c.isHeard(move.Target) && c.isHeard(move.SecondTarget)
 	}
 	if move.Target != 0 {
 		return c.isLive(move.Target)
@@ -125,16 +135,17 @@ func countActiveMoves(m *placement.Map) activeMoves {
 		if s := &m.Shards[i]; s.Move != nil {
 			source, _ := s.Replica(s.Move.Source)
 			target, _ := s.Replica(s.Move.Target)
-			active.add(source.Node, target.Node)
+			second, _ := s.Replica(s.Move.SecondTarget)
+			active.add(source.Node, target.Node, second.Node)
 		}
 	}
 	return active
 }
 
-// add counts one more move. A source or target of zero stands for no node, and is not counted.
-func (a *activeMoves) add(source, target katakv.NodeID) {
+// add counts one more move, with its source and targets. Zero stands for no node, and is not counted.
+func (a *activeMoves) add(nodes ...katakv.NodeID) {
 	a.total++
-	for _, id := range []katakv.NodeID{source, target} {
+	for _, id := range nodes {
 		if id != 0 {
 			a.byNode[id]++
 		}

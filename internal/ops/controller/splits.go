@@ -59,9 +59,7 @@ func (c *Controller) splitCoarseShards(d *draft) bool {
 // Otherwise a split should wait: a replica that misses it cannot vote in the new shard until it has caught up, and may
 // need a copy of both shards.
 func (c *Controller) allReplicasHeard(s *placement.Shard) bool {
-	return !slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool {
-		return !c.isLive(r.Node) || slices.Contains(c.liveness.Suspects, r.Node)
-	})
+	return !slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return !c.isHeard(r.Node) })
 }
 
 // noteStart treats the time of the first tick as that of a split, since the previous controller may have split a shard
