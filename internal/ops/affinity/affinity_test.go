@@ -121,6 +121,18 @@ func TestPlanMaster(t *testing.T) {
 	}
 }
 
+func TestEmptyNodeOfGrowingClusterIsNoMaster(t *testing.T) {
+	c := newCluster()
+	c.m.Growth.Replicas, c.reports[0].Leaving = 3, true
+	if change := affinity.PlanMaster(&c.m, c.reports); change != nil {
+		t.Errorf("got %v, want that the node with the data stays master", change)
+	}
+	c.m.Shards = []placement.Shard{{Replicas: []placement.Replica{{Node: 3}}}}
+	if change := affinity.PlanMaster(&c.m, c.reports); change == nil || change.Node != 3 {
+		t.Errorf("got %v, want n3, which has a replica", change)
+	}
+}
+
 func TestMeter(t *testing.T) {
 	var meter affinity.Meter
 	s := affinity.Sample{At: time.Second, Processors: 2}

@@ -59,7 +59,8 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 	master := m.Master().ID
 	for i := range reports {
 		r := &reports[i]
-		if r.Node == master || !r.eligible() {
+		// If the empty second node of a growing cluster were discarded as master, no majority could replace it.
+		if r.Node == master || !r.eligible() || m.Growth.Replicas > 0 && !m.HasReplicas(r.Node) {
 			continue
 		}
 		if best == nil || r.betterMasterThan(best) {
