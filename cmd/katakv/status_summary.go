@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
@@ -59,6 +60,7 @@ func describeSince(p *problems.Problem, now time.Time) string {
 // describeOperation returns a line for each feature that is in use: moves, standby, archive, limits and Sentinel.
 func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	var b strings.Builder
+	b.WriteString(describeGrowth(view))
 	if view.Moving+view.Planned > 0 {
 		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
 	}
@@ -96,6 +98,24 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 			"To spread them: katakv set leader-placement=even\n", view.PreferredNode)
 	}
 	return b.String()
+}
+
+// describeGrowth says where the data is while a cluster has gained a node, but too few to replicate it.
+func describeGrowth(view *adminapi.ClusterView) string {
+	if view.PendingReplicas == 0 || len(view.Nodes) == 1 {
+		return ""
+	}
+	var holders []katakv.NodeID
+	for i := range view.Nodes {
+		if view.Nodes[i].Replicas > 0 {
+			holders = append(holders, view.Nodes[i].ID)
+		}
+	}
+	text := fmt.Sprintf("Replication starts when %d nodes are running. Until then, ", view.PendingReplicas)
+	if len(holders) == 1 {
+		return text + fmt.Sprintf("%v has the only copy of the data.\n", holders[0])
+	}
+	return text + fmt.Sprintf("losing any of %s loses data.\n", problems.List(holders))
 }
 
 func describeArchive(view *adminapi.ClusterView, now time.Time) string {

@@ -34,8 +34,8 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
-		ArchiveVerified: survey.Verified,
-		FollowedUntil:   survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
+		PendingReplicas: m.Growth.Replicas, ArchiveVerified: survey.Verified,
+		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}
 	if problem != nil {

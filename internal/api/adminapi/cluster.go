@@ -27,6 +27,9 @@ type ClusterView struct {
 	SentinelMaster katakv.NodeID `json:"sentinelMaster,omitempty"`
 	// PreferredNode is the node on which leaders are concentrated; missing: they are spread evenly.
 	PreferredNode katakv.NodeID `json:"preferredNode,omitempty"`
+	// PendingReplicas is the replication factor that a cluster created with one node gets once it has that many nodes.
+	// Until then its replicas are not rebalanced.
+	PendingReplicas int `json:"pendingReplicas,omitempty"`
 	// Moving counts the shards with a move or a split under way. Planned counts the moves that are still to begin.
 	Moving  int `json:"moving"`
 	Planned int `json:"planned"`
