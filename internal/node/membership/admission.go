@@ -186,6 +186,11 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 		return level
 	}
 	if err == nil && other.Cluster == me.Cluster && other.Self == me.Self && other != me {
+		if a.bothAlone(ctx, address) {
+			return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at "+
+				"%s: to use the copy, stop that node first; to add a node, start it with an empty directory and "+
+				"--join %[2]s", me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer)
+		}
 		// The other node continues. The mark keeps this directory from being used once that node has stopped. If the
 		// mark cannot be written, this start fails all the same.
 		_ = a.cfg.Dir.Outdate(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
@@ -194,6 +199,24 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)
 	}
 	return nil
+}
+
+// bothAlone reports whether this copy and its original, which runs at address, are each the only member of their
+// cluster. Then no other node relies on the original's votes and writes, and the copy remains usable as a backup.
+//
+// If the original does not send its cluster map, this copy's decides: a mark could not be undone, and without one the
+// copy is as safe as if it had never been started.
+func (a *Admission) bothAlone(ctx context.Context, address string) bool {
+	if len(a.cfg.Host.Topology().Map.Nodes) > 1 {
+		return false
+	}
+	answer, err := a.cfg.Dial.Ask(ctx, address, &wire.NodeStatusRequest{})
+	status, ok := answer.(*wire.NodeStatus)
+	if err != nil || !ok {
+		return true
+	}
+	original, err := placement.Decode(status.Map)
+	return err != nil || len(original.Nodes) == 1
 }
 
 // A node whose program does not support the feature level of its cluster must not take part. It learns that from its
