@@ -16,6 +16,7 @@ var planFeatures = map[string]func(*sim.Plan) bool{
 	"contention":      func(p *sim.Plan) bool { return p.Workload.Contended },
 	"cuts":            func(p *sim.Plan) bool { return p.Options.Cuts },
 	"databases":       func(p *sim.Plan) bool { return p.Workload.Database > 0 },
+	"growth":          func(p *sim.Plan) bool { return len(p.Options.Growth) > 0 },
 	"history":         func(p *sim.Plan) bool { return p.Options.History },
 	"idle-shards":     func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
 	"late-maps":       func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },

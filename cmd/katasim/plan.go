@@ -25,6 +25,7 @@ type planChanges struct {
 	pebble  string
 	moves   string
 	contend bool
+	grow    bool
 	search  bool
 }
 
@@ -43,6 +44,7 @@ func (c *planChanges) register(flags *flag.FlagSet) {
 	flags.StringVar(&c.moves, "moves", "",
 		"\"yes\" or \"no\" instead of what is drawn: replicas move, nodes come and go")
 	flags.BoolVar(&c.contend, "contend", false, "let transactions over shards hold locks most of the time")
+	flags.BoolVar(&c.grow, "grow", false, "begin with one node, and let others join and be discarded")
 	flags.BoolVar(&c.search, "search", false, "replace the clients by writers and searchers of indexed documents")
 }
 
@@ -60,6 +62,9 @@ func (c *planChanges) plan(seed uint64) (sim.Plan, error) {
 	p := sim.Draw(seed)
 	if c.search {
 		p.Search()
+	}
+	if c.grow && len(p.Options.Growth) == 0 {
+		p.Grow(rand.New(rand.NewPCG(seed, 2)))
 	}
 	if c.contend && !p.Workload.Contended {
 		p.Contend(rand.New(rand.NewPCG(seed, 1)))
@@ -173,6 +178,9 @@ func (c *planChanges) flags() string {
 	}
 	if c.contend {
 		b.WriteString(" --contend")
+	}
+	if c.grow {
+		b.WriteString(" --grow")
 	}
 	if c.search {
 		b.WriteString(" --search")

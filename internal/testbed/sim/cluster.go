@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
@@ -110,6 +111,9 @@ func (c *Cluster) bootstrapMap() (*placement.Map, error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bootstrap: %w", err)
+	}
+	if c.grows() {
+		m.Growth = placement.Growth{Shards: c.splitsAutomatically(), Replicas: bootstrap.DefaultReplicas}
 	}
 	return m, nil
 }

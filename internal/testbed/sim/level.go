@@ -18,7 +18,7 @@ const (
 
 // firstLevel returns the feature level of the nodes in the first cluster map.
 func (c *Cluster) firstLevel() katakv.FeatureLevel {
-	if c.opts.Controlled && chance(newRand(c.opts.Seed, "feature level"), risingShare) {
+	if c.opts.Controlled && !c.grows() && chance(newRand(c.opts.Seed, "feature level"), risingShare) {
 		return 0
 	}
 	return katakv.MaxFeatureLevel

@@ -83,7 +83,7 @@ func (c *Cluster) memberMismatch() error {
 			return err
 		}
 	}
-	return nil
+	return c.growthMismatch()
 }
 
 // strayData returns an error if the node holds data of a shard of which it has no replica.

@@ -58,6 +58,9 @@ func newMover(c *Cluster, moves Moves) *mover {
 	if moves.Every > 0 {
 		m.step()
 	}
+	if c.grows() {
+		(&grower{mover: m, steps: c.opts.Growth}).step()
+	}
 	return m
 }
 

@@ -37,6 +37,9 @@ type Options struct {
 	// without a sign of life; zero means the default, which is longer than a run.
 	Controlled bool
 	DeadAfter  time.Duration
+	// Growth is what happens to a cluster that has one node at first, and waits for three to replicate its shards. It
+	// needs Controlled.
+	Growth []GrowthStep
 	// AuditEvery is the interval in which the controller audits every shard once; zero means the default, which is
 	// longer than a run.
 	AuditEvery time.Duration
