@@ -84,6 +84,7 @@ func Draw(seed uint64) Plan {
 	p.Options.History = chance(newRand(seed, "history of changes"), historyShare)
 	if rng := newRand(seed, "idle shards"); chance(rng, idleShare) {
 		p.makeIdle(rng)
+		p.shrink(newRand(seed, "small clusters"))
 		return p
 	}
 	p.Options.Cuts = chance(newRand(seed, "cuts"), cutsShare)
@@ -101,6 +102,8 @@ func Draw(seed uint64) Plan {
 	}
 	if rng := newRand(seed, "clock leaps"); chance(rng, leapingShare) {
 		p.leapClocks(rng)
+	} else {
+		p.shrink(newRand(seed, "small clusters"))
 	}
 	return p
 }
@@ -159,6 +162,7 @@ const movingShare = 0.3
 func (p *Plan) Migrate(rng *rand.Rand) {
 	p.Moves = Moves{Every: between(rng, 200*time.Millisecond, 3*time.Second), Joins: rng.IntN(3), Drains: rng.IntN(2)}
 	o := &p.Options
+	o.Growth = nil             // explicit moves may put the only replica on any node
 	if o.Nodes == o.Replicas { // otherwise no node can take another replica
 		o.Nodes++
 	}
@@ -412,6 +416,9 @@ func (p Plan) String() string {
 	if p.Moves.Every > 0 {
 		s += fmt.Sprintf("; a move every %v, %d nodes join, %d are drained, %d shards are split",
 			p.Moves.Every.Round(time.Millisecond), p.Moves.Joins, p.Moves.Drains, p.Moves.Splits)
+	}
+	if len(o.Growth) > 0 {
+		s += fmt.Sprintf("; growth %v", o.Growth)
 	}
 	if o.MapDelay > 0 {
 		s += fmt.Sprintf(", heard of within %v", o.MapDelay)
