@@ -74,6 +74,9 @@ func describePromoted(role *standby.Role) string {
 	if role.LeftOut != "" {
 		text += "\nNot replicated: " + role.LeftOut + "."
 	}
+	for _, limit := range role.ReplacedLimits {
+		text += "\n" + limit.String()
+	}
 	return text + "\nKeep clients away from the old primary. 'katakv demote' makes it a standby of this cluster."
 }
 

@@ -72,6 +72,9 @@ func (s *Switchover) Run(ctx context.Context) (pause time.Duration, err error) {
 	if err := adminapi.Post(ctx, s.Standby, standby.PromotePath, request, &role); err != nil {
 		return 0, fmt.Errorf("promote the standby: %w\nThe primary remains read-only: repeat the command", err)
 	}
+	for _, limit := range role.ReplacedLimits {
+		s.Warn(limit.String())
+	}
 	if request.From != nil {
 		pause = clock.Monotonic() - closed
 	}
@@ -171,8 +174,8 @@ func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 	})
 }
 
-// checkLimits refuses a standby whose own size limits would evict keys, which the old primary would then delete too. It
-// allows time for a recent change of the primary's limits to arrive.
+// checkLimits refuses a standby whose own size limits would evict keys, and so would be replaced by the promotion.
+// It allows time for a recent change of the primary's limits to arrive.
 func (s *Switchover) checkLimits(ctx context.Context) error {
 	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
 		var primary adminapi.ClusterView
@@ -186,7 +189,7 @@ func (s *Switchover) checkLimits(ctx context.Context) error {
 		for database, own := range view.Settings.Limits {
 			if other := primary.Settings.Limits[database]; own.EvictsMoreThan(other) {
 				err = fmt.Errorf("the standby may evict keys that the primary keeps: on the standby, run "+
-					"'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v', or use --force",
+					"'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v', or let --force do that",
 					database, other.MaxBytes, database, other.Eviction)
 			}
 		}

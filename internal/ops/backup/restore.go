@@ -183,10 +183,33 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 		return fmt.Errorf("the backup has a value of %d bytes, and the cluster's limit is %d: %s",
 			m.LargestValue, limit, command.ValueLimitAdvice(m.LargestValue))
 	}
+	if err := checkLimits(m, &cluster.Settings.Limits, choice); err != nil {
+		return err
+	}
 	single := choice.One && choice.Into == slot.Single || !choice.One && m.Databases[slot.Single] > 0
 	if single && cluster.Settings.PlainDatabase0.OrDefault() != placement.DatabaseSingle {
 		return errors.New("the backup has keys in an unsharded database 0, which clients would not see here: " +
 			"run katakv set plain-database-0=single first")
+	}
+	return nil
+}
+
+// checkLimits returns an error if the cluster would evict restored keys. A manifest has only the total size, so each
+// database is assumed to have its share by the number of keys.
+func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) error {
+	for from := range uint8(len(limits)) {
+		into := from
+		if choice.One {
+			into = choice.Into
+		}
+		if m.Databases[from] == 0 || choice.One && from != choice.From {
+			continue
+		}
+		bytes := int64(float64(m.Bytes) * float64(m.Databases[from]) / float64(m.Records))
+		if limit := limits[into]; limit.EvictsMoreThan(m.Settings.Limits[from]) && bytes > limit.MaxBytes {
+			return fmt.Errorf("the backup has about %d bytes for database %d, whose limit of %d bytes would evict "+
+				"keys: raise max-bytes first", bytes, into, limit.MaxBytes)
+		}
 	}
 	return nil
 }
@@ -223,7 +246,8 @@ func checkCounts(ctx context.Context, target Target, written *Written, choice Ch
 		least := most - written.Expiring[database]
 		if n := keys[database]; (!choice.One || choice.Into == database) && (n < least || n > most) {
 			return fmt.Errorf("the restore wrote %s to database %d, but it holds %d: "+
-				"check whether clients wrote to it during the restore", english.Count(most, "key"), database, n)
+				"check whether clients wrote to it during the restore, or max-bytes has evicted keys",
+				english.Count(most, "key"), database, n)
 		}
 	}
 	return nil

@@ -110,9 +110,7 @@ func settingChanges(m *placement.Map, was *appliedCatalog, now *catalogSettings)
 	}
 	for i, limit := range now.Limits {
 		if limit != m.Settings.Limits[i] && (was.Epoch == 0 || limit != was.Limits[i]) {
-			changes = append(changes,
-				placement.Change{SetEviction: &placement.SetEviction{Database: uint8(i), Eviction: limit.Eviction}},
-				placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: uint8(i), MaxBytes: limit.MaxBytes}})
+			changes = append(changes, setLimit(uint8(i), limit)...)
 		}
 	}
 	return changes

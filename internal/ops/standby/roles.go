@@ -34,6 +34,8 @@ type Role struct {
 	// Users came from the primary, and OwnUsers were kept instead of the primary's.
 	Users    []string `json:"users,omitempty"`
 	OwnUsers []string `json:"ownUsers,omitempty"`
+	// ReplacedLimits is set only in the answer to the promotion that has replaced them.
+	ReplacedLimits []ReplacedLimit `json:"replacedLimits,omitempty"`
 }
 
 // Frozen describes a primary whose keys no longer change.

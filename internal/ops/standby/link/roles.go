@@ -59,13 +59,42 @@ func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.
 		})
 		return err
 	})
+	var replaced []standby.ReplacedLimit
+	if err == nil {
+		err = retry(ctx, func() error { return r.replaceUnsafeLimits(ctx, &replaced) })
+	}
 	if err == nil {
 		err = r.administer(ctx, placement.Change{SetFollow: &placement.SetFollow{}})
 	}
 	if err != nil {
 		return role, err
 	}
-	return r.Role(ctx)
+	role, err = r.Role(ctx)
+	role.ReplacedLimits = replaced
+	return role, err
+}
+
+// replaceUnsafeLimits replaces the size limits under which a promoted standby would evict keys. It sets replaced before
+// it changes the map, so that a retry after a lost reply does not forget them.
+func (r *Replicator) replaceUnsafeLimits(ctx context.Context, replaced *[]standby.ReplacedLimit) error {
+	m, err := r.config.Node.CurrentMap(ctx)
+	if err != nil {
+		return err
+	}
+	state, err := standby.ReadState(r.Cluster(ctx))
+	unsafe := state.UnsafeLimits(m)
+	if err != nil || len(unsafe) == 0 {
+		return err
+	}
+	*replaced = unsafe
+	plan := func(*placement.Map) (placement.Change, error) { return standby.ReplaceLimits(unsafe), nil }
+	if _, err := r.config.Node.Commit(ctx, plan); err != nil {
+		return err
+	}
+	for _, limit := range unsafe {
+		r.config.Logger.Warn("promotion has replaced a size limit", "detail", limit.String())
+	}
+	return nil
 }
 
 func (r *Replicator) promoteAtCut(ctx context.Context, link standby.Link, from *standby.Frozen) (err error) {
@@ -162,7 +191,9 @@ func (r *Replicator) prepareWrites(ctx context.Context) error {
 		switch m := r.config.Node.Map(); {
 		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < feature.Level11:
 		case m.Settings.FollowSince != 0:
-			_, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true)
+			if _, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true); err == nil {
+				err = r.replaceUnsafeLimits(ctx, new([]standby.ReplacedLimit))
+			}
 		default:
 			err = standby.Thaw(r.Cluster(ctx))
 		}
