@@ -110,6 +110,8 @@ type Log struct {
 	// spares are the names of files that can become segments, each of SegmentBytes.
 	spares   []string
 	newSpare newSpare
+	// conserves is set by ConserveSpace.
+	conserves bool
 	// tidies counts the calls of Tidy since the active segment was created.
 	tidies int
 

@@ -226,7 +226,7 @@ func (l *Log) removeSegment(s segment) error {
 	path, spare := l.path(segmentName(s.id)), spareName(s.id)
 	// After a crash between the rename and the directory sync, a segment may exist under both names.
 	known := slices.Contains(l.spares, spare)
-	if s.size == l.opts.SegmentBytes && len(l.spares) < busySpares && !known {
+	if s.size == l.opts.SegmentBytes && len(l.spares) < l.maxSpares() && !known {
 		if err := l.opts.FS.Rename(path, l.path(spare)); err != nil {
 			return fmt.Errorf("retire %s: %w", path, err)
 		}

@@ -81,13 +81,30 @@ func (s *newSpare) close() error {
 	return f.Close()
 }
 
-// trimSpares is called by Tidy, and removes one spare if the log is at rest and has too many. If a crash brings the
-// file back, it is a spare again.
-func (l *Log) trimSpares() error {
-	if l.tidies++; l.tidies <= restingTidies || len(l.spares) <= restingSpares {
-		return nil
+// ConserveSpace sets whether the disk is nearly full. The log then keeps only the spare for its next segment.
+func (l *Log) ConserveSpace(on bool) { l.conserves = on }
+
+// maxSpares returns how many spares the log may have.
+func (l *Log) maxSpares() int {
+	if l.conserves {
+		return 1
 	}
-	last := l.spares[len(l.spares)-1]
-	l.spares = l.spares[:len(l.spares)-1]
-	return l.opts.FS.Remove(l.path(last))
+	return busySpares
+}
+
+// trimSpares is called by Tidy, and removes the spares that are too many, or one if the log is at rest. If a crash
+// brings a file back, it is a spare again.
+func (l *Log) trimSpares() error {
+	keep := l.maxSpares()
+	if l.tidies++; l.tidies > restingTidies {
+		keep = min(keep, max(len(l.spares)-1, restingSpares))
+	}
+	for len(l.spares) > keep {
+		last := l.spares[len(l.spares)-1]
+		l.spares = l.spares[:len(l.spares)-1]
+		if err := l.opts.FS.Remove(l.path(last)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

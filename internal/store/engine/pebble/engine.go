@@ -44,6 +44,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
+	if opts.StepBytes > 0 {
+		opts.MemTableBytes = min(orDefault(opts.MemTableBytes, DefaultMemTableBytes), opts.StepBytes/tablesShare)
+	}
 	reads := &tableReads{yields: opts.ReadsYield, pageCache: pageCache{machineBytes: opts.MachineBytes}}
 	opts.FS = &tableFiles{FS: disk.New(opts.FS), reads: reads}
 	longGap := memtable.LongGap

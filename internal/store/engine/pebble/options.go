@@ -78,6 +78,10 @@ const (
 	// one compaction takes only a part of level 0.
 	l0TableBytes, flushSplitBytes = 8 << 20, 2 << 20
 
+	// tablesPerStep is how many tables of level 0 make up Options.StepBytes, so that a piece between two fences
+	// consists of several tables of the next level.
+	tablesPerStep = 4
+
 	// processorsPerCompaction is how many processors a node needs for each compaction that may run at a time. Two
 	// always may. Further ones run only while the first cannot keep up.
 	processorsPerCompaction, leastCompactions = 2, 2
@@ -95,6 +99,9 @@ type Options struct {
 	// MemTableBytes is half the size at which one of our memtables is written to Pebble; 0 means DefaultMemTableBytes.
 	// Tests that decide themselves when to flush set it high.
 	MemTableBytes int64
+	// StepBytes, unless zero, makes memtables and tables small enough that a flush or a compaction takes about so much
+	// disk space. It has an effect only on small disks.
+	StepBytes int64
 	// ManualCompaction is for reproducible tests. Pebble does not compact by itself and no background goroutine writes
 	// to it, because their timing would be chance.
 	ManualCompaction bool
@@ -145,7 +152,8 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 		Logger:                      logger{log: w.log, fatal: w.fatal},
 	}
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
-	p.TargetFileSizes[0] = l0TableBytes
+	p.Experimental.SpanPolicyFunc = w.fences.spanPolicy
+	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
 		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction)
 		p.MemTableSize /= pebbleShare

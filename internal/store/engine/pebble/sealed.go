@@ -76,8 +76,9 @@ func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 type stripes struct {
 	tables stagedTables
 	sample *keySample
-	stripe int   // of the last key
-	err    error // the first one; nothing is written after it
+	stripe int    // of the last key
+	fence  []byte // at which the open table must end; nil: there is none
+	err    error  // the first one; nothing is written after it
 }
 
 // Set implements memtable.Writer.
@@ -103,11 +104,12 @@ func (*stripes) DeleteRange(engine.Span) {
 // ensureTable makes sure that the right table is open for the next key. It returns false after an error.
 func (w *stripes) ensureTable(key []byte) bool {
 	stripe := engine.Partition(key) / stripePartitions
-	if w.err == nil && stripe != w.stripe && w.tables.bytes >= leastTableBytes {
+	fenced := w.fence != nil && bytes.Compare(key, w.fence) >= 0
+	if w.err == nil && (fenced || stripe != w.stripe && w.tables.bytes >= leastTableBytes) {
 		w.err = w.tables.finish()
 	}
 	if w.err == nil && w.tables.open == nil {
-		w.err = w.tables.create()
+		w.err, w.fence = w.tables.create(), w.tables.engine.writer.fences.after(key)
 	}
 	w.stripe = stripe
 	return w.err == nil

@@ -3,6 +3,7 @@ package pebble
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
@@ -45,6 +46,9 @@ type tableWriter struct {
 	pace   pace
 	budget budget
 	bulk   bulk
+	fences fences
+	// suspended is set while compactions must wait for disk space.
+	suspended atomic.Bool
 
 	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
 	slots      chan struct{}
@@ -71,7 +75,7 @@ func newTableWriter(o *Options) *tableWriter {
 
 // admitsCompaction reports whether a compaction may start while so many run.
 func (w *tableWriter) admitsCompaction(running int) bool {
-	return !w.bulk.postponesCompactions() && w.budget.admits(running)
+	return !w.suspended.Load() && !w.bulk.postponesCompactions() && w.budget.admits(running)
 }
 
 // sealIfFull seals the newest memtable if it is full. It waits if maxSealed others are not written yet. It also seals a

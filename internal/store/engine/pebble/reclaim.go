@@ -1,0 +1,203 @@
+package pebble
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Pebble compacts to keep reads fast, not to free space: deleted data may stay on disk for as long as nothing else is
+// written. On a nearly full disk the node therefore asks for compactions itself, one at a time, and only for those
+// whose output fits.
+
+// overwriteShare is how large a table without deletions must be, as a fraction of all that its compaction reads, to be
+// worth compacting for the values that it overwrites.
+const overwriteShare = 16
+
+// table describes one of Pebble's tables.
+type table struct {
+	first, last []byte // inclusive
+	bytes       int64
+	// deletes is set if the table may hold deletions, and deletedBytes estimates what they free in the levels below.
+	deletes      bool
+	deletedBytes int64
+}
+
+// tree has the tables of each level.
+type tree [][]table
+
+func (e *Engine) tree() (tree, error) {
+	levels, err := e.db.SSTables()
+	if err != nil {
+		return nil, fmt.Errorf("list the tables of the state engine: %w", err)
+	}
+	all := make(tree, len(levels))
+	for level, infos := range levels {
+		for i := range infos {
+			info, stats := &infos[i], &infos[i].TableStats
+			all[level] = append(all[level], table{
+				first: info.Smallest.UserKey, last: info.Largest.UserKey, bytes: int64(info.Size),
+				deletes:      stats.NumDeletions > 0 || stats.NumEntries == 0, // statistics are loaded in the background
+				deletedBytes: int64(stats.PointDeletionsBytesEstimate + stats.RangeDeletionsBytesEstimate),
+			})
+		}
+	}
+	return all, nil
+}
+
+// compaction is a set of overlapping tables of one level, together with those that they overlap in the next level that
+// has any. It has the bounds and sums of them all.
+type compaction struct {
+	table
+	// seed is a key of the upper tables, and upperBytes their size.
+	seed       []byte
+	upperBytes int64
+	level0     bool
+}
+
+func (t *table) overlaps(other *table) bool {
+	return bytes.Compare(t.first, other.last) <= 0 && bytes.Compare(other.first, t.last) <= 0
+}
+
+func (t *table) add(other *table) {
+	if bytes.Compare(other.first, t.first) < 0 {
+		t.first = other.first
+	}
+	if bytes.Compare(other.last, t.last) > 0 {
+		t.last = other.last
+	}
+	t.bytes += other.bytes
+	t.deletes, t.deletedBytes = t.deletes || other.deletes, t.deletedBytes+other.deletedBytes
+}
+
+// compactions returns those that would move the tables of each level down, the most profitable first.
+func (t tree) compactions() (all []compaction) {
+	for level := range len(t) - 1 {
+		var below []table
+		if at := slices.IndexFunc(t[level+1:], func(l []table) bool { return len(l) > 0 }); at >= 0 {
+			below = t[level+1+at]
+		}
+		for _, upper := range joinOverlapping(t[level], level == 0) {
+			c := compaction{table: upper, seed: upper.first, upperBytes: upper.bytes, level0: level == 0}
+			at, _ := slices.BinarySearchFunc(below, upper.first, func(t table, key []byte) int {
+				return bytes.Compare(t.last, key)
+			})
+			for ; at < len(below) && below[at].overlaps(&upper); at++ {
+				c.add(&table{first: below[at].first, last: below[at].last, bytes: below[at].bytes})
+			}
+			all = append(all, c)
+		}
+	}
+	profit := func(c compaction) float64 { return float64(c.deletedBytes) / float64(c.bytes+1) }
+	slices.SortStableFunc(all, func(a, b compaction) int { return cmp.Compare(profit(b), profit(a)) })
+	return all
+}
+
+// joinOverlapping returns one table for each chain of overlapping ones. Only those of level 0 can overlap.
+func joinOverlapping(tables []table, level0 bool) (joined []table) {
+	if !level0 {
+		return tables
+	}
+	byFirst := func(a, b table) int { return bytes.Compare(a.first, b.first) }
+	for _, t := range slices.SortedFunc(slices.Values(tables), byFirst) {
+		// A table whose range deletion ends at a fence has that key as its last one, although it excludes it.
+		if n := len(joined); n > 0 && bytes.Compare(t.first, joined[n-1].last) < 0 {
+			joined[n-1].add(&t)
+		} else {
+			joined = append(joined, t)
+		}
+	}
+	return joined
+}
+
+// mayFreeSpace reports whether the compaction is worth its cost on a nearly full disk.
+func (c *compaction) mayFreeSpace() bool {
+	return c.deletes || c.bytes > c.upperBytes && c.upperBytes*overwriteShare >= c.bytes
+}
+
+// LimitCompactions tells the engine how much disk space it may use, and how large one compaction should be once that
+// is little. Call it regularly.
+func (e *Engine) LimitCompactions(spendableBytes, stepBytes int64) error {
+	f := &e.writer.fences
+	// Fences only shape new tables, so they go up well before a compaction of all data would not fit.
+	if spendableBytes > min(2*e.Metrics().DiskBytes, tightBytes) {
+		f.keys.Store(nil)
+		return nil
+	}
+	t, err := e.tree()
+	if err == nil {
+		f.keys.Store(new(placeFences(f.all(), t[len(t)-1], stepBytes)))
+	}
+	return err
+}
+
+// Reclaim runs the compaction that frees the most space for its cost, of those whose output fits into spendableBytes.
+// It returns false if there is none. Deletions count once they are flushed.
+//
+// If a compaction of level 0 does not fit, Pebble's own compactions are suspended, since they would fill the disk. They
+// continue with [Engine.ResumeCompactions].
+func (e *Engine) Reclaim(ctx context.Context, spendableBytes int64) (compacted bool, err error) {
+	t, err := e.tree()
+	if err != nil {
+		return false, err
+	}
+	tooLarge := false
+	for _, c := range t.compactions() {
+		if !c.mayFreeSpace() && !c.level0 {
+			continue
+		}
+		fits, err := e.fits(&c, spendableBytes)
+		if err != nil {
+			return false, err
+		}
+		if tooLarge = tooLarge || !fits && c.level0; fits && c.mayFreeSpace() {
+			return true, e.compact(ctx, &c)
+		}
+	}
+	// Flushes would block for ever on a level 0 that is too deep, so from some depth on Pebble has to try.
+	e.writer.suspended.Store(tooLarge && e.db.Metrics().Levels[0].Sublevels < bulkLayers)
+	return false, nil
+}
+
+// ResumeCompactions ends the suspension that [Engine.Reclaim] may have begun.
+func (e *Engine) ResumeCompactions() { e.writer.suspended.Store(false) }
+
+// CompactionsSuspended reports whether each flush makes level 0 deeper for now.
+func (e *Engine) CompactionsSuspended() bool { return e.writer.suspended.Load() }
+
+// fits reports whether the output of a compaction is at most limit bytes. It is no larger than the input, nor than the
+// keys and values that are still live in its range.
+func (e *Engine) fits(c *compaction, limit int64) (bool, error) {
+	if c.bytes <= limit || !c.deletes {
+		return c.bytes <= limit, nil
+	}
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: c.first, UpperBound: successor(c.last)})
+	if err != nil {
+		return false, fmt.Errorf("measure a compaction: %w", err)
+	}
+	for valid := it.First(); valid && limit >= 0; valid = it.Next() {
+		value := it.LazyValue()
+		limit -= int64(len(it.Key()) + value.Len())
+	}
+	if err := it.Close(); err != nil {
+		return false, fmt.Errorf("measure a compaction: %w", err)
+	}
+	return limit >= 0, nil
+}
+
+// compact moves the tables that contain the seed of a compaction to the bottom level.
+func (e *Engine) compact(ctx context.Context, c *compaction) error {
+	defer e.writer.suspended.Store(e.writer.suspended.Swap(false))
+	defer e.writer.budget.unlimited.Store(e.writer.budget.unlimited.Swap(true)) // writes are waiting for it
+	if err := e.db.Compact(ctx, c.seed, successor(c.seed), false); err != nil {
+		return fmt.Errorf("compact the state engine: %w", err)
+	}
+	return e.removeObsolete()
+}
+
+// successor returns the smallest key above key.
+func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }
