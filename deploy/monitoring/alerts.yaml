@@ -64,7 +64,7 @@ groups:
         expr: katakv_writes_refused == 1
         labels: { severity: page }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is nearly full: writes are refused where no other replica has room"
+          summary: "The disk of {{ $labels.instance }} is nearly full: shards without space on most replicas accept only deletions"
           action: Free space, or add a node.
       - alert: KatakvKeysLocked
         expr: katakv_shards_locked > 0

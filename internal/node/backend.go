@@ -106,6 +106,7 @@ func (n *Node) openEngine(m *backend) error {
 	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
 		CacheBytes:    n.cfg.CacheBytes,
 		MemTableBytes: n.cfg.MemTableBytes,
+		StepBytes:     n.disk.fixedStep(),
 		MachineBytes:  n.cfg.MachineBytes,
 		MustExist:     true, // since the node became a member
 		ReadsYield:    true,
@@ -204,6 +205,7 @@ func (n *Node) takePart(m *backend) {
 		l.Wake()
 	}
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
+	n.group.Start(func() { n.Fail((&reclaimer{disk: &n.disk, backend: m}).run(n.ctx)) })
 	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
 	n.group.Start(n.Search.Maintain)

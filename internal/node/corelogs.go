@@ -65,8 +65,11 @@ func (l *coreLogs) stalled(limit time.Duration) bool {
 
 // openLogs opens all logs of the node, and returns what they hold of each replica.
 func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err error) {
+	// On a small disk, the next segments of all logs together take at most one step.
+	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
+	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
 	for i := range n.dir.Identity().Cores {
-		log, recovered, err := raftlog.Open(n.dir.LogPath(i), raftlog.Options{Logger: n.cfg.Logger})
+		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {
 			return nil, fmt.Errorf("open the raft log: %w", err)
 		}

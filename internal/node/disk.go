@@ -2,28 +2,20 @@ package node
 
 import (
 	"fmt"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 const (
-	// diskInterval is how often free space is checked. A disk at full speed fills by some 100 MiB in that time.
-	diskInterval = 250 * time.Millisecond
-
-	// lowWaterBytes is the free space below which a node hands over its shards to nodes with more room, and refuses
-	// writes to those that no such node can lead. It is enough for the entries of other leaders, and for flushes and
-	// compactions of existing data. On a small file system the limit is lowWaterFraction of the whole instead.
-	lowWaterBytes    = 512 << 20
-	lowWaterFraction = 5
-
-	// roomFraction is the part of the low water mark that must be free in addition before the node leads again.
-	roomFraction = 4
-
-	// criticalFraction is the part of the low water mark below which the node stops, while it still can stop properly:
-	// a write that fails halfway would stop it anyway.
-	criticalFraction = 4
+	// Free space is measured as often as a disk that fills at fillBytesPerSecond needs to use up what is spendable,
+	// within these limits.
+	minDiskInterval, maxDiskInterval = 20 * time.Millisecond, 250 * time.Millisecond
+	fillBytesPerSecond               = 2 << 30
 
 	// makeRoom ends the last log message of a node whose disk is full.
 	makeRoom = "free space, then start the node again (nothing acknowledged is lost)"
@@ -32,36 +24,91 @@ const (
 	allowFiles = "allow more open files (ulimit -n), then start the node again (nothing acknowledged is lost)"
 )
 
+// diskWatch is what the node knows about its disk.
+type diskWatch struct {
+	// freeBytes and totalBytes are the last measurement. Both are zero if the disk cannot be measured.
+	freeBytes, totalBytes atomic.Int64
+	current               atomic.Pointer[space.Status]
+
+	// The reclaimer sets the others. dataBytes is the size of the state engine, and compacted is set if the last round
+	// has found nothing to compact.
+	dataBytes atomic.Int64
+	compacted atomic.Bool
+}
+
+func (d *diskWatch) status() space.Status {
+	if s := d.current.Load(); s != nil {
+		return *s
+	}
+	return space.Status{}
+}
+
+func (d *diskWatch) marks() space.Marks {
+	return space.MarksOf(d.totalBytes.Load(), d.dataBytes.Load())
+}
+
+// spendable returns how much of the free space the node may use.
+func (d *diskWatch) spendable() int64 {
+	if d.totalBytes.Load() == 0 {
+		return math.MaxInt64
+	}
+	return d.marks().Spendable(d.freeBytes.Load())
+}
+
+// fixedStep returns the step by which files are sized when they are opened. It depends only on the size of the disk.
+func (d *diskWatch) fixedStep() int64 {
+	if total := d.totalBytes.Load(); total > 0 {
+		return space.MarksOf(total, 0).Step()
+	}
+	return math.MaxInt64
+}
+
 // watchDisk reports a nearly full disk to the cores and the other nodes, and stops the node before the disk is full.
 func (n *Node) watchDisk() {
-	for clock.SleepUnless(n.group.Stopped(), diskInterval) {
-		free, total, err := disk.Space(n.dir.Path())
-		if err != nil {
-			n.cfg.Logger.Warn("cannot read the free disk space: check the data directory", "error", err)
-		} else if n.judgeSpace(free, total) {
-			n.machine.GossipSoon()
+	for interval := time.Duration(0); clock.SleepUnless(n.group.Stopped(), interval); {
+		if interval = maxDiskInterval; !n.measureDisk() {
+			continue
 		}
+		if n.judgeSpace() {
+			n.machine.DiskChanged(n.disk.status())
+		}
+		untilSpent := time.Duration(n.disk.spendable()/(fillBytesPerSecond/1000)) * time.Millisecond
+		interval = min(max(untilSpent, minDiskInterval), maxDiskInterval)
 	}
 }
 
-// judgeSpace records whether the disk is nearly full, and reports whether that has changed: then the other nodes must
-// hear of it. If almost nothing is free, the node stops.
-func (n *Node) judgeSpace(free, total uint64) (changed bool) {
-	low := min(lowWaterBytes, total/lowWaterFraction)
-	if free < low/criticalFraction {
+// measureDisk records the size and the free space of the disk, and reports whether it could read them.
+func (n *Node) measureDisk() bool {
+	free, total, err := disk.Space(n.dir.Path())
+	if err != nil {
+		n.cfg.Logger.Warn("cannot read the free disk space: check the data directory", "error", err)
+		return false
+	}
+	n.disk.freeBytes.Store(int64(min(free, math.MaxInt64)))
+	n.disk.totalBytes.Store(int64(min(total, math.MaxInt64)))
+	return true
+}
+
+// judgeSpace derives the status of the disk from the last measurement, and reports whether it has changed. If almost
+// nothing is free, the node stops.
+func (n *Node) judgeSpace() (changed bool) {
+	d := &n.disk
+	marks, free, before := d.marks(), d.freeBytes.Load(), d.status()
+	if free < marks.Stop() {
 		n.Fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), makeRoom))
 		return false
 	}
-	// Flushes and compactions move the free space up and down: the disk has no room again just above the mark.
-	full := free < low || (n.diskNearlyFull.Load() && free < low+low/roomFraction)
-	if n.diskNearlyFull.Swap(full) == full {
-		return false
-	}
-	if full {
-		n.cfg.Logger.Error("the disk is nearly full: free space; shards that no other node can lead reject writes",
-			"freeBytes", free, "lowWaterBytes", low)
-	} else {
+	now := marks.Judge(before, space.Usage{
+		FreeBytes: free, DataBytes: d.dataBytes.Load(), Compacted: d.compacted.Load(),
+	})
+	d.current.Store(&now)
+	switch {
+	case now.NearlyFull && !before.NearlyFull:
+		n.cfg.Logger.Error("the disk is nearly full: delete data, free disk space, or add nodes; "+
+			"shards without a majority of replicas with space accept only commands that free space",
+			"freeBytes", free, "lowWaterBytes", marks.Low)
+	case before.NearlyFull && !now.NearlyFull:
 		n.cfg.Logger.Info("the disk has free space again: writes are accepted", "freeBytes", free)
 	}
-	return true
+	return now != before
 }

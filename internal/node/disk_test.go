@@ -13,10 +13,10 @@ import (
 )
 
 func TestDiskIsNearlyFull(t *testing.T) {
-	const total = 100 << 30
+	const total, lowWaterBytes = 100 << 30, 512 << 20
 	steps := []struct {
 		name   string
-		free   uint64
+		free   int64
 		full   bool
 		failed bool
 	}{
@@ -24,15 +24,17 @@ func TestDiskIsNearlyFull(t *testing.T) {
 		{"at the mark", lowWaterBytes, false, false},
 		{"below it", lowWaterBytes - 1, true, false},
 		{"just above it again", lowWaterBytes + 1, true, false},
-		{"well above it", lowWaterBytes + lowWaterBytes/roomFraction, false, false},
+		{"well above it", lowWaterBytes + lowWaterBytes/4, false, false},
 		{"below it once more", lowWaterBytes / 2, true, false},
-		{"critical", lowWaterBytes/criticalFraction - 1, true, true},
+		{"critical", lowWaterBytes/4 - 1, true, true},
 	}
 	n := nodeAt(t, t.TempDir())
 	for _, s := range steps {
-		before := n.diskNearlyFull.Load()
-		news := n.judgeSpace(s.free, total)
-		if full := n.diskNearlyFull.Load(); full != s.full || news != (full != before) || n.failing.Load() != s.failed {
+		before := n.disk.status()
+		n.disk.freeBytes.Store(s.free)
+		n.disk.totalBytes.Store(total)
+		news := n.judgeSpace()
+		if full := n.disk.status().NearlyFull; full != s.full || news != (n.disk.status() != before) || n.failing.Load() != s.failed {
 			t.Errorf("%s: nearly full %v, news %v, stops %v; want %v, stops %v", s.name, full, news, n.failing.Load(), s.full, s.failed)
 		}
 	}

@@ -15,10 +15,11 @@ import (
 // Own returns the part of this node's gossip that the machine does not know.
 func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
+	disk := h.disk.status()
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.survey.own.Load(),
-		Reindexing: h.reindexing(),
-		Version:    h.cfg.Version, DiskNearlyFull: h.diskNearlyFull.Load(), ArchivedUntil: archivedUntil,
+		Reindexing: h.reindexing(), DiskReserve: disk.Reserve,
+		Version: h.cfg.Version, DiskNearlyFull: disk.NearlyFull, ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
 		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map), Indexes: h.Search.Gossip(),
 	}

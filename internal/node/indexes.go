@@ -14,7 +14,7 @@ import (
 func (n *Node) openIndexes(m *backend) (err error) {
 	m.indexes, err = indexes.Open(indexes.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
-		DiskNearlyFull: n.diskNearlyFull.Load, Logger: n.cfg.Logger,
+		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger,
 		Resume: func(shard katakv.ShardID) {
 			resume := func(c *core.Core) error { c.BacklogEnded(shard); return nil }
 			m.cores[machine.CoreOf(shard, len(m.cores))].Put(machine.Event{Do: resume})

@@ -49,7 +49,7 @@ type Metrics struct {
 	Peers  []transport.PeerStats
 	Copied uint64 // bytes of snapshots that were sent
 	Probes uint64 // probes and answers to them that were sent, of the messages to peers
-	// DiskNearlyFull is set while the node refuses writes to shards that no node with room can lead.
+	// DiskNearlyFull is set while the free space is below the low-water mark.
 	DiskNearlyFull bool
 	// ArchiveAge is how long ago the archive last had everything of the shards that this node leads; zero: it has.
 	ArchiveAge time.Duration
@@ -78,7 +78,7 @@ type CoreTimes struct {
 
 // Metrics returns the measurements of this node. Most are zero while it waits for a cluster.
 func (n *Node) Metrics() Metrics {
-	out := Metrics{Node: n.Topology().Self, DiskNearlyFull: n.diskNearlyFull.Load()}
+	out := Metrics{Node: n.Topology().Self, DiskNearlyFull: n.disk.status().NearlyFull}
 	m := n.backend.Load()
 	if m == nil {
 		return out

@@ -19,8 +19,9 @@ import (
 // records out of old segments, and deletes the others.
 const tidyInterval = 200 * time.Millisecond
 
-// busyTidyBatches is after how many appends the log is tidied under constant load.
-const busyTidyBatches = 1024
+// busyTidyBatches is after how many appends the log is tidied under constant load, and conservingTidyBatches the same
+// while the disk is nearly full.
+const busyTidyBatches, conservingTidyBatches = 1024, 16
 
 // logYields is how often a log writer lets other goroutines run before it takes the waiting batches. So the batches of
 // a few more passes share one write and one sync. Measured, that saves a tenth of the processor time of a write and
@@ -48,6 +49,8 @@ type logWriter struct {
 	began atomic.Int64
 	// tidyBegan is the same for tidying the log.
 	tidyBegan atomic.Int64
+	// conserve is set while the disk is nearly full.
+	conserve atomic.Bool
 	// writes has the durations of the writes.
 	writes latencies
 
@@ -118,7 +121,9 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 		if err := w.write(); err != nil {
 			return err
 		}
-		if sinceTidy++; tidy || sinceTidy >= busyTidyBatches {
+		conserve := w.conserve.Load()
+		w.log.ConserveSpace(conserve)
+		if sinceTidy++; tidy || sinceTidy >= busyTidyBatches || conserve && sinceTidy >= conservingTidyBatches {
 			sinceTidy = 0
 			w.tidyBegan.Store(int64(clock.Monotonic()))
 			err := w.log.Tidy()

@@ -32,12 +32,12 @@ type Node struct {
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
 	// promises are the promises of other nodes to this one.
-	promises       atomic.Pointer[map[katakv.NodeID]replica.Promise]
-	diskNearlyFull atomic.Bool
-	expired        atomic.Int64 // keys that have expired in shards that this node led
-	failing        atomic.Bool
-	takesPart      atomic.Bool // this node takes part: its data directory is not an old copy
-	stopping       atomic.Bool // the node is handing over the shards that it leads
+	promises  atomic.Pointer[map[katakv.NodeID]replica.Promise]
+	disk      diskWatch
+	expired   atomic.Int64 // keys that have expired in shards that this node led
+	failing   atomic.Bool
+	takesPart atomic.Bool // this node takes part: its data directory is not an old copy
+	stopping  atomic.Bool // the node is handing over the shards that it leads
 	// engineFailed is closed when the state engine has reported a fatal error. Goroutines that are in the engine then
 	// never return.
 	engineFailed chan struct{}
@@ -91,6 +91,7 @@ func Open(cfg Config) (*Node, error) {
 		engineFailed:   make(chan struct{}),
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
+	n.measureDisk()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())
 	n.survey.own.Store(&wire.Measured{})

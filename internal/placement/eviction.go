@@ -122,6 +122,24 @@ func (m *Map) DatabaseLimits() *DatabaseLimits {
 	return &limits
 }
 
+// unreachableBytes is a limit that no database reaches.
+const unreachableBytes = 1 << 60
+
+// EvictableDatabases is [Map.DatabaseLimits] for a shard that may have to evict for disk space. A database with an
+// eviction policy but no limit gets an unreachable one, so that leaders count its size and track the use of its keys.
+func (m *Map) EvictableDatabases() *DatabaseLimits {
+	limits := m.DatabaseLimits()
+	if limits == nil {
+		return nil
+	}
+	for database := range limits {
+		if l := &limits[database]; l.MaxBytes == 0 && l.Eviction != NoEviction {
+			l.MaxBytes = unreachableBytes
+		}
+	}
+	return limits
+}
+
 // In returns the limits for a shard with these slots. Database 0 is spread over all slots, so its shards share the
 // limit by how many slots they have. Every other database is in one slot, and has no limit elsewhere.
 func (l *DatabaseLimits) In(slots slot.Range) DatabaseLimits {

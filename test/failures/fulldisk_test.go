@@ -17,7 +17,7 @@ import (
 )
 
 // diskFull is how a node refuses a write while its disk is nearly full, word for word.
-var diskFull = regexp.MustCompile(`^MISCONF the disk of node n[1-3], which leads this slot, is nearly full, and no other node that could lead it has room: free space there, or add a node, then retry$`)
+var diskFull = regexp.MustCompile(`^MISCONF the disk of node n[1-3] is nearly full, so only commands that free space are accepted: delete data \(DEL, UNLINK, FLUSHALL\), free disk space, or add nodes; writes then resume automatically$`)
 
 // takeSpace fills part of a disk with a file of its own, and returns how to give the space back.
 func takeSpace(t *testing.T, dir string, bytes int64) (free func()) {

@@ -37,7 +37,7 @@ func (s *Source) Metrics() []admin.Metric {
 			"Log lines dropped because standard error was stalled or broken.", s.Log.Dropped()),
 		gauge("katakv_memory_setting_bytes", "Configured memory limit.", s.MemoryBytes),
 		gauge("katakv_writes_refused",
-			"1 while the disk is nearly full. Shards with no space on any replica reject writes.",
+			"1 while the disk is nearly full. Shards without space on most replicas only delete.",
 			oneIf(m.DiskNearlyFull)),
 		gauge("katakv_archive_age_seconds",
 			"Archive lag of the shards that the node leads.", m.ArchiveAge.Seconds()),

@@ -17,7 +17,7 @@ const (
 	// certificateNotice leaves time for a manual renewal.
 	certificateNotice = 14 * 24 * time.Hour
 
-	freeDiskSpace    = "Free disk space, or add a node."
+	freeDiskSpace    = "Delete data, free disk space, or add a node."
 	renewCertificate = "Replace the certificate files. Nodes reload them without a restart."
 )
 
@@ -97,7 +97,7 @@ func diskNearlyFull(c *cluster) *Problem {
 	}
 	return &Problem{
 		Summary: "The disk is nearly full on " + List(nodes),
-		Risk:    "A node shuts down before its disk fills up. A shard rejects writes once no replica has space.",
+		Risk:    "A node shuts down before its disk fills up. Without space on most replicas, a shard only deletes.",
 		Action:  freeDiskSpace,
 		Nodes:   nodes,
 	}

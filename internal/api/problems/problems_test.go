@@ -64,7 +64,7 @@ func TestFind(t *testing.T) {
 		{"election", 3, 3, func(f *facts) { f.Shards[1].Unavailable = true }, "shards-unavailable", "No leader"},
 		{"no space", 2, 1, func(f *facts) {
 			f.Shards[1].Unavailable, f.Nodes[1].DiskNearlyFull = true, true
-		}, "shards-unavailable disk-nearly-full", "No replica has free disk space"},
+		}, "shards-unavailable disk-nearly-full", "Too few replicas have disk space"},
 		{"too few nodes", 3, 3, func(f *facts) { f.Settings.Replicas = 5 }, "under-replicated", "Start 2 more nodes"},
 		{"quarantine", 3, 3, func(f *facts) { f.Shards[1].Replicas[0].Quarantined = true }, "under-replicated", "quarantined a replica of s1"},
 		{"diverged", 3, 3, func(f *facts) { f.Shards[2].Diverged = true }, "replicas-diverged", "katakv audit s2"},

@@ -23,13 +23,16 @@ func shardsUnavailable(c *cluster) *Problem {
 		Shards: shards,
 	}
 	full := c.nodes(func(n *Node) bool { return n.DiskNearlyFull })
-	hasSpace := func(r placement.Replica) bool { return r.Votes() && !c.down[r.Node] && !slices.Contains(full, r.Node) }
+	lacksSpace := func(s *Shard) bool {
+		return s.Unavailable &&
+			slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return slices.Contains(full, r.Node) })
+	}
 	switch {
 	case c.quorumLost():
 		p.Cause = "Quorum is lost: too many replicas are down, or this node is partitioned from them."
 		p.Action = "Restart the nodes or repair the network. If their disks are lost, see 'katakv recover --help'."
-	case len(c.shards(func(s *Shard) bool { return s.Unavailable && !slices.ContainsFunc(s.Replicas, hasSpace) })) > 0:
-		p.Cause, p.Risk, p.Action = "No replica has free disk space.", "Writes to their keys fail.", freeDiskSpace
+	case len(c.shards(lacksSpace)) > 0:
+		p.Cause, p.Risk, p.Action = "Too few replicas have disk space.", "Only deletions succeed.", freeDiskSpace
 	}
 	return p
 }

@@ -35,6 +35,7 @@ type Config struct {
 	// MemoryBytes is the limit for the whole process.
 	MemoryBytes int64
 	// DiskNearlyFull stops the writing of segments, which would otherwise take the space that the node needs to run.
+	// It leaves them a part of the disk's reserve, because only merges free the space of deleted documents.
 	DiskNearlyFull func() bool
 	// Resume is [indexer.Config.Resume].
 	Resume func(katakv.ShardID)

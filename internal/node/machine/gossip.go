@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 // A node sends gossip about itself when something has changed, so a cluster at rest exchanges none. With many nodes,
@@ -106,6 +107,9 @@ func (m *Machine) Gossip() {
 	}
 	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.Level12
 	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.Level12
+	if t.Map.FeatureLevel < feature.DiskReserve {
+		next.DiskReserve = space.Reserve{}
+	}
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
@@ -155,7 +159,7 @@ func metaNodes(clusterMap *placement.Map) (nodes []katakv.NodeID) {
 func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Gossip) bool {
 	if before.GossipVersion == 0 || !slices.Equal(before.Leading, next.Leading) ||
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
-		before.DiskNearlyFull != next.DiskNearlyFull || before.Clients.Leaving != next.Clients.Leaving ||
+		before.Disk() != next.Disk() || before.Clients.Leaving != next.Clients.Leaving ||
 		before.Clients.SentinelUsed != next.Clients.SentinelUsed || before.Latency.Slow() != next.Latency.Slow() ||
 		before.Busy != next.Busy || before.Clients.Postponed != next.Clients.Postponed ||
 		!slices.Equal(before.Reindexing, next.Reindexing) {
@@ -191,13 +195,14 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 // receiveGossip passes on what another node says of itself. If that node has a newer map, this one asks for it. If it
 // suspects others, this one asks them, too.
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
-	stopped, full, slow := false, false, false
+	stopped, slow := false, false
+	var disk space.Status
 	var suspected []katakv.NodeID
 	var reindexing []katakv.ShardID
 	m.Route(func(r *router.Router) {
 		before := m.lastGossip[from]
 		if before != nil {
-			stopped, full, slow = before.Stopping, before.DiskNearlyFull, before.Latency.Slow()
+			stopped, disk, slow = before.Stopping, before.Disk(), before.Latency.Slow()
 			reindexing = before.Reindexing
 			if g.SameMeasured && !before.SameMeasured {
 				g.Measured, g.SameMeasured = before.Measured, false
@@ -224,8 +229,8 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	if !slices.Equal(g.Reindexing, reindexing) {
 		m.onEveryCore(func(c *core.Core) { c.SetReindexing(from, g.Reindexing) })
 	}
-	if g.DiskNearlyFull != full {
-		m.onEveryCore(func(c *core.Core) { c.DiskNearlyFull(from, g.DiskNearlyFull) })
+	if g.Disk() != disk {
+		m.onEveryCore(func(c *core.Core) { c.SetDisk(from, g.Disk()) })
 	}
 	epoch := m.host.Topology().Map.Epoch
 	if g.Epoch > epoch { // unconfirmed gossip is repeated, and so this request
@@ -244,4 +249,12 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 // Connected says that messages reach a node from now on.
 func (m *Machine) Connected(node katakv.NodeID) {
 	m.Watch(func(w *liveness.Watch) { w.Connected(m.host.Boot(), node) })
+}
+
+// DiskChanged tells the cores and the other nodes at once that the status of this node's disk has changed.
+func (m *Machine) DiskChanged(status space.Status) {
+	if t := m.host.Topology(); t.Map != nil {
+		m.onEveryCore(func(c *core.Core) { c.SetDisk(t.Self, status) })
+	}
+	m.GossipSoon()
 }

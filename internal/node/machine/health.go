@@ -53,7 +53,7 @@ var ErrDrained = errors.New("this node is drained: remove it, or run katakv undr
 const maxNamedShards = 5
 
 // Health returns the current state of the cluster. A shard takes writes if a node that answers reports that it leads
-// the shard, and a node that could lead it has room on its disk. A leader without a majority steps down, and reports
+// the shard, and the disks of a majority of its voters have room. A leader without a majority steps down, and reports
 // that.
 func (m *Machine) Health() Health {
 	t := m.host.Topology()
@@ -62,7 +62,7 @@ func (m *Machine) Health() Health {
 	}
 	h := Health{Map: t.Map}
 	h.Suspects, _ = m.PeerStates()
-	leaders, hasRoom := make(map[katakv.ShardID]katakv.NodeID, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
+	leaders, hasRoom := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	take := func(node katakv.NodeID, g *wire.Gossip) {
 		hasRoom[node] = !g.DiskNearlyFull
 		if g.Latency.Slow() {
@@ -75,7 +75,7 @@ func (m *Machine) Health() Health {
 			h.SentinelUsed = true
 		}
 		for _, l := range g.Leading {
-			leaders[l.Shard] = node
+			leaders[l.Shard] = true
 		}
 		h.Lagging, h.Locked = append(h.Lagging, g.Lagging...), append(h.Locked, g.Locked...)
 	}
@@ -94,15 +94,20 @@ func (m *Machine) Health() Health {
 	m.locks.Router.Unlock()
 	for i := range t.Map.Shards {
 		s := &t.Map.Shards[i]
-		leader, led := leaders[s.ID]
+		led := leaders[s.ID]
 		if !led {
 			h.Leaderless = append(h.Leaderless, s.ID)
 		}
-		// A leader whose disk is nearly full takes writes until it has handed the shard to a node with room. Changes
-		// of the cluster map are never refused.
-		writable := s.ID == katakv.MetaShard || hasRoom[leader] ||
-			slices.ContainsFunc(s.Voters(), func(r placement.Replica) bool { return hasRoom[r.Node] })
-		if !led || !writable {
+		withRoom, full, voters := 0, false, s.Voters()
+		for _, r := range voters {
+			if room, answers := hasRoom[r.Node]; room {
+				withRoom++
+			} else if answers {
+				full = true
+			}
+		}
+		// Changes of the cluster map are never refused.
+		if !led || full && withRoom <= len(voters)/2 && s.ID != katakv.MetaShard {
 			h.Down = append(h.Down, s.ID)
 		}
 	}

@@ -165,12 +165,13 @@ func (m *Machine) Tick(interval time.Duration) {
 	m.ticked = now
 	limit := m.ExtendIfDelayed(StallLimit)
 	own := m.host.Own()
-	self, full, reindexing := m.host.Topology().Self, own.DiskNearlyFull, own.Reindexing
+	self, disk, reindexing := m.host.Topology().Self, own.Disk(), own.Reindexing
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
 		c.Put(Event{tick: true, Do: func(state *core.Core) error {
 			state.SetStalled(stalled)
-			state.DiskNearlyFull(self, full)
+			state.SetDisk(self, disk)
+			state.UpdateShortages()
 			state.SetReindexing(self, reindexing)
 			state.Tick()
 			return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/partcache"
 	"github.com/katakv/katakv/internal/store/raftlog"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 // Defaults and limits.
@@ -100,6 +101,8 @@ type member struct {
 	// named is set while the map names this replica as a voter on this node that may lead. Only then does it answer
 	// reads that any replica may answer.
 	named bool
+	// short is set while this replica leads a shard that is short of disk space.
+	short bool
 	// preferred is the node that should lead the shard.
 	preferred katakv.NodeID
 	// lastLeader is the last known leader, and silent the number of ticks since it was heard.
@@ -182,8 +185,9 @@ type Core struct {
 	suspects map[katakv.NodeID]bool
 	// stopping are the nodes that are about to stop.
 	stopping map[katakv.NodeID]bool
-	// full are the nodes whose disks are nearly full.
-	full map[katakv.NodeID]bool
+	// full are the nodes whose disks are nearly full, and reserves what is left on them.
+	full     map[katakv.NodeID]bool
+	reserves map[katakv.NodeID]space.Reserve
 	// fullChanged is set when full has changed, until a tick has looked at all shards.
 	fullChanged bool
 	// slow are the nodes that are much slower than their peers.
@@ -215,6 +219,7 @@ func New(cfg Config) *Core {
 		suspects:   make(map[katakv.NodeID]bool),
 		stopping:   make(map[katakv.NodeID]bool),
 		full:       make(map[katakv.NodeID]bool),
+		reserves:   make(map[katakv.NodeID]space.Reserve),
 		slow:       make(map[katakv.NodeID]bool),
 		reindexing: make(map[katakv.NodeID][]katakv.ShardID),
 		retiring:   make(map[katakv.ReplicaID]bool),
@@ -323,10 +328,11 @@ func (c *Core) Submit(req *replica.Request) {
 		})
 		return
 	}
-	if err := c.refusal(m, req); err != nil {
+	if err := c.refusal(req); err != nil {
 		c.out.Completions = append(c.out.Completions, replica.Completion{Request: req, Err: err})
 		return
 	}
+	c.updateShortage(m)
 	m.Submit(req, &c.out)
 	c.markDirty(m)
 }

@@ -1,24 +1,37 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
-// DiskNearlyFull sets whether the disk of a node, perhaps this one, is nearly full. Such a node leads a shard only if
-// no node with room can. It still follows as long as possible, and clients can write meanwhile.
-func (c *Core) DiskNearlyFull(node katakv.NodeID, full bool) {
-	if c.full[node] == full {
+// SetDisk sets the status of the disk of a node, perhaps this one. A node whose disk is nearly full leads a shard only
+// if no node with room can. It still follows as long as possible.
+func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
+	if status.NearlyFull {
+		c.reserves[node] = status.Reserve
+	} else {
+		delete(c.reserves, node)
+	}
+	if c.full[node] == status.NearlyFull {
 		return
 	}
 	c.fullChanged = true
-	c.full[node] = full
+	c.full[node] = status.NearlyFull
 	if c.clusterMap != nil {
-		c.locate() // with other limits on the histories
+		c.locate() // with other limits on histories and databases
 	}
+}
+
+// onFullDisk reports whether a replica of a shard is on a nearly full disk.
+func (c *Core) onFullDisk(s *placement.Shard) bool {
+	return slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return c.full[r.Node] })
 }
 
 // historyBytes returns how large the history of a shard may become. If the disk of a node that has it is nearly full,
@@ -26,7 +39,7 @@ func (c *Core) DiskNearlyFull(node katakv.NodeID, full bool) {
 // last space from clients' writes.
 func (c *Core) historyBytes(s *placement.Shard) uint64 {
 	limit := c.clusterMap.KeptHistoryBytes()
-	if slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return c.full[r.Node] }) {
+	if c.onFullDisk(s) {
 		return min(limit, placement.MinHistoryBytes)
 	}
 	return limit
@@ -46,38 +59,77 @@ func (c *Core) shouldLeaveFullDisk(m *member) bool {
 
 // refusal returns the error for a request that is refused as a whole, or nil. If the shard accepts no writes and the
 // request may also read, it sets the request's WriteRefusal instead: the leader then refuses only the writes.
-func (c *Core) refusal(m *member, req *replica.Request) *katakv.Error {
-	req.WriteRefusal = c.writeRefusal(m, req)
+func (c *Core) refusal(req *replica.Request) *katakv.Error {
+	req.WriteRefusal = c.writeRefusal(req)
 	if req.WriteRefusal != nil && req.MayRead() {
 		return nil
 	}
 	return req.WriteRefusal
 }
 
-// writeRefusal returns why the writes of a request are refused, or nil. Changes of the cluster map are always accepted,
-// and so are the steps that end transactions: until then nobody can read their keys.
-func (c *Core) writeRefusal(m *member, req *replica.Request) *katakv.Error {
+// writeRefusal returns why a standby or read-only cluster refuses the writes of a request, or nil. Changes of the
+// cluster map are always accepted, and so are the steps that end transactions: until then nobody can read their keys.
+func (c *Core) writeRefusal(req *replica.Request) *katakv.Error {
 	closed := c.clusterMap != nil && c.clusterMap.Settings.Closed()
-	switch {
-	case !closed && !c.full[c.cfg.Self], req.Shard == katakv.MetaShard, !req.Writes(), req.EndsTransactions():
+	if !closed || req.Shard == katakv.MetaShard || !req.Writes() || req.EndsTransactions() || req.Internal() {
 		return nil
-	case closed && !req.Internal():
-		if other := c.clusterMap.Settings.Follow; other != "" {
-			return katakv.Errorf(katakv.CodeClosed,
-				"You can't write against a read only replica: this cluster follows %s", other)
-		}
-		return katakv.Errorf(katakv.CodeClosed, "the cluster is read-only: run 'katakv set read-only=false'")
-	case c.fullFor(m):
-		return katakv.Errorf(katakv.CodeReadOnly,
-			"the disk of node %v, which leads this slot, is nearly full, and no other node that could lead it has "+
-				"room: free space there, or add a node, then retry", c.cfg.Self)
 	}
-	return nil
+	if other := c.clusterMap.Settings.Follow; other != "" {
+		return katakv.Errorf(katakv.CodeClosed,
+			"You can't write against a read only replica: this cluster follows %s", other)
+	}
+	return katakv.Errorf(katakv.CodeClosed, "the cluster is read-only: run 'katakv set read-only=false'")
 }
 
-// fullFor reports whether this leader's disk is nearly full, and no member with room could lead the shard: a leader
-// that is about to transfer its shard still takes writes, as a follower would. Changes of the cluster map are the way
-// out (adding a node, draining this one), and need less than a thousandth of the space that is left.
-func (c *Core) fullFor(m *member) bool {
-	return c.full[c.cfg.Self] && m.Leadership().Leads && !c.shouldLeaveFullDisk(m)
+// UpdateShortages lets the leaders of shards that are short of disk space continue. Call it with each tick.
+func (c *Core) UpdateShortages() {
+	for _, m := range c.ordered {
+		if c.updateShortage(m); m.short && m.HasWork() {
+			c.markDirty(m)
+		}
+	}
+}
+
+// updateShortage tells a member whether its shard is short of disk space.
+func (c *Core) updateShortage(m *member) {
+	if len(c.reserves) == 0 && !m.short {
+		return
+	}
+	shortage := c.shortageOf(m)
+	m.short = shortage != nil
+	m.SetShortage(shortage)
+}
+
+// shortageOf returns the shortage of a shard that this core leads, or nil if the shard accepts all writes. Changes of
+// the cluster map are never restricted: they are tiny, and adding a node is one way out.
+func (c *Core) shortageOf(m *member) *kv.Shortage {
+	if m.Shard() == katakv.MetaShard || c.clusterMap == nil || !m.Leadership().Leads {
+		return nil
+	}
+	voters := m.Voters()
+	var reserves []space.Reserve
+	var example katakv.NodeID
+	withRoom := 0
+	for _, id := range voters {
+		node := c.nodeOf[id]
+		switch reserve, full := c.reserves[node]; {
+		case c.suspects[node]: // it is no part of a quorum, and its last report is out of date
+		case full:
+			reserves, example = append(reserves, reserve), cmp.Or(example, node)
+		default:
+			withRoom++
+		}
+	}
+	// Writes may go on while the replicas with room form a quorum: the shard survives when the others have to stop. A
+	// leader that is about to transfer its shard accepts them too, as a follower would.
+	if len(reserves) == 0 || withRoom > len(voters)/2 && (c.hasRoom(m.ID()) || c.shouldLeaveFullDisk(m)) {
+		return nil
+	}
+	shardsPerNode := max(len(c.clusterMap.Shards)*len(voters)/len(c.clusterMap.Nodes), 1)
+	return &kv.Shortage{
+		Allowance: space.Allow(reserves, shardsPerNode),
+		Refusal: katakv.Errorf(katakv.CodeReadOnly, "the disk of node %v is nearly full, so only commands that free "+
+			"space are accepted: delete data (DEL, UNLINK, FLUSHALL), free disk space, or add nodes; "+
+			"writes then resume automatically", example),
+	}
 }

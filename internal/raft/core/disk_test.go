@@ -8,12 +8,13 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 // nearlyFull tells every core how a node's disk is.
 func (h *harness) nearlyFull(i int, full bool) {
 	for _, c := range h.cores {
-		c.DiskNearlyFull(h.m.Nodes[i].ID, full)
+		c.SetDisk(h.m.Nodes[i].ID, space.Status{NearlyFull: full})
 	}
 }
 
@@ -44,11 +45,13 @@ func (h *harness) write() (refused int) {
 	h.settle()
 	for _, d := range h.take(len(h.m.Shards) - 1) {
 		switch {
-		case d.Err == nil:
-		case d.Err.Code == katakv.CodeReadOnly:
+		case d.Err != nil:
+			h.t.Fatal(d.Err)
+		case d.Replies[0].Err == nil:
+		case d.Replies[0].Err.Code == katakv.CodeReadOnly:
 			refused++
 		default:
-			h.t.Fatal(d.Err)
+			h.t.Fatal(d.Replies[0].Err)
 		}
 	}
 	return refused
@@ -85,7 +88,7 @@ func TestIdleShardsAreCededAtOnce(t *testing.T) {
 	h.sleep()
 	h.tick(balance - 1) // leaders look at all shards now and then, and not with the next tick
 	for _, c := range h.cores {
-		c.DiskNearlyFull(h.node(h.lead), true)
+		c.SetDisk(h.node(h.lead), space.Status{NearlyFull: true})
 	}
 	h.tick(1)
 	if n := h.cores[h.lead].Leading(); n > 0 {
@@ -150,6 +153,22 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 	}
 	if after := h.leads(); after[2] != len(h.m.Shards) {
 		t.Errorf("the only node with room leads %d of %d shards", after[2], len(h.m.Shards))
+	}
+}
+
+// TestWritesNeedAQuorumWithRoom: further writes would stop two of the three nodes.
+func TestWritesNeedAQuorumWithRoom(t *testing.T) {
+	h := newHarness(t, 3, 6)
+	h.elect()
+	h.nearlyFull(0, true)
+	h.nearlyFull(1, true)
+	h.tick(balance)
+	if refused := h.write(); refused != len(h.m.Shards)-1 {
+		t.Errorf("%d writes were refused, want all", refused)
+	}
+	h.nearlyFull(1, false)
+	if refused := h.write(); refused > 0 {
+		t.Errorf("%d writes were refused although two nodes have room", refused)
 	}
 }
 

@@ -142,7 +142,7 @@ func (c *Core) locate() {
 	clear(c.replicasOn)
 	clear(c.retiring)
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
-	limits := c.clusterMap.DatabaseLimits()
+	limits, evictable := c.clusterMap.DatabaseLimits(), c.clusterMap.EvictableDatabases()
 	for _, m := range c.ordered {
 		m.Lease.RenewTicket()
 		c.markDirty(m)
@@ -169,6 +169,9 @@ func (c *Core) locate() {
 		wanted.FeatureLevel = c.clusterMap.FeatureLevel
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds
 		wanted.Limits, wanted.Journals = limits, c.clusterMap.Settings.Feed
+		if c.onFullDisk(s) {
+			wanted.Limits = evictable
+		}
 		wanted.Closed = c.clusterMap.Settings.Closed()
 		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s), c.clusterMap.Epoch
 		m.SetMembers(wanted)

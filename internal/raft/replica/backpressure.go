@@ -2,11 +2,11 @@ package replica
 
 import "slices"
 
-// While a leader's search indexes lag too far behind, new writes stay in its queue. Reads and the steps that end
-// transactions overtake them, as they overtake writes that wait for locked keys.
+// While a leader's search indexes lag too far behind, or its throttle is exhausted, new writes stay in its queue. Reads
+// and the steps that end transactions overtake them, as they overtake writes that wait for locked keys.
 
 func (w *writePath) backlogged() bool {
-	return w.cfg.Backlogged != nil && w.cfg.Backlogged(w.raft.shard)
+	return w.throttle.exhausted() || w.cfg.Backlogged != nil && w.cfg.Backlogged(w.raft.shard)
 }
 
 func exemptFromBackpressure(req *Request) bool { return !req.Writes() || req.EndsTransactions() }

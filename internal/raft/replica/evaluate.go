@@ -41,6 +41,7 @@ type writePath struct {
 	blocked   blocked
 	limits    limits
 	stepping  proposedStep
+	throttle  throttle
 	// answered are the completions that the next Finish hands out, after the engine has committed.
 	answered []Completion
 }
@@ -90,7 +91,8 @@ func (w *writePath) knowsWalls() bool {
 // there are no requests whose entry could do that.
 func (w *writePath) expires() bool {
 	return w.mayEvaluate() && !w.raft.stalled && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
-		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && w.raft.hearsMajority(w.cfg.silent)
+		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && !w.throttle.exhausted() &&
+		w.raft.hearsMajority(w.cfg.silent)
 }
 
 // endEvaluating discards the effects of this leadership's proposals, which may never be applied. It is also called when
@@ -118,6 +120,7 @@ func (w *writePath) propose() error {
 	}
 	w.evaluator.Events, w.evaluator.Feeds = w.target.Events, w.target.Feeds
 	w.evaluator.SplitAt, w.evaluator.Journals = 0, w.target.Journals
+	w.evaluator.Shortage = w.throttle.shortage
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}
@@ -138,6 +141,7 @@ func (w *writePath) propose() error {
 			return nil
 		default:
 			w.raft.unlogged++
+			w.throttle.charge(data)
 			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
 		}
 		w.settleWaits()

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 // Class is the kind of connection on which a message travels, so that a large value never delays a heartbeat.
@@ -140,6 +141,8 @@ type Gossip struct {
 	Version string
 	// DiskNearlyFull says that the sender should not get leaderships while other nodes have space.
 	DiskNearlyFull bool
+	// DiskReserve is what is left on a nearly full disk. It needs feature level 13.
+	DiskReserve space.Reserve
 	// Lagging are voters of shards that the sender leads whose logs are not complete yet.
 	Lagging []Lagging
 	// ArchivedUntil is set if the cluster's archive is behind: it lacks changes, after that time, of shards that the

@@ -27,6 +27,12 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
 		return e.WriteRefusal
 	}
+	if e.Shortage != nil && e.draft.trial == nil {
+		if err := t.mayUseReserve(op); err != nil {
+			t.refuse(err)
+			return err
+		}
+	}
 	if len(e.Feeds) > 0 {
 		if err := cdc.ChangesFeed(op, t.database, e.Feeds); err != nil {
 			return err
@@ -91,9 +97,10 @@ const (
 	maxSweptBytes = katakv.MaxEntryBytes / 2
 )
 
-// mustFit refuses the current command if its changes do not fit into the entry. alone is the error if they would not
-// fit into any other either.
+// mustFit refuses the current command if its changes do not fit into the entry, or on the disk. alone is the error if
+// they would not fit into any other entry either.
 func (t *tx) mustFit(alone *katakv.Error) {
+	t.mustFitReserve()
 	switch size, before := t.writer.draft.bytes, t.writer.before.bytes; {
 	case size <= maxChangeBytes:
 	case size-before > maxChangeBytes:

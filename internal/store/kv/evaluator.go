@@ -55,9 +55,15 @@ type Evaluator struct {
 	recalled bool
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
+	// evictedKeys counts for Sizes. It outlasts the limits, which come and go with a nearly full disk.
+	evictedKeys uint64
 	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a
 	// whole at its first write command; one that only reads is executed.
 	WriteRefusal *katakv.Error
+	// Shortage, unless nil, admits only commands that free disk space. refusedForSpace is set once it has refused an
+	// operation of the current request.
+	Shortage        *Shortage
+	refusedForSpace bool
 	// Yields lets Execute stop between two operations once the evaluator is exhausted.
 	Yields bool
 	// MaxValueBytes is the cluster's limit on the size of values.
@@ -132,6 +138,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
 	e.tx.bind(m, &m.recent, &e.draft)
+	e.draft.view = &e.tx.view
 	e.records = recordWriter{view: &e.tx.view, shard: m}
 	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
@@ -140,7 +147,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 
 // CacheParts makes the evaluator cache parts of collections in a pool; nil: it caches none.
 func (e *Evaluator) CacheParts(pool *partcache.Pool) {
-	e.draft.cache, e.draft.view = pool.NewCache(), &e.tx.view
+	e.draft.cache = pool.NewCache()
 }
 
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
@@ -183,10 +190,10 @@ func (e *Evaluator) latest() state {
 // change until Entry has returned. An error means that the state cannot be trusted: the node must stop.
 func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	replies := make([]command.Reply, 0, len(ops))
-	e.tx.meter.used, e.blocked = 0, false
+	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
-		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted()) {
+		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
 		var reply command.Reply
@@ -194,6 +201,10 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 			reply = e.once(&ops[i])
 		} else {
 			reply = e.tx.execute(&ops[i])
+		}
+		if e.Shortage != nil {
+			e.draft.footprint = footprint{}
+			e.refusedForSpace = e.refusedForSpace || reply.Err != nil && reply.Err.Code == katakv.CodeReadOnly
 		}
 		if e.tx.failure != nil {
 			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
@@ -307,6 +318,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	}, append(d.cleared, d.ranges...))
 	if e.limited != nil {
 		e.limited.proposed(d.index, d.growth)
+		e.evictedKeys += e.limited.growth.evicted
 	}
 	e.expiries.settle()
 	d.clear()

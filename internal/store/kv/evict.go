@@ -73,8 +73,47 @@ func (e *Evaluator) evictionDue(now int64) bool {
 func (e *Evaluator) mustEvict(database int, size, now int64) bool {
 	l := e.limited
 	limit := &l.limits[database]
-	return limit.MaxBytes > 0 && size > limit.MaxBytes && limit.Eviction != placement.NoEviction && l.held.known &&
-		(!l.hands[database].barren || l.hands[database].rest <= now)
+	return limit.MaxBytes > 0 && size > l.bound(database) && limit.Eviction != placement.NoEviction &&
+		l.held.known && (!l.hands[database].barren || l.hands[database].rest <= now)
+}
+
+// bound returns the size above which keys of a database are evicted.
+func (l *limited) bound(database int) int64 {
+	return min(cmp.Or(l.shedTo[database], math.MaxInt64), l.limits[database].MaxBytes)
+}
+
+// Shed starts to evict a percentage of each database that has an eviction policy, although it is within its limit. It
+// returns false if the sizes are not counted yet.
+func (e *Evaluator) Shed(percent int) bool {
+	l := e.limited
+	if l == nil || !l.held.known {
+		return false
+	}
+	for database, size := range l.held.bytes {
+		if l.limits[database].Eviction != placement.NoEviction {
+			l.shedTo[database] = size - size*int64(percent)/100
+		}
+	}
+	return true
+}
+
+// Shedding reports whether keys remain to be evicted for [Evaluator.Shed].
+func (e *Evaluator) Shedding() bool {
+	if l := e.limited; l != nil {
+		for database, size := range l.shedTo {
+			if size > 0 && l.held.bytes[database] > size && !l.hands[database].barren {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// StopShedding ends the eviction that [Evaluator.Shed] has started.
+func (e *Evaluator) StopShedding() {
+	if e.limited != nil {
+		clear(e.limited.shedTo[:])
+	}
 }
 
 // evict adds to the entry the deletion of keys for which there is no room.
@@ -89,7 +128,7 @@ func (e *Evaluator) evict() {
 		if !e.mustEvict(database, l.size(database), d.state.Time) {
 			continue
 		}
-		goal := l.limits[database].MaxBytes - l.limits[database].MaxBytes/evictionSlack
+		goal := l.bound(database) - l.bound(database)/evictionSlack
 		for steps > 0 && l.size(database) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
 			group := e.nextGroup(uint8(database), &steps)
 			if h := &l.hands[database]; h.barren && h.rest > d.state.Time {

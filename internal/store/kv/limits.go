@@ -40,7 +40,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.overlay.showExpired()
 		e.limited = l
 	}
-	l.limits, l.hands = limits, [layout.Databases]hand{}
+	l.limits, l.hands, l.shedTo = limits, [layout.Databases]hand{}, [layout.Databases]int64{}
 	if e.shard.traces == nil {
 		e.shard.traces = &Traces{Table: traces.New(0, e.shard.meta.Time)}
 	}
@@ -61,7 +61,6 @@ func (l *limited) proposed(index katakv.Index, g *growth) {
 		return
 	}
 	l.held.add(g)
-	l.evicted += g.evicted
 }
 
 // DatabaseSize is the size of a database with a limit, in one shard.
@@ -76,14 +75,14 @@ type DatabaseSize struct {
 func (e *Evaluator) Sizes() (sizes []DatabaseSize, evicted uint64) {
 	l := e.limited
 	if l == nil {
-		return nil, 0
+		return nil, e.evictedKeys
 	}
 	for database := range uint8(layout.Databases) {
 		if l.counts(database) && l.held.known {
 			sizes = append(sizes, DatabaseSize{database, l.held.bytes[database], l.held.keys[database]})
 		}
 	}
-	return sizes, l.evicted
+	return sizes, e.evictedKeys
 }
 
 // A leader counts the bytes of the databases with a limit: those of the engine's keys and values for records and their
@@ -106,7 +105,8 @@ type limited struct {
 	// untracked is the last proposed entry whose growth is not known. The first count must come after it.
 	untracked katakv.Index
 	hands     [layout.Databases]hand
-	evicted   uint64
+	// shedTo is the size to which a database is being evicted for disk space; zero: it is not.
+	shedTo [layout.Databases]int64
 }
 
 // held has the sizes of databases.

@@ -53,6 +53,7 @@ type writes struct {
 	// sealed is the length of list after the last annotated part. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
+	footprint   footprint
 	// cache receives every write. Invariant: it agrees with view, which includes these writes.
 	cache *partcache.Cache
 	view  *view
@@ -102,6 +103,9 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	w.changes++
 	for _, span := range spans {
 		w.noteCleared(span)
+		if w.footprint.measured {
+			w.weighRange(span)
+		}
 	}
 	if w.kept > 0 { // the list may be restored
 		w.list, w.kept = slices.Clone(w.list), 0
@@ -244,6 +248,9 @@ func (w *writes) deleteRange(start, end []byte) {
 
 // put adds a write. It replaces an earlier write of the same key if keys have been looked up.
 func (w *writes) put(next layout.Write) {
+	if w.footprint.measured {
+		w.weigh(&next)
+	}
 	w.bytes += next.Size()
 	w.changes++
 	w.noteChanged(next.Key)

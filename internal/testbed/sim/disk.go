@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/store/space"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 )
 
@@ -50,6 +51,8 @@ type storage struct {
 
 	fault        diskFault
 	nearlyFull   bool          // there is room for writes that other nodes replicate here, and little more
+	reserve      space.Reserve // while it is nearly full
+	space        *diskSpace    // nil unless it is nearly full
 	suspect      bool          // its fault may lose the node for good
 	damaged      string        // the file with a flipped bit; "" if none
 	slow         time.Duration // the longest duration of a sync; zero means Options.Disk
@@ -137,15 +140,6 @@ func (s *storage) mend() {
 	s.slow, s.stalledUntil = 0, 0
 	if s.fault == diskFull {
 		s.fault = diskGood
-	}
-}
-
-// FillDisk sets whether the node's disk is nearly full.
-func (n *Node) FillDisk(nearly bool) {
-	n.disk.nearlyFull = nearly
-	n.cluster.wasNearlyFull = n.cluster.wasNearlyFull || nearly
-	if n.up {
-		n.machine.GossipSoon()
 	}
 }
 

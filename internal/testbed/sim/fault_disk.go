@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/katakv/katakv/internal/store/space"
+)
 
 // diskFaults are faults of disks. Those that lose a node for good strike only if a majority of every shard's replicas
 // keeps its disks.
@@ -61,11 +65,22 @@ const nearlyFullDisk = "nearly-full-disk"
 
 // roomFaults make disks nearly full for a while, perhaps all of them.
 var roomFaults = []faultKind{{nearlyFullDisk, time.Second, func(s *strike) {
-	n := s.victim()
-	s.logf("the disk of %v is nearly full", n.id)
-	n.FillDisk(true)
-	s.endLater(200*time.Millisecond, 8*time.Second, func() {
-		s.logf("the disk of %v has room again", n.id)
-		n.FillDisk(false)
-	})
+	nodes := []*Node{s.victim()}
+	if chance(s.rng, allDisksShare) {
+		nodes = s.nodes
+	}
+	for _, n := range nodes {
+		// Once a node has nothing to compact, it asks for eviction.
+		usage := space.Usage{DataBytes: 4 * DiskMarks.Low, Compacted: chance(s.rng, 0.5)}
+		usage.FreeBytes = DiskMarks.Stop() + s.rng.Int64N(DiskMarks.Low-DiskMarks.Stop())
+		s.logf("the disk of %v is nearly full: %d bytes are free", n.id, usage.FreeBytes)
+		n.LeaveFree(usage)
+		s.endLater(200*time.Millisecond, 8*time.Second, func() {
+			s.logf("the disk of %v has room again", n.id)
+			n.FillDisk(false)
+		})
+	}
 }}}
+
+// allDisksShare is the share of strikes that fill all disks, as happens when the nodes are alike.
+const allDisksShare = 0.25

@@ -53,6 +53,11 @@ func Unreserve(database uint8, key []byte, holder ID) command.Operation {
 	return op
 }
 
+// IsReservation reports whether the operation is a [Reserve] or an [Unreserve], which store nothing.
+func IsReservation(op *command.Operation) bool {
+	return op.Spec.Name == reserveName || op.Spec.Name == unreserveName
+}
+
 // Passes reports whether a write may use a key despite its reservation. That holds for the holder's own commit, which
 // contains an [Unreserve], and for a [Part] that has been repeated more often than the reservation's priority.
 func Passes(op *command.Operation, r Reservation) bool {

@@ -1,0 +1,57 @@
+package space
+
+import "math/bits"
+
+const (
+	// MaxEvictPercent limits one round of eviction, because the estimate behind it is rough.
+	MaxEvictPercent = 25
+	// minEvictPercent makes progress when evictable keys are a small part of the data.
+	minEvictPercent = 2
+)
+
+// Status is the condition of a node's disk. The zero value is a disk with room.
+type Status struct {
+	NearlyFull bool
+	// Reserve is zero unless the disk is nearly full. It is also zero for nodes below feature level 13.
+	Reserve Reserve
+}
+
+// Reserve describes the free space of a nearly full disk.
+type Reserve struct {
+	// Bytes is what may still be written, at least 1. It is rounded down to a power of two, so that it seldom changes.
+	Bytes int64
+	// Low is set once half of the space below the low-water mark is used. The rest is for deletions only.
+	Low bool
+	// EvictPercent is how much of each database with an eviction policy should be evicted. It is zero while
+	// compactions may still free space.
+	EvictPercent int
+}
+
+// Usage is one measurement of a disk.
+type Usage struct {
+	FreeBytes int64
+	// DataBytes is the size of the state engine.
+	DataBytes int64
+	// Compacted is set if the space of all deleted data has been returned.
+	Compacted bool
+}
+
+// Judge returns the status of a disk that had the status before.
+func (m Marks) Judge(before Status, u Usage) Status {
+	if u.FreeBytes >= m.Resume() || u.FreeBytes >= m.Low && !before.NearlyFull {
+		return Status{}
+	}
+	spendable := uint64(max(m.Spendable(u.FreeBytes), 1))
+	return Status{NearlyFull: true, Reserve: Reserve{
+		Bytes: 1 << (bits.Len64(spendable) - 1), Low: u.FreeBytes < m.Low/2, EvictPercent: m.evictPercent(u),
+	}}
+}
+
+// evictPercent aims at twice the low-water mark, so that a cache does not fill the disk again at once.
+func (m Marks) evictPercent(u Usage) int {
+	if !u.Compacted || u.FreeBytes+u.DataBytes < m.Resume() { // other files fill the disk: eviction cannot help
+		return 0
+	}
+	percent := 100 * (2*m.Low - u.FreeBytes) / max(u.DataBytes, 1)
+	return int(min(max(percent, minEvictPercent), MaxEvictPercent))
+}
