@@ -41,7 +41,7 @@ func (e *Engine) tree() (tree, error) {
 			info, stats := &infos[i], &infos[i].TableStats
 			all[level] = append(all[level], table{
 				first: info.Smallest.UserKey, last: info.Largest.UserKey, bytes: int64(info.Size),
-				deletes:      stats.NumDeletions > 0 || stats.NumEntries == 0, // statistics are loaded in the background
+				deletes:      stats.NumDeletions > 0 || stats.NumEntries == 0, // zero until statistics are loaded
 				deletedBytes: int64(stats.PointDeletionsBytesEstimate + stats.RangeDeletionsBytesEstimate),
 			})
 		}
