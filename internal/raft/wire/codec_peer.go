@@ -133,7 +133,8 @@ func (d *decoder) reply() command.Reply {
 //	count (uvarint), then shard since (uvarints) for each shard with keys that are locked for long
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
-//	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard]
+//	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
+//	[disk-reserve, as in codec_reserve.go]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -160,12 +161,16 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
-	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 {
+	hasReserve := m.DiskReserve.Bytes > 0
+	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
 		return dst
 	}
 	dst = appendUvarints(dst, m.Indexes.Stamp, m.Indexes.Building, m.Indexes.Percent, uint64(len(m.Reindexing)))
 	for _, shard := range m.Reindexing {
 		dst = binary.AppendUvarint(dst, uint64(shard))
+	}
+	if hasReserve {
+		dst = appendReserve(dst, m.DiskReserve)
 	}
 	return dst
 }
@@ -210,6 +215,9 @@ func decodeGossip(d *decoder) Message {
 	if d.more() {
 		m.Indexes = Indexes{Stamp: d.uvarint(), Building: d.uvarint(), Percent: d.uvarint()}
 		m.Reindexing = decodeList(d, katakv.MaxShards, func() katakv.ShardID { return katakv.ShardID(d.uvarint()) })
+	}
+	if d.more() {
+		m.DiskReserve = d.reserve()
 	}
 	return m
 }
