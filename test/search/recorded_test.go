@@ -2,14 +2,11 @@ package search
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,11 +30,7 @@ type recording struct {
 }
 
 func readRecordings(t *testing.T) (all []recording) {
-	dir := cmp.Or(os.Getenv("KATAKV_SHARED_DATA"), "../../../shared/data")
-	path := filepath.Join(dir, "search-replies.ndjson.xz")
-	if _, err := os.Stat(path); err != nil {
-		t.Skipf("set KATAKV_SHARED_DATA to the directory of the recorded replies: %v", err)
-	}
+	path := require.SharedData(t, "search-replies.ndjson.xz")
 	data, err := exec.CommandContext(t.Context(), require.Tool(t, "xz"), "-dc", path).Output()
 	if err != nil {
 		t.Fatal(err)
