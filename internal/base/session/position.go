@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Position is up to where a client has read the changes of each shard.
@@ -63,20 +64,20 @@ func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) 
 	if problem != "" {
 		return nil, 0, false
 	}
-	r := reader{data: b[headBytes:]}
-	count := r.number()
-	if count == 0 || count > uint64(len(r.data)) {
+	d := &codec.Decoder{Data: b[headBytes:]}
+	count := canonicalUvarint(d)
+	if count == 0 || count > uint64(len(d.Data)) {
 		return nil, 0, false
 	}
 	p = make(Position, count)
 	for range count {
-		shard := katakv.ShardID(r.number())
-		place := Place{Next: katakv.Index(r.number())}
+		shard := katakv.ShardID(canonicalUvarint(d))
+		place := Place{Next: katakv.Index(canonicalUvarint(d))}
 		if b[0] == timelinesVersion {
-			place.Timeline = katakv.TimelineID(r.number())
+			place.Timeline = katakv.TimelineID(canonicalUvarint(d))
 		}
 		p[shard] = place
 	}
-	whole := !r.failed && len(r.data) == 0 && uint64(len(p)) == count
+	whole := !d.Failed && len(d.Data) == 0 && uint64(len(p)) == count
 	return p, katakv.ClusterID(binary.LittleEndian.Uint64(b[1:])), whole
 }

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // A token is the text, in base64 for URLs without padding, of
@@ -103,35 +104,30 @@ func parseBody(b []byte) (*Session, bool) {
 		return nil, false
 	}
 	s := &Session{dropped: b[0] == 1}
-	r := reader{data: b[1:]}
-	s.epoch = katakv.Epoch(r.number())
-	count := r.number()
+	d := &codec.Decoder{Data: b[1:]}
+	s.epoch = katakv.Epoch(canonicalUvarint(d))
+	count := canonicalUvarint(d)
 	if count > MaxEntries {
 		return nil, false
 	}
 	for range count {
-		e := entry{katakv.ShardID(r.number()), katakv.Index(r.number())}
+		e := entry{katakv.ShardID(canonicalUvarint(d)), katakv.Index(canonicalUvarint(d))}
 		if s.find(e.shard) >= 0 {
 			return nil, false
 		}
 		s.seen = append(s.seen, e)
 	}
-	return s, !r.failed && len(r.data) == 0
+	return s, !d.Failed && len(d.Data) == 0
 }
 
-// reader reads numbers. It accepts only their shortest form, so that each session has exactly one token.
-type reader struct {
-	data   []byte
-	failed bool
-}
-
-func (r *reader) number() uint64 {
-	n, size := binary.Uvarint(r.data)
-	if size <= 0 || (size > 1 && r.data[size-1] == 0) {
-		r.failed, r.data = true, nil
+// canonicalUvarint reads a number. It accepts only the shortest form, so that each session has exactly one token.
+func canonicalUvarint(d *codec.Decoder) uint64 {
+	data := d.Data
+	n := d.Uint64()
+	if size := len(data) - len(d.Data); size > 1 && data[size-1] == 0 {
+		d.Fail()
 		return 0
 	}
-	r.data = r.data[size:]
 	return n
 }
 

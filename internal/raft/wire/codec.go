@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -55,14 +56,14 @@ func Decode(payload []byte) (Message, error) {
 	if len(payload) > MaxPayloadBytes {
 		return nil, malformed("%d bytes exceed the limit of %d", len(payload), MaxPayloadBytes)
 	}
-	k, d := kind(payload[0]), &decoder{data: payload[1:]}
+	k, d := kind(payload[0]), &decoder{Decoder: codec.Decoder{Data: payload[1:]}}
 	decode := decoders[k]
 	if decode == nil {
 		return nil, malformed("unknown kind %d: a newer version sent it", k)
 	}
 	m := decode(d)
-	if d.err != nil {
-		return nil, fmt.Errorf("decode %T: %w", m, d.err)
+	if d.Failed {
+		return nil, fmt.Errorf("decode %T: %w", m, d.err())
 	}
 	return m, nil
 }

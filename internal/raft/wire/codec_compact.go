@@ -141,7 +141,7 @@ func (d *decoder) compact() *raftpb.Message {
 	if present&bitEntries != 0 {
 		m.Entries = d.compactEntries()
 	}
-	if d.err != nil {
+	if d.Failed {
 		return nil
 	}
 	return m
@@ -151,8 +151,8 @@ func (d *decoder) compact() *raftpb.Message {
 const smallestEntry = 4
 
 func (d *decoder) compactEntries() []*raftpb.Entry {
-	count := d.count(min(maxRaftParts, len(d.data)/smallestEntry))
-	if d.err != nil {
+	count := d.count(min(maxRaftParts, len(d.Data)/smallestEntry))
+	if d.Failed {
 		return nil
 	}
 	entries := make([]compactEntry, count)

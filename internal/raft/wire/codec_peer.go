@@ -40,7 +40,7 @@ func decodeForward(d *decoder) Message {
 		m.Operations = make([]command.Operation, 0, count)
 	}
 	for range count {
-		op, rest, err := command.DecodeOperation(d.data)
+		op, rest, err := command.DecodeOperation(d.Data)
 		if errors.Is(err, command.ErrInvalidOperation) {
 			m.Invalid = katakv.Errorf(katakv.CodeInvalid, "another node cannot decode this request, and has not "+
 				"executed it (%v): check that all nodes run the same version", err)
@@ -49,7 +49,7 @@ func decodeForward(d *decoder) Message {
 			break
 		}
 		m.Operations = append(m.Operations, op)
-		d.data = rest
+		d.Data = rest
 	}
 	m.Journey = d.bool()
 	if !d.more() {
@@ -111,15 +111,15 @@ func decodeForwardReply(d *decoder) Message {
 }
 
 func (d *decoder) reply() command.Reply {
-	if d.err != nil {
+	if d.Failed {
 		return command.Reply{}
 	}
-	reply, rest, err := command.DecodeReply(d.data)
+	reply, rest, err := command.DecodeReply(d.Data)
 	if err != nil {
 		d.fail("reply: %v", err)
 		return command.Reply{}
 	}
-	d.data = rest
+	d.Data = rest
 	return reply
 }
 
@@ -250,8 +250,8 @@ func decodeSnapshotChunk(d *decoder) Message {
 	if d.bool() {
 		m.Message = d.raft()
 	}
-	if len(d.data) > 0 {
-		m.Data, d.data = d.data, nil
+	if len(d.Data) > 0 {
+		m.Data, d.Data = d.Data, nil
 	}
 	return m
 }

@@ -68,7 +68,7 @@ func appendRaft(dst []byte, m *raftpb.Message) []byte {
 
 func decodeBatch(d *decoder) Message {
 	b := &RaftBatch{Control: d.bool()}
-	for len(d.data) > 0 {
+	for len(d.Data) > 0 {
 		if len(b.Items) == maxBatchItems {
 			d.fail("more than %d raft messages", maxBatchItems)
 			break
@@ -100,17 +100,17 @@ func (d *decoder) item() RaftItem {
 
 // raft decodes a Raft message of a type that other nodes may send.
 func (d *decoder) raft() *raftpb.Message {
-	if len(d.data) < 4 {
+	if len(d.Data) < 4 {
 		d.fail("truncated")
 		return nil
 	}
-	n := int(binary.LittleEndian.Uint32(d.data))
-	if n > len(d.data)-4 {
-		d.fail("raft message of %d bytes with %d bytes left", n, len(d.data)-4)
+	n := int(binary.LittleEndian.Uint32(d.Data))
+	if n > len(d.Data)-4 {
+		d.fail("raft message of %d bytes with %d bytes left", n, len(d.Data)-4)
 		return nil
 	}
-	data := d.data[4 : 4+n]
-	d.data = d.data[4+n:]
+	data := d.Data[4 : 4+n]
+	d.Data = d.Data[4+n:]
 	if parts := countParts(data, 0, 0); parts > maxRaftParts {
 		d.fail("raft message with more than %d parts", maxRaftParts)
 		return nil

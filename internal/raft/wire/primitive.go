@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -42,29 +43,31 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-// decoder reads fields from the front of data. After the first error all fields read as zero, so the caller checks err
-// once, at the end.
+// decoder reads the fields of messages. After the first failure all fields read as zero, so the caller checks once, at
+// the end.
 type decoder struct {
-	data []byte
-	err  error
+	codec.Decoder
+	// reason explains the first failure. It is nil if that was a truncated field or an invalid varint.
+	reason error
 }
 
 func (d *decoder) fail(format string, args ...any) {
-	if d.err == nil {
-		d.err = malformed(format, args...)
+	if !d.Failed {
+		d.reason = malformed(format, args...)
 	}
-	d.data = nil
+	d.Fail()
 }
 
-func (d *decoder) uvarint() uint64 {
-	n, size := binary.Uvarint(d.data)
-	if size <= 0 {
-		d.fail("invalid varint with %d bytes left", len(d.data))
-		return 0
+// err returns the first failure, if any.
+func (d *decoder) err() error {
+	if d.Failed && d.reason == nil {
+		return malformed("truncated field or invalid varint")
 	}
-	d.data = d.data[size:]
-	return n
+	return d.reason
 }
+
+func (d *decoder) uvarint() uint64 { return d.Uint64() }
+func (d *decoder) byte() byte      { return d.Byte() }
 
 // uint32 reads a number that must fit into 32 bits.
 func (d *decoder) uint32() uint32 {
@@ -77,19 +80,9 @@ func (d *decoder) uint32() uint32 {
 }
 
 // more reports whether further fields follow. It is false if the sender's version of the message has none.
-func (d *decoder) more() bool { return len(d.data) > 0 }
+func (d *decoder) more() bool { return len(d.Data) > 0 }
 
 func (d *decoder) featureLevel() katakv.FeatureLevel { return katakv.FeatureLevel(d.uint32()) }
-
-func (d *decoder) byte() byte {
-	if len(d.data) == 0 {
-		d.fail("truncated")
-		return 0
-	}
-	b := d.data[0]
-	d.data = d.data[1:]
-	return b
-}
 
 func (d *decoder) bool() bool {
 	b := d.byte()
@@ -102,16 +95,14 @@ func (d *decoder) bool() bool {
 // bytes reads a slice, which shares memory with the input; nil if it is empty.
 func (d *decoder) bytes(limit int) []byte {
 	n := d.uvarint()
-	if n > uint64(limit) || n > uint64(len(d.data)) {
-		d.fail("length %d with %d bytes left, limit %d", n, len(d.data), limit)
+	if n > uint64(limit) || n > uint64(len(d.Data)) {
+		d.fail("length %d with %d bytes left, limit %d", n, len(d.Data), limit)
 		return nil
 	}
 	if n == 0 {
 		return nil
 	}
-	b := d.data[:n:n]
-	d.data = d.data[n:]
-	return b
+	return d.Take(n)
 }
 
 func (d *decoder) text() string { return string(d.bytes(maxTextBytes)) }
@@ -119,8 +110,8 @@ func (d *decoder) text() string { return string(d.bytes(maxTextBytes)) }
 // count reads the number of elements that follow, each of which takes at least one byte.
 func (d *decoder) count(limit int) int {
 	n := d.uvarint()
-	if n > uint64(limit) || n > uint64(len(d.data)) {
-		d.fail("count %d with %d bytes left, limit %d", n, len(d.data), limit)
+	if n > uint64(limit) || n > uint64(len(d.Data)) {
+		d.fail("count %d with %d bytes left, limit %d", n, len(d.Data), limit)
 		return 0
 	}
 	return int(n)

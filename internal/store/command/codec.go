@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -198,35 +199,11 @@ func Malformed(format string, args ...any) error {
 
 func checkEncodable(ok bool, what string) { invariant.Check(ok, "encode reply: %s", what) }
 
-// Decoder takes values from the front of data. After the first invalid one, failed is set and data is empty.
-type Decoder struct {
-	Data   []byte
-	Failed bool
-}
-
-// Number takes a uvarint of at most limit.
-func (d *Decoder) Number(limit uint64) uint64 {
-	n, rest, ok := TakeUvarint(d.Data)
-	if !ok || n > limit {
-		d.Data, d.Failed = nil, true
-		return 0
-	}
-	d.Data = rest
-	return n
-}
-
-// Bytes takes a length of at most limit, and that many bytes.
-func (d *Decoder) Bytes(limit int) []byte {
-	b, rest, ok := TakeBytes(d.Data, limit)
-	d.Data, d.Failed = rest, d.Failed || !ok
-	return b
-}
-
-// Type takes the number of a known type, or of TypeNone.
-func (d *Decoder) Type() Type {
-	t := Type(d.Number(maxType))
+// DecodeType reads the number of a known type, or of TypeNone.
+func DecodeType(d *codec.Decoder) Type {
+	t := Type(d.Uvarint(maxType))
 	if t != TypeNone && t.DataType() == nil {
-		d.Data, d.Failed = nil, true
+		d.Fail()
 	}
 	return t
 }

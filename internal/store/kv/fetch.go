@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -62,7 +63,7 @@ func (r *FetchRange) Span(all engine.Span) engine.Span {
 
 // Fetch implements [command.Tx].
 func (t *tx) Fetch(key, query []byte) command.Reply {
-	q := layout.Decoder{Data: query}
+	q := codec.Decoder{Data: query}
 	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
 	if !f.present || revision != 0 && revision != f.record.Revision {
 		return command.Reply{}
@@ -115,7 +116,7 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 
 // DecodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
 func DecodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
-	d := layout.Decoder{Data: page}
+	d := codec.Decoder{Data: page}
 	complete = d.Uvarint(1) == 1
 	for len(d.Data) > 0 {
 		if name, value := d.Bytes(), d.Bytes(); !d.Failed {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -42,7 +43,7 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 		return s
 	}
 	const most = 1<<63 - 1
-	r := layout.Decoder{Data: data}
+	r := codec.Decoder{Data: data}
 	s.following = r.Uvarint(1) == 1
 	s.position = internode.StandbyPosition{Batch: r.Uvarint(most), Step: r.Uvarint(most)}
 	s.stale = katakv.Index(r.Uvarint(most))

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/match"
 )
@@ -53,47 +54,36 @@ func (e *encoder) hit(h *match.Hit) {
 	}
 }
 
-// decoder returns values that alias its data. After an error it returns zeros.
-type decoder struct {
-	data []byte
-	err  error
-}
+// decoder reads what encoder writes. The values alias its data.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) advance(rest []byte, ok bool) {
-	if d.data = rest; !ok {
-		d.data, d.err = nil, errMalformed
+func newDecoder(data []byte) decoder { return decoder{codec.Decoder{Data: data}} }
+
+// err returns errMalformed if any value so far was invalid.
+func (d *decoder) err() error {
+	if d.Failed {
+		return errMalformed
 	}
+	return nil
 }
 
-func (d *decoder) more() bool     { return len(d.data) > 0 }
-func (d *decoder) count() int     { return int(min(d.uvarint(), math.MaxInt>>16)) } // sums must not overflow
-func (d *decoder) flag() bool     { return d.uvarint() != 0 }
-func (d *decoder) float() float64 { return math.Float64frombits(bits.ReverseBytes64(d.uvarint())) }
-
-func (d *decoder) uvarint() uint64 {
-	n, rest, ok := command.TakeUvarint(d.data)
-	d.advance(rest, ok)
-	return n
-}
-
-func (d *decoder) bytes() []byte {
-	b, rest, ok := command.TakeBytes(d.data, len(d.data))
-	d.advance(rest, ok)
-	return b
-}
+func (d *decoder) more() bool     { return len(d.Data) > 0 }
+func (d *decoder) count() int     { return int(min(d.Uint64(), math.MaxInt>>16)) } // sums must not overflow
+func (d *decoder) flag() bool     { return d.Uint64() != 0 }
+func (d *decoder) float() float64 { return math.Float64frombits(bits.ReverseBytes64(d.Uint64())) }
 
 func (d *decoder) list() [][]byte {
-	all := make([][]byte, min(d.count(), len(d.data)+1)) // a larger count fails at the end of the data
+	all := make([][]byte, min(d.count(), len(d.Data)+1)) // a larger count fails at the end of the data
 	for i := range all {
-		all[i] = d.bytes()
+		all[i] = d.Bytes()
 	}
 	return all
 }
 
 func (d *decoder) hit(distances int) match.Hit {
-	h := match.Hit{Key: d.bytes(), Score: d.float()}
+	h := match.Hit{Key: d.Bytes(), Score: d.float()}
 	if h.SortKey.Valid = d.flag(); h.SortKey.Valid {
-		h.SortKey.Number, h.SortKey.Text = d.float(), d.bytes()
+		h.SortKey.Number, h.SortKey.Text = d.float(), d.Bytes()
 	}
 	for range distances {
 		h.Distances = append(h.Distances, d.float())

@@ -42,7 +42,10 @@ func (in *Info) answer(_ *decoder, view View) ([]byte, error) {
 }
 
 // AcceptsKeyCount reports whether a shard that is building the index should answer a message with [KeyCount].
-func AcceptsKeyCount(message []byte) bool { return (&decoder{data: message}).flag() }
+func AcceptsKeyCount(message []byte) bool {
+	d := newDecoder(message)
+	return d.flag()
+}
 
 // KeyCount returns the answer of a shard that has so many keys of the index's type and prefixes.
 func KeyCount(keys int) []byte { return (&Info{documents: keys}).encode() }
@@ -59,14 +62,14 @@ func (in *Info) encode() []byte {
 
 func (in *Info) receive(answers [][]byte) (done bool, err error) {
 	for _, answer := range answers {
-		d := decoder{data: answer}
+		d := newDecoder(answer)
 		for _, counter := range in.counters() {
 			*counter += d.count()
 		}
-		if key, reason := d.bytes(), d.bytes(); len(reason) > 0 {
+		if key, reason := d.Bytes(), d.Bytes(); len(reason) > 0 {
 			in.failedKey, in.failure = string(key), string(reason)
 		}
-		err = cmp.Or(err, d.err)
+		err = cmp.Or(err, d.err())
 	}
 	return true, err
 }

@@ -57,7 +57,7 @@ func (b *batch) list(d *decoder, view View, room int) ([]byte, error) {
 	var after, position []byte
 	continues := d.flag()
 	if continues {
-		after = d.bytes()
+		after = d.Bytes()
 	}
 	l, total, documentOf := listing{room: room}, 0, documents(view)
 	err := match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
@@ -76,28 +76,28 @@ func (b *batch) list(d *decoder, view View, room int) ([]byte, error) {
 		e.bytes(listed.position)
 		e.count(listed.keyBytes)
 	}
-	return e, cmp.Or(d.err, err)
+	return e, cmp.Or(d.err(), err)
 }
 
 // receiveKeys merges the listings of all shards, as far as no entry can be missing between them.
 func (b *batch) receiveKeys(s *Scan, answers [][]byte) error {
 	var l listing
 	for _, answer := range answers {
-		d := decoder{data: answer}
+		d := newDecoder(answer)
 		if total := d.count(); s.after == nil {
 			s.Total += int64(total)
 		}
 		if d.flag() {
-			if last := (entry{position: d.bytes()}); !l.excludes(last) {
+			if last := (entry{position: d.Bytes()}); !l.excludes(last) {
 				l.last = &last
 			}
 		}
 		for d.more() {
-			position := d.bytes()
+			position := d.Bytes()
 			l.entries = append(l.entries, entry{position, min(d.count(), len(position))})
 		}
-		if d.err != nil {
-			return d.err
+		if d.Failed {
+			return d.err()
 		}
 	}
 	l.entries = slices.DeleteFunc(l.entries, l.excludes)

@@ -130,8 +130,8 @@ func (s *search) decodeWindow(d *decoder) window {
 //	count(matches) count(hits) {hit flag [bytes(fields)]}* flag(some documents did not fit) [flag(into a message)]
 func (s *search) answer(d *decoder, view View) ([]byte, error) {
 	w, order := s.decodeWindow(d), s.ranking()
-	if d.err != nil {
-		return nil, d.err
+	if d.Failed {
+		return nil, d.err()
 	}
 	s.limitHits(w.depth)
 	total, hits, err := match.Run(view.Segments, s.query, s.match, s.goOn)
@@ -185,14 +185,14 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 func (s *search) merge(answers [][]byte) (ranked []*document, overflow, err error) {
 	s.total = 0
 	for _, answer := range answers {
-		d := decoder{data: answer}
+		d := newDecoder(answer)
 		total := d.count()
 		listed := make([]document, min(d.count(), len(answer)))
 		for i := range listed {
 			doc := &listed[i]
 			doc.Hit, doc.endsList = d.hit(len(s.query.Distances)), i == len(listed)-1 && total > len(listed)
 			if doc.loaded = d.flag(); doc.loaded {
-				doc.fields = d.bytes()
+				doc.fields = d.Bytes()
 			}
 			ranked = append(ranked, doc)
 		}
@@ -201,7 +201,7 @@ func (s *search) merge(answers [][]byte) (ranked []*document, overflow, err erro
 				overflow = errLargeAnswer
 			}
 		}
-		if d.err != nil || len(listed) != min(total, s.window.depth) {
+		if d.Failed || len(listed) != min(total, s.window.depth) {
 			return nil, nil, errMalformed
 		}
 	}

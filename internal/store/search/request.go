@@ -124,15 +124,15 @@ func (r *Request) Next() (message []byte, more bool) {
 // Answer executes a message on one shard. The answer does not alias the view.
 func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answer []byte, err error) {
 	defer func() { err = asTimeout(err) }()
-	d := decoder{data: message}
+	d := newDecoder(message)
 	d.flag() // for AcceptsKeyCount
 	args, memory, asksStatistics := d.list(), Memory{Bytes: d.count()}, d.flag()
-	if d.err != nil || len(args) == 0 {
+	if d.Failed || len(args) == 0 {
 		return nil, errMalformed
 	}
 	r, err := ParseWithin(memory, args, ix, 1, goOn)
 	if err == nil && d.flag() {
-		r.match.Statistics, err = match.DecodeStatistics(d.bytes())
+		r.match.Statistics, err = match.DecodeStatistics(d.Bytes())
 	}
 	if err != nil {
 		return nil, err

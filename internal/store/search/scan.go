@@ -65,8 +65,8 @@ func (b *batch) ask(e *encoder) {
 		return
 	}
 	var keys [][]byte
-	for d := (decoder{data: s.keys}); d.more() && len(keys) < s.batchKeys && len(s.keys)-len(d.data) < batchBytes; {
-		keys = append(keys, d.bytes())
+	for d := newDecoder(s.keys); d.more() && len(keys) < s.batchKeys && len(s.keys)-len(d.Data) < batchBytes; {
+		keys = append(keys, d.Bytes())
 	}
 	b.asked = len(keys)
 	e.count(maxSkew * b.targetBytes() / b.shards)
@@ -82,7 +82,7 @@ func (b *batch) answer(d *decoder, view View) ([]byte, error) {
 		return b.list(d, view, room)
 	}
 	matches, err := b.lookUp(d.list(), view)
-	if err = cmp.Or(d.err, err); err != nil {
+	if err = cmp.Or(d.err(), err); err != nil {
 		return nil, err
 	}
 	var e, rows, encoded encoder
@@ -142,19 +142,19 @@ func (b *batch) receive(answers [][]byte) (done bool, err error) {
 func (b *batch) receiveRows(s *Scan, answers [][]byte) error {
 	rows, covered := make([][]byte, b.asked), b.asked
 	for _, answer := range answers {
-		d := decoder{data: answer}
+		d := newDecoder(answer)
 		for covered = min(covered, d.count()); d.more(); {
-			if i, row := d.count(), d.bytes(); i < covered {
+			if i, row := d.count(), d.Bytes(); i < covered {
 				rows[i] = row
 			}
 		}
-		if d.err != nil || covered == 0 {
+		if d.Failed || covered == 0 {
 			return errMalformed
 		}
 	}
-	keys, size := decoder{data: s.keys}, 1
+	keys, size := newDecoder(s.keys), 1
 	for _, row := range rows[:covered] {
-		if keys.bytes(); len(row) == 0 {
+		if keys.Bytes(); len(row) == 0 {
 			continue
 		}
 		s.counted, size = s.counted+1, size+len(row)
@@ -167,7 +167,7 @@ func (b *batch) receiveRows(s *Scan, answers [][]byte) error {
 			s.Rows = append(s.Rows, slices.Clone(row)) // an unread row must not keep the whole answer
 		}
 	}
-	s.keys, s.batchKeys = keys.data, min(covered*b.targetBytes()/size+1, batchGrowth*covered, maxBatchKeys)
+	s.keys, s.batchKeys = keys.Data, min(covered*b.targetBytes()/size+1, batchGrowth*covered, maxBatchKeys)
 	return nil
 }
 

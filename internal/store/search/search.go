@@ -205,8 +205,8 @@ func (s *search) fieldsReply(doc *document) command.Reply {
 		_ = s.appendFields(&fields, &doc.Hit, schema.Content{}) // only distances, which cannot fail
 	}
 	reply := command.Reply{Kind: command.ReplyMap}
-	for d := (decoder{data: fields}); d.more(); {
-		reply.Array = append(reply.Array, command.BulkReply(d.bytes()), command.BulkReply(d.bytes()))
+	for d := newDecoder(fields); d.more(); {
+		reply.Array = append(reply.Array, command.BulkReply(d.Bytes()), command.BulkReply(d.Bytes()))
 	}
 	return reply
 }

@@ -44,14 +44,14 @@ func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {
 
 func (t *tagValues) receive(answers [][]byte) (done bool, err error) {
 	for _, answer := range answers {
-		d := decoder{data: answer}
+		d := newDecoder(answer)
 		t.tags = append(t.tags, d.list()...)
 		slices.SortFunc(t.tags, bytes.Compare)
 		if t.tags = slices.CompactFunc(t.tags, bytes.Equal); len(t.tags) > t.memory.maxHits() {
 			return false, katakv.Errorf(katakv.CodeTooLarge,
 				"the field has more than %d tags: use FT.AGGREGATE with a narrower query", t.memory.maxHits())
 		}
-		err = cmp.Or(err, d.err)
+		err = cmp.Or(err, d.err())
 	}
 	return true, err
 }

@@ -52,6 +52,7 @@ var Packages = map[string]Rule{
 
 	"internal/base/backoff":       {Pure: true},
 	"internal/base/cast":          {Pure: true},
+	"internal/base/codec":         {Pure: true},
 	"internal/base/english":       {Pure: true},
 	"internal/base/feature":       {Pure: true},
 	"internal/base/journey":       {Pure: true},

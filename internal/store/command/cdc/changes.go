@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -348,11 +349,11 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 		return c, nil, command.Malformed("change in %d bytes", len(l))
 	}
 	c.Effect, c.Database = KeyEffect(l[0]&^hasCrossShard), l[1]
-	d := command.Decoder{Data: l[2:]}
-	c.Index = katakv.Index(d.Number(math.MaxInt64))
+	d := codec.Decoder{Data: l[2:]}
+	c.Index = katakv.Index(d.Uvarint(math.MaxInt64))
 	if l[0]&hasCrossShard != 0 {
-		c.CrossShard.ID = txn.ID{Node: katakv.NodeID(d.Number(math.MaxUint64)), Number: d.Number(math.MaxUint64)}
-		if c.CrossShard.Shards = int(d.Number(katakv.SlotCount)); c.CrossShard.Shards == 0 {
+		c.CrossShard.ID = txn.ID{Node: katakv.NodeID(d.Uint64()), Number: d.Uint64()}
+		if c.CrossShard.Shards = int(d.Uvarint(katakv.SlotCount)); c.CrossShard.Shards == 0 {
 			return c, nil, command.Malformed("change of a transaction without shards")
 		}
 	}
@@ -360,12 +361,12 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 	case KeySet:
 		c.takeSet(&d)
 	case KeysFlushed:
-		c.Slots.First = katakv.Slot(d.Number(katakv.SlotCount - 1))
-		c.Slots.Last = katakv.Slot(d.Number(katakv.SlotCount - 1))
+		c.Slots.First = katakv.Slot(d.Uvarint(katakv.SlotCount - 1))
+		c.Slots.Last = katakv.Slot(d.Uvarint(katakv.SlotCount - 1))
 	case ShardSplit:
-		c.Child = katakv.ShardID(d.Number(math.MaxUint64))
+		c.Child = katakv.ShardID(d.Uint64())
 	default:
-		c.Key = d.Bytes(katakv.MaxValueBytes)
+		c.Key = d.BytesUpTo(katakv.MaxValueBytes)
 	}
 	if d.Failed {
 		return c, nil, command.Malformed("change that is cut short")
@@ -374,11 +375,11 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 }
 
 // takeSet decodes the rest of a change with the effect KeySet.
-func (c *KeyChange) takeSet(d *command.Decoder) {
-	text := func() []byte { return d.Bytes(katakv.MaxValueBytes) }
-	c.Key, c.Revision, c.Type = text(), katakv.Revision(d.Number(math.MaxUint64)), d.Type()
-	c.Size, c.ExpireAt = int(d.Number(math.MaxInt64)), int64(d.Number(math.MaxInt64))
-	switch d.Number(hasEdits) {
+func (c *KeyChange) takeSet(d *codec.Decoder) {
+	text := func() []byte { return d.BytesUpTo(katakv.MaxValueBytes) }
+	c.Key, c.Revision, c.Type = text(), katakv.Revision(d.Uint64()), command.DecodeType(d)
+	c.Size, c.ExpireAt = int(d.Uvarint(math.MaxInt64)), int64(d.Uvarint(math.MaxInt64))
+	switch d.Uvarint(hasEdits) {
 	case hasDump:
 		c.Dump = text()
 	case hasValue:
@@ -387,10 +388,10 @@ func (c *KeyChange) takeSet(d *command.Decoder) {
 		c.Edits, c.HasEdits = text(), true
 	case hasElements:
 		c.Partly = true
-		for n := d.Number(uint64(len(d.Data))); n > 0 && !d.Failed; n-- {
-			e := ElementChange{Name: text(), Deleted: d.Number(1) == 1}
+		for n := d.Uvarint(uint64(len(d.Data))); n > 0 && !d.Failed; n-- {
+			e := ElementChange{Name: text(), Deleted: d.Uvarint(1) == 1}
 			if !e.Deleted {
-				e.Value, e.ExpireAt = text(), int64(d.Number(math.MaxInt64))
+				e.Value, e.ExpireAt = text(), int64(d.Uvarint(math.MaxInt64))
 			}
 			c.Elements = append(c.Elements, e)
 		}

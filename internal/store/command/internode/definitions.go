@@ -3,6 +3,7 @@ package internode
 import (
 	"bytes"
 
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -76,11 +77,11 @@ func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
 
 // changedSince returns the fields that have changed since the hash had a stamp, if the list reaches back that far.
 func changedSince(changes, stamp []byte) (names [][]byte, known bool) {
-	for list := (command.Decoder{Data: changes}); len(list.Data) > 0 && !known; {
-		change := command.Decoder{Data: list.Bytes(maxChangeBytes)}
-		known = bytes.Equal(change.Bytes(maxChangeBytes), stamp) && !change.Failed // the oldest one may be cut off
+	for list := (codec.Decoder{Data: changes}); len(list.Data) > 0 && !known; {
+		change := codec.Decoder{Data: list.BytesUpTo(maxChangeBytes)}
+		known = bytes.Equal(change.BytesUpTo(maxChangeBytes), stamp) && !change.Failed // the oldest one may be cut off
 		for len(change.Data) > 0 {
-			names = append(names, change.Bytes(maxChangeBytes))
+			names = append(names, change.BytesUpTo(maxChangeBytes))
 		}
 	}
 	return names, known

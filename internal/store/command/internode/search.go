@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -64,9 +65,9 @@ func SearchOf(op *command.Operation) (Search, bool) {
 	if !IsSearch(op) {
 		return Search{}, false
 	}
-	d := command.Decoder{Data: op.Args[2]}
-	s := Search{Slot: op.Slot(), Clocked: d.Number(1) == 1, Message: op.Args[3]}
-	s.Index, s.Timeout = d.Number(math.MaxUint64), time.Duration(d.Number(math.MaxInt64))
+	d := codec.Decoder{Data: op.Args[2]}
+	s := Search{Slot: op.Slot(), Clocked: d.Uvarint(1) == 1, Message: op.Args[3]}
+	s.Index, s.Timeout = d.Uint64(), time.Duration(d.Uvarint(math.MaxInt64))
 	return s, !d.Failed
 }
 

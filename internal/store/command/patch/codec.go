@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -87,8 +88,8 @@ func (p *Patch) appendValue(dst []byte) []byte {
 
 // Parse decodes what [Patch.Append] has appended. The patch aliases data. Errors wrap [command.ErrMalformed].
 func Parse(data []byte) (Patch, error) {
-	d := command.Decoder{Data: data}
-	p := Patch{DB: uint8(d.Number(slot.Indexes)), Key: d.Bytes(katakv.MaxKeyBytes)}
+	d := codec.Decoder{Data: data}
+	p := Patch{DB: uint8(d.Uvarint(slot.Indexes)), Key: d.BytesUpTo(katakv.MaxKeyBytes)}
 	if d.Failed || !p.takeBody(d.Data) {
 		return Patch{}, command.Malformed("key patch of %d bytes", len(data))
 	}
@@ -97,11 +98,11 @@ func Parse(data []byte) (Patch, error) {
 
 // takeBody decodes the body of a patch whose database and key are set, and reports whether it is valid.
 func (p *Patch) takeBody(body []byte) bool {
-	d := command.Decoder{Data: body}
-	p.Kind = Kind(d.Number(uint64(KindNotify)))
-	for events := d.Number(uint64(len(body))); events > 0 && !d.Failed; events-- {
-		class := keyevent.Classes(d.Number(math.MaxUint16))
-		p.Events = append(p.Events, Event{Class: class, Name: string(d.Bytes(katakv.MaxKeyBytes))})
+	d := codec.Decoder{Data: body}
+	p.Kind = Kind(d.Uvarint(uint64(KindNotify)))
+	for events := d.Uvarint(uint64(len(body))); events > 0 && !d.Failed; events-- {
+		class := keyevent.Classes(d.Uvarint(math.MaxUint16))
+		p.Events = append(p.Events, Event{Class: class, Name: string(d.BytesUpTo(katakv.MaxKeyBytes))})
 	}
 	valid := false
 	switch p.Kind {
@@ -112,25 +113,26 @@ func (p *Patch) takeBody(body []byte) bool {
 	case KindRename:
 		valid = p.takeRenames(&d)
 	case KindFlush:
-		p.Slots.First = katakv.Slot(d.Number(katakv.SlotCount - 1))
-		p.Slots.Last = katakv.Slot(d.Number(katakv.SlotCount - 1))
+		p.Slots.First = katakv.Slot(d.Uvarint(katakv.SlotCount - 1))
+		p.Slots.Last = katakv.Slot(d.Uvarint(katakv.SlotCount - 1))
 		valid = p.Slots.First <= p.Slots.Last
 	}
 	return valid && !d.Failed && len(d.Data) == 0
 }
 
-func (p *Patch) takeValue(d *command.Decoder) bool {
-	p.Type = d.Type()
-	form := d.Number(patchEdited)
-	p.Size, p.ExpireAt = int(d.Number(math.MaxUint32)), int64(d.Number(math.MaxInt64))
-	p.Head = d.Bytes(katakv.MaxEntryBytes)
+func (p *Patch) takeValue(d *codec.Decoder) bool {
+	p.Type = command.DecodeType(d)
+	form := d.Uvarint(patchEdited)
+	p.Size, p.ExpireAt = int(d.Uvarint(math.MaxUint32)), int64(d.Uvarint(math.MaxInt64))
+	p.Head = d.BytesUpTo(katakv.MaxEntryBytes)
 	if p.Long, p.HasEdits = form == patchLong, form == patchEdited; p.HasEdits {
-		p.Edits = d.Bytes(katakv.MaxEntryBytes)
+		p.Edits = d.BytesUpTo(katakv.MaxEntryBytes)
 	}
 	for len(d.Data) > 0 {
-		c := PartChange{Kind: PartChangeKind(d.Number(uint64(PartDeleteRange))), Name: d.Bytes(katakv.MaxEntryBytes)}
+		kind := PartChangeKind(d.Uvarint(uint64(PartDeleteRange)))
+		c := PartChange{Kind: kind, Name: d.BytesUpTo(katakv.MaxEntryBytes)}
 		if c.Kind != PartDelete {
-			c.Value = d.Bytes(katakv.MaxEntryBytes)
+			c.Value = d.BytesUpTo(katakv.MaxEntryBytes)
 		}
 		if c.Kind == 0 || len(c.Name) == 0 || p.Long && c.Kind != PartSet ||
 			c.Kind == PartDeleteRange && string(c.Name) >= string(c.Value) {
@@ -149,10 +151,10 @@ func (p *Patch) takeValue(d *command.Decoder) bool {
 
 // takeRenames accepts only renames in which no key is the source or the target twice: two records would then share
 // their parts.
-func (p *Patch) takeRenames(d *command.Decoder) bool {
+func (p *Patch) takeRenames(d *codec.Decoder) bool {
 	sources, targets := make(map[string]bool), make(map[string]bool)
 	for len(d.Data) > 0 {
-		r := Rename{From: d.Bytes(katakv.MaxKeyBytes), To: d.Bytes(katakv.MaxKeyBytes)}
+		r := Rename{From: d.BytesUpTo(katakv.MaxKeyBytes), To: d.BytesUpTo(katakv.MaxKeyBytes)}
 		if sources[string(r.From)] || targets[string(r.To)] ||
 			slot.In(p.DB, r.From) != p.Slot() || slot.In(p.DB, r.To) != p.Slot() {
 			return false

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Entry is one entry of a stream.
@@ -55,16 +57,16 @@ func appendTexts(dst []byte, texts [][]byte, step int) []byte {
 
 // firstOf returns the id of the first entry of a valid block, and whether it has the same names as fields.
 func firstOf(block []byte, fields [][]byte) (id ID, same bool) {
-	r := reader{rest: block}
-	id = ID{r.uvarint(), r.uvarint()}
-	if r.uvarint() != uint64(len(fields)/2) {
+	r := &codec.Decoder{Data: block}
+	id = ID{r.Uint64(), r.Uint64()}
+	if r.Uint64() != uint64(len(fields)/2) {
 		return id, false
 	}
 	for i := 0; i < len(fields); i += 2 {
-		if !bytes.Equal(r.text(), fields[i]) {
+		if !bytes.Equal(r.Bytes(), fields[i]) {
 			return id, false
 		}
-		r.text()
+		r.Bytes()
 	}
 	return id, true
 }
@@ -72,16 +74,16 @@ func firstOf(block []byte, fields [][]byte) (id ID, same bool) {
 // eachEntry calls visit for the entries of a block until visit returns false. An entry is valid during the call, and
 // its texts alias the block. ok is false if the block is damaged.
 func eachEntry(block []byte, visit func(Entry) bool) (ok bool) {
-	r := reader{rest: block}
+	r := &codec.Decoder{Data: block}
 	var first, last ID
 	var names, fields [][]byte
-	for len(r.rest) > 0 {
-		id := ID{r.uvarint(), r.uvarint()}
-		pairs := r.uvarint()
+	for len(r.Data) > 0 {
+		id := ID{r.Uint64(), r.Uint64()}
+		pairs := r.Uint64()
 		fields = fields[:0]
 		if names == nil {
 			first = id
-			fields = r.texts(fields, pairs)
+			fields = readTexts(r, fields, pairs)
 			names = append(make([][]byte, 0, len(fields)), fields...)
 		} else {
 			if id.Ms == 0 {
@@ -91,9 +93,9 @@ func eachEntry(block []byte, visit func(Entry) bool) (ok bool) {
 			if !last.Less(id) {
 				return false
 			}
-			fields = r.later(fields, names, pairs)
+			fields = readLater(r, fields, names, pairs)
 		}
-		if r.damaged {
+		if r.Failed {
 			return false
 		}
 		last = id
@@ -104,83 +106,29 @@ func eachEntry(block []byte, visit func(Entry) bool) (ok bool) {
 	return true
 }
 
-// later reads the fields of an entry that is not the first one of its block, which has names at every other position.
-func (r *reader) later(dst, names [][]byte, pairs uint64) [][]byte {
+// readLater reads the fields of an entry that is not the first one of its block, which has names at every other
+// position.
+func readLater(r *codec.Decoder, dst, names [][]byte, pairs uint64) [][]byte {
 	if pairs > 0 {
-		return r.texts(dst, pairs-1)
+		return readTexts(r, dst, pairs-1)
 	}
 	for i := 0; i < len(names); i += 2 {
-		dst = append(dst, names[i], r.text())
+		dst = append(dst, names[i], r.Bytes())
 	}
 	return dst
 }
 
-// reader reads numbers and texts. Once something is missing, damaged is set and everything else is empty.
-type reader struct {
-	rest    []byte
-	damaged bool
-}
+// readCount reads a number of elements.
+func readCount(r *codec.Decoder) int { return int(r.Uvarint(math.MaxInt32)) }
 
-func (r *reader) fail() { r.rest, r.damaged = nil, true }
-
-func (r *reader) byte() (b byte) {
-	if len(r.rest) == 0 {
-		r.fail()
-		return 0
-	}
-	b, r.rest = r.rest[0], r.rest[1:]
-	return b
-}
-
-func (r *reader) uvarint() uint64 {
-	n, length := binary.Uvarint(r.rest)
-	if length <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[length:]
-	return n
-}
-
-func (r *reader) varint() int64 {
-	n, length := binary.Varint(r.rest)
-	if length <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[length:]
-	return n
-}
-
-// count reads a number of elements.
-func (r *reader) count() int {
-	n := r.uvarint()
-	if n > math.MaxInt32 {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) text() []byte {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)) {
-		r.fail()
-		return nil
-	}
-	text := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return text
-}
-
-// texts appends the names and values of so many pairs to dst.
-func (r *reader) texts(dst [][]byte, pairs uint64) [][]byte {
-	if pairs > uint64(len(r.rest))/2 { // each text takes at least a byte
-		r.fail()
+// readTexts appends the names and values of so many pairs to dst.
+func readTexts(r *codec.Decoder, dst [][]byte, pairs uint64) [][]byte {
+	if pairs > uint64(len(r.Data))/2 { // each text takes at least a byte
+		r.Fail()
 		return dst
 	}
 	for range 2 * pairs {
-		dst = append(dst, r.text())
+		dst = append(dst, r.Bytes())
 	}
 	return dst
 }

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Consumer is a member of a group. Changes of its fields are written by [Stream.Save].
@@ -48,13 +50,13 @@ type consumers struct {
 }
 
 // read decodes the consumers in a group's part. With inParts they have parts of their own, which are read when needed.
-func (c *consumers) read(r *reader, inParts bool) {
-	c.inParts, c.count, c.highest = inParts, r.count(), r.uvarint()
+func (c *consumers) read(r *codec.Decoder, inParts bool) {
+	c.inParts, c.count, c.highest = inParts, readCount(r), r.Uint64()
 	if inParts {
 		return
 	}
 	if c.count > maxPackedConsumers {
-		r.fail()
+		r.Fail()
 		return
 	}
 	for range c.count {
@@ -62,10 +64,10 @@ func (c *consumers) read(r *reader, inParts bool) {
 	}
 }
 
-func readConsumer(r *reader) *Consumer {
+func readConsumer(r *codec.Decoder) *Consumer {
 	return &Consumer{
-		Name: r.text(), number: r.uvarint(),
-		SeenAt: int64(r.uvarint()), ActiveAt: int64(r.uvarint()), pending: r.count(),
+		Name: r.Bytes(), number: r.Uint64(),
+		SeenAt: int64(r.Uint64()), ActiveAt: int64(r.Uint64()), pending: readCount(r),
 	}
 }
 
@@ -111,8 +113,8 @@ func (g *Group) Consumer(name []byte) *Consumer {
 	if !found {
 		return nil
 	}
-	r := reader{rest: value}
-	c := g.consumer(r.uvarint())
+	r := &codec.Decoder{Data: value}
+	c := g.consumer(r.Uint64())
 	if !bytes.Equal(c.Name, name) {
 		g.stream.damaged("the name of a consumer leads to another one")
 	}
@@ -139,9 +141,9 @@ func (g *Group) consumer(number uint64) *Consumer {
 
 // readConsumer decodes a consumer's own part.
 func (s *Stream) readConsumer(value []byte) *Consumer {
-	r := reader{rest: value}
-	c := readConsumer(&r)
-	if c.stored = value; r.damaged || len(r.rest) > 0 {
+	r := &codec.Decoder{Data: value}
+	c := readConsumer(r)
+	if c.stored = value; r.Failed || len(r.Data) > 0 {
 		s.damaged("a consumer does not decode")
 	}
 	return c

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Group is a consumer group. [Stream.Save] writes its changes.
@@ -150,8 +152,8 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	}
 	number := uint64(1)
 	if value, found := s.store.Part(madePart); found {
-		r := reader{rest: value}
-		number += r.uvarint()
+		r := &codec.Decoder{Data: value}
+		number += r.Uint64()
 	}
 	s.store.SetPart(madePart, binary.AppendUvarint(nil, number))
 	g := &Group{Name: bytes.Clone(name), LastID: last, EntriesRead: entriesRead, stream: s, number: number}
@@ -182,18 +184,18 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 
 // readGroup decodes a group's part, and returns nil if it is damaged.
 func (s *Stream) readGroup(value []byte) *Group {
-	r := reader{rest: value}
-	flags := r.byte()
-	g := &Group{Name: r.text(), stream: s, number: r.uvarint(), stored: value}
-	g.LastID = ID{r.uvarint(), r.uvarint()}
-	g.EntriesRead = int64(r.uvarint()) - 1
+	r := &codec.Decoder{Data: value}
+	flags := r.Byte()
+	g := &Group{Name: r.Bytes(), stream: s, number: r.Uint64(), stored: value}
+	g.LastID = ID{r.Uint64(), r.Uint64()}
+	g.EntriesRead = int64(r.Uint64()) - 1
 	g.journaled = groupPosition{g.LastID, g.EntriesRead}
-	g.consumers.read(&r, flags&flagConsumersInParts != 0)
-	g.pending.read(&r, flags&flagPendingInParts != 0)
+	g.consumers.read(r, flags&flagConsumersInParts != 0)
+	g.pending.read(r, flags&flagPendingInParts != 0)
 	if flags&flagClaims != 0 {
-		g.claims = claims{enabled: true, released: r.count(), releases: r.uvarint()}
+		g.claims = claims{enabled: true, released: readCount(r), releases: r.Uint64()}
 	}
-	if r.damaged || len(r.rest) > 0 {
+	if r.Failed || len(r.Data) > 0 {
 		s.damaged("a consumer group does not decode")
 		return nil
 	}

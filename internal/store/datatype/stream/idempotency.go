@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"sort"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Idempotency holds the ids by which a stream recognizes messages that producers send again. Each producer has a queue
@@ -70,12 +72,12 @@ func (s *Stream) Idempotency() *Idempotency {
 	d := &Idempotency{stream: s, window: DefaultWindow}
 	if s.extended {
 		if value, found := s.store.Part(idempotencyPart); found {
-			r := reader{rest: value}
+			r := &codec.Decoder{Data: value}
 			for _, n := range d.numbers() {
-				*n = r.uvarint()
+				*n = r.Uint64()
 			}
-			d.sweepFrom = r.text()
-			d.check(&r)
+			d.sweepFrom = r.Bytes()
+			d.check(r)
 		}
 	}
 	d.stored, s.idempotency = d.encode(), d
@@ -107,8 +109,8 @@ func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	if !found {
 		return ID{}, false
 	}
-	r := reader{rest: value}
-	_, entry, found = d.at(&p, r.uvarint())
+	r := &codec.Decoder{Data: value}
+	_, entry, found = d.at(&p, r.Uint64())
 	return entry, found && !d.expired(entry)
 }
 
@@ -223,12 +225,12 @@ func (d *Idempotency) producer(name []byte) (p producer, found bool) {
 }
 
 func (d *Idempotency) readProducer(value []byte) producer {
-	r := reader{rest: value}
-	p := producer{name: r.text(), number: r.uvarint(), first: r.uvarint(), next: r.uvarint()}
+	r := &codec.Decoder{Data: value}
+	p := producer{name: r.Bytes(), number: r.Uint64(), first: r.Uint64(), next: r.Uint64()}
 	if p.first >= p.next {
-		r.fail()
+		r.Fail()
 	}
-	if !d.check(&r) {
+	if !d.check(r) {
 		return producer{}
 	}
 	return p
@@ -252,14 +254,14 @@ func (d *Idempotency) at(p *producer, position uint64) (iid []byte, entry ID, ok
 }
 
 func (d *Idempotency) readQueued(value []byte) (iid []byte, entry ID, ok bool) {
-	r := reader{rest: value}
-	iid, entry = r.text(), ID{r.uvarint(), r.uvarint()}
-	return iid, entry, d.check(&r)
+	r := &codec.Decoder{Data: value}
+	iid, entry = r.Bytes(), ID{r.Uint64(), r.Uint64()}
+	return iid, entry, d.check(r)
 }
 
 // check reports whether a part was decoded completely, and marks the stream as damaged otherwise.
-func (d *Idempotency) check(r *reader) (ok bool) {
-	if ok = !r.damaged && len(r.rest) == 0; !ok {
+func (d *Idempotency) check(r *codec.Decoder) (ok bool) {
+	if ok = !r.Failed && len(r.Data) == 0; !ok {
 		d.stream.damaged("its idempotency ids do not decode")
 	}
 	return ok

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // Pending is an entry that was delivered to a consumer of a group, which has not acknowledged it.
@@ -55,19 +57,19 @@ type pending struct {
 // an entry in lists writes half as much, but two further records.
 const maxPackedPending = 100
 
-func (p *pending) read(r *reader, inParts bool) {
-	p.inParts, p.count = inParts, r.count()
+func (p *pending) read(r *codec.Decoder, inParts bool) {
+	p.inParts, p.count = inParts, readCount(r)
 	if inParts {
 		return
 	}
 	if p.count > maxPackedPending {
-		r.fail()
+		r.Fail()
 		return
 	}
 	p.packed = make([]owned, p.count, p.count+1)
 	var last ID
 	for i := range p.packed {
-		p.packed[i] = r.owned(last)
+		p.packed[i] = readOwned(r, last)
 		last = p.packed[i].id
 	}
 }

@@ -3,6 +3,8 @@ package stream
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/katakv/katakv/internal/base/codec"
 )
 
 // pendingList holds pending entries in the order of their ids, several to a part: to deliver many entries then writes
@@ -55,17 +57,17 @@ func appendOwned(dst []byte, entries []owned) []byte {
 	return dst
 }
 
-// owned reads the next entry that appendOwned wrote. last is the id of the one before it.
-func (r *reader) owned(last ID) owned {
-	ms, seq := r.uvarint(), r.uvarint()
+// readOwned reads the next entry that appendOwned wrote. last is the id of the one before it.
+func readOwned(r *codec.Decoder, last ID) owned {
+	ms, seq := r.Uint64(), r.Uint64()
 	if ms == 0 {
 		seq += last.Seq
 	}
 	id := ID{last.Ms + ms, seq}
 	if !last.Less(id) {
-		r.fail()
+		r.Fail()
 	}
-	return owned{id: id, owner: r.uvarint(), at: int64(id.Ms) + r.varint(), deliveries: r.uvarint()}
+	return owned{id: id, owner: r.Uint64(), at: int64(id.Ms) + r.Int64(), deliveries: r.Uint64()}
 }
 
 // findOwned returns where an entry is, or would be.
@@ -78,13 +80,13 @@ func (l *pendingList) part(id ID) []byte { return id.Append(slices.Clone(l.prefi
 // read decodes a part.
 func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 	from, ok := ReadID(name[len(l.prefix):])
-	r := reader{rest: value}
+	r := &codec.Decoder{Data: value}
 	var last ID
-	for len(r.rest) > 0 && len(entries) <= maxListed {
-		o := r.owned(last)
+	for len(r.Data) > 0 && len(entries) <= maxListed {
+		o := readOwned(r, last)
 		entries, last = append(entries, o), o.id
 	}
-	if !ok || r.damaged || len(r.rest) > 0 || len(entries) == 0 || entries[0].id.Less(from) {
+	if !ok || r.Failed || len(r.Data) > 0 || len(entries) == 0 || entries[0].id.Less(from) {
 		l.stream.damaged("a part with pending entries does not decode")
 		return from, nil
 	}

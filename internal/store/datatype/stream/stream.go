@@ -3,6 +3,7 @@ package stream
 import (
 	"encoding/binary"
 
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
@@ -71,12 +72,13 @@ func Open(store collection.Store) *Stream {
 		}
 		return s
 	}
-	r := reader{rest: head[1:]}
+	r := &codec.Decoder{Data: head[1:]}
 	s.exists, s.extended, s.journal = true, IsExtended(head), journal{collection.JournalOf(store)}
-	s.last, s.maxDeleted, s.first = ID{r.uvarint(), r.uvarint()}, ID{r.uvarint(), r.uvarint()},
-		ID{r.uvarint(), r.uvarint()}
-	s.added, s.groups, s.tail = r.uvarint(), r.uvarint(), r.rest
-	if head[0] > extendedFormat || r.damaged || s.last.Less(s.first) {
+	s.last, s.maxDeleted, s.first = ID{r.Uint64(), r.Uint64()}, ID{r.Uint64(), r.Uint64()},
+		ID{r.Uint64(), r.Uint64()}
+	s.added, s.groups = r.Uint64(), r.Uint64()
+	s.tail = r.Data
+	if head[0] > extendedFormat || r.Failed || s.last.Less(s.first) {
 		s.damaged("its head is not that of a stream")
 	}
 	return s
@@ -90,8 +92,8 @@ func LastIDOf(head []byte) ID {
 	if len(head) == 0 {
 		return ID{}
 	}
-	r := reader{rest: head[1:]}
-	return ID{r.uvarint(), r.uvarint()}
+	r := &codec.Decoder{Data: head[1:]}
+	return ID{r.Uint64(), r.Uint64()}
 }
 
 // damaged reports stored data that this package cannot have written. The command is refused then.
@@ -196,7 +198,7 @@ func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(partName(upT
 
 // readBlockName reads what blockName wrote. n is 0 if the name is damaged.
 func readBlockName(name []byte) (n int, upTo ID) {
-	r := reader{rest: name[min(len(name), 1+idBytes):]}
+	r := &codec.Decoder{Data: name[min(len(name), 1+idBytes):]}
 	upTo, _ = ReadID(name[1:])
-	return r.count(), upTo
+	return readCount(r), upTo
 }

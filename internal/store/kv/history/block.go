@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -118,7 +119,7 @@ func VisitBlock(
 		return fmt.Errorf("malformed history block %x of %d bytes", key, len(value))
 	}
 	first, before := katakv.Index(binary.BigEndian.Uint64(key[9:])), binary.BigEndian.Uint64(value)
-	r := layout.Decoder{Data: value[beforeBytes:]}
+	r := codec.Decoder{Data: value[beforeBytes:]}
 	for len(r.Data) > 0 {
 		index := first + katakv.Index(r.Uvarint(1<<64-1))
 		payload := r.Bytes()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -99,7 +100,7 @@ func (b *pageBuilder) addKeyChanges(index katakv.Index, payload []byte) bool {
 // EachEntry calls visit for the entries in the answer to a [cdc.Query] with Entries, until visit returns an
 // error. The payloads alias the page.
 func EachEntry(page *cdc.Page, visit func(index katakv.Index, payload []byte) error) error {
-	for r := (layout.Decoder{Data: page.Changes}); len(r.Data) > 0; {
+	for r := (codec.Decoder{Data: page.Changes}); len(r.Data) > 0; {
 		index, payload := katakv.Index(r.Uvarint(1<<64-1)), r.Bytes()
 		if r.Failed {
 			return fmt.Errorf("page of the history in %d bytes is cut short", len(page.Changes))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -67,7 +68,7 @@ func (w *Writer) Flush(m *Log) {
 
 // Change applies what ControlEntry or TimelineEntry has made, in the entry at index.
 func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
-	r := layout.Decoder{Data: data}
+	r := codec.Decoder{Data: data}
 	from, epoch := katakv.Index(r.Uvarint(1<<64-1)), katakv.Epoch(r.Uvarint(1<<64-1))
 	timeline := katakv.TimelineID(0)
 	if len(r.Data) > 0 {

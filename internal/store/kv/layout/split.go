@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/commandlog"
 )
@@ -48,7 +49,7 @@ var errSplit = errors.New("malformed split entry")
 
 // DecodeSplit decodes the Data of an entry with [EntrySplit].
 func DecodeSplit(data []byte) (*Split, error) {
-	r := Decoder{Data: data}
+	r := codec.Decoder{Data: data}
 	next := r.Uvarint
 	const anyID = 1<<64 - 1
 	s := &Split{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -119,7 +120,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 		return p, errNoLoggedPart
 	}
 	const any64, lastSlot = 1<<64 - 1, katakv.SlotCount - 1
-	r := layout.Decoder{Data: data[1:]}
+	r := codec.Decoder{Data: data[1:]}
 	p.Index, p.Position = katakv.Index(r.Uvarint(any64)), int(r.Uvarint(layout.MaxPosition))
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
 	p.MaxValue, p.Anchor = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -65,7 +66,7 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 		return a, nil
 	}
 	const any64 = 1<<64 - 1
-	r := layout.Decoder{Data: data}
+	r := codec.Decoder{Data: data}
 	count := func() int { return int(r.Uvarint(katakv.MaxEntryBytes)) }
 	for n := count(); n > 0 && !r.Failed; n-- {
 		var p AppliedPart

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
@@ -24,7 +25,7 @@ func CopyPatches(
 	// record has been copied already.
 	var from, part []byte
 	if len(cursor) > 0 {
-		d := layout.Decoder{Data: cursor}
+		d := codec.Decoder{Data: cursor}
 		if from, part = d.Bytes(), d.Data; d.Failed {
 			return nil, nil, fmt.Errorf("malformed copy cursor %x", cursor)
 		}

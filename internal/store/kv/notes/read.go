@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -38,7 +39,7 @@ func readHead(r engine.Reader, shard katakv.ShardID, meta *layout.Meta) (katakv.
 	if err != nil {
 		return 0, err
 	}
-	d := layout.Decoder{Data: data}
+	d := codec.Decoder{Data: data}
 	replica, applied, trimmed := d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxUint64)
 	if d.Failed || replica != uint64(meta.Replica) || applied != uint64(meta.Applied) {
 		return 0, ErrGap
@@ -67,7 +68,7 @@ func Read(
 	if err := checkCoverage(r, shard, meta, scope, at.Index); err != nil {
 		return at, err
 	}
-	declined, d := false, layout.Decoder{}
+	declined, d := false, codec.Decoder{}
 	err := r.Scan(blocksBetween(shard, at.Index, meta.Applied), func(key, block []byte) bool {
 		d.Data = block
 		for d.Take(uint64(at.offset)); len(d.Data) > 0; at.offset = len(block) - len(d.Data) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
 
@@ -73,7 +73,7 @@ func (g *grouper) append(dst []byte) []byte {
 	return dst
 }
 
-func (g *grouper) merge(d *command.Decoder) {
+func (g *grouper) merge(d *codec.Decoder) {
 	for range entries(d) {
 		g.id = g.id[:0]
 		for range g.keys {
@@ -90,7 +90,7 @@ func (g *grouper) drain() iter.Seq[[]value] {
 		row := make([]value, 1+len(g.keys)+len(g.reductions))
 		keys, results := row[1:1+len(g.keys)], row[1+len(g.keys):]
 		for _, id := range slices.Sorted(maps.Keys(g.groups)) {
-			decodeRow(&command.Decoder{Data: []byte(id)}, keys)
+			decodeRow(&codec.Decoder{Data: []byte(id)}, keys)
 			for i, state := range g.groups[id] {
 				results[i] = state.result()
 				g.run.work(state.bytes())

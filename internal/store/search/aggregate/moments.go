@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"math/bits"
 
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
@@ -41,8 +42,8 @@ func (m *moments) append(dst []byte) []byte {
 	return dst
 }
 
-func (m *moments) merge(d *command.Decoder) {
-	m.count += d.Number(maxRows)
+func (m *moments) merge(d *codec.Decoder) {
+	m.count += d.Uvarint(maxRows)
 	m.nonFinite += decodeFloat(d)
 	if m.sum.merge(d); m.squares != nil {
 		m.squares.merge(d)
@@ -141,9 +142,9 @@ func (x *exact) append(dst []byte) []byte {
 	return appendCount(dst, max(0, -x.units.Sign()))
 }
 
-func (x *exact) merge(d *command.Decoder) {
-	y := exact{scale: uint(d.Number(maxExactBits))}
-	if y.units.SetBytes(d.Bytes(maxExactBits / 8)); d.Number(1) == 1 {
+func (x *exact) merge(d *codec.Decoder) {
+	y := exact{scale: uint(d.Uvarint(maxExactBits))}
+	if y.units.SetBytes(d.BytesUpTo(maxExactBits / 8)); d.Uvarint(1) == 1 {
 		y.units.Neg(&y.units)
 	}
 	x.add(&y)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
@@ -45,8 +46,8 @@ func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 	r := newRun(p.stages[0], b)
 	for i, partial := range partials {
 		partials[i] = nil
-		d := &command.Decoder{Data: partial}
-		r.passed += int64(d.Number(maxRows))
+		d := &codec.Decoder{Data: partial}
+		r.passed += int64(d.Uvarint(maxRows))
 		if r.collector.merge(d); d.Failed || len(d.Data) > 0 {
 			b.fail(command.Malformed("partial result of an aggregation"))
 		}
@@ -118,15 +119,15 @@ func appendCount[N int | int64 | uint64](dst []byte, n N) []byte {
 
 func appendFloat(dst []byte, n float64) []byte { return expression.Number(n).Append(dst) }
 
-func decodeFloat(d *command.Decoder) float64 {
+func decodeFloat(d *codec.Decoder) float64 {
 	n, _ := expression.Decode(d).Float()
 	return n
 }
 
 // entries takes a count, and iterates that often unless decoding fails.
-func entries(d *command.Decoder) func(yield func() bool) {
+func entries(d *codec.Decoder) func(yield func() bool) {
 	return func(yield func() bool) {
-		for range d.Number(uint64(len(d.Data))) {
+		for range d.Uvarint(uint64(len(d.Data))) {
 			if d.Failed || !yield() {
 				return
 			}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -19,7 +19,7 @@ type reducer interface {
 	// add takes the run's current row. columns are those of the reducer's properties.
 	add(r *run, columns []int)
 	append(dst []byte) []byte
-	merge(d *command.Decoder)
+	merge(d *codec.Decoder)
 	// bytes estimates the memory beyond a small constant.
 	bytes() int
 	// result is called once, at the end.
@@ -104,7 +104,7 @@ type counter struct{ rows uint64 }
 
 func (c *counter) add(*run, []int)          { c.rows++ }
 func (c *counter) append(dst []byte) []byte { return appendCount(dst, c.rows) }
-func (c *counter) merge(d *command.Decoder) { c.rows += d.Number(maxRows) }
+func (c *counter) merge(d *codec.Decoder)   { c.rows += d.Uvarint(maxRows) }
 func (c *counter) bytes() int               { return 0 }
 func (c *counter) result() value            { return expression.Number(float64(c.rows)) }
 
@@ -113,7 +113,7 @@ type extreme struct{ sign, lowest float64 }
 
 func (e *extreme) add(r *run, columns []int) { eachNumber(r.get(columns[0]), e.include) }
 func (e *extreme) append(dst []byte) []byte  { return e.result().Append(dst) }
-func (e *extreme) merge(d *command.Decoder)  { e.include(decodeFloat(d)) }
+func (e *extreme) merge(d *codec.Decoder)    { e.include(decodeFloat(d)) }
 func (e *extreme) bytes() int                { return 0 }
 func (e *extreme) result() value             { return expression.Number(e.sign * e.lowest) }
 
@@ -160,7 +160,7 @@ func (s *distinct) append(dst []byte) []byte {
 	return dst
 }
 
-func (s *distinct) merge(d *command.Decoder) {
+func (s *distinct) merge(d *codec.Decoder) {
 	for range entries(d) {
 		s.include(expression.Decode(d))
 	}
@@ -185,7 +185,7 @@ const (
 	choiceWidth
 )
 
-func (c *choice) merge(d *command.Decoder) {
+func (c *choice) merge(d *codec.Decoder) {
 	for range entries(d) {
 		c.offer(decodeRow(d, make([]value, choiceWidth)))
 	}

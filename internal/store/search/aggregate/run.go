@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
@@ -43,7 +43,7 @@ type collector interface {
 	// append encodes the state.
 	append(dst []byte) []byte
 	// merge adds an encoded state.
-	merge(d *command.Decoder)
+	merge(d *codec.Decoder)
 	// drain yields the leading columns of the next stage's rows. It may reuse the slice.
 	drain() iter.Seq[[]value]
 }

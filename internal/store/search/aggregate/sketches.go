@@ -9,7 +9,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
 
@@ -57,10 +57,10 @@ func (c *cardinality) append(dst []byte) []byte {
 	return dst
 }
 
-func (c *cardinality) merge(d *command.Decoder) {
-	c.raise(int(d.Number(64)))
+func (c *cardinality) merge(d *codec.Decoder) {
+	c.raise(int(d.Uvarint(64)))
 	for range entries(d) {
-		c.include(d.Number(math.MaxUint64))
+		c.include(d.Uint64())
 	}
 }
 
@@ -129,10 +129,10 @@ func (q *quantile) append(dst []byte) []byte {
 	return dst
 }
 
-func (q *quantile) merge(d *command.Decoder) {
-	q.level = max(q.level, int(d.Number(64)))
+func (q *quantile) merge(d *codec.Decoder) {
+	q.level = max(q.level, int(d.Uvarint(64)))
 	for range entries(d) {
-		q.include(bucket{decodeFloat(d), d.Number(maxRows)})
+		q.include(bucket{decodeFloat(d), d.Uvarint(maxRows)})
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
 
@@ -81,7 +81,7 @@ func (t *top) append(dst []byte) []byte {
 	return dst
 }
 
-func decodeRow(d *command.Decoder, row []value) []value {
+func decodeRow(d *codec.Decoder, row []value) []value {
 	for i := range row {
 		row[i] = expression.Decode(d)
 	}
@@ -126,7 +126,7 @@ func (s *sorter) collect() {
 // append allocates once. Growing step by step would leave four times the result as garbage.
 func (s *sorter) append(dst []byte) []byte { return s.top.append(slices.Grow(dst, s.rowBytes)) }
 
-func (s *sorter) merge(d *command.Decoder) {
+func (s *sorter) merge(d *codec.Decoder) {
 	for range entries(d) {
 		if s.offer(decodeRow(d, s.run.row)); !s.run.check(s.rowBytes) {
 			return

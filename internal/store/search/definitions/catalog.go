@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/search/schema"
@@ -179,11 +179,11 @@ func decode(name string, value []byte) (entry, *katakv.Error) {
 	if len(value) == 0 || len(name) < fieldHeadBytes || name[0] == aliasField {
 		return entry{value: string(value)}, nil
 	}
-	d := command.Decoder{Data: value}
-	id := d.Number(math.MaxUint64)
+	d := codec.Decoder{Data: value}
+	id := d.Uint64()
 	var args [][]byte
 	for len(d.Data) > 0 {
-		args = append(args, d.Bytes(MaxBytes))
+		args = append(args, d.BytesUpTo(MaxBytes))
 	}
 	ix, err := schema.Parse(args)
 	if err != nil || d.Failed {

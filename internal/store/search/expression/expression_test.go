@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
 )
 
@@ -213,7 +213,7 @@ func checkText(t *testing.T, text string) {
 	if err != nil {
 		return
 	}
-	d := command.Decoder{Data: v.Append(nil)}
+	d := codec.Decoder{Data: v.Append(nil)}
 	if v.Kind() == expression.KindMissing || expression.Decode(&d) != v || d.Failed || len(d.Data) > 0 {
 		t.Fatalf("%q: the value %v is missing or changed by encoding", text, v)
 	}

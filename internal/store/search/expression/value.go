@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/base/cast"
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -116,7 +116,7 @@ func (v Value) Items(yield func(Value) bool) {
 		yield(v)
 		return
 	}
-	for d := (command.Decoder{Data: []byte(v.text)}); len(d.Data) > 0; {
+	for d := (codec.Decoder{Data: []byte(v.text)}); len(d.Data) > 0; {
 		if !yield(decode(&d, KindString)) {
 			return
 		}
@@ -150,12 +150,12 @@ func (v Value) Append(dst []byte) []byte {
 }
 
 // Decode takes an encoded value from d.
-func Decode(d *command.Decoder) Value {
+func Decode(d *codec.Decoder) Value {
 	v := decode(d, KindList)
 	if v.kind != KindList {
 		return v
 	}
-	items := command.Decoder{Data: []byte(v.text)}
+	items := codec.Decoder{Data: []byte(v.text)}
 	for len(items.Data) > 0 {
 		decode(&items, KindString)
 	}
@@ -166,13 +166,13 @@ func Decode(d *command.Decoder) Value {
 	return v
 }
 
-func decode(d *command.Decoder, highest Kind) Value {
-	v := Value{kind: Kind(d.Number(uint64(highest)))}
+func decode(d *codec.Decoder, highest Kind) Value {
+	v := Value{kind: Kind(d.Uvarint(uint64(highest)))}
 	switch v.kind {
 	case KindNumber:
-		return Number(math.Float64frombits(bits.ReverseBytes64(d.Number(math.MaxUint64))))
+		return Number(math.Float64frombits(bits.ReverseBytes64(d.Uint64())))
 	case KindString, KindList:
-		v.text = string(d.Bytes(len(d.Data)))
+		v.text = string(d.Bytes())
 	}
 	return v
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/search/schema"
@@ -78,10 +78,9 @@ func (x *Indexer) load() error {
 }
 
 // manifestDecoder reads a manifest whose checksum is right.
-type manifestDecoder struct{ layout.Decoder }
+type manifestDecoder struct{ codec.Decoder }
 
-func (d *manifestDecoder) number() uint64 { return d.Uvarint(math.MaxUint64) }
-func (d *manifestDecoder) count() uint64  { return d.Uvarint(uint64(len(d.Data))) }
+func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data))) }
 
 func (x *Indexer) decodeManifest(data []byte) error {
 	end := len(data) - crc32.Size
@@ -89,9 +88,9 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return errManifest
 	}
-	d := &manifestDecoder{layout.Decoder{Data: data[1:end]}}
+	d := &manifestDecoder{codec.Decoder{Data: data[1:end]}}
 	for range d.count() {
-		id, database, args := d.number(), d.number(), make([][]byte, d.count())
+		id, database, args := d.Uint64(), d.Uint64(), make([][]byte, d.count())
 		for i := range args {
 			args[i] = d.Bytes()
 		}
@@ -103,8 +102,8 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		x.definitions = append(x.definitions, newDefinition(ix))
 	}
 	for range d.count() {
-		shard, id, first := katakv.ShardID(d.number()), katakv.ReplicaID(d.number()), katakv.Slot(d.number())
-		index, s := find(x.definitions, d.number()), x.decodeState(d)
+		shard, id, first := katakv.ShardID(d.Uint64()), katakv.ReplicaID(d.Uint64()), katakv.Slot(d.Uint64())
+		index, s := find(x.definitions, d.Uint64()), x.decodeState(d)
 		if d.Failed || index == nil {
 			return errManifest
 		}
@@ -118,16 +117,16 @@ func (x *Indexer) decodeManifest(data []byte) error {
 
 func (x *Indexer) decodeState(d *manifestDecoder) state {
 	s := state{rebuild: true} // the other replicas have probably finished a backfill meanwhile
-	s.slots.First, s.slots.Last = katakv.Slot(d.number()), katakv.Slot(d.number())
-	s.position.Index, s.horizon, s.cursor = katakv.Index(d.number()), katakv.Index(d.number()), d.Bytes()
+	s.slots.First, s.slots.Last = katakv.Slot(d.Uint64()), katakv.Slot(d.Uint64())
+	s.position.Index, s.horizon, s.cursor = katakv.Index(d.Uint64()), katakv.Index(d.Uint64()), d.Bytes()
 	for range d.count() {
-		number := d.number()
+		number := d.Uint64()
 		c := piece{id: x.lastPiece.Add(1), file: x.disk.files[number]}
 		if c.file == nil {
 			c.file, x.disk.lastFile = &file{number: number}, max(x.disk.lastFile, number)
 		}
-		c.offset, c.bytes, c.entries = int(d.number()), int(d.number()), int(d.number())
-		c.graph, c.recheck = d.number() != 0, d.number() != 0
+		c.offset, c.bytes, c.entries = int(d.Uint64()), int(d.Uint64()), int(d.Uint64())
+		c.graph, c.recheck = d.Uint64() != 0, d.Uint64() != 0
 		if deleted := d.Bytes(); len(deleted) > 0 {
 			c.Deleted = roaring.New()
 			d.Failed = c.Deleted.UnmarshalBinary(deleted) != nil || d.Failed

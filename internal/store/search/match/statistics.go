@@ -5,10 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 
-	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
@@ -99,11 +98,11 @@ func (s *Statistics) Append(dst []byte) []byte {
 
 // DecodeStatistics is the inverse of [Statistics.Append].
 func DecodeStatistics(data []byte) (*Statistics, error) {
-	d := command.Decoder{Data: data}
-	s := &Statistics{documents: d.Number(math.MaxUint64), length: d.Number(math.MaxUint64)}
+	d := codec.Decoder{Data: data}
+	s := &Statistics{documents: d.Uint64(), length: d.Uint64()}
 	for len(d.Data) > 0 {
-		field, documents := d.Number(math.MaxUint64), d.Number(math.MaxUint64)
-		s.count(termKey{int(field) - 1, string(d.Bytes(len(data)))}, documents)
+		field, documents := d.Uint64(), d.Uint64()
+		s.count(termKey{int(field) - 1, string(d.Bytes())}, documents)
 	}
 	if d.Failed {
 		return nil, errors.New("malformed search statistics")
