@@ -21,6 +21,9 @@ const (
 	// smallNodeSlack applies up to smallNodeCPUs. There sysmon, which every log write wakes, would still add 5 to 10 %
 	// to the CPU time. The price is that a blocked system call keeps its processor for up to twice the slack.
 	smallNodeSlack, smallNodeCPUs = 1_000_000, 2
+
+	// hugePagesStepBytes is the size of one allocation of growOnHugePages. It is the unit in which Go's heap grows.
+	hugePagesStepBytes = 4 << 20
 )
 
 // init keeps main on the process's first thread, for RelaxTimers. Linux sends the signal for a parent's death to that
@@ -48,11 +51,21 @@ func RelaxTimers() {
 
 // growOnHugePages makes the first bytes of the heap use huge pages of 2 MiB, where Linux leaves that choice to programs
 // ("madvise"). Otherwise a growing heap causes a page fault for each 4 KiB: on virtual machines that can take a quarter
-// of the processor time of a write. The function allocates the memory, marks it and frees it untouched, since the
-// runtime reuses the same addresses when the heap grows.
+// of the processor time of a write. The function allocates the memory, marks it and frees it, since the runtime reuses
+// the same addresses when the heap grows. Marking addresses that the runtime has not mapped yet would have no effect.
+//
+// The runtime clears a whole allocation, and so makes it resident, if any of its pages has been used before. The memory
+// is therefore allocated in small steps, and each is returned to the kernel before the next: whatever the runtime
+// clears, resident memory grows by at most one step.
 func growOnHugePages(bytes int64) {
-	heap := make([]byte, bytes)
-	_ = unix.Madvise(heap, unix.MADV_HUGEPAGE) // only an optimization
-	runtime.KeepAlive(heap)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // collections would find nothing to free
+	steps := make([][]byte, bytes/hugePagesStepBytes)
+	for i := range steps {
+		steps[i] = make([]byte, hugePagesStepBytes)
+		_ = unix.Madvise(steps[i], unix.MADV_DONTNEED) // the pages still read as zeros
+	}
+	for _, step := range steps {
+		_ = unix.Madvise(step, unix.MADV_HUGEPAGE) // only an optimization
+	}
 	debug.FreeOSMemory()
 }
