@@ -36,7 +36,8 @@ Each setting is a flag, an environment variable (--peer-listen is KATAKV_PEER_LI
 by --config ("peer-listen: 127.0.0.1:7100"), in that order of precedence.
 
 On SIGTERM or Ctrl-C the node fails /readyz, keeps serving for --shutdown-delay, closes connections between commands,
-hands leadership to other nodes, and stops. A second signal stops it at once.`,
+hands leadership to other nodes, and stops. A second signal stops it at once, except that a Kubernetes pod with
+--shutdown-quorum-wait ignores a second SIGTERM.`,
 		Example: `  katakv serve --single
   katakv serve --data /var/lib/katakv
   katakv serve --data /var/lib/katakv --join 10.0.0.1:7100,10.0.0.2:7100

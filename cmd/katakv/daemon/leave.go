@@ -3,7 +3,9 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/kubernetes"
@@ -22,6 +24,12 @@ const kubernetesTimeout = 3 * time.Second
 // leave is the first step of a graceful shutdown. It sends load balancers and Sentinel clients elsewhere, and returns
 // after the shutdown delay and the wait for a quorum, or when the node fails.
 func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger) error {
+	if cfg.ShutdownQuorumWait > 0 && kubernetes.RunsInPod() {
+		// The wait can last a day, and a kubelet or container runtime that restarts meanwhile may repeat its SIGTERM.
+		// The rest of the shutdown needs no signal to end either: it has stopTimeout.
+		signal.Ignore(syscall.SIGTERM)
+		logger.Info("further SIGTERM signals are ignored in a pod: SIGINT aborts the shutdown")
+	}
 	if n.Steering.ServesSentinelClients() {
 		// Some clients react to +switch-master by closing their connections and repeating what had no reply. No write
 		// may be running then.
@@ -38,10 +46,7 @@ func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger)
 	if cfg.StatefulSet != "" {
 		options.Intent = intentOf(kubernetes.InPod(cfg.StatefulSet), logger)
 	}
-	if err := n.Steering.AwaitShutdown(options); err != nil {
-		return giveUp(n, err)
-	}
-	return nil
+	return n.Steering.AwaitShutdown(options)
 }
 
 // intentOf returns a function that asks Kubernetes why all pods are stopping.

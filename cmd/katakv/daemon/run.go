@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,7 +19,6 @@ import (
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -87,8 +85,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 
 	if err = startNode(ctx, n, cfg, logger); err != nil || ctx.Err() != nil {
 		ports.closeClientPorts()
-		n.Stop()
-		return err
+		return stopNode(n, err, n.Stop)
 	}
 	startAll(clusterServer, plainServer, sentinelServer, httpServer)
 	announce(out.Stdout, n, ports, cfg)
@@ -100,21 +97,22 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		group.Go(func() { resetPassword(resetting, n, password, logger) })
 	}
 
-	err = awaitStop(ctx, n, plainServer, cfg, logger)
+	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	// First the client ports answer their running requests and close. Then the node hands its leadership over, so that
 	// clients of other nodes are not disturbed. The HTTP port stops last, to report the node's health until then.
-	group.Go(clusterServer.Stop)
-	group.Go(plainServer.Stop)
-	group.Go(kv.Stop)
-	group.Wait()
-	sentinelServer.Stop()
-	n.Stop()
-	httpServer.Stop()
-	logger.Info("stopped")
-	return err
+	return stopNode(n, failure, func() {
+		group.Go(clusterServer.Stop)
+		group.Go(plainServer.Stop)
+		group.Go(kv.Stop)
+		group.Wait()
+		sentinelServer.Stop()
+		n.Stop()
+		httpServer.Stop()
+		logger.Info("stopped")
+	})
 }
 
-// awaitStop waits until ctx ends or the node fails, and prepares the shutdown.
+// awaitStop waits until ctx ends or the node fails, and prepares the shutdown. It returns the node's failure.
 func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cfg *Config, logger *slog.Logger) error {
 	select {
 	case <-ctx.Done():
@@ -122,7 +120,6 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 		notify(notifyStopping, logger)
 		return leave(n, plainServer, cfg, logger)
 	case err := <-n.Failed():
-		err = giveUp(n, err)
 		notify(notifyStopping, logger)
 		return err
 	}
@@ -133,9 +130,7 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, logger *slog.Logg
 	n.Start()
 	n.Changes.CatchUp(ctx)
 	if cfg.Single {
-		if err := prepareSingle(ctx, n, cfg, logger); err != nil {
-			return giveUp(n, err)
-		}
+		return prepareSingle(ctx, n, cfg, logger)
 	}
 	return nil
 }
@@ -144,15 +139,6 @@ func startAll(ports ...interface{ Start() }) {
 	for _, port := range ports {
 		port.Start()
 	}
-}
-
-// giveUp stops the replicas of a node that cannot continue, and returns the error with which the process exits.
-func giveUp(n *node.Node, reason error) error {
-	n.GiveUp()
-	if _, planned := errors.AsType[*membership.RemovedError](reason); planned {
-		return nil // success: the service manager must not start the node again
-	}
-	return fmt.Errorf("the node stopped: %w", reason)
 }
 
 // followAccess reads how to sign in to a cluster that this one follows.

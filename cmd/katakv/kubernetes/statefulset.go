@@ -16,6 +16,12 @@ import (
 	"time"
 )
 
+// hostVariable has the API server's host. The kubelet sets it in every container, even one without API credentials.
+const hostVariable = "KUBERNETES_SERVICE_HOST"
+
+// RunsInPod reports whether Kubernetes has started this process.
+func RunsInPod() bool { return os.Getenv(hostVariable) != "" }
+
 // StatefulSet identifies a StatefulSet in the pod's namespace.
 type StatefulSet struct {
 	Name string
@@ -28,7 +34,7 @@ type StatefulSet struct {
 // InPod returns the StatefulSet of this name, with the address and credentials that the kubelet provides.
 func InPod(name string) StatefulSet {
 	s := StatefulSet{Name: name, AccountDir: "/var/run/secrets/kubernetes.io/serviceaccount"}
-	if host := os.Getenv("KUBERNETES_SERVICE_HOST"); host != "" {
+	if host := os.Getenv(hostVariable); host != "" {
 		s.Server = net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
 	}
 	return s
@@ -38,7 +44,7 @@ func InPod(name string) StatefulSet {
 // is deleted or being deleted.
 func (s StatefulSet) WantsPods(ctx context.Context) (bool, error) {
 	if s.Server == "" {
-		return false, errors.New("KUBERNETES_SERVICE_HOST is not set")
+		return false, errors.New(hostVariable + " is not set")
 	}
 	var token, ca, namespace string
 	for name, into := range map[string]*string{"token": &token, "ca.crt": &ca, "namespace": &namespace} {
