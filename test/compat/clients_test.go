@@ -53,7 +53,7 @@ func works(command ...string) func() error {
 var installNode = sync.OnceValue(func() error { return installPackages(".") })
 
 func installPackages(dir string) error {
-	if err := works("node", "--version")(); err != nil {
+	if err := checkNode(); err != nil {
 		return err
 	}
 	data, err := os.ReadFile(dir + "/package.json")

@@ -1,0 +1,32 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// newerNode is where .ci/install puts Node.js if the system has none, or one that is too old.
+const newerNode = "../../.bin/nodejs/bin"
+
+// TestMain puts newerNode first in PATH, because npm and the programs that it starts look for node there.
+func TestMain(m *testing.M) {
+	dir, err := filepath.Abs(newerNode)
+	if err == nil {
+		err = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	m.Run()
+}
+
+// checkNode reports whether Node.js is new enough for the locked packages. They load ES modules with require.
+func checkNode() error {
+	if err := works("node", "-e", "process.exit(process.features.require_module ? 0 : 1)")(); err != nil {
+		return fmt.Errorf("the clients need Node.js 20.19, 22.12 or later: run .ci/install: %w", err)
+	}
+	return nil
+}
