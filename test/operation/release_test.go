@@ -22,10 +22,10 @@ import (
 
 // startSample starts the cluster in a release's sample. Its nodes keep their ports, which others may use on 127.0.0.1, so they
 // listen on another loopback host. peerPort is that of one node.
-func startSample(t *testing.T, sample, host, peerPort string) *localcluster.Cluster {
+func startSample(t *testing.T, name, host, peerPort string) *localcluster.Cluster {
 	t.Helper()
 	require.Linux(t, "loopback addresses other than 127.0.0.1")
-	dir := unpack(t, sample)
+	dir := unpackSample(t, name)
 	layout := filepath.Join(dir, "cluster.json")
 	addresses, err := os.ReadFile(layout)
 	if err != nil {
@@ -42,7 +42,7 @@ func startSample(t *testing.T, sample, host, peerPort string) *localcluster.Clus
 // One of the shards was split while there were writes.
 func TestDataOfTheRelease(t *testing.T) {
 	t.Parallel()
-	c := startSample(t, "testdata/data-a66fdf9.tar.zst", "127.0.7.1", "27777")
+	c := startSample(t, "data-a66fdf9", "127.0.7.1", "27777")
 
 	conn := harness.Dial(t, c.Nodes[2].Plain)
 	if got := harness.Do(t, conn, "KATA", "ONCE", "req-1", "INCRBY", "once", "5"); got.Int != 5 {
@@ -74,6 +74,19 @@ func TestDataOfTheRelease(t *testing.T) {
 	if err != nil || len(damaged) > 0 || m.Records != int64(len(want)) {
 		t.Errorf("a backup of it has %d keys and damage %v, %v", m.Records, damaged, err)
 	}
+}
+
+// unpackSample returns a temporary directory with the files of a sample. Those that are too large for testdata are
+// shared data.
+func unpackSample(t *testing.T, name string) string {
+	t.Helper()
+	path := filepath.Join("testdata", name+".tar.zst")
+	if _, err := os.Stat(path); err == nil {
+		return unpack(t, path)
+	}
+	path, dir := require.SharedData(t, name+".tar.xz"), t.TempDir()
+	wantRun(t, "tar", "--use-compress-program", require.Tool(t, "xz"), "-xf", path, "-C", dir)
+	return filepath.Join(dir, name)
 }
 
 // unpack returns a temporary directory that holds what is in an archive.

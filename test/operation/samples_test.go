@@ -9,48 +9,74 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
-// The samples are of one cluster of three nodes of release e2608343, in which a shard was split while clients wrote:
-// its directory after kill -9, so that entries wait in the logs, a backup, and its archive.
+// sample is what one cluster of three nodes of a release has written, while one of its shards was split: its directory
+// after kill -9, so that entries wait in the logs, a backup, and its archive.
+type sample struct {
+	commit string
+	level  katakv.FeatureLevel
+	// host and peerPort are for startSample.
+	host, peerPort string
+}
+
+var samples = []sample{
+	{"e2608343", 10, "127.0.7.2", "14886"},
+	{"ec684568", 11, "127.0.7.3", "16200"},
+	{"9d47cae9", 12, "127.0.7.4", "21001"},
+}
 
 func TestSampleData(t *testing.T) {
 	t.Parallel()
-	c := startSample(t, "testdata/data-e2608343.tar.zst", "127.0.7.2", "14886")
-	checkSample(t, c.Nodes[2].Plain)
-	harness.CheckKeyCounts(t, c.Nodes[2].Plain)
-	conn := harness.Dial(t, c.Nodes[1].Plain)
-	wantReply(t, conn, []string{"notify-keyspace-events", "xE"}, "CONFIG", "GET", "notify-keyspace-events")
-	harness.Do(t, conn, "SELECT", 9)
-	wantReply(t, conn, []string{"maxmemory", "1073741824"}, "CONFIG", "GET", "maxmemory")
-	harness.SameChecksums(t, c)
-}
-
-func TestSampleBackupAndArchive(t *testing.T) {
-	t.Parallel()
-	for _, kind := range []string{"backup", "archive"} {
-		t.Run(kind, func(t *testing.T) {
+	for _, s := range samples {
+		t.Run(s.commit, func(t *testing.T) {
 			t.Parallel()
-			dir := unpack(t, "testdata/"+kind+"-e2608343.tar.zst")
-			var scratch []string
-			if kind == "archive" {
-				scratch = []string{"--scratch", t.TempDir()}
-			}
-			wantSuccess(t, append([]string{kind, "verify", dir}, scratch...)...)
-			n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
-			wantSuccess(t, append([]string{"restore", dir, "--addr", n.HTTP}, scratch...)...)
-			checkSample(t, n.Plain)
-			harness.CheckKeyCounts(t, n.Plain)
+			c := startSample(t, "data-"+s.commit, s.host, s.peerPort)
+			checkSample(t, c.Nodes[2].Plain, s.level)
+			harness.CheckKeyCounts(t, c.Nodes[2].Plain)
+			conn := harness.Dial(t, c.Nodes[1].Plain)
+			wantReply(t, conn, []string{"notify-keyspace-events", "xE"}, "CONFIG", "GET", "notify-keyspace-events")
+			harness.Do(t, conn, "SELECT", 9)
+			wantReply(t, conn, []string{"maxmemory", "1073741824"}, "CONFIG", "GET", "maxmemory")
+			harness.SameChecksums(t, c)
 		})
 	}
 }
 
-// checkSample compares a cluster with what the release stored.
-func checkSample(t *testing.T, addr string) {
+func TestSampleBackupAndArchive(t *testing.T) {
+	t.Parallel()
+	for _, s := range samples {
+		for _, kind := range []string{"backup", "archive"} {
+			t.Run(s.commit+"/"+kind, func(t *testing.T) {
+				t.Parallel()
+				dir := unpackSample(t, kind+"-"+s.commit)
+				var scratch []string
+				if kind == "archive" {
+					scratch = []string{"--scratch", t.TempDir()}
+				}
+				wantSuccess(t, append([]string{kind, "verify", dir}, scratch...)...)
+				n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
+				wantSuccess(t, append([]string{"restore", dir, "--addr", n.HTTP}, scratch...)...)
+				checkSample(t, n.Plain, s.level)
+				harness.CheckKeyCounts(t, n.Plain)
+			})
+		}
+	}
+}
+
+// checkSample compares a cluster with what a release of some feature level stored.
+func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 	t.Helper()
+	if level >= 11 {
+		checkSampleLevel11(t, harness.Dial(t, addr))
+	}
+	if level >= 12 {
+		checkSampleLevel12(t, harness.Dial(t, addr))
+	}
 	conn := harness.Dial(t, addr)
 	for _, database := range []int{0, 1, 9} {
 		harness.Do(t, conn, "SELECT", database)

@@ -16,7 +16,7 @@ import (
 // after it. They replicate throughout, and afterwards are consistent and have the primary's functions.
 func TestUpgradeWithStandby(t *testing.T) {
 	t.Parallel()
-	for _, from := range upgradeSources {
+	for _, from := range upgradeSources() {
 		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit), from.level) })
 	}
 }
@@ -65,7 +65,6 @@ func upgradeWithStandby(t *testing.T, previous string, level katakv.FeatureLevel
 	replicates("new standby, old primary")
 	upgradePrimary()
 	replicates("old standby, new primary")
-	// The old standby receives the first JSON document only after its upgrade.
 	harness.Eventually(t, func() error {
 		_, err := harness.Dial(t, addr).Do(t.Context(), "JSON.SET", "new type", "$", "[1]")
 		return err
@@ -79,11 +78,16 @@ func upgradeWithStandby(t *testing.T, previous string, level katakv.FeatureLevel
 			return nil
 		})
 	}
-	reports("JSON document")
-	harness.Change(t, late, "set", fmt.Sprint("max-feature-level=", level))
-	upgradeLate()
-	reports("needs feature level 12")
-	harness.Change(t, late, "set", "max-feature-level=0")
+	if level >= jsonAndSearchLevel {
+		replicates("old standby, JSON document")
+		upgradeLate()
+	} else { // the old standby receives the first JSON document only after its upgrade
+		reports("JSON document")
+		harness.Change(t, late, "set", fmt.Sprint("max-feature-level=", level))
+		upgradeLate()
+		reports("needs feature level 12")
+		harness.Change(t, late, "set", "max-feature-level=0")
+	}
 
 	w := harness.StartWorkload(t, addr)
 	for _, c := range standbys { // only key patches bring the function

@@ -24,7 +24,15 @@ type upgradeSource struct {
 	level  katakv.FeatureLevel
 }
 
-var upgradeSources = []upgradeSource{{"e2608343", 10}, {"ec684568", 11}}
+// upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
+// take more than the last two.
+func upgradeSources() []upgradeSource {
+	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}}
+	return all[len(all)-harness.Sized(2, len(all)):]
+}
+
+// jsonAndSearchLevel is the feature level that added JSON documents and search indexes.
+const jsonAndSearchLevel = 12
 
 // buildPrevious builds the program of a release from the history of the repository.
 func buildPrevious(t *testing.T, previousRelease string) string {
@@ -132,7 +140,7 @@ func (r *release) wantLevel(t *testing.T, level katakv.FeatureLevel, why string)
 // TestUpgradeNodeByNode upgrades a cluster of an earlier release to this commit, one node at a time and under load, with a
 // rollback of the last node. The cluster is backed up while its nodes differ, and archived throughout.
 func TestUpgradeNodeByNode(t *testing.T) {
-	for _, from := range upgradeSources {
+	for _, from := range upgradeSources() {
 		t.Run(from.commit, func(t *testing.T) { upgradeNodeByNode(t, buildPrevious(t, from.commit), from.level) })
 	}
 }
@@ -154,7 +162,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	createIndex := []any{"FT.CREATE", "idx", "PREFIX", 1, "indexed:", "SCHEMA", "t", "TAG"}
 	conn := harness.Dial(t, r.Nodes[0].Plain)
 	harness.Do(t, conn, "HSET", "indexed:1", "t", "a")
-	if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
+	hasSearch := previousLevel >= jsonAndSearchLevel
+	if hasSearch { // the index then passes through the rest of the upgrade, and through the rollback
+		harness.Do(t, conn, createIndex...)
+	} else if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
 		t.Errorf("FT.CREATE with an old node: got %v", err)
 	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
@@ -169,7 +180,9 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 
 	r.replace(t, r.Nodes[2], harness.Executable)
 	r.wantLevel(t, katakv.MaxFeatureLevel, "")
-	harness.Do(t, conn, createIndex...)
+	if !hasSearch {
+		harness.Do(t, conn, createIndex...)
+	}
 	if got := harness.Do(t, conn, "FT.SEARCH", "idx", "@t:{a}", "NOCONTENT"); len(got.Elems) != 2 {
 		t.Errorf("FT.SEARCH after the upgrade: got %v", got)
 	}

@@ -1,0 +1,63 @@
+package operation
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// checkSampleLevel11 checks a stream's idempotency setting and released entry, and what cross-shard scripts have moved
+// from a list to a sorted set.
+func checkSampleLevel11(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	wantReply(t, conn, []string{"2"}, "XLEN", "orders")
+	info := flatten(harness.Do(t, conn, "XINFO", "STREAM", "orders"))
+	if i := slices.Index(info, "idmp-maxsize"); i < 0 || info[i+1] != "77" {
+		t.Errorf("XINFO STREAM: got %q, want idmp-maxsize 77", info)
+	}
+	var owners []string
+	for _, pending := range harness.Do(t, conn, "XPENDING", "orders", "packers", "-", "+", 9).Elems {
+		owners = append(owners, pending.Elems[1].Text())
+	}
+	if want := []string{"", "p1"}; !slices.Equal(owners, want) {
+		t.Errorf("owners of the pending entries: got %q, want %q", owners, want)
+	}
+	var jobs []string
+	for i := range 3000 {
+		jobs = append(jobs, strconv.Itoa(i))
+	}
+	wantReply(t, conn, jobs[:500], "ZRANGE", "active", 0, -1)
+	wantReply(t, conn, jobs[500:], "LRANGE", "waiting", 0, -1)
+}
+
+// checkSampleLevel12 checks JSON documents, search indexes, and a sorted set after a range removal.
+func checkSampleLevel12(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	wantReply(t, conn, []string{`{"title":"walking river 7","genre":"g2","year":1007}`}, "JSON.GET", "book:7")
+	var rows []string
+	for i := range 2000 {
+		id := i
+		if i == 1500 {
+			id += 5 // by JSON.NUMINCRBY
+		}
+		rows = append(rows, fmt.Sprintf(`{"id":%d,"name":"Zoë %d","big":%d}`, id, i, 1<<53+i))
+	}
+	wantReply(t, conn, []string{`{"rows":[` + strings.Join(rows, ",") + "]}"}, "JSON.GET", "table")
+
+	wantReply(t, conn, []string{"2000"}, "FT.SEARCH", "books", "walked", "LIMIT", 0, 0)
+	wantReply(t, conn, []string{"19"}, "FT.SEARCH", "library", "@genre:{g0} @year:[1000 1099]", "LIMIT", 0, 0) // an alias
+	wantReply(t, conn, []string{"4"}, "FT.SEARCH", "points", "@at:[5 10 3 km]", "LIMIT", 0, 0)
+	vector, _ := binary.Append(nil, binary.LittleEndian, []float32{1234, 1234 % 7, 0, 1}) // fails only for other types
+	wantReply(t, conn, []string{"1", "point:1234"},
+		"FT.SEARCH", "points", "*=>[KNN 1 @v $q EF_RUNTIME 200]", "PARAMS", 2, "q", vector, "NOCONTENT", "DIALECT", 2)
+
+	wantReply(t, conn, []string{"120000"}, "ZCARD", "{trim}ranks")
+	wantReply(t, conn, []string{"0"}, "ZCOUNT", "{trim}ranks", 0, 119999)
+	wantReply(t, conn, []string{"5"}, "ZRANK", "{trim}ranks", 120005)
+}
