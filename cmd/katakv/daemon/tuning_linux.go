@@ -54,9 +54,9 @@ func RelaxTimers() {
 // of the processor time of a write. The function allocates the memory, marks it and frees it, since the runtime reuses
 // the same addresses when the heap grows. Marking addresses that the runtime has not mapped yet would have no effect.
 //
-// The runtime clears a whole allocation, and so makes it resident, if any of its pages has been used before. The memory
-// is therefore allocated in small steps, and each is returned to the kernel before the next: whatever the runtime
-// clears, resident memory grows by at most one step.
+// The runtime clears a whole allocation, and so makes it resident, if it includes a page that was just freed. The
+// memory is therefore allocated in small steps, and each is returned to the kernel before the next: whatever the
+// runtime clears, resident memory grows by at most one step.
 func growOnHugePages(bytes int64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // collections would find nothing to free
 	steps := make([][]byte, bytes/hugePagesStepBytes)

@@ -12,16 +12,21 @@ import (
 	"strings"
 	"testing"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 const testHeapBytes = 256 << 20
 
-// The runtime clears memory that it allocates a second time. Here that applies to the whole range, which is the worst
-// case for growOnHugePages.
+// The runtime clears memory that it has freed but not returned to the kernel. Here that applies to the whole range,
+// which is the worst case for growOnHugePages.
 func TestGrowOnHugePagesKeepsMemoryFree(t *testing.T) {
-	used := make([]byte, testHeapBytes)
-	runtime.KeepAlive(used)
-	debug.FreeOSMemory()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // or the runtime returns free memory in the background
+	// The runtime may have cleared this allocation, too. It must not be resident when the measurement begins.
+	if err := unix.Madvise(make([]byte, testHeapBytes), unix.MADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
 	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
 		t.Skipf("cannot reset the peak resident memory: %v", err)
 	}
