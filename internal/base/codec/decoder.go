@@ -20,7 +20,7 @@ func (d *Decoder) Fail() { d.Data, d.Failed = nil, true }
 
 // Uvarint reads an unsigned varint of at most limit.
 func (d *Decoder) Uvarint(limit uint64) uint64 {
-	if len(d.Data) > 0 && uint64(d.Data[0]) <= min(limit, maxOneByte) { // the usual case
+	if len(d.Data) > 0 && d.Data[0] <= maxOneByte && uint64(d.Data[0]) <= limit { // the usual case
 		n := uint64(d.Data[0])
 		d.Data = d.Data[1:]
 		return n
