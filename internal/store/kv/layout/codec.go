@@ -9,54 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// Decoder decodes numbers and bytes from the front of data. After the first value that is cut short or over its limit,
-// failed is set and all further values are zero.
-type Decoder struct {
-	Data   []byte
-	Failed bool
-}
-
-// Uvarint reads a number of at most limit. After any failure it returns 0, and failed is set.
-func (r *Decoder) Uvarint(limit uint64) uint64 {
-	if len(r.Data) > 0 && r.Data[0] < 0x80 { // fast path for one byte, the usual case
-		n := uint64(r.Data[0])
-		r.Data = r.Data[1:]
-		return n
-	}
-	n, size := binary.Uvarint(r.Data)
-	if size <= 0 || n > limit {
-		r.Failed, r.Data = true, nil
-		return 0
-	}
-	r.Data = r.Data[size:]
-	return n
-}
-
-// varint reads a number between -limit and limit.
-func (r *Decoder) varint(limit int64) int64 {
-	n, size := binary.Varint(r.Data)
-	if size <= 0 || n > limit || n < -limit {
-		r.Failed, r.Data = true, nil
-		return 0
-	}
-	r.Data = r.Data[size:]
-	return n
-}
-
-// Take reads n bytes, which alias Data.
-func (r *Decoder) Take(n uint64) []byte {
-	if n > uint64(len(r.Data)) {
-		r.Failed, r.Data = true, nil
-		return nil
-	}
-	b := r.Data[:n:n]
-	r.Data = r.Data[n:]
-	return b
-}
-
-// Bytes reads a length and that many bytes.
-func (r *Decoder) Bytes() []byte { return r.Take(r.Uvarint(1 << 62)) }
-
 // AppendUvarints appends each number as a uvarint.
 func AppendUvarints(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {

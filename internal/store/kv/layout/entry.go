@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -118,9 +119,9 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 	if e.Flags&EntryClockStep != 0 && katakv.FeatureLevel(e.Level) < feature.ClockSteps {
 		return e, fmt.Errorf("log entry has unknown flags %#x", e.Flags)
 	}
-	r := Decoder{Data: data[3:]}
+	r := codec.Decoder{Data: data[3:]}
 	e.Stamp.Clock = int64(r.Uvarint(MaxStamp))
-	e.Stamp.Time = e.Stamp.Clock + r.varint(MaxStamp)
+	e.Stamp.Time = e.Stamp.Clock + r.Varint(MaxStamp)
 	if e.Flags&EntrySlots != 0 {
 		if e.Slots, err = DecodeSlots(r.Take(slotsBytes)); err != nil {
 			return e, err
@@ -157,7 +158,7 @@ func AppendEffect(dst []byte, kind Effect, key, value []byte) []byte {
 
 // TakeEffect decodes the effect at the front of data, which must not be empty. The results alias data.
 func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
-	r := Decoder{Data: data[1:]}
+	r := codec.Decoder{Data: data[1:]}
 	kind = Effect(data[0])
 	key = r.Bytes()
 	if kind != EffectDelete {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -235,7 +236,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 }
 
 func decodeConf(data []byte) (*raftpb.ConfState, []byte, error) {
-	cs, r := &raftpb.ConfState{}, Decoder{Data: data}
+	cs, r := &raftpb.ConfState{}, codec.Decoder{Data: data}
 	for _, ids := range []*[]uint64{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext} {
 		for range r.Uvarint(maxConfMembers) {
 			*ids = append(*ids, r.Uvarint(math.MaxUint64))
