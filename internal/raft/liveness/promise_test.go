@@ -101,41 +101,53 @@ func TestRefusalEndsWhatIsLooseOfAPromise(t *testing.T) {
 	p.holds(func() { p.watch.Refused(at+liveness.FirmPromise, 2) }, liveness.PromiseChange{Node: 2, Suspect: true})
 }
 
-func TestWhoWasStarvedHasALongerTimeout(t *testing.T) {
-	const late = 200 * time.Millisecond // more than any node on a calm machine
-	p := newPromiser(t, true)
-	now := time.Duration(1)
-	wants := func(timeout time.Duration) {
-		t.Helper()
-		p.probe(now, 3)
-		p.idle(now, now+timeout)
-		now += timeout
-		p.holds(func() { p.watch.Tick(now) }, liveness.PromiseChange{Node: 2, Suspect: true})
+func TestOnlyRecurringDelaysExtendTheTimeout(t *testing.T) {
+	const ms, usual = time.Millisecond, liveness.DefaultTimeout
+	often := func(delay time.Duration, then ...time.Duration) []time.Duration {
+		return append(slices.Repeat([]time.Duration{delay}, 6), then...)
 	}
-	p.watch.Tick(now)
-	wants(liveness.DefaultTimeout)
-
-	now = p.watch.Next() + late
-	p.watch.Tick(now)
-	if got := p.watch.Delay(); got != late {
-		t.Errorf("late by %v at most, want %v", got, late)
+	for _, c := range []struct {
+		name   string
+		delays []time.Duration
+		want   time.Duration
+	}{
+		{"a short pause", []time.Duration{300 * ms}, usual},
+		{"a pause just below the timeout", []time.Duration{usual - 1}, usual},
+		{"a short and a long pause", []time.Duration{300 * ms, 2000 * ms}, usual},
+		{"five pauses", []time.Duration{300 * ms, 2000 * ms, 800 * ms, 200 * ms, 1000 * ms}, usual},
+		{"pauses amid jitter", often(50*ms, 300*ms, 2000*ms), usual},
+		{"throttled", often(100 * ms), usual},
+		{"busy", often(100*ms, 250*ms), 6 * 250 * ms},
+		{"busy and paused", often(100*ms, 2000*ms), 6 * 300 * ms},
+		{"starved", often(200 * ms), 6 * 200 * ms},
+		{"starved, with an outlier", often(200*ms, 800*ms), 6 * 800 * ms},
+		{"starved beyond the limit", often(200*ms, 2000*ms), 10 * time.Second},
+		{"starved from one moment to the next", often(1000 * ms), 6 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := newPromiser(t, true)
+			now := time.Duration(1)
+			wants := func(timeout time.Duration) {
+				t.Helper()
+				p.probe(now, 3)
+				p.idle(now, now+timeout)
+				now += timeout
+				p.holds(func() { p.watch.Tick(now) }, liveness.PromiseChange{Node: 2, Suspect: true})
+			}
+			p.watch.Tick(now)
+			for _, late := range c.delays {
+				now = p.watch.Next() + late
+				p.watch.Tick(now)
+			}
+			if got, want := p.watch.Delay(), slices.Max(c.delays); got != want {
+				t.Errorf("the longest delay is %v, want %v", got, want)
+			}
+			wants(c.want)
+			p.idle(now, now+20*time.Second)
+			now += 20 * time.Second
+			wants(usual) // the delays are forgotten
+		})
 	}
-	wants(6 * late)
-	now = p.watch.Next() + liveness.DefaultTimeout - 1
-	p.watch.Tick(now)
-	wants(6 * (liveness.DefaultTimeout - 1))
-	now = p.watch.Next() + 2*time.Second
-	p.watch.Tick(now)       // it was starved before, so it was not stopped
-	wants(10 * time.Second) // and never more
-	p.idle(now, now+20*time.Second)
-	now += 20 * time.Second
-	wants(liveness.DefaultTimeout) // long ago
-
-	now = p.watch.Next() + liveness.DefaultTimeout
-	p.watch.Tick(now)
-	p.idle(now, now+time.Second)
-	now += time.Second
-	wants(liveness.DefaultTimeout) // it was stopped, not starved
 }
 
 func TestOnlyANewBootEndsAFirmPromise(t *testing.T) {
