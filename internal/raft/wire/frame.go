@@ -61,8 +61,15 @@ func AppendFrames(dst []byte, m Message) ([]byte, error) {
 // AtLeast returns a lower bound of the size of m's frames, at much less cost than encoding m.
 func AtLeast(m Message) int {
 	n := FrameHeaderBytes
-	if answer, ok := m.(*ForwardReply); ok {
-		n += valueBytes(answer.Replies)
+	switch m := m.(type) {
+	case *ForwardReply:
+		n += valueBytes(m.Replies)
+	case *RaftBatch:
+		for i := range m.Items {
+			for _, e := range m.Items[i].Message.GetEntries() {
+				n += len(e.GetData())
+			}
+		}
 	}
 	return n
 }

@@ -39,6 +39,15 @@ func readFrames(t testing.TB, data []byte) []wire.Message {
 	return found
 }
 
+// A full queue refuses a batch of entries by its lower bound, without encoding it.
+func TestAtLeastCountsEntries(t *testing.T) {
+	entries := []*raftpb.Entry{{Data: make([]byte, 1000)}, {Data: make([]byte, 2000)}}
+	item := wire.RaftItem{Shard: 1, Message: &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: entries}}
+	if got := wire.AtLeast(&wire.RaftBatch{Items: []wire.RaftItem{item, item}}); got < 6000 {
+		t.Errorf("got %d, want at least the 6000 bytes of the entries", got)
+	}
+}
+
 func TestFrames(t *testing.T) {
 	want := messages(rand.New(rand.NewPCG(3, 0)))
 	data := []byte{}
