@@ -88,11 +88,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if fx.Log != nil {
 		c.Write(fx.Log, fx.LogSeq)
 	}
-	var lost katakv.NodeID
 	for _, f := range fx.Frames {
-		if !m.host.Send(f.To, f.Message) && f.To != lost {
-			lost = f.To
-			state.PeerUnreachable(f.To)
+		if !m.host.Send(f.To, f.Message) {
+			state.NotSent(f)
 		}
 	}
 	for _, s := range fx.Sends {

@@ -46,6 +46,7 @@ func (c *Core) Tick() {
 	c.ticks++
 	all := c.evacuating || c.stalled || c.fullChanged || c.ticks <= startTicks || c.ticks%balanceTicks == 0
 	c.fullChanged = false
+	c.lendWindows()
 	for _, m := range c.ordered {
 		m.resting = !all && (m.resting || m.Idle()) && !m.trouble.any()
 		if m.resting {

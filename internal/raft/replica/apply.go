@@ -165,17 +165,14 @@ func (r *Replica) Finish(out *Output) {
 	r.Lease.putTicket(&r.clocks.keys)
 }
 
-// trimWindow keeps the window within its budget. While snapshots are being sent, it keeps the entries after them a
-// little longer, so that their receivers can continue with the log. Entries that all members have may take only a small
-// part of the budget.
+// trimWindow keeps the window within its budget. It keeps the entries after snapshots a little longer, so that their
+// receivers can continue with the log. Entries that all members have may take only a small part of the budget.
 func (r *Replica) trimWindow() {
 	limit := r.raft.applied()
-	for _, index := range r.Snapshots.sending {
-		if index < limit && r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {
-			limit = index
-		}
+	if needed := r.Snapshots.neededAfter(); r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {
+		limit = needed
 	}
-	r.raft.window.trim(uint64(limit), r.cfg.WindowBytes)
+	r.raft.window.trim(uint64(limit), max(r.cfg.WindowBytes, r.windowLimit))
 	if budget := r.cfg.WindowBytes / commonShare; r.raft.window.bytes > budget {
 		r.raft.noteCommon()
 		r.raft.window.trimCommon(uint64(limit), budget)

@@ -32,8 +32,8 @@ const (
 	maxUncommittedBytes = 16 << 20
 	// maxApplyBytes bounds the committed entries that one pass applies for one shard.
 	maxApplyBytes = 8 << 20
-	// windowSlack is how many times its budget a window may grow while a snapshot is being sent whose receiver needs
-	// the entries after it.
+	// windowSlack is how many times its budget a window may grow while the receiver of a snapshot needs the entries
+	// after it.
 	windowSlack = 4
 	// commonShare is the part of a window's budget, as a divisor, for entries that all members have. They are kept only
 	// so that the window is trimmed in larger steps.
@@ -46,7 +46,7 @@ type Config struct {
 	// ElectionTicks and HeartbeatTicks are Raft's timers in ticks.
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes is the budget for log entries in memory. Only entries that are not applied yet, or that the receiver
-	// of a snapshot needs, may exceed it.
+	// of a snapshot needs, may exceed it; see also [Replica.SetWindowLimit].
 	WindowBytes int
 	// MaySnapshot reports whether another outgoing snapshot may start now; nil: always.
 	MaySnapshot func() bool
@@ -107,12 +107,15 @@ type Replica struct {
 	members    membership
 	split      splitter
 	quiescence quiescence
+	resends    resendFilter
 	trace      tracer
 
 	committed  committed
 	written    written
 	unfinished unfinished
 	events     []keyevent.Event // until the next Finish
+	// windowLimit is what SetWindowLimit has set.
+	windowLimit int
 	// probes is set when a follower has answered a heartbeat since the last Collect. An empty append may then be Raft's
 	// probe for lost messages, and must be sent.
 	probes bool
@@ -170,6 +173,7 @@ func (r *Replica) connect() {
 	cfg, n, target, proposals := &r.cfg, &r.raft, &r.target, &r.writes.proposals
 	r.trace = tracer{cfg: cfg, raft: n}
 	r.quiescence = quiescence{raft: n}
+	r.resends = resendFilter{raft: n, sent: map[katakv.ReplicaID]sentEntries{}}
 	r.Audit = Auditor{cfg: cfg, raft: n}
 	r.Election = Election{cfg: cfg, raft: n, target: target}
 	r.Lease = Lease{
@@ -361,7 +365,7 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 	case raftpb.MsgSnap:
 		r.Snapshots.handleSend(m, out)
 	case raftpb.MsgApp:
-		if !r.onlyCommit(m) {
+		if !r.onlyCommit(m) && r.resends.filter(m) {
 			out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 		}
 	case raftpb.MsgHeartbeat:
@@ -379,6 +383,18 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 
 // SetWindowBytes changes the budget for log entries in memory.
 func (r *Replica) SetWindowBytes(budget int) { r.cfg.WindowBytes = budget }
+
+// SetWindowLimit lets entries that a member lacks exceed that budget, up to limit bytes. It reports whether the limit
+// has fallen below what is held, so that a pass should trim the window.
+func (r *Replica) SetWindowLimit(limit int) (trim bool) {
+	limit = max(limit, r.cfg.WindowBytes)
+	trim = limit < min(r.windowLimit, r.raft.window.bytes)
+	r.windowLimit = limit
+	return trim
+}
+
+// WindowBytes returns the memory held for log entries.
+func (r *Replica) WindowBytes() int { return r.raft.window.bytes }
 
 // Slots returns the slots of this replica's shard; nil for the meta shard.
 func (r *Replica) Slots() *slot.Range { return r.raft.slots() }

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -24,6 +26,8 @@ type Snapshots struct {
 	view engine.Snapshot
 	// sending holds the index of each snapshot that is being sent, by target.
 	sending map[katakv.ReplicaID]katakv.Index
+	// catchingUp are the followers that have received a snapshot, and still lack applied entries after it.
+	catchingUp []katakv.ReplicaID
 	// received is a snapshot that Raft has not accepted yet.
 	received Installation
 	// installing is set while the engine installs a snapshot. Raft's Ready waits meanwhile, and append is the storage
@@ -89,11 +93,37 @@ func (s *Snapshots) handleSend(m *raftpb.Message, out *Output) {
 // Sent reports the end of a stream to a follower, and whether the follower has the whole snapshot.
 func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
 	delete(s.sending, to)
-	status := raft.SnapshotFinish
 	if !ok {
-		status = raft.SnapshotFailure
+		s.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
+		return
 	}
-	s.raft.ReportSnapshot(uint64(to), status)
+	s.raft.ReportSnapshot(uint64(to), raft.SnapshotFinish)
+	if !slices.Contains(s.catchingUp, to) {
+		s.catchingUp = append(s.catchingUp, to)
+	}
+}
+
+// neededAfter returns the index after which the receivers of snapshots need the log, at most the applied index. If
+// those entries were dropped as soon as a transfer ends, the writes during each transfer could cause the next one.
+func (s *Snapshots) neededAfter() katakv.Index {
+	applied := s.raft.applied()
+	needed := applied
+	for _, index := range s.sending {
+		needed = min(needed, index)
+	}
+	s.catchingUp = slices.DeleteFunc(s.catchingUp, func(id katakv.ReplicaID) bool {
+		p, _ := s.raft.progress(id)
+		has := p.Match
+		if p.State == tracker.StateProbe && p.Next > 0 {
+			has = p.Next - 1 // the snapshot's index, until the follower has installed it
+		}
+		if !s.raft.leads || has < s.raft.window.base || katakv.Index(has) >= applied {
+			return true
+		}
+		needed = min(needed, katakv.Index(has))
+		return false
+	})
+	return needed
 }
 
 // HoldsView reports whether Raft has taken a snapshot of the engine that is not handed on yet.

@@ -3,7 +3,6 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -39,7 +38,11 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	case raftpb.MsgAppResp:
 		r.Lease.noteAcknowledgement(m, session)
 		r.trace.durable(m)
-		r.raft.step(m)
+		if m.GetReject() {
+			r.resends.stepRejection(m)
+		} else {
+			r.raft.step(m)
+		}
 	case raftpb.MsgHeartbeatResp:
 		r.probes = true
 		r.quiescence.confirmedCommit(m)
@@ -52,12 +55,4 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 		return false
 	}
 	return true
-}
-
-// Unreachable tells Raft that messages to a member were lost.
-func (r *Replica) Unreachable(id katakv.ReplicaID) {
-	if r.raft.leads {
-		r.quiescence.wake()
-		r.raft.ReportUnreachable(uint64(id))
-	}
 }

@@ -1,0 +1,27 @@
+package core
+
+// NotSent reports that the transport has refused a frame of the last pass. Earlier frames may still arrive.
+func (c *Core) NotSent(f Frame) {
+	for i := range f.Message.Items {
+		item := &f.Message.Items[i]
+		if m := c.members[item.Shard]; m != nil {
+			m.resting = false
+			m.NotSent(item.Message)
+		}
+	}
+}
+
+// lendWindows divides the memory for log entries among the replicas in proportion to what they hold, though none gets
+// less than an equal share. A follower of a busy shard then catches up from the log, and not from a snapshot of the
+// whole shard, while the other shards leave their shares unused. Until the next tick, those shares may be used twice.
+func (c *Core) lendWindows() {
+	total := 0
+	for _, m := range c.ordered {
+		total += m.WindowBytes()
+	}
+	for _, m := range c.ordered {
+		if m.SetWindowLimit(int(int64(c.cfg.WindowBytes) * int64(m.WindowBytes()) / int64(max(total, 1)))) {
+			c.markDirty(m)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/katakv/katakv"
+)
+
+// Raft resends entries on a mere suspicion of loss. While it probes for the end of a follower's log, every heartbeat
+// response makes it repeat the probe, with up to maxAppendBytes of entries. A follower that was paused answers all the
+// heartbeats of that time at once, for all shards. And after a full send queue has refused one message, Raft resends
+// all unacknowledged entries, although they are still in that queue.
+//
+// A connection delivers messages in order, so a follower that has missed an append rejects the next one. The leader
+// therefore sends each entry once, and again only after a rejection or a known loss.
+
+// maxProbeBytes bounds the entries in a probe, which are wasted if the follower rejects it. It lets the first entries
+// of a term commit without another round trip.
+const maxProbeBytes = 4 << 10
+
+// resendFilter removes the entries that a follower was already sent from a leader's appends.
+type resendFilter struct {
+	raft *raftNode
+	term uint64 // to which sent applies
+	sent map[katakv.ReplicaID]sentEntries
+}
+
+// sentEntries is what a follower was sent since its last rejection or the loss of its connection.
+type sentEntries struct {
+	// last is the index of the last entry, not counting probes.
+	last uint64
+	// probed is set once a probe was sent. Only the first one carries entries.
+	probed bool
+}
+
+// filter shortens an append in place, and reports whether it should be sent.
+func (f *resendFilter) filter(m *raftpb.Message) bool {
+	if len(m.GetEntries()) == 0 {
+		return true
+	}
+	if m.GetTerm() != f.term {
+		f.term = m.GetTerm()
+		clear(f.sent)
+	}
+	to := katakv.ReplicaID(m.GetTo())
+	sent := f.sent[to]
+	if sent.last == 0 || m.GetIndex() != sent.last { // nearly all appends continue the previous one
+		if p, _ := f.raft.progress(to); p.State != tracker.StateReplicate {
+			if m.GetIndex() != p.Next-1 {
+				return false // Raft has moved to another index since it created the message
+			}
+			if sent.probed || entryBytes(m.GetEntries()) > maxProbeBytes {
+				m.Entries = nil // the index stays, because Raft ignores the rejection of any other
+			}
+			f.sent[to] = sentEntries{last: sent.last, probed: true}
+			return true
+		}
+		skipEntriesUpTo(m, sent.last)
+	}
+	sent.last = max(sent.last, m.GetIndex()+uint64(len(m.GetEntries())))
+	f.sent[to] = sent
+	return true
+}
+
+// stepRejection passes a follower's rejection of an append to Raft. If Raft goes back to an earlier index, entries may
+// be sent again. It does not for an outdated rejection.
+func (f *resendFilter) stepRejection(m *raftpb.Message) {
+	from := katakv.ReplicaID(m.GetFrom())
+	before, _ := f.raft.progress(from)
+	f.raft.step(m)
+	if after, _ := f.raft.progress(from); after.State != before.State || after.Next != before.Next {
+		delete(f.sent, from)
+	}
+}
+
+// Unreachable reports that the connection to a member broke, so that any message on it may be lost.
+func (r *Replica) Unreachable(id katakv.ReplicaID) {
+	delete(r.resends.sent, id)
+	r.reportLoss(id)
+}
+
+// NotSent reports that the transport has refused a message from [Output]. Earlier messages may still arrive.
+func (r *Replica) NotSent(m *raftpb.Message) {
+	to := katakv.ReplicaID(m.GetTo())
+	if sent := r.resends.sent[to]; len(m.GetEntries()) > 0 && m.GetIndex() < sent.last {
+		sent.last = m.GetIndex()
+		r.resends.sent[to] = sent
+	}
+	r.reportLoss(to)
+}
+
+// reportLoss makes Raft probe a member before it streams entries to it again.
+func (r *Replica) reportLoss(id katakv.ReplicaID) {
+	if r.raft.leads {
+		r.quiescence.wake()
+		r.raft.ReportUnreachable(uint64(id))
+	}
+}
+
+// skipEntriesUpTo makes an append begin after an index, or after its last entry if that comes first. The follower's
+// response then tells whether it has the skipped entries.
+func skipEntriesUpTo(m *raftpb.Message, index uint64) {
+	if index <= m.GetIndex() {
+		return
+	}
+	n := min(index-m.GetIndex(), uint64(len(m.Entries)))
+	last := m.Entries[n-1]
+	m.Index, m.LogTerm, m.Entries = new(last.GetIndex()), new(last.GetTerm()), m.Entries[n:]
+}
+
+func entryBytes(entries []*raftpb.Entry) (n int) {
+	for _, e := range entries {
+		n += len(e.GetData()) + entryFramingBytes
+	}
+	return n
+}
