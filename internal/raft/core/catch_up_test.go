@@ -112,6 +112,17 @@ func TestEntriesAreSentOnce(t *testing.T) {
 			u.cores[u.leader].PeerUnreachable(u.m.Nodes[u.behind].ID)
 			u.write(writes / 2)
 		},
+		"suspected": func(u *catchUp) {
+			u.write(writes / 2)
+			u.cores[u.leader].Suspect(u.m.Nodes[u.behind].ID)
+			u.write(writes / 2)
+		},
+		"suspected until the connection times out": func(u *catchUp) {
+			u.cores[u.leader].Suspect(u.m.Nodes[u.behind].ID)
+			u.write(writes)
+			u.queued = nil
+			u.cores[u.leader].PeerUnreachable(u.m.Nodes[u.behind].ID)
+		},
 		"appends are lost unnoticed": func(u *catchUp) {
 			u.write(writes)
 			u.queued, u.sent = nil, 0

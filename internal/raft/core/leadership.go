@@ -171,6 +171,7 @@ func (c *Core) Suspect(node katakv.NodeID) {
 		}
 		if known.Leads {
 			m.Wake()
+			m.StopStreaming(p.Replica)
 			m.CheckMajority()
 			c.markDirty(m)
 		}

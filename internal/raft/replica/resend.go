@@ -90,13 +90,17 @@ func (r *Replica) NotSent(m *raftpb.Message) {
 	r.reportLoss(to)
 }
 
-// reportLoss makes Raft probe a member before it streams entries to it again.
+// reportLoss makes a leader look for what a member lacks.
 func (r *Replica) reportLoss(id katakv.ReplicaID) {
 	if r.raft.leads {
 		r.quiescence.wake()
-		r.raft.ReportUnreachable(uint64(id))
+		r.StopStreaming(id)
 	}
 }
+
+// StopStreaming makes a leader send a member no more entries until it responds. Entries for a frozen node would fill
+// the buffers of its connection, and be lost with them when the connection times out.
+func (r *Replica) StopStreaming(id katakv.ReplicaID) { r.raft.ReportUnreachable(uint64(id)) }
 
 // skipEntriesUpTo makes an append begin after an index, or after its last entry if that comes first. The follower's
 // response then tells whether it has the skipped entries.
