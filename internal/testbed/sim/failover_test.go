@@ -1,6 +1,9 @@
 package sim_test
 
 import (
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +36,53 @@ func TestSuccessorsOfACutNodeComeInTime(t *testing.T) {
 		c.Isolate(cut)
 		if err := c.AwaitSuccessors(cut, 1500*time.Millisecond); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
+		}
+		c.Close()
+	}
+}
+
+// Two pauses of one node do not delay the next failover, which needs that node's vote.
+func TestFailoverAfterPauses(t *testing.T) {
+	c := newCluster(t, sim.Options{Seed: 1, Shards: 6})
+	must(t, c.Run(5*time.Second))
+	for _, pause := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
+		c.Node(1).Pause()
+		must(t, c.Run(pause))
+		c.Node(1).Resume()
+		must(t, c.Run(time.Second))
+	}
+	must(t, c.Run(4*time.Second))
+	if c.Node(2).Leads() == 0 {
+		t.Fatal("the node to freeze leads nothing")
+	}
+	c.Node(2).Pause()
+	must(t, c.AwaitSuccessors(2, 1500*time.Millisecond))
+}
+
+// All nodes keep waiting for a processor, and later for longer than the usual timeout. No leader is replaced.
+func TestNoElectionUnderStarvation(t *testing.T) {
+	for _, seed := range require.Seeds(t, 3) {
+		var events strings.Builder
+		c := newCluster(t, sim.Options{Seed: seed, Shards: 6, EventLog: &events})
+		must(t, c.Run(8*time.Second))
+		sim.NewClients(c, sim.Workload{Clients: 4, Think: 200 * time.Millisecond, Registers: 16, Generation: time.Minute})
+		elections := strings.Count(events.String(), " leads ")
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var resumeAt [3]time.Duration
+		for began := c.Now(); c.Now() < began+40*time.Second; {
+			longest := 400 * time.Millisecond
+			if c.Now() > began+5*time.Second {
+				longest = 1500 * time.Millisecond
+			}
+			i := slices.Index(resumeAt[:], slices.Min(resumeAt[:]))
+			must(t, c.Run(max(resumeAt[i]-c.Now(), 0)))
+			c.Node(i).Resume()
+			must(t, c.Run(20*time.Millisecond))
+			c.Node(i).Pause()
+			resumeAt[i] = c.Now() + time.Duration(rng.Int64N(int64(longest)))
+		}
+		if got := strings.Count(events.String(), " leads "); elections == 0 || got != elections {
+			t.Errorf("seed %d: %d elections before the starvation, and %d during it", seed, elections, got-elections)
 		}
 		c.Close()
 	}

@@ -205,6 +205,8 @@ func (n *Node) runPass() {
 // Passed handles the effects of a pass and shows them to the witness.
 func (h host) Passed(fx core.Effects) {
 	h.noted = h.cluster.witness.passed(h.Node, &fx)
+	h.cluster.network.catchUps.passed(h.Node, &fx)
+	h.cluster.network.failovers.passed(h.Node, &fx)
 	h.cluster.evicting.note(h.id, fx.Sizes)
 	h.completed(fx.Completions)
 	h.reportsMade(fx.Written)

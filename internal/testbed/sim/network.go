@@ -29,6 +29,10 @@ type network struct {
 	exchanged int
 	// slowest is the longest time that a message took so far.
 	slowest time.Duration
+
+	// The limits of these checks depend on which messages were lost or late.
+	catchUps  *catchUps
+	failovers *failovers
 }
 
 // link is the connection from one node to another, in one direction.
@@ -38,13 +42,14 @@ type link struct {
 	connection int
 	// busyUntil is when the last message of each class arrives: messages of a class keep their order.
 	busyUntil [wire.ClassCount]time.Duration
+	delivered time.Duration // when a message last arrived
 }
 
 func newNetwork(c *Cluster, opts Network) *network {
 	return &network{
 		cluster: c, rng: newRand(c.opts.Seed, "network"), normal: opts, current: opts,
 		links: make(map[[2]katakv.NodeID]*link), lag: make(map[katakv.NodeID]time.Duration),
-		damaged: make(map[streamKey]bool),
+		damaged: make(map[streamKey]bool), catchUps: newCatchUps(c), failovers: newFailovers(c),
 	}
 }
 
@@ -74,12 +79,13 @@ func (w *network) send(from, to katakv.NodeID, m wire.Message) {
 	// A connection loses no single message of a stream, so only the first chunk of a snapshot can be dropped: then the
 	// receiver ignores the rest.
 	if c, within := m.(*wire.SnapshotChunk); !(within && c.Sequence > 0) && chance(w.rng, w.current.Drop) {
+		w.failovers.disturbed(from, to, m, w.cluster.queue.now)
 		return
 	}
 	_, raft := m.(*wire.RaftBatch)
-	w.deliver(from, to, payload, m.Class(), !raft)
+	w.deliver(from, to, m, payload, !raft)
 	if raft && chance(w.rng, w.current.Duplicate) {
-		w.deliver(from, to, payload, m.Class(), false)
+		w.deliver(from, to, m, payload, false)
 	}
 }
 
@@ -103,8 +109,8 @@ func (w *network) corrupted(c *wire.SnapshotChunk) *wire.SnapshotChunk {
 }
 
 // deliver schedules the arrival of a message. Ordered messages arrive in the order in which they were sent.
-func (w *network) deliver(from, to katakv.NodeID, payload []byte, class wire.Class, ordered bool) {
-	c := w.cluster
+func (w *network) deliver(from, to katakv.NodeID, sent wire.Message, payload []byte, ordered bool) {
+	c, class := w.cluster, sent.Class()
 	l := w.link(from, to)
 	delay := between(w.rng, w.current.MinDelay, w.current.MaxDelay)
 	if chance(w.rng, w.current.Slow) {
@@ -116,13 +122,18 @@ func (w *network) deliver(from, to katakv.NodeID, payload []byte, class wire.Cla
 		l.busyUntil[class] = c.queue.now + delay
 	}
 	w.slowest = max(w.slowest, delay)
+	if delay > w.normal.MaxDelay {
+		w.failovers.disturbed(from, to, sent, c.queue.now+delay)
+	}
 	connection := l.connection
 	arg := uint64(from)<<48 | uint64(crc32.Checksum(payload, castagnoli))
 	c.after(delay, kindDeliver, arg^uint64(to)<<40, func() {
 		target := c.node(to)
 		if target == nil || l.cuts > 0 || l.connection != connection || !target.up {
+			w.failovers.disturbed(from, to, sent, c.queue.now)
 			return
 		}
+		l.delivered = c.queue.now
 		m, err := wire.Decode(payload)
 		if err != nil {
 			c.fail(fmt.Errorf("decode what %v sent: %w", from, err))

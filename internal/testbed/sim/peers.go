@@ -11,6 +11,9 @@ import (
 // receive handles a message from a peer.
 func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 	n.admit(sourceOf(from), func() {
+		if batch, ok := m.(*wire.RaftBatch); ok {
+			n.cluster.network.catchUps.received(n, batch)
+		}
 		if !n.receiveWritten(from, m) {
 			n.machine.Receive(from, m)
 		}
@@ -34,6 +37,7 @@ func (n *Node) peerDown(peer katakv.NodeID) {
 		return
 	}
 	n.admit(sourceOf(peer), func() {
+		n.cluster.network.catchUps.disconnected(n, peer)
 		n.streamsDown(peer)
 		n.machine.PeerDown(peer, wire.ClassLog)
 		n.machine.PeerDown(peer, wire.ClassBulk)
