@@ -17,6 +17,7 @@ import (
 // if all of them went to one shard.
 func TestCatchUpSendsWhatWasMissed(t *testing.T) {
 	c := harness.StartFaulty(t, localcluster.Options{})
+	harness.SpreadLeaders(t, c) // each frozen node must lead some shards
 	stored := &harness.Bulk{Count: 4000, ValueBytes: largeValueBytes, Prefix: "{hot}stored:"}
 	stored.Write(t, c.Nodes[0]) // makes a snapshot of that shard much larger than what a node misses
 	for i, prefix := range []string{"spread:", "{hot}"} {
@@ -52,6 +53,7 @@ func TestCatchUpSendsWhatWasMissed(t *testing.T) {
 func TestFailoverTimeAfterPauses(t *testing.T) {
 	require.Measurement(t)
 	c := harness.StartFaulty(t, localcluster.Options{})
+	harness.SpreadLeaders(t, c) // each frozen node must lead some shards
 	paused, victim := c.Nodes[1], c.Nodes[2]
 	waitBalanced(t, c, victim)
 	for _, pause := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
@@ -85,7 +87,7 @@ func bytesSentTo(t *testing.T, c *localcluster.Cluster, to *localcluster.Node) (
 			continue
 		}
 		for _, class := range []string{"control", "log", "bulk"} {
-			sum += harness.Metric(t, n, fmt.Sprintf(`katakv_peer_bytes_sent_total{peer="n%d",class=%q}`, to.ID, class))
+			sum += harness.Metric(t, n, fmt.Sprintf(`katakv_peer_bytes_sent_total{class=%q,peer="n%d"}`, class, to.ID))
 		}
 	}
 	return sum
