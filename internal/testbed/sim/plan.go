@@ -100,6 +100,7 @@ func Draw(seed uint64) Plan {
 	if rng := newRand(seed, "slow node"); p.Severed == SeveredNot && chance(rng, slowShare) {
 		p.Slow = pick(rng, SlowDisk, SlowLink)
 	}
+	p.drawPauses(newRand(seed, "sequences of pauses"))
 	if rng := newRand(seed, "clock leaps"); chance(rng, leapingShare) {
 		p.leapClocks(rng)
 	} else {
