@@ -46,6 +46,9 @@ func anyCall(args []any) (*call, error) {
 	}
 	k.writes = info.writes
 	k.hasOnce = name == "kata|once"
+	if inner, _ := innerCommand(k.args); inner != nil {
+		k.script = inner.name == "eval" || inner.name == "evalsha" || inner.name == "fcall"
+	}
 	k.wait = blockingOf(k.args)
 	k.onDatabase = info.onDatabase
 	if key, ok := routingKey(k.args); ok {

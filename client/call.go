@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/requestid"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -25,6 +26,7 @@ type call struct {
 	onDatabase bool // a command on a whole database
 	onAllNodes bool // any node executes it on behalf of all
 	hasOnce    bool // the caller wrote KATA ONCE
+	script     bool // it may write and then return an error with any prefix
 
 	// setArgs are the arguments in the form that can be followed by an expiry; nil for commands that set no key.
 	setArgs [][]byte
@@ -36,8 +38,12 @@ type call struct {
 	wait     *syntax.Blocking // how a blocking command waits for elements; nil for others
 	blockFor time.Duration    // how long it waits in the present round
 
-	id       string // the request id, "" if the command has none
-	redirect string // the address that the last MOVED named
+	id string // the request id, "" if the command has none, or none yet
+	// autoID is set if the client chooses the request id. It does so at the first attempt, and keeps it in sequenced.
+	autoID    bool
+	sequenced requestid.ID
+	keepsID   bool   // the call has failed, and the caller may need this id to retry it
+	redirect  string // the address that the last MOVED named
 
 	attempts     int
 	timeouts     int  // attempts that ended by AttemptTimeout
@@ -80,6 +86,9 @@ var transientPrefixes = map[string]bool{
 var closingReplies = []string{
 	"ERR max number of clients", "ERR this node holds too many bytes", "CLUSTERDOWN this node is stopping: connect",
 }
+
+// releasedReply begins the rejection of a request id that has been released. Every further attempt would get it too.
+const releasedReply = "UNKNOWN this request id was released"
 
 // unknownOptionReplies begin the refusals of nodes, or clusters, of releases that lack an option.
 var unknownOptionReplies = []string{"ERR wrong number of arguments for 'kata|get'", "ERR kata|get needs feature level"}
@@ -124,6 +133,8 @@ func classify(err error) nextStep {
 		return stepDone
 	case reply.Prefix == "MOVED":
 		return stepRedirect
+	case strings.HasPrefix(reply.Text, releasedReply):
+		return stepDone
 	case transientPrefixes[reply.Prefix], replyBeginsWith(err, closingReplies):
 		return stepRetry
 	case reply.Prefix == "UNKNOWN", reply.Prefix == "INTERNAL":
@@ -168,9 +179,17 @@ func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 func (k *call) finish(value Value, err error) {
 	k.done, k.value = true, value
 	if err != nil {
-		k.maybeApplied = k.maybeApplied && !wasExecuted(err) || k.writes && OutcomeOf(err) == katakv.OutcomeUnknown
+		inDoubt := k.maybeApplied && !wasExecuted(err)
+		k.maybeApplied = inDoubt || k.writes && OutcomeOf(err) == katakv.OutcomeUnknown
 		k.fail(err, nil)
+		k.keepsID = k.keepsID && (inDoubt || !k.isScriptError(err)) // a retry would only get the same error
 	}
+}
+
+// isScriptError reports whether the call's script may have returned an error itself, perhaps after writing.
+func (k *call) isScriptError(err error) bool {
+	var reply *ReplyError
+	return k.script && errors.As(err, &reply) && reply.Prefix != "NOSCRIPT"
 }
 
 // wasExecuted reports whether an error comes from executing the command. All attempts with the same request id get that
@@ -189,13 +208,16 @@ func wasExecuted(err error) bool {
 
 // fail ends the call with an error. ended is why a retry that could have helped was not made; nil if none could.
 func (k *call) fail(err, ended error) {
-	outcome := katakv.OutcomeNotApplied
+	outcome, id := katakv.OutcomeNotApplied, k.id
 	if k.maybeApplied {
 		outcome = katakv.OutcomeUnknown
 	}
+	if k.keepsID = k.maybeApplied || k.isScriptError(err); k.holdsID() && !k.keepsID {
+		id = k.sequenced.Detached() // nothing was applied, so any unused id suits a retry
+	}
 	k.done = true
 	k.err = &Error{
-		Command: k.name(), Key: string(k.key), Outcome: outcome, Attempts: k.attempts, RequestID: k.id,
+		Command: k.name(), Key: string(k.key), Outcome: outcome, Attempts: k.attempts, RequestID: id,
 		Err: err, Ended: ended,
 	}
 }

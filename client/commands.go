@@ -62,7 +62,7 @@ func (c Commands) runAll(ctx context.Context, calls []*call) {
 		case c.set.id != "":
 			k.id = c.set.id
 		default:
-			k.id = c.client.ids.next()
+			k.autoID = true
 		}
 	}
 	c.client.run(ctx, c.set, calls)

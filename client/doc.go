@@ -134,5 +134,6 @@
 //	batch of a node   a call to several nodes the node's replies     before the call returns
 //	sharing.run       calls under load        replies of many calls  when no call waits
 //
-// Locks: Client.mu is taken before node.mu; Session.mu and lockedRand.mu are never held with another lock.
+// Locks: Client.mu is taken before node.mu; Session.mu, requestIDs.mu and lockedRand.mu are never held with
+// another lock.
 package client

@@ -55,13 +55,21 @@ func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	left := calls
 	for {
 		if ended := e.ended(ctx); ended != nil {
-			for _, k := range left {
+			for i, k := range left {
+				c.ids.assign(left[i : i+1]) // for the error of a write that was never sent
 				k.fail(k.lastErr, ended)
+				c.ids.release(left[i : i+1])
 			}
 			return
 		}
 		round := e.nextRound(left)
+		for _, b := range round {
+			c.ids.assign(b.calls)
+		}
 		e.sendRound(ctx, round)
+		for _, b := range round {
+			c.ids.release(b.calls)
+		}
 		if left = unfinished(left); len(left) == 0 {
 			return
 		}

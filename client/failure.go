@@ -28,7 +28,7 @@ type Error struct {
 	Outcome katakv.Outcome
 	// Attempts is the number of attempts to send the command.
 	Attempts int
-	// RequestID is the request id of a write, "" if it had none.
+	// RequestID is the request id with which the write can be sent again, "" if it had none.
 	RequestID string
 	// Err is the error of the last attempt: a [*ReplyError], a [*ConnError] or an [*ArgumentError]; nil if there was
 	// none.

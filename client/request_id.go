@@ -3,25 +3,60 @@ package client
 import (
 	"crypto/rand"
 	"encoding/base64"
-	"strconv"
-	"sync/atomic"
+	"slices"
+	"sync"
+
+	"github.com/katakv/katakv/internal/base/requestid"
 )
 
 // nonceBytes is the length of the random part of request ids, which makes them unique among clients.
 const nonceBytes = 12
 
-// requestIDs generates ids that no other client generates: a random nonce and a counter, "0sQ0fY2FD3Jw8mVx-17".
+// requestIDs gives request ids to writes. A write holds its id from its first attempt to its result, so the number of
+// sequences follows the writes in flight, not the size of a batch.
 type requestIDs struct {
-	prefix string
-	count  atomic.Uint64
+	mu   sync.Mutex
+	pool *requestid.Pool
 }
 
 func newRequestIDs() *requestIDs {
 	nonce := make([]byte, nonceBytes)
 	_, _ = rand.Read(nonce) // never fails
-	return &requestIDs{prefix: base64.RawURLEncoding.EncodeToString(nonce) + "-"}
+	return &requestIDs{pool: requestid.NewPool(base64.RawURLEncoding.EncodeToString(nonce))}
 }
 
-func (r *requestIDs) next() string {
-	return r.prefix + strconv.FormatUint(r.count.Add(1), 10)
+// assign gives an id to the calls that need one.
+func (r *requestIDs) assign(calls []*call) {
+	if !slices.ContainsFunc(calls, (*call).needsID) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range calls {
+		if k.needsID() {
+			k.sequenced = r.pool.Acquire()
+			k.id = k.sequenced.String()
+		}
+	}
 }
+
+// release releases the ids of finished calls.
+func (r *requestIDs) release(calls []*call) {
+	if !slices.ContainsFunc(calls, (*call).mayReleaseID) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range calls {
+		if k.mayReleaseID() {
+			r.pool.Release(k.sequenced)
+			k.sequenced = requestid.ID{}
+		}
+	}
+}
+
+func (k *call) needsID() bool { return k.autoID && k.id == "" }
+
+func (k *call) holdsID() bool { return k.sequenced != requestid.ID{} }
+
+func (k *call) mayReleaseID() bool { return k.holdsID() && k.done && !k.keepsID }

@@ -159,6 +159,8 @@ type votes struct {
 	// those that are logged now.
 	recalled, executed int
 	err                *katakv.Error
+	// released is set if a shard has rejected the request id, because the client has gone on to a later request.
+	released bool
 	// locked are the answers that name a key which another transaction has locked.
 	locked []txn.PartAnswer
 	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
@@ -175,6 +177,8 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		switch {
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
 			p.state, v.err = partAbsent, reply.Err
+		case reply.Kind == command.ReplyError && command.IsReleasedRequest(reply.Err):
+			p.state, v.released = partAbsent, true
 		case malformed != nil:
 			p.state = partDoubtful
 			v.doubtful++
@@ -244,6 +248,10 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 
 // judgeAbsent goes on with a transaction after an attempt of which some part will never be logged.
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
+	if v.released {
+		c.fail(t, command.ErrReleasedRequest)
+		return
+	}
 	if v.recalled > 0 { // an earlier attempt was committed
 		t.doubtful = true
 		switch {

@@ -77,6 +77,16 @@ func NewOnce(id []byte) (*Once, *katakv.Error) {
 	return &Once{ID: id}, nil
 }
 
+// ErrReleasedRequest rejects an attempt whose client has since sent a later request of the same sequence; see package
+// requestid. The attempt has no effect, but an earlier one may have had.
+var ErrReleasedRequest = &katakv.Error{Code: katakv.CodeUnknown, Message: "this request id was released by a later " +
+	"request of its sequence, and its reply is no longer stored: read the key instead of retrying"}
+
+// IsReleasedRequest reports whether an error, which may come from another node, is [ErrReleasedRequest].
+func IsReleasedRequest(err *katakv.Error) bool {
+	return err.Code == ErrReleasedRequest.Code && err.Message == ErrReleasedRequest.Message
+}
+
 // nodeIDPrefix begins the ids that nodes add to some requests without one before they forward them, so that they can
 // safely send them again.
 const nodeIDPrefix = "\x00node"

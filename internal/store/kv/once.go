@@ -67,7 +67,11 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		return command.ErrorReply(errManySlots)
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
-	known, found := t.view.remembered(id)
+	seq := t.sequenceOf(id.ID)
+	if seq.released() {
+		return command.ErrorReply(command.ErrReleasedRequest)
+	}
+	known, found := t.view.recall(&seq, id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
@@ -84,7 +88,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
-	own, most := op.Wait != nil || op.Once.FromNode(), int64(katakv.MaxRememberedBytes)
+	own, most := op.Wait != nil || op.Once.FromNode(), seq.limit()
 	if op.Once.FromNode() {
 		most = maxOwnBytes
 	}
@@ -115,8 +119,12 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && !e.requests.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
-	e.requests.rememberReply(id, op.Once, layout.Fingerprint(op), &kept)
+	e.requests.store(&seq, op.Once, slotReply(id, layout.Fingerprint(op), &kept))
 	return reply
+}
+
+func slotReply(id layout.RequestID, fingerprint uint64, reply *command.Reply) layout.SlotReply {
+	return layout.SlotReply{Database: id.Database, Slot: id.Slot, Fingerprint: fingerprint, Reply: *reply}
 }
 
 // maxEncodedReplyBytes limits a remembered reply: its values, and as much again for numbers, errors and lengths.
@@ -135,7 +143,8 @@ func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 		return
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
-	e.requests.rememberReply(id, op.Once, layout.Fingerprint(op), reply)
+	seq := e.tx.sequenceOf(id.ID)
+	e.requests.store(&seq, op.Once, slotReply(id, layout.Fingerprint(op), reply))
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
@@ -168,8 +177,11 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
 		return command.Reply{}
 	}
-	known, found := t.view.remembered(layout.RequestID{Database: t.database, Slot: s, ID: id})
+	seq := t.sequenceOf(id)
+	known, found := t.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: id})
 	switch {
+	case seq.released():
+		return command.ErrorReply(command.ErrReleasedRequest)
 	case !found || known.Reply.LacksSlots():
 		return command.Reply{}
 	case known.Fingerprint != fingerprint:
@@ -185,14 +197,17 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	}
 	e := t.writer
 	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
-	known, found := t.view.remembered(id)
+	seq := t.sequenceOf(id.ID)
+	known, found := t.view.recall(&seq, id)
 	if d.trial == nil {
 		switch {
+		case seq.released():
+			t.refuse(errKnownRequest)
 		case found && d.state.Clock < known.Until && !known.Reply.LacksSlots(): // else the shard has tried it alone
 			t.refuse(errKnownRequest)
 		case r.Reply.Bytes() > katakv.MaxRememberedReplyBytes:
 			t.refuse(errLargeReply)
-		case d.state.Remembered >= katakv.MaxRememberedBytes:
+		case d.state.Remembered >= seq.limit():
 			t.refuse(errFull)
 		}
 		if t.refusal != nil || t.locks.inPart {
@@ -202,7 +217,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
-	e.requests.rememberReply(id, &r.Once, r.Fingerprint, &r.Reply)
+	e.requests.store(&seq, &r.Once, slotReply(id, r.Fingerprint, &r.Reply))
 }
 
 // Fingerprint returns a checksum of commands that take effect together, to detect that a client uses one request id for

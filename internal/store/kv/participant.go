@@ -26,6 +26,7 @@ type partExecutor interface {
 	// ownsSlot refuses the current operation if it returns false.
 	ownsSlot(s katakv.Slot) bool
 	replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply
+	sequenceOf(id []byte) sequence
 }
 
 var errNotAnchor = &katakv.Error{
@@ -231,11 +232,16 @@ func sharesOf(p *txn.Part) []slotShare {
 func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
 	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	seq := x.executor.sequenceOf(p.Once.ID)
+	if seq.released() {
+		x.refuse(command.ErrReleasedRequest)
+		return answer, false
+	}
 	for _, share := range shares {
 		if !x.executor.ownsSlot(share.slot) {
 			return answer, false
 		}
-		r, found := x.remembered(layout.RequestID{Slot: share.slot, ID: p.Once.ID})
+		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Once.ID})
 		switch {
 		case !found || x.draft.state.Clock >= r.Until:
 			continue
@@ -253,7 +259,7 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 	switch {
 	case known > 0 && known < len(shares):
 		x.refuse(errOtherRequest)
-	case known == 0 && x.draft.state.Remembered >= katakv.MaxRememberedBytes:
+	case known == 0 && x.draft.state.Remembered >= seq.limit():
 		x.refuse(errFull)
 	}
 	return answer, known > 0 && x.refusal == nil
@@ -262,7 +268,9 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 // rememberPart stores the replies to a part under the request id of its transaction. nil means that a watched key has
 // changed.
 func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
-	for _, share := range sharesOf(p) {
+	shares := sharesOf(p)
+	kept := make([]layout.SlotReply, 0, len(shares))
+	for _, share := range shares {
 		var reply command.Reply
 		if replies != nil {
 			reply.Kind = command.ReplyArray
@@ -272,6 +280,8 @@ func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
 		}
 		id := layout.RequestID{Slot: share.slot, ID: p.Once.ID}
 		x.requests.discard(id)
-		x.requests.rememberReply(id, p.Once, share.fingerprint, &reply)
+		kept = append(kept, slotReply(id, share.fingerprint, &reply))
 	}
+	seq := x.executor.sequenceOf(p.Once.ID)
+	x.requests.store(&seq, p.Once, kept...)
 }

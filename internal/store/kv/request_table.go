@@ -1,8 +1,8 @@
 package kv
 
 import (
-	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -27,11 +27,15 @@ func (q *requestTable) rememberReply(
 	id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply,
 ) {
 	d := q.draft
-	retention := max(once.Retention.Milliseconds(), 1) // so that this entry does not forget the request at once
 	q.remember(id, &layout.Request{
-		Until: d.state.Clock + retention, Made: d.state.Clock, Index: d.index,
+		Until: q.endOfRetention(once.Retention), Made: d.state.Clock, Index: d.index,
 		Fingerprint: fingerprint, Reply: *reply,
 	})
+}
+
+// endOfRetention returns until when a request that is executed now is remembered: at least beyond this entry.
+func (q *requestTable) endOfRetention(retention time.Duration) int64 {
+	return q.draft.state.Clock + max(retention.Milliseconds(), 1)
 }
 
 // remember adds a request to the remembered ones.
@@ -39,10 +43,10 @@ func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	key, forget, data := id.Key(), id.ForgetKey(r.Until), layout.EncodeRequest(r)
 	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
-	cost := len(key) + len(data) + len(forget)
+	cost := id.Cost(len(data))
 	q.draft.set(key, data)
-	q.draft.set(forget, binary.AppendUvarint(nil, uint64(cost)))
-	q.draft.state.Remembered += int64(cost)
+	q.draft.set(forget, layout.EncodeCost(cost))
+	q.draft.state.Remembered += cost
 }
 
 // forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it

@@ -310,6 +310,11 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 		layout.DeleteSlots(w.batch, slots)
 		return w.notes.Split(&m.notes, s.Child, nil)
 	}
+	sequences, err := layout.CopySequences(w.engine, w.batch, meta.Slots.First, slots.First)
+	if err != nil {
+		return err
+	}
+	remembered += sequences
 	child.Applied, child.AppliedTerm, child.Slots, child.Level = index, term, &slots, meta.Level
 	child.Clock, child.Time, child.Remembered, child.SweepAt = meta.Clock, meta.Time, remembered, meta.SweepAt
 	child.Transactions, child.Step = transactions, meta.Step

@@ -116,6 +116,13 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Met
 		if meta.Remembered, err = layout.RememberedIn(r, *seed.Slots); err != nil {
 			return err
 		}
+		if first := seed.Slots.First; first != meta.Slots.First { // the seed is the new shard of a missed split
+			sequences, err := layout.CopySequences(r, b, meta.Slots.First, first)
+			if err != nil {
+				return err
+			}
+			meta.Remembered += sequences
+		}
 		if meta.Transactions, err = keepTransactionsIn(r, b, *seed.Slots); err != nil {
 			return err
 		}

@@ -63,6 +63,15 @@ func SplitForgetKey(key []byte) (r RequestID, until int64, err error) {
 	return r, int64(binary.BigEndian.Uint64(key[head:])), nil
 }
 
+// Cost returns the bytes that both keys of the request and a value of the given size take.
+func (r RequestID) Cost(valueBytes int) int64 {
+	keyBytes := SlotKeyBytes + min(int(r.Database), 1) + len(r.ID)
+	return int64(2*keyBytes + 8 + valueBytes)
+}
+
+// EncodeCost returns the value of an 'e' key.
+func EncodeCost(cost int64) []byte { return binary.AppendUvarint(nil, uint64(cost)) }
+
 // DecodeCost decodes the value of an 'e' key: how many bytes the remembered request takes.
 func DecodeCost(value []byte) (int64, error) {
 	n, size := binary.Uvarint(value)
@@ -92,8 +101,13 @@ func EncodeRequest(r *Request) []byte {
 	return command.AppendReply(data, &r.Reply)
 }
 
-// DecodeRequest returns a request whose reply aliases data.
+// DecodeRequest returns a request whose reply aliases data. The record of a [Sequence] is validated, and returned as a
+// request without a fingerprint, so that its id counts as used for another command.
 func DecodeRequest(data []byte) (Request, error) {
+	if IsSequence(data) {
+		s := DecodeSequence(data)
+		return Request{version: sequenceVersion, Until: s.Until}, s.EachReply(func(SlotReply) {})
+	}
 	if len(data) < RequestHeaderBytes {
 		return Request{}, fmt.Errorf("remembered request of %d bytes, shorter than its header", len(data))
 	}

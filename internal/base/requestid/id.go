@@ -1,0 +1,57 @@
+package requestid
+
+import (
+	"bytes"
+	"strconv"
+)
+
+const (
+	prefix    = "~seq~"
+	separator = '~'
+
+	// MinNameBytes is the shortest name of a sequence: enough for a random name to be unique.
+	MinNameBytes = 16
+	// maxNameBytes leaves room in a request id for the prefix and any number.
+	maxNameBytes = 64
+	// maxDigits is the longest number that cannot overflow.
+	maxDigits = 19
+)
+
+// ID is the id of one request of a sequence. The zero value is no id.
+type ID struct {
+	name   string
+	number uint64
+}
+
+// String returns the request id to send.
+func (id ID) String() string { return id.format(prefix) }
+
+// Detached returns a unique request id that belongs to no sequence, and therefore stays valid after id is released.
+func (id ID) Detached() string { return id.format("") }
+
+func (id ID) format(prefix string) string {
+	text := make([]byte, 0, 2*maxNameBytes)
+	text = append(append(append(text, prefix...), id.name...), separator)
+	return string(strconv.AppendUint(text, id.number, 10))
+}
+
+// Parse returns the name of the sequence, which aliases id, and the number of the request. ok is false for an ordinary
+// request id.
+func Parse(id []byte) (name []byte, number uint64, ok bool) {
+	rest, ok := bytes.CutPrefix(id, []byte(prefix))
+	if !ok {
+		return nil, 0, false
+	}
+	name, digits, _ := bytes.Cut(rest, []byte{separator})
+	if len(name) < MinNameBytes || len(name) > maxNameBytes ||
+		len(digits) == 0 || len(digits) > maxDigits || digits[0] == '0' { // different ids must not share a number
+		return nil, 0, false
+	}
+	for _, digit := range digits {
+		if digit < '0' || digit > '9' {
+			return nil, 0, false
+		}
+		number = 10*number + uint64(digit-'0')
+	}
+	return name, number, true
+}

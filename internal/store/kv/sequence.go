@@ -1,0 +1,149 @@
+package kv
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/requestid"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// The request ids of the Go client belong to sequences: see package requestid. The shard stores one record for each
+// sequence, and each request overwrites the reply to the one before.
+//
+// Invariant: for the retention time after a request was executed, the shard that owns its slot has either its reply or
+// a higher watermark. A split therefore copies all records to the new shard.
+const (
+	// maxSequenceBytes is how much a shard may remember before it refuses the requests of known sequences. They hardly
+	// grow, so they continue while other ids have filled the table. The rest up to maxOwnBytes is left to nodes.
+	maxSequenceBytes = katakv.MaxRememberedBytes * 5 / 4
+	// maxExtendedBytes is the size up to which a record accepts more replies to the same request. KATA EACH adds them
+	// slot by slot, and each rewrites the record. Further ones are stored as ordinary requests.
+	maxExtendedBytes = 4 << 10
+	// renewalsPerRetention is how often the deletion of a busy sequence is rescheduled within one retention time.
+	renewalsPerRetention = 16
+)
+
+// sequence is what a shard knows about the sequence of one request id. The zero value stands for an ordinary id.
+type sequence struct {
+	number uint64           // of the request
+	id     layout.RequestID // of the record
+	key    []byte           // id.Key()
+	// record is the stored record, if found is set. Otherwise mayCreate says whether the feature level allows one.
+	record           layout.Sequence
+	found, mayCreate bool
+	// replies are those of the record if they belong to this request.
+	replies map[replyPlace]layout.SlotReply
+}
+
+// replyPlace distinguishes the replies to one request.
+type replyPlace struct {
+	database uint8
+	slot     katakv.Slot
+}
+
+// sequenceOf reads the sequence of a request id. It does so at any feature level, because a new leader may have an
+// older cluster map than the one that has written the record.
+func (t *tx) sequenceOf(id []byte) sequence {
+	v := &t.view
+	name, number, ok := requestid.Parse(id)
+	if !ok || v.meta.Slots == nil {
+		return sequence{}
+	}
+	s := sequence{number: number, id: layout.SequenceID(v.meta.Slots.First, name)}
+	s.key, s.mayCreate = s.id.Key(), t.FeatureLevel() >= feature.RequestSequences
+	data, found := v.raw(s.key)
+	if !found {
+		return s
+	}
+	if !layout.IsSequence(data) { // a client has chosen the record's id for a request
+		return sequence{}
+	}
+	if s.record, s.found = layout.DecodeSequence(data), true; s.record.Number == number {
+		replies := make(map[replyPlace]layout.SlotReply)
+		v.fail(s.record.EachReply(func(r layout.SlotReply) { replies[replyPlace{r.Database, r.Slot}] = r }),
+			"read a request sequence")
+		s.replies = replies
+	}
+	return s
+}
+
+// released reports whether the request is below the watermark. It may have been executed, and must not be again.
+func (s *sequence) released() bool { return s.number < s.record.Number }
+
+// limit returns how many bytes the shard may remember before it refuses the request of a client.
+func (s *sequence) limit() int64 {
+	if s.found {
+		return maxSequenceBytes
+	}
+	return katakv.MaxRememberedBytes
+}
+
+// recall returns what a slot stores about a request of the sequence s, even if its retention time is over.
+func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found bool) {
+	if kept, ok := s.replies[replyPlace{id.Database, id.Slot}]; ok {
+		return layout.Request{Until: s.record.Until, Fingerprint: kept.Fingerprint, Reply: kept.Reply}, true
+	}
+	// A request of a sequence also has an ordinary record if it was executed below the feature level.
+	return v.remembered(id)
+}
+
+// store remembers replies to a request of the sequence s. Any ordinary records of them must have been forgotten.
+func (q *requestTable) store(s *sequence, once *command.Once, replies ...layout.SlotReply) {
+	switch {
+	case s.released():
+		// The client got the reply to a committed transaction, and its next request has overtaken this part.
+	case s.accepts(replies):
+		q.advance(s, once.Retention, replies)
+	default:
+		for i := range replies {
+			r := &replies[i]
+			q.rememberReply(layout.RequestID{Database: r.Database, Slot: r.Slot, ID: once.ID}, once, r.Fingerprint,
+				&r.Reply)
+		}
+	}
+}
+
+// accepts reports whether replies are stored in the record of the sequence.
+func (s *sequence) accepts(replies []layout.SlotReply) bool {
+	switch {
+	case !s.found:
+		return s.mayCreate
+	case s.number > s.record.Number || s.record.Bytes() <= maxExtendedBytes:
+		return true
+	}
+	for i := range replies { // a reply in the record would hide the ordinary one
+		if _, replaces := s.replies[replyPlace{replies[i].Database, replies[i].Slot}]; replaces {
+			return true
+		}
+	}
+	return false
+}
+
+// advance raises the watermark of a sequence to its request, and stores replies to that.
+func (q *requestTable) advance(s *sequence, retention time.Duration, replies []layout.SlotReply) {
+	d, old := q.draft, &s.record
+	next := layout.Sequence{Until: old.Until, Number: s.number}
+	if old.Number == s.number && d.state.Clock < old.Until {
+		next.Replies = old.Replies
+	}
+	if until := q.endOfRetention(retention); !s.found {
+		next.Until = until
+	} else if until > old.Until {
+		next.Until = until + retention.Milliseconds()/renewalsPerRetention
+		d.delete(s.id.ForgetKey(old.Until))
+	}
+	data := next.Encode(replies)
+	d.set(s.key, data)
+	cost, oldCost := s.id.Cost(len(data)), int64(0)
+	if s.found {
+		oldCost = s.id.Cost(old.Bytes())
+	}
+	if cost != oldCost || next.Until != old.Until {
+		d.set(s.id.ForgetKey(next.Until), layout.EncodeCost(cost))
+	}
+	d.state.Remembered += cost - oldCost
+	d.level = max(d.level, byte(feature.RequestSequences))
+}
