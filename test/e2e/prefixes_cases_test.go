@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/script"
 )
@@ -21,6 +22,8 @@ type prefixCase struct {
 	keys []string
 	// largeReply is set if the reply cannot be remembered, and plainOnly if the cluster port may refuse the command.
 	largeReply, plainOnly bool
+	// largeValues is set if the keys hold more than a request id remembers.
+	largeValues bool
 }
 
 // fixtures has, by group, the commands that create the key K, and last the one that reads it. Other groups use strings.
@@ -38,15 +41,54 @@ var fixtures = map[command.Group][]string{
 	},
 }
 
+// enlargements has, by group, the command that adds large values to the key K. Each LARGE is over half of the largest
+// reply that a request id remembers.
+var enlargements = map[command.Group]string{
+	"string":      "SET K LARGELARGE",
+	"list":        "RPUSH K LARGELARGE",
+	"set":         "SADD K LARGE1 LARGE2",
+	"hash":        "HSET K a LARGELARGE",
+	"sorted-set":  "ZADD K 2 LARGE1 3 LARGE2",
+	"geo":         "GEOADD K 15 37 LARGE1 13 38 LARGE2",
+	"hyperloglog": "PFADD K MANY", // the dense encoding, of 12 KiB
+	"json":        `JSON.ARRAPPEND K $.a "LARGELARGE"`,
+	"stream":      "XADD K 1-3 f LARGELARGE",
+}
+
+var enlarger = func() *strings.Replacer {
+	var many strings.Builder
+	for i := range 2500 {
+		fmt.Fprint(&many, i, " ")
+	}
+	return strings.NewReplacer("LARGE", strings.Repeat("v", katakv.MaxRememberedReplyBytes/2+1000), "MANY", many.String())
+}()
+
+// withLargeValues returns the cases on keys, with large values in their keys.
+func withLargeValues(cases []*prefixCase) (large []*prefixCase) {
+	merge := newPrefixCase(strings.Fields("PFMERGE a b c d e f g")...)
+	for _, c := range slices.Concat(cases, []*prefixCase{merge.withKeys("{merged}"), merge.withKeys("merged")}) {
+		if c.op.Spec != nil && len(c.keys) > 0 && !c.largeReply {
+			enlarged := *c
+			enlarged.largeValues = true
+			large = append(large, &enlarged)
+		}
+	}
+	return large
+}
+
 // fixture returns the commands that create the keys of a case, and those that read them.
 func (c *prefixCase) fixture() (writes, reads []call) {
-	lines := fixtures[c.Group]
+	group := c.Group
 	if strings.HasPrefix(c.Name, "sort") {
-		lines = fixtures["list"]
+		group = "list"
 	} else if strings.HasPrefix(c.Name, "json.") { // also after KATA
-		lines = fixtures["json"]
-	} else if lines == nil {
-		lines = fixtures["string"]
+		group = "json"
+	} else if fixtures[group] == nil {
+		group = "string"
+	}
+	lines := fixtures[group]
+	if c.largeValues {
+		lines = slices.Insert(slices.Clone(lines), len(lines)-1, enlarger.Replace(enlargements[group]))
 	}
 	for _, key := range c.keys {
 		for _, line := range lines {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/localcluster"
@@ -74,7 +75,7 @@ func (r prefixRun) refusal(c *prefixCase) string {
 	case r.mode == beforeExec && (p.has("in") || p.has("with") || p.has("each")):
 		return "ERR"
 	case p.has("once") && c.largeReply && !p.has("each"):
-		return "more than is remembered"
+		return replyTooLarge
 	case r.mode == beforeExec, p == "in" && c.Group == command.GroupSearch:
 		return ""
 	case c.op.Spec == nil, p != "in" && !c.HasKeys(), p.has("each") && c.Join == command.JoinNone:
@@ -83,6 +84,15 @@ func (r prefixRun) refusal(c *prefixCase) string {
 		return "CROSSSLOT"
 	}
 	return ""
+}
+
+const replyTooLarge = "more than is remembered"
+
+// exceedsID reports whether a write must be refused because of the reply that it has without a prefix. A blocking
+// command is executed regardless.
+func (r prefixRun) exceedsID(c *prefixCase, reply string) bool {
+	return r.chain.has("once") && c.op.Writes() && len(reply) > katakv.MaxRememberedReplyBytes &&
+		(c.op.Wait == nil || r.mode == beforeExec)
 }
 
 // applies reports whether the run sends a case.
@@ -149,6 +159,14 @@ type prefixMatrix struct {
 	expected  map[string]prefixOutcome
 }
 
+func newPrefixMatrix(t *testing.T, nodes []*localcluster.Node, cases []*prefixCase) *prefixMatrix {
+	t.Helper()
+	m := &prefixMatrix{nodes: nodes, cases: cases, expected: map[string]prefixOutcome{}}
+	m.reset(t, "0")
+	m.unchanged = m.values(t, "0")
+	return m
+}
+
 func (m *prefixMatrix) pipeline(t *testing.T, database string, calls []call) []string {
 	t.Helper()
 	calls = slices.Insert(calls, 0, call{args: []string{"SELECT", database}})
@@ -209,7 +227,8 @@ func (m *prefixMatrix) execute(t *testing.T, r prefixRun, database string) prefi
 	if r.chain.has("once") {
 		cases = slices.DeleteFunc(cases, func(c *prefixCase) bool { return o.replies[c][0] == '-' || !c.op.Writes() })
 		for c, again := range r.send(t, m.nodes[1-r.node].Plain, selected, cases) {
-			if again != o.replies[c] {
+			lost := len(o.replies[c]) > katakv.MaxRememberedReplyBytes && strings.Contains(again, "too large to replay")
+			if again != o.replies[c] && !lost {
 				t.Errorf("%+v: %.60q: got %.200q, but %.200q for the retry", r, c.args, o.replies[c], again)
 			}
 		}
@@ -235,6 +254,10 @@ func (m *prefixMatrix) check(t *testing.T, r prefixRun) {
 	got, want := m.execute(t, r, database), m.expected[name]
 	for c, reply := range got.replies {
 		values, refusal, failed := m.unchanged[c], r.refusal(c), reply[0] == '-'
+		if c.random && c.largeValues && strings.Contains(reply, replyTooLarge) ||
+			!c.random && refusal == "" && r.exceedsID(c, want.replies[c]) {
+			refusal = replyTooLarge
+		}
 		switch {
 		case r.cluster && strings.HasPrefix(reply, "-MOVED") && !strings.Contains(reply, m.nodes[r.node].Cluster):
 		case r.cluster && failed && (c.plainOnly || c.has("db")):
@@ -257,7 +280,7 @@ func (m *prefixMatrix) check(t *testing.T, r prefixRun) {
 // TestPrefixes sends every command of the table with every prefix, in every mode, to both ports, and to its leader and
 // another node. A prefix changes neither the reply nor the data, or else it is refused with its reason and changes
 // nothing. Unless the test runs at full size, only pipelines with at most one prefix go to all four ports; other runs
-// use one of them in turn.
+// use one of them in turn. The keys also hold large values: at full size in every run, otherwise in a few.
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Nodes: 2, Shards: 4, Replicas: 1})
@@ -265,9 +288,8 @@ func TestPrefixes(t *testing.T) {
 	harness.Do(t, conn, "SCRIPT", "LOAD", incrementScript)
 	harness.Do(t, conn, "SCRIPT", "LOAD", executedScript)
 	harness.Do(t, conn, "FUNCTION", "LOAD", prefixLibrary)
-	m := &prefixMatrix{nodes: c.Nodes, cases: drawPrefixCases(t, c.Nodes[0].Plain), expected: map[string]prefixOutcome{}}
-	m.reset(t, "0")
-	m.unchanged = m.values(t, "0")
+	cases := drawPrefixCases(t, c.Nodes[0].Plain)
+	m, large := newPrefixMatrix(t, c.Nodes, cases), newPrefixMatrix(t, c.Nodes, withLargeValues(cases))
 
 	chains := []prefixChain{"", "with once", "journey once", "once each", "in journey", "in with once", "in with once each"}
 	kata, _ := command.Lookup([]byte("kata"))
@@ -285,11 +307,18 @@ func TestPrefixes(t *testing.T) {
 				if chain == "" && refuses || sampled && port != (i+j)%4 && !require.Full() {
 					continue
 				}
-				m.check(t, prefixRun{chain: chain, mode: how, cluster: port >= 2, node: port % 2})
+				r := prefixRun{chain: chain, mode: how, cluster: port >= 2, node: port % 2}
+				if m.check(t, r); require.Full() {
+					large.check(t, r)
+				}
 				runs++
 			}
 		}
 	}
+	large.check(t, prefixRun{chain: "once", mode: singly})
+	large.check(t, prefixRun{chain: "once", mode: beforeExec, node: 1})
+	large.check(t, prefixRun{chain: "with once", mode: pipelined, cluster: true})
+	large.check(t, prefixRun{chain: "journey once", mode: pipelined, node: 1})
 	t.Logf("%d runs of %d cases", runs, len(m.cases))
 	harness.CheckAlive(t, c)
 }

@@ -96,8 +96,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		return command.ErrorReply(errFull)
 	}
 	if !own {
-		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
-		t.allowRollback() // the size of some replies is known only after the writes
+		t.limitsReply = true
+		t.allowRollback() // the size of the reply is known only after the writes
 	}
 	before := d.changes
 	reply := t.run(op)
@@ -130,9 +130,11 @@ func slotReply(id layout.RequestID, fingerprint uint64, reply *command.Reply) la
 // maxEncodedReplyBytes limits a remembered reply: its values, and as much again for numbers, errors and lengths.
 const maxEncodedReplyBytes = 2 * katakv.MaxRememberedReplyBytes
 
-// fitsRequest reports whether a reply is small enough to be remembered. Only a large one is encoded to find out.
+// fitsRequest reports whether a reply is small enough to be remembered. What the command has read for it does not
+// count. Only a large reply is encoded to find out.
 func fitsRequest(reply *command.Reply) bool {
-	return reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes
+	return valueBytes(reply) <= katakv.MaxRememberedReplyBytes &&
+		(reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes)
 }
 
 // GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
@@ -205,7 +207,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 			t.refuse(errKnownRequest)
 		case found && d.state.Clock < known.Until && !known.Reply.LacksSlots(): // else the shard has tried it alone
 			t.refuse(errKnownRequest)
-		case r.Reply.Bytes() > katakv.MaxRememberedReplyBytes:
+		case !fitsRequest(&r.Reply):
 			t.refuse(errLargeReply)
 		case d.state.Remembered >= seq.limit():
 			t.refuse(errFull)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -249,6 +250,28 @@ func TestOnceRefuses(t *testing.T) {
 	got = applyAt(t, w, m, noon, once("id3", time.Minute, incrBy("n", 1)), get("n"), once("id2", time.Minute, do("set", "k", "small", "get")))
 	if got[0].Kind != command.ReplyError || got[0].Err.Code != katakv.CodeTryAgain || text(got[1]) != "nil" || got[2].Kind != command.ReplyBulk {
 		t.Errorf("a full shard: got %s", texts(got[:2]))
+	}
+}
+
+// The limit applies to the reply, not to what a command reads. Below its feature level, a part of a transaction is
+// limited as an older leader would limit it.
+func TestOnceReadsLargeValues(t *testing.T) {
+	s := newSequenceShard(t)
+	large := strings.Repeat("v", 100_000)
+	s.apply(set("{k}a", large), set("{k}b", large))
+	union := do("bitop", "or", "{k}c", "{k}a", "{k}b")
+	transaction, _ := (&txn.Transaction{Commands: []command.Operation{union}}).Operation()
+	s.expect("100000; [100000 ]; ", once("alone", time.Minute, union), once("together", time.Minute, transaction))
+
+	if reply, _ := s.prepare("large reply", do("getdel", "{k}a")); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge {
+		t.Errorf("a part with a large reply: got %.100s", text(reply))
+	}
+	_, commit := s.prepare("part", do("bitop", "or", "{k}d", "{k}a", "{k}b"))
+	s.level = feature.PartReplyLimit - 1 // a new leader with an older map
+	s.apply(commit)
+	s.expect("100000; ", do("strlen", "{k}d"))
+	if reply, _ := s.prepare("older", union); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge {
+		t.Errorf("a part below the level: got %.100s", text(reply))
 	}
 }
 

@@ -85,7 +85,13 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.taking = logged.Lock
 	before, changes := e.draft.mark(), t.changes
+	if p.Once != nil && e.FeatureLevel < feature.PartReplyLimit {
+		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
+	}
 	replies, unchanged := t.executePart(p)
+	if p.Once != nil && !fitsRequest(&command.Reply{Kind: command.ReplyArray, Array: replies}) {
+		t.refuse(errLargeReply)
+	}
 	changed := e.draft.bytes - before.bytes
 	logged.Changes = t.changes - changes + e.draft.changes - before.changes + len(e.draft.events) - len(before.events)
 	e.draft.decide(before, false)
@@ -110,9 +116,6 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) {
 	t.locks.inPart = true
 	defer func() { t.locks.inPart = false }()
-	if p.Once != nil {
-		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
-	}
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
 		if t.revisionOf(w) != w.Revision || w.Recreated(t) {

@@ -36,6 +36,8 @@ type tx struct {
 	last found
 	// opened is set if the command has opened a collection. Then the meter counts its whole reply.
 	opened bool
+	// limitsReply is set if the command is refused unless its reply can be remembered.
+	limitsReply bool
 	// deleted is the key that the current command has deleted last, if deletes is set.
 	deleted []byte
 	deletes bool
@@ -90,7 +92,7 @@ func (t *tx) bind(m *ShardState, recent *Recent, d *draft) {
 
 // begin resets what belongs to the previous command.
 func (t *tx) begin() {
-	t.last, t.refusal, t.opened, t.deletes = found{}, nil, false, false
+	t.last, t.refusal, t.opened, t.limitsReply, t.deletes = found{}, nil, false, false, false
 	t.meter.begin()
 	t.dating.since, t.locks.passed = command.Version{}, txn.Reservation{}
 }
@@ -123,7 +125,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	}
-	if op.Once != nil && t.meter.tooMuch == errLargeReply && !fitsRequest(&reply) {
+	if t.limitsReply && !fitsRequest(&reply) {
 		t.refuse(errLargeReply)
 	}
 	if t.writer != nil && t.writer.undoable {

@@ -265,6 +265,9 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 		behind, inHash = pattern[len(before)+1:], false
 	}
 	key := slices.Concat(before, element, behind)
+	if len(key) > katakv.MaxKeyBytes { // no such key exists, and another node would reject a request for it
+		return nil
+	}
 	v := tx.Find(key)
 	switch {
 	case inHash && v.Type == command.TypeHash:
