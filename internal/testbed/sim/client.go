@@ -47,7 +47,7 @@ type client struct {
 	home *Node
 	// usesRequestIDs makes the client give its writes request ids, and send those of unknown outcome again.
 	usesRequestIDs bool
-	requests       int
+	ids            *requestIDs
 	// read is the consistency of the client's reads. token is its session token, which it sends to every node.
 	read  katakv.Consistency
 	token string
@@ -71,7 +71,7 @@ func NewClients(c *Cluster, load Workload) *Clients {
 	for i := range load.Clients {
 		purpose := fmt.Sprintf("client %d", i)
 		rng := newRand(c.opts.Seed, purpose)
-		cl := &client{clients: cs, number: i, rng: rng}
+		cl := &client{clients: cs, number: i, rng: rng, ids: newRequestIDs(c, i)}
 		cl.gen = generator{
 			Generator: workload.Generator{Rand: rng, Prefix: fmt.Sprintf("v%d", i)}, load: load, unknown: cs.unknown,
 			readOnly: i < load.Readers, records: records{},
@@ -211,6 +211,7 @@ func (cl *client) finishPipeline(p *pipeline, settle func(i int)) {
 	if again := cl.takeRetries(p); again != nil {
 		cl.retryLater(again)
 	}
+	cl.releaseIDs(p)
 	ops := p.ops
 	for i := range ops {
 		if !ops[i].Kind.Writes() && ops[i].Outcome != katakv.OutcomeApplied {

@@ -51,13 +51,16 @@ type loadClient struct {
 	db             uint8
 	rng            *rand.Rand
 	usesRequestIDs bool // it gives its writes request ids
-	sent           int
+	ids            *requestIDs
 	next           func() // ends an action
 }
 
 func newLoadClient(l *load, number int, db uint8) loadClient {
 	rng := newRand(l.cluster.opts.Seed, fmt.Sprintf("client %d", number))
-	return loadClient{load: l, number: number, db: db, rng: rng, usesRequestIDs: chance(rng, 0.5)}
+	return loadClient{
+		load: l, number: number, db: db, rng: rng,
+		usesRequestIDs: chance(rng, 0.5), ids: newRequestIDs(l.cluster, number),
+	}
 }
 
 // repeat makes the client act again and again. Each action must end with a call of next.
@@ -87,8 +90,7 @@ func (c *loadClient) send(patience time.Duration, op command.Operation, ended fu
 func (c *loadClient) start(e *request, writes bool) {
 	e.cluster, e.rng, e.number, e.level = c.cluster, c.rng, c.number, c.level
 	if c.usesRequestIDs && writes {
-		c.sent++
-		e.id = fmt.Sprintf("client %d, request %d", c.number, c.sent)
+		e.id, e.ids = c.ids.next(), c.ids
 	}
 	e.run()
 }

@@ -24,6 +24,7 @@ type request struct {
 	// serve, if set, executes op on a node in place of its router.
 	serve func(n *Node, answer func(command.Reply))
 	id    string
+	ids   *requestIDs // which has issued id
 	read  katakv.Consistency
 	// patience is how long the client waits for the answer to each attempt.
 	patience time.Duration
@@ -115,11 +116,7 @@ func (e *request) sendTo(n *Node) {
 		})
 		return
 	}
-	submit := n.submit
-	if e.level >= feature.Level10 {
-		b.Order, submit = router.OrderStrict, n.submitInStages
-	}
-	submit(e.number, b, func(calls []router.Call) {
+	e.submit(n, b, func(calls []router.Call) {
 		if attempt != e.attempt {
 			return
 		}
@@ -131,6 +128,28 @@ func (e *request) sendTo(n *Node) {
 			call.Reply = b.AtomicReply()
 		}
 		e.finishAttempt(outcomeOf(&call.Reply), &call)
+	})
+}
+
+// submit passes the batch of an attempt to a node.
+func (e *request) submit(n *Node, b *router.Batch, done func([]router.Call)) {
+	submit := n.submit
+	if e.level >= feature.Level10 {
+		b.Order, submit = router.OrderStrict, n.submitInStages
+	}
+	submit(e.number, b, done)
+}
+
+// releaseID releases the id of a request whose outcome is known.
+func (e *request) releaseID(result *requestResult) {
+	e.ids.release(e.id)
+	if result.outcome != katakv.OutcomeApplied || result.reply.Kind == command.ReplyError || e.serve != nil {
+		return
+	}
+	e.ids.delayAttempt(e.firstSent+requestRetryTime, func(n *Node) {
+		if e.isOfferedBy(n) {
+			e.submit(n, e.batch(), func([]router.Call) {})
+		}
 	})
 }
 
@@ -179,6 +198,9 @@ func (e *request) finishAttempt(outcome katakv.Outcome, call *router.Call) {
 		if !call.Repeated {
 			a.served = call.Served
 		}
+	}
+	if e.id != "" && outcome != katakv.OutcomeUnknown {
+		e.releaseID(&a)
 	}
 	e.done(a)
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -41,8 +40,23 @@ func (cl *client) giveIDs(p *pipeline) {
 	for i := range p.ops {
 		large := p.ops[i].Options&check.WithGet != 0 && cl.gen.load.LargeBytes >= katakv.MaxRememberedReplyBytes
 		if cl.usesRequestIDs && p.ops[i].Kind.Writes() && !large {
-			cl.requests++
-			p.ids[i] = fmt.Sprintf("client %d, request %d", cl.number, cl.requests)
+			p.ids[i] = cl.ids.next()
+		}
+	}
+}
+
+// releaseIDs releases the ids of the operations whose outcome is known.
+func (cl *client) releaseIDs(p *pipeline) {
+	for i, id := range p.ids {
+		op := &p.ops[i]
+		if id == "" || op.Outcome == katakv.OutcomeUnknown {
+			continue
+		}
+		if cl.ids.release(id); op.Outcome == katakv.OutcomeApplied {
+			late := &pipeline{ops: []check.Operation{*op}, ids: []string{id}}
+			cl.ids.delayAttempt(op.Call+cl.clients.load.RetryFor, func(n *Node) {
+				n.submit(cl.number, &router.Batch{Calls: late.calls()}, func([]router.Call) {})
+			})
 		}
 	}
 }
