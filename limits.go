@@ -55,7 +55,8 @@ const (
 	MaxRememberedReplyBytes = 64 << 10
 
 	// MaxRememberedBytes bounds the ids and replies that one shard stores. At the default retention that is enough for
-	// some two thousand requests a second, and snapshots are still sent quickly.
+	// some two thousand requests a second, and snapshots are still sent quickly. The Go client's own ids take room only
+	// for its writes in flight.
 	MaxRememberedBytes = 256 << 20
 )
 
