@@ -32,6 +32,9 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 		}
 		replies = append(replies, reply)
 	}
+	if t.limitsReply && tooManyReplies(replies) {
+		t.refuse(errLargeReply)
+	}
 	t.opened = false // next has counted all replies
 	return replies
 }

@@ -137,6 +137,15 @@ func fitsRequest(reply *command.Reply) bool {
 		(reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes)
 }
 
+// tooManyReplies reports whether the replies of a transaction are too many to be remembered, whatever their values.
+func tooManyReplies(replies []command.Reply) bool {
+	size := 0
+	for i := range replies {
+		size += bytesBeside(&replies[i])
+	}
+	return size > katakv.MaxRememberedReplyBytes
+}
+
 // GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
 // The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
 // that comes later.

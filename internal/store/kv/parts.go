@@ -89,7 +89,8 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	replies, unchanged := t.executePart(p)
-	if p.Once != nil && !fitsRequest(&command.Reply{Kind: command.ReplyArray, Array: replies}) {
+	all := command.Reply{Kind: command.ReplyArray, Array: replies}
+	if p.Once != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
 		t.refuse(errLargeReply)
 	}
 	changed := e.draft.bytes - before.bytes

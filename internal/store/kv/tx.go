@@ -125,7 +125,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	}
-	if t.limitsReply && !fitsRequest(&reply) {
+	if t.limitsReply && (!fitsRequest(&reply) || t.opened && bytesOf(&reply) > katakv.MaxRememberedReplyBytes) {
 		t.refuse(errLargeReply)
 	}
 	if t.writer != nil && t.writer.undoable {
