@@ -288,11 +288,7 @@ func decodeProbe(d *decoder) Message {
 func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	dst = appendSession(append(dst, byte(kindProbeAnswer)), m.Session)
 	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Promise))
-	dst = appendUvarints(dst, m.GossipVersion, uint64(m.Wall))
-	if m.ClockSteps != (ClockSteps{}) {
-		dst = appendUvarints(dst, uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
-	}
-	return dst
+	return appendUvarints(dst, m.GossipVersion, uint64(m.Wall), uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
 }
 
 func decodeProbeAnswer(d *decoder) Message {

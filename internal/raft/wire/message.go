@@ -252,7 +252,7 @@ type ProbeAnswer struct {
 	GossipVersion uint64
 	// Wall is the sender's wall clock without a step that it holds back, in milliseconds since 1970.
 	Wall int64
-	// ClockSteps is only sent if it is not zero. Programs below feature level 13 ignore it.
+	// ClockSteps is ignored by programs below feature level 13.
 	ClockSteps ClockSteps
 }
 

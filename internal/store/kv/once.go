@@ -99,8 +99,11 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 		t.limitsReply = true
 		t.allowRollback() // the size of the reply is known only after the writes
 	}
-	before := d.changes
+	before, position := d.changes, d.position
 	reply := t.run(op)
+	if t.refusal == errLargeReply { // its writes are rolled back, and use up no revisions either
+		d.position = position
+	}
 	if t.failure != nil || !decided(&reply, op.Once) {
 		return reply
 	}
