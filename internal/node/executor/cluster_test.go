@@ -36,6 +36,8 @@ type cluster struct {
 	lane    *executor.Lane
 	// runTime is how long the executor takes to run its commands once.
 	runTime time.Duration
+	// ahead is how far each shard's time has stepped. The executor's node has the time of the first shard.
+	ahead [2]time.Duration
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -62,7 +64,18 @@ func (c *cluster) check(err error) {
 }
 
 func (c *cluster) ClusterTime() (now int64, agreed bool) {
-	return startTime + c.Now.Milliseconds(), true
+	return startTime + (c.Now + c.ahead[0]).Milliseconds(), true
+}
+
+// step moves the time of a shard, and the expiry times of its keys.
+func (c *cluster) step(i int, distance time.Duration) {
+	c.ahead[i] += distance
+	shard := c.shards[i]
+	index, now := shard.Meta().Applied+1, startTime+(c.Now+c.ahead[i]).Milliseconds()
+	step := layout.ClockStep{Index: index, Time: now, Shift: distance.Milliseconds(), Pending: true}
+	_, err := c.writer.Apply(shard, index, 1, step.Entry(shard.Meta().Slots, now))
+	c.check(errors.Join(err, c.writer.Commit()))
+	c.leaders[i] = kv.NewEvaluator(c.engine, shard)
 }
 
 func (c *cluster) Drive(l *executor.Lane) { c.lane = l }
@@ -87,9 +100,8 @@ func (c *cluster) limit(maxBytes int64, policy placement.Eviction) {
 // propose executes an operation in an entry of its own. There is no reply if the operation has to wait.
 func (c *cluster) propose(op command.Operation) []command.Reply {
 	e, shard := c.leaders[op.Slot()/halfSlots], c.shards[op.Slot()/halfSlots]
-	now, _ := c.ClusterTime()
-	index := shard.Meta().Applied + 1
-	e.Begin(index, layout.Stamp{Clock: now, Time: now})
+	now, index := startTime+c.Now.Milliseconds(), shard.Meta().Applied+1
+	e.Begin(index, layout.Stamp{Clock: now, Time: now + c.ahead[op.Slot()/halfSlots].Milliseconds()})
 	replies, err := e.Execute([]command.Operation{op})
 	c.check(err)
 	entry, err := e.Entry()

@@ -35,6 +35,7 @@ func (l *Lane) seal() {
 		}
 	}
 	l.limitTime(&o)
+	l.requireOneClock(&o)
 	l.require(probes, func([]router.Call) {
 		switch {
 		case len(o.Writes) > 0:

@@ -35,7 +35,9 @@ type hotKey struct {
 func (c *contention) conflicted(watched []txn.WatchedIn, reserved bool) {
 	c.suspects, c.rivals = make(map[kv.UsedKey]katakv.Revision, len(watched)), c.rivals || reserved
 	for i := range watched {
-		c.suspects[keyOf(&watched[i])] = watched[i].Revision
+		if !watched[i].OnlyTime {
+			c.suspects[keyOf(&watched[i])] = watched[i].Revision
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Keys expire by the wall clock, and any node's may be wrong. So nodes report theirs in the answers to probes. If the
@@ -63,15 +64,24 @@ func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
 // stepNotice is for how long a clock step is reported after it has ended.
 const stepNotice = 10 * time.Minute
 
-// recentStep is the latest step of this node's wall clock, or of the time of a shard that it leads. The lock of the
-// router guards it.
+// recentStep is the distance of a clock step, and until when it counts, by Boot.
 type recentStep struct{ distance, until time.Duration }
 
-// noteClockStep records a step for reports.
-func (m *Machine) noteClockStep(distance time.Duration) {
+// at returns the distance, or zero if the step is too old.
+func (s recentStep) at(now time.Duration) time.Duration {
+	if now >= s.until {
+		return 0
+	}
+	return s.distance
+}
+
+// noteShardStep records a step of the time of a local replica.
+func (m *Machine) noteShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	m.clockStep = recentStep{distance, m.host.Boot() + stepNotice}
+	now := m.host.Boot()
+	m.clockStep = recentStep{time.Duration(step.Distance) * time.Millisecond, now + stepNotice}
+	m.undoable = recentStep{time.Duration(step.Undoable) * time.Millisecond, now + returnWindow}
 }
 
 // ClockSteps returns the steps of a node's clock, which may be this node.
@@ -85,13 +95,9 @@ func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
 }
 
 func (m *Machine) ownClockSteps() wire.ClockSteps {
-	steps := wire.ClockSteps{Held: m.walls.own.held}
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	if s := m.clockStep; s.distance != 0 && m.host.Boot() < s.until {
-		steps.Recent = s.distance
-	}
-	return steps
+	return wire.ClockSteps{Held: m.walls.own.held, Recent: m.clockStep.at(m.host.Boot())}
 }
 
 // observeWall reads this node's wall clock into its steady clock, and returns the reading. The probation of a step
@@ -99,9 +105,11 @@ func (m *Machine) ownClockSteps() wire.ClockSteps {
 func (m *Machine) observeWall() replica.Time {
 	w, now := &m.walls, m.host.Time()
 	confirmed := w.state == replica.WallsDiffer || w.state == replica.WallsAgree && near(now.WallAhead(), w.ahead)
-	if change := w.own.observe(now, confirmed); change.Outcome != 0 {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	if change := w.own.observe(now, confirmed, m.undoable.at(m.host.Boot())); change.Outcome != 0 {
 		w.changes = append(w.changes, change)
-		m.noteClockStep(change.Distance)
+		m.clockStep = recentStep{change.Distance, m.host.Boot() + stepNotice}
 	}
 	return now
 }

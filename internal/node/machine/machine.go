@@ -46,8 +46,9 @@ type Machine struct {
 	history  mapHistory
 	boot     katakv.BootID
 	use      use
-	// clockStep is reported to other nodes and in the status.
-	clockStep recentStep
+	// clockStep is the latest step of the wall clock or of a replica's time, for reports. undoable is how far the
+	// replicas have stepped back.
+	clockStep, undoable recentStep
 
 	// Under the lock of the watch:
 	watch  *liveness.Watch // nil before TakePart and after StopProbing

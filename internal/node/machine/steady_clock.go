@@ -49,9 +49,10 @@ type steadyClock struct {
 // near reports whether two clocks are closer than a step.
 func near(a, b time.Duration) bool { return (a - b).Abs() <= replica.StepTolerance }
 
-// observe takes a reading of the clocks. confirmed says that the wall clock needs no probation. The outcome is zero
-// if there is nothing to report.
-func (c *steadyClock) observe(now replica.Time, confirmed bool) (change ClockChange) {
+// observe takes a reading of the clocks. confirmed says that the wall clock needs no probation. undoable is how far
+// shards have stepped back, as after a start with a clock that was behind. The outcome is zero if there is nothing to
+// report.
+func (c *steadyClock) observe(now replica.Time, confirmed bool, undoable time.Duration) (change ClockChange) {
 	wall := now.WallAhead()
 	if !c.started || near(wall, c.ahead) {
 		if c.held != 0 {
@@ -66,7 +67,7 @@ func (c *steadyClock) observe(now replica.Time, confirmed bool) (change ClockCha
 	}
 	c.held = distance
 	probation := LeapProbation
-	if distance < 0 || now.Monotonic < c.previousUntil && near(wall, c.previous) {
+	if distance < 0 || near(distance, undoable) || now.Monotonic < c.previousUntil && near(wall, c.previous) {
 		probation = stepProbation
 	}
 	if !confirmed && now.Monotonic-c.heldSince < probation {

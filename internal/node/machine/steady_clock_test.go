@@ -32,7 +32,7 @@ func TestSteadyClock(t *testing.T) {
 		{"is followed", 3*hour + LeapProbation, hour, false, hour, ClockFollowed},
 		{"and at once if other nodes confirm it", 4 * hour, 2 * hour, true, 2 * hour, ClockFollowed},
 	} {
-		change := c.observe(replica.Time{Monotonic: step.at, Wall: (step.at + step.wall).Milliseconds()}, step.confirmed)
+		change := c.observe(replica.Time{Monotonic: step.at, Wall: (step.at + step.wall).Milliseconds()}, step.confirmed, 0)
 		if c.ahead != step.want || change.Outcome != step.outcome {
 			t.Errorf("%s: got %v and outcome %d, want %v and %d", step.name, c.ahead, change.Outcome, step.want, step.outcome)
 		}

@@ -117,8 +117,8 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if unfinished := fx.Unfinished; len(unfinished) > 0 {
 		m.Route(func(r *router.Router) { r.Finish(m.host.Monotonic(), m.host.Boot(), unfinished) })
 	}
-	if fx.ClockStep != 0 {
-		m.noteClockStep(fx.ClockStep)
+	if fx.ClockStep != nil {
+		m.noteShardStep(fx.ClockStep)
 	}
 	for i := range fx.Audits {
 		c.Audit(&fx.Audits[i])

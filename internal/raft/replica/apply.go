@@ -141,8 +141,8 @@ func (r *Replica) Finish(out *Output) {
 		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
 		r.writes.evaluator.EndTurn()
 	}
-	if r.clocks.stepped != 0 {
-		out.ClockStep, r.clocks.stepped = r.clocks.stepped, 0
+	if r.clocks.stepped != nil {
+		out.ClockStep, r.clocks.stepped = r.clocks.stepped, nil
 	}
 	r.reportWritten(out)
 	for _, m := range r.committed.responses {

@@ -76,8 +76,8 @@ type clocks struct {
 	keys     pace // the clock by which keys expire
 	// heldFrom is the first index that was applied while a leap of the wall clock was held back; zero if there is none.
 	heldFrom katakv.Index
-	// stepped is the distance of a clock step that this leader has yet to report.
-	stepped time.Duration
+	// stepped is a clock step that this replica has yet to report, or nil.
+	stepped *layout.ClockStep
 }
 
 // note records the shard's clocks after an entry was applied.

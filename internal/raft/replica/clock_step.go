@@ -45,7 +45,13 @@ func isStep(distance int64) bool { return max(distance, -distance) > StepToleran
 func (c *clockState) step(index katakv.Index) layout.ClockStep {
 	distance, tolerance := c.wall-c.current, StepTolerance.Milliseconds()
 	next := layout.ClockStep{Index: index, From: index, Time: c.wall, Distance: distance}
-	undoable := c.last.Shift < 0 && c.current < c.last.Time+undoWindow
+	undoable, latest := c.last.Undoable, c.last.Undoable
+	if c.current >= c.last.Time+undoWindow {
+		undoable = 0
+	}
+	if c.last.Shift < 0 {
+		latest = -c.last.Shift
+	}
 	switch {
 	case distance < 0:
 		next.From, next.Shift = 0, distance
@@ -54,15 +60,17 @@ func (c *clockState) step(index katakv.Index) layout.ClockStep {
 		}
 	case c.heldFrom != 0:
 		next.From, next.Shift = c.heldFrom, distance
-		if undoable {
+		if undoable > 0 {
 			next.From = c.last.From
 		}
-	case undoable && distance >= -c.last.Shift-tolerance:
-		next.From, next.Shift = c.last.From, min(distance, -c.last.Shift)
-	case undoable || c.last.Pending: // the last step is still needed
+	case undoable > 0 && distance >= latest-tolerance: // a shorter gap is more likely downtime
+		next.From, next.Shift = c.last.From, min(distance, undoable)
+	case undoable > 0 || c.last.Pending: // the last step is still needed
 		return c.last
 	}
-	next.Pending = next.Shift != 0
+	if next.Pending = next.Shift != 0; undoable-next.Shift > tolerance {
+		next.Undoable = undoable - next.Shift
+	}
 	return next
 }
 
@@ -87,7 +95,7 @@ func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 	state := clockState{last: w.raft.state.Meta().Step, current: current, wall: now.Wall, heldFrom: w.clocks.heldFrom}
 	index := w.raft.nextIndex()
 	if step = state.step(index); step.Index == index && step.Shift != 0 && w.evaluator.IsFollowing() {
-		step.Shift, step.Pending = 0, false
+		step.Shift, step.Undoable, step.Pending = 0, 0, false
 	}
 	return step, true
 }
@@ -143,13 +151,14 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	if step.Distance < 0 {
 		w.raft.state.ForgetTraces()
 	}
-	if proposed.index == index && (step.Distance < 0 || step.Shift != 0) {
-		w.clocks.stepped = time.Duration(step.Distance) * time.Millisecond
-		if w.cfg.Warn != nil {
-			w.cfg.Warn(fmt.Sprintf("%v: the expiry clock stepped by %v to follow the wall clock; "+
-				"expired keys stay expired, and recently written keys keep their TTLs",
-				w.raft.shard, w.clocks.stepped.Round(time.Second)))
-		}
+	if step.Distance > 0 && step.Shift == 0 || isStep(w.cfg.now().Wall-step.Time) { // downtime, or an old entry
+		return
+	}
+	w.clocks.stepped = &step
+	if proposed.index == index && w.cfg.Warn != nil {
+		w.cfg.Warn(fmt.Sprintf("%v: the expiry clock stepped by %v to follow the wall clock; "+
+			"expired keys stay expired, and recently written keys keep their TTLs",
+			w.raft.shard, (time.Duration(step.Distance) * time.Millisecond).Round(time.Second)))
 	}
 }
 

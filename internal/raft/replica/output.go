@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"time"
-
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
@@ -43,8 +41,8 @@ type Effects struct {
 	Events []keyevent.Event
 	// Expired is how many expired keys leaders have deleted or replaced.
 	Expired int
-	// ClockStep is how far a leader has stepped its shard's expiry time because of a wrong wall clock; zero if none has.
-	ClockStep time.Duration
+	// ClockStep is a step that a replica has just applied because a wall clock was wrong, or nil.
+	ClockStep *layout.ClockStep
 	// Counts are requests to answer outside the core, because they take long.
 	Counts []*Count
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].

@@ -273,7 +273,7 @@ func decodeSnapshotAck(d *decoder) Message {
 //
 // and a ProbeAnswer
 //
-//	kind session boot sent promise gossip-version wall (uvarints)
+//	kind session boot sent promise gossip-version wall [held-step recent-step] (uvarints)
 //
 // with a session of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
 func (m *Probe) appendTo(dst []byte) []byte {

@@ -120,8 +120,8 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.ProbeAnswer{
 			Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
 			Sent: time.Duration(number() >> 1), Promise: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
+			ClockSteps: wire.ClockSteps{Held: time.Hour, Recent: -time.Duration(number() >> 1)},
 		},
-		&wire.ProbeAnswer{Wall: 1, ClockSteps: wire.ClockSteps{Held: time.Hour, Recent: -time.Duration(number() >> 1)}},
 		&wire.SubscriberCounts{Boot: 2, Sequence: number(), Reset: true, Complete: true, Counts: []wire.TopicCount{
 			{Topic: wire.Topic{Channel: number() | 1}, Subscribers: 3}, {Topic: wire.Topic{Pattern: "news.*"}},
 		}},

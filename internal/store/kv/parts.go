@@ -119,7 +119,7 @@ func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) 
 	defer func() { t.locks.inPart = false }()
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
-		if t.revisionOf(w) != w.Revision || w.Recreated(t) {
+		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Recreated(t) {
 			return nil, false
 		}
 	}

@@ -103,8 +103,12 @@ func (e *Evaluator) IsFollowing() bool { return e.tx.view.standby(e.shard.shard)
 
 // applyClockStep applies an entry with [layout.EntryClockStep].
 func (m *ShardState) applyClockStep(e *layout.Entry) (err error) {
-	if m.meta.Step, err = layout.DecodeClockStep(e.Data); e.Stamp.Time != 0 {
-		m.meta.Time, m.censuses = e.Stamp.Time, nil
+	if m.meta.Step, err = layout.DecodeClockStep(e.Data); err != nil || e.Stamp.Time == 0 {
+		return err
 	}
-	return err
+	if e.Stamp.Time < m.meta.Time && m.meta.Step.Shift == 0 {
+		m.notes.Interrupt() // a standby shows keys again that its search indexes have dropped as expired
+	}
+	m.meta.Time, m.censuses = e.Stamp.Time, nil
+	return nil
 }

@@ -166,6 +166,24 @@ func TestStepBackIsUndone(t *testing.T) {
 	}
 }
 
+func TestSeveralStepsBackAreUndone(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		withClockErrors(t, func(c *steppedCluster, off time.Duration) {
+			c.set("before", time.Minute)
+			c.restartWith(-off)
+			c.setWalls(-off - time.Hour)
+			c.run(correctionTime)
+			if restarts {
+				c.restartWith(0)
+			} else {
+				c.setWalls(0)
+				c.run(correctionTime)
+			}
+			c.check(0)
+		})
+	}
+}
+
 // A virtual machine that was suspended finds its wall clock ahead for good. Old keys expire as in Redis, and those
 // that were written during the probation keep their TTLs.
 func TestLastingLeapIsFollowed(t *testing.T) {

@@ -103,7 +103,7 @@ func execute(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	for _, w := range t.Watched {
-		if tx.Find(w.Key).Revision != w.Revision {
+		if !w.OnlyTime && tx.Find(w.Key).Revision != w.Revision {
 			return command.Reply{}
 		}
 		if w.Recreated(tx) {

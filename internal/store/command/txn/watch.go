@@ -29,6 +29,8 @@ type Watched struct {
 	// From and Until limit the shard's time, in milliseconds since 1970; zero means no limit. The key counts as changed
 	// before From, and from Until on: fields of a hash expire without a new revision. They need feature level 11.
 	From, Until int64
+	// OnlyTime leaves out the comparison of the key, which then only names the shard. It needs feature level 13.
+	OnlyTime bool
 }
 
 // Recreated reports whether a key may differ from the watched state although it has the watched revision: it was
@@ -49,6 +51,8 @@ func (w *Watched) state() int64 {
 const (
 	// absentMark begins the argument for a key with an AbsentSince.
 	absentMark = "@"
+	// onlyTimeMark stands in place of the revision for OnlyTime.
+	onlyTimeMark = "*"
 	// timeMark precedes From and Until in the argument for a key that has either.
 	timeMark = "/"
 )
@@ -59,6 +63,9 @@ func (w *Watched) stateArgument() []byte {
 	state := syntax.Number(uint64(w.Revision))
 	if w.AbsentSince != 0 {
 		state = strconv.AppendUint([]byte(absentMark), uint64(w.AbsentSince), 10)
+	}
+	if w.OnlyTime {
+		state = []byte(onlyTimeMark)
 	}
 	if w.From == 0 && w.Until == 0 {
 		return state
@@ -78,6 +85,9 @@ func parseState(key, state []byte) (w Watched, ok bool) {
 		if w.Until, ok = syntax.ParseInt(until); !ok {
 			return w, false
 		}
+	}
+	if w.OnlyTime = string(state) == onlyTimeMark; w.OnlyTime {
+		return w, timed
 	}
 	digits, absent := bytes.CutPrefix(state, []byte(absentMark))
 	n, ok := syntax.ParseInt(digits)

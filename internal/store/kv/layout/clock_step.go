@@ -13,10 +13,10 @@ import (
 // ClockStep describes the latest discontinuity of a shard's expiry time. It is part of the [Meta], and the data of an
 // entry with [EntryClockStep]. All numbers are big endian, and times are in milliseconds:
 //
-//	+-------+------+------+----------+-------+---------+
-//	| index | from | time | distance | shift | pending |
-//	| u64   | u64  | u64  | i64      | i64   | 1 B     |
-//	+-------+------+------+----------+-------+---------+
+//	+-------+------+------+----------+-------+----------+---------+
+//	| index | from | time | distance | shift | undoable | pending |
+//	| u64   | u64  | u64  | i64      | i64   | u64      | 1 B     |
+//	+-------+------+------+----------+-------+----------+---------+
 //
 // A step with a shift preserves TTLs: the expiry times of records move by as much as the shard's time. That takes
 // effect at once, because readers pass each record through [ClockStep.Rebase]. The leader then rewrites the stored
@@ -30,11 +30,13 @@ type ClockStep struct {
 	Time, Distance int64
 	// Shift is added to the expiry times of the records that were written from From up to Index.
 	Shift int64
+	// Undoable is the sum of the recent steps back that no step forward has undone.
+	Undoable int64
 	// Pending is set while some stored records may lack the shift.
 	Pending bool
 }
 
-const clockStepBytes = 41
+const clockStepBytes = 49
 
 // Rebase converts a stored record to the shard's time after the step, and reports whether that changed it. A changed
 // record gets the step's revision: that tells it from unconverted ones, and fails the validation of a transaction that
@@ -75,8 +77,8 @@ func IsClockStep(data []byte) bool {
 }
 
 func (s *ClockStep) appendTo(dst []byte) []byte {
-	for _, n := range [...]uint64{uint64(s.Index), uint64(s.From), uint64(s.Time), uint64(s.Distance), uint64(s.Shift)} {
-		dst = binary.BigEndian.AppendUint64(dst, n)
+	for _, n := range [...]int64{int64(s.Index), int64(s.From), s.Time, s.Distance, s.Shift, s.Undoable} {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(n))
 	}
 	return AppendFlag(dst, s.Pending)
 }
@@ -89,10 +91,11 @@ func DecodeClockStep(data []byte) (ClockStep, error) {
 	s := ClockStep{
 		Index: katakv.Index(binary.BigEndian.Uint64(data)), From: katakv.Index(binary.BigEndian.Uint64(data[8:])),
 		Time: int64(binary.BigEndian.Uint64(data[16:])), Distance: int64(binary.BigEndian.Uint64(data[24:])),
-		Shift: int64(binary.BigEndian.Uint64(data[32:])), Pending: data[40] == 1,
+		Shift: int64(binary.BigEndian.Uint64(data[32:])), Undoable: int64(binary.BigEndian.Uint64(data[40:])),
+		Pending: data[48] == 1,
 	}
-	if s.Index == 0 || s.Index > katakv.MaxRevision.Index() || data[40] > 1 ||
-		max(s.Time, s.Distance, s.Shift) > MaxStamp || min(s.Time, s.Distance, s.Shift) < -MaxStamp {
+	if s.Index == 0 || s.Index > katakv.MaxRevision.Index() || data[48] > 1 || s.Undoable < 0 ||
+		max(s.Time, s.Distance, s.Shift, s.Undoable) > MaxStamp || min(s.Time, s.Distance, s.Shift) < -MaxStamp {
 		return ClockStep{}, fmt.Errorf("malformed clock step %x", data)
 	}
 	return s, nil

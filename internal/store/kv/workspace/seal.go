@@ -30,6 +30,8 @@ type Outcome struct {
 	// Time is the time of the group. UsedTime is set if a command has read it, for instance to compute an expiry time.
 	Time     int64
 	UsedTime bool
+	// WritesExpiry is set if a written key, or one of its fields, has an expiry time.
+	WritesExpiry bool
 	// Expiry is when the first key or field expires that was read as present; zero if none does.
 	Expiry int64
 }
@@ -63,7 +65,9 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	w.sealed = make([]*cachedKey, len(patches)-len(records), len(patches))
 	for i, p := range patches[len(w.sealed):] {
-		k := w.stateAfter(&p, records[i].Record)
+		r := records[i].Record
+		o.WritesExpiry = o.WritesExpiry || r != nil && (r.ExpireAt != 0 || layout.NextFieldExpiry(r) != 0)
+		k := w.stateAfter(&p, r)
 		k.keptAt, w.sealed = o.Time, append(w.sealed, k)
 	}
 	w.updateCache(o.Time)

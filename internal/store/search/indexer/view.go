@@ -43,6 +43,7 @@ var (
 	errVerifying   = katakv.Errorf(katakv.CodeTryAgain, "the index files are being verified after a restart: retry")
 	errUnavailable = katakv.Errorf(katakv.CodeTryAgain, "this replica cannot serve the index yet: retry")
 	errStopped     = katakv.Errorf(katakv.CodeTryAgain, "the search timed out while indexing recent writes: retry")
+	errRebasing    = katakv.Errorf(katakv.CodeTryAgain, "expiry times are being adjusted after a clock step: retry")
 	errNoMemory    = errors.New("the index is waiting to be written to disk")
 )
 
@@ -66,6 +67,9 @@ func (x *Indexer) Read(
 	err := x.guard(p, func() error {
 		if err := u.runForQuery(); err != nil {
 			return err
+		}
+		if u.meta.Step.Pending { // the segments have the old expiry times of records that are not rewritten yet
+			return errRebasing
 		}
 		return use(u.view(), u.goOn)
 	})
