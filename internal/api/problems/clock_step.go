@@ -25,7 +25,7 @@ func clockStep(c *cluster) *Problem {
 	return &Problem{
 		Summary: "The clock has stepped on " + List(nodes),
 		Cause:   join(c.groupNodes(describe), "; "),
-		Risk:    "If a majority of the clocks stays ahead for two minutes, keys expire by that time.",
+		Risk:    "If most clocks stay wrong, keys expire by the wrong time, also in standbys and restored backups.",
 		Action:  "Check the time and its synchronization with NTP.",
 		Nodes:   nodes,
 	}

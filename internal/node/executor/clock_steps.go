@@ -14,13 +14,13 @@ import (
 // maxShardSkew is by how many milliseconds the time of a shard may differ from the nodes' time without a clock step.
 const maxShardSkew = 5000
 
-// requireOneClock makes every shard of a group that writes expiry times check that it has the group's time. Shards
+// requireOneClock makes every shard of a group that uses or writes times check that it has the group's time. Shards
 // follow a step of the wall clocks one after the other. An expiry time from before the step would delete the key in a
 // shard that has stepped forward, or be far too late in one that has stepped back.
 //
 // While the nodes' clocks differ, the shards' times do not converge, so the check could never succeed.
 func (l *Lane) requireOneClock(o *workspace.Outcome) {
-	if !o.UsedTime && !o.WritesExpiry || len(o.Writes) == 0 || l.limits.FeatureLevel < feature.ClockSteps {
+	if !o.UsedTime && !o.WritesExpiry || l.limits.FeatureLevel < feature.ClockSteps {
 		return
 	}
 	if _, agreed := l.host.ClusterTime(); !agreed {
@@ -31,6 +31,9 @@ func (l *Lane) requireOneClock(o *workspace.Outcome) {
 		age = max(age, l.age(m))
 	}
 	from, until := o.Time-l.schedule.lead-maxShardSkew, o.Time+age.Milliseconds()+maxShardSkew
+	if len(o.Writes) == 0 {
+		from = 0 // an idle shard would need a log entry to show that it has reached a time
+	}
 	topology, checked := l.host.Topology(), make(map[katakv.ShardID]bool)
 	isFirstIn := func(s katakv.Slot) bool {
 		shard, _ := topology.ShardAt(s)

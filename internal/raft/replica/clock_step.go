@@ -156,8 +156,7 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	}
 	w.clocks.stepped = &step
 	if proposed.index == index && w.cfg.Warn != nil {
-		w.cfg.Warn(fmt.Sprintf("%v: the expiry clock stepped by %v to follow the wall clock; "+
-			"expired keys stay expired, and recently written keys keep their TTLs",
+		w.cfg.Warn(fmt.Sprintf("%v: the expiry clock stepped by %v to follow the wall clock: check NTP",
 			w.raft.shard, (time.Duration(step.Distance) * time.Millisecond).Round(time.Second)))
 	}
 }
