@@ -104,13 +104,14 @@ func (n *Node) assemble() error {
 func (n *Node) openEngine(m *backend) error {
 	var err error
 	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
-		CacheBytes:    n.cfg.CacheBytes,
-		MemTableBytes: n.cfg.MemTableBytes,
-		StepBytes:     n.disk.fixedStep(),
-		MachineBytes:  n.cfg.MachineBytes,
-		MustExist:     true, // since the node became a member
-		ReadsYield:    true,
-		Logger:        n.cfg.Logger,
+		CacheBytes:     n.cfg.CacheBytes,
+		MemTableBytes:  n.cfg.MemTableBytes,
+		StepBytes:      n.disk.fixedStep(),
+		SpendableBytes: n.measureSpendable,
+		MachineBytes:   n.cfg.MachineBytes,
+		MustExist:      true, // since the node became a member
+		ReadsYield:     true,
+		Logger:         n.cfg.Logger,
 		OnFlush: func() {
 			if m.flusher != nil {
 				notify(m.flusher.wake)
@@ -205,7 +206,9 @@ func (n *Node) takePart(m *backend) {
 		l.Wake()
 	}
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
-	n.group.Start(func() { n.Fail((&reclaimer{disk: &n.disk, backend: m}).run(n.ctx)) })
+	reclaimer := &reclaimer{disk: &n.disk, backend: m}
+	n.group.Start(func() { n.Fail(reclaimer.plan(n.ctx)) })
+	n.group.Start(func() { n.Fail(reclaimer.run(n.ctx)) })
 	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
 	n.group.Start(n.Search.Maintain)

@@ -30,10 +30,10 @@ type diskWatch struct {
 	freeBytes, totalBytes atomic.Int64
 	current               atomic.Pointer[space.Status]
 
-	// The reclaimer sets the others. dataBytes is the size of the state engine, and compacted is set if the last round
-	// has found nothing to compact.
-	dataBytes atomic.Int64
-	compacted atomic.Bool
+	// The reclaimer sets the others. dataBytes is the size of the state engine, excessBytes is
+	// [space.Usage.ExcessBytes], and compacted is set if the last round has found nothing to compact.
+	dataBytes, excessBytes atomic.Int64
+	compacted              atomic.Bool
 }
 
 func (d *diskWatch) status() space.Status {
@@ -89,6 +89,16 @@ func (n *Node) measureDisk() bool {
 	return true
 }
 
+// measureSpendable is [diskWatch.spendable] with a new measurement, for compactions, which write too fast for the last
+// one.
+func (n *Node) measureSpendable() int64 {
+	free, _, err := disk.Space(n.dir.Path())
+	if err != nil { // watchDisk logs it
+		return n.disk.spendable()
+	}
+	return n.disk.marks().Spendable(int64(min(free, math.MaxInt64)))
+}
+
 // judgeSpace derives the status of the disk from the last measurement, and reports whether it has changed. If almost
 // nothing is free, the node stops.
 func (n *Node) judgeSpace() (changed bool) {
@@ -99,14 +109,14 @@ func (n *Node) judgeSpace() (changed bool) {
 		return false
 	}
 	now := marks.Judge(before, space.Usage{
-		FreeBytes: free, DataBytes: d.dataBytes.Load(), Compacted: d.compacted.Load(),
+		FreeBytes: free, DataBytes: d.dataBytes.Load(), ExcessBytes: d.excessBytes.Load(), Compacted: d.compacted.Load(),
 	})
 	d.current.Store(&now)
 	switch {
 	case now.NearlyFull && !before.NearlyFull:
 		n.cfg.Logger.Error("the disk is nearly full: delete data, free disk space, or add nodes; "+
 			"shards without a majority of replicas with space accept only commands that free space",
-			"freeBytes", free, "lowWaterBytes", marks.Low)
+			"freeBytes", free, "lowWaterBytes", marks.Low+d.excessBytes.Load())
 	case before.NearlyFull && !now.NearlyFull:
 		n.cfg.Logger.Info("the disk has free space again: writes are accepted", "freeBytes", free)
 	}

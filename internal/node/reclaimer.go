@@ -15,6 +15,10 @@ const reclaimInterval, longestReclaim = 500 * time.Millisecond, 2 * time.Second
 // slowly.
 const suspendedFlushInterval = 5 * time.Second
 
+// Compactions are planned whenever an engine that grows by planBytesPerSecond could have grown by one step, or by a
+// planShare of the spendable space if that is more.
+const planBytesPerSecond, planShare = 512 << 20, 16
+
 // reclaimer returns the space of deleted data to a nearly full disk.
 type reclaimer struct {
 	disk      *diskWatch
@@ -31,13 +35,27 @@ func (r *reclaimer) run(ctx context.Context) error {
 	return nil
 }
 
+// plan keeps the engine's fences and the low-water mark up to date. It runs apart from the rounds, which wait for
+// compactions, and from watchDisk, which must not wait for the engine.
+func (r *reclaimer) plan(ctx context.Context) error {
+	d, e := r.disk, r.backend.engine
+	for interval := time.Duration(0); clock.SleepUnless(ctx.Done(), interval); {
+		d.dataBytes.Store(e.Metrics().DiskBytes)
+		spendable, step := d.spendable(), d.marks().Step()
+		excess, err := e.PlanCompactions(spendable, step)
+		if err != nil {
+			return err
+		}
+		d.excessBytes.Store(excess)
+		untilGrown := time.Duration(max(step, spendable/planShare)/(planBytesPerSecond/1000)) * time.Millisecond
+		interval = min(max(untilGrown, minDiskInterval), reclaimInterval)
+	}
+	return nil
+}
+
 // round flushes the engine, which lets the logs delete segments, and then compacts while that frees space.
 func (r *reclaimer) round(ctx context.Context) error {
 	d, e := r.disk, r.backend.engine
-	d.dataBytes.Store(e.Metrics().DiskBytes)
-	if err := e.LimitCompactions(d.spendable(), d.marks().Step()); err != nil {
-		return err
-	}
 	full := d.status().NearlyFull
 	for _, w := range r.backend.writers {
 		w.conserve.Store(full)
@@ -55,8 +73,9 @@ func (r *reclaimer) round(ctx context.Context) error {
 	}
 	d.compacted.Store(false)
 	for began, first := clock.Monotonic(), true; clock.Monotonic()-began < longestReclaim; first = false {
-		if compacted, err := e.Reclaim(ctx, d.spendable()); !compacted || err != nil {
-			d.compacted.Store(first) // else the files of the last compaction may not be removed yet
+		if compacted, err := e.Reclaim(ctx, d.spendable(), d.marks().Step()); !compacted || err != nil {
+			// Unless this is the first attempt, the files of the last compaction may not be removed yet.
+			d.compacted.Store(first && !e.Compacting())
 			return err
 		}
 	}

@@ -18,6 +18,15 @@ func TestMarks(t *testing.T) {
 	}
 }
 
+func TestPendingCompactionRaisesTheMark(t *testing.T) {
+	for excess, want := range map[int64]bool{0: false, 512 * mib: false, 513 * mib: true} {
+		got := space.Marks{Low: 512 * mib}.Judge(space.Status{}, space.Usage{FreeBytes: gib, ExcessBytes: excess})
+		if got.NearlyFull != want || got.Reserve.Low {
+			t.Errorf("an excess of %d bytes: got %+v, want nearly full: %v", excess, got, want)
+		}
+	}
+}
+
 func TestEvictionIsTheLastResort(t *testing.T) {
 	for _, c := range []struct {
 		name  string

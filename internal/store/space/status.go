@@ -32,13 +32,16 @@ type Usage struct {
 	FreeBytes int64
 	// DataBytes is the size of the state engine.
 	DataBytes int64
+	// ExcessBytes is what a pending compaction needs in addition to the reserve. It raises the low-water mark, so that
+	// writes stop while that compaction still fits.
+	ExcessBytes int64
 	// Compacted is set if the space of all deleted data has been returned.
 	Compacted bool
 }
 
 // Judge returns the status of a disk that had the status before.
 func (m Marks) Judge(before Status, u Usage) Status {
-	if u.FreeBytes >= m.Resume() || u.FreeBytes >= m.Low && !before.NearlyFull {
+	if free := u.FreeBytes - u.ExcessBytes; free >= m.Resume() || free >= m.Low && !before.NearlyFull {
 		return Status{}
 	}
 	spendable := uint64(max(m.Spendable(u.FreeBytes), 1))

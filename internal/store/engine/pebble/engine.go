@@ -59,6 +59,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 		e.removals = newDeferredRemovals(opts.FS)
 		opts.FS = e.removals
 	}
+	if spendable := opts.SpendableBytes; spendable != nil {
+		opts.FS = &spaceGuard{FS: opts.FS, available: func() int64 { return spendable() - e.memtables.Bytes() }}
+	}
 	e.fs, e.staging = opts.FS, opts.FS.PathJoin(dir, stagingName)
 	cache, values := opts.caches()
 	defer cache.Unref()

@@ -15,6 +15,13 @@ import (
 // tightBytes is more than the largest compaction that Pebble usually picks. With more free space, there are no fences.
 const tightBytes = bulkFreeBytes
 
+// tightShare is the multiple of the data that must be free to do without fences. They only shape new tables, so they go
+// up well before a compaction of all data would not fit.
+const tightShare = 4
+
+// wideSteps is the size in steps of the largest compaction of level 0 that the reserve of a disk is meant to cover.
+const wideSteps = 2
+
 // fences are ascending keys that no new table spans.
 type fences struct {
 	keys atomic.Pointer[[][]byte]

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -102,6 +103,9 @@ type Options struct {
 	// StepBytes, unless zero, makes memtables and tables small enough that a flush or a compaction takes about so much
 	// disk space. It has an effect only on small disks.
 	StepBytes int64
+	// SpendableBytes, unless nil, measures how much more disk space the engine may use. A compaction is aborted when
+	// that is only enough to flush the memtables.
+	SpendableBytes func() int64
 	// ManualCompaction is for reproducible tests. Pebble does not compact by itself and no background goroutine writes
 	// to it, because their timing would be chance.
 	ManualCompaction bool
@@ -228,8 +232,14 @@ func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventLis
 	log, fatal := w.log, w.fatal
 	return pebble.EventListener{
 		// An error of a flush or compaction is fatal, although Pebble would retry: after a failed sync the kernel may
-		// have dropped the unwritten pages.
-		BackgroundError: func(err error) { fatal(fmt.Errorf("state engine: %w", err)) },
+		// have dropped the unwritten pages. The exception is a compaction that spaceGuard has aborted.
+		BackgroundError: func(err error) {
+			if errors.Is(err, errNoSpace) {
+				w.compactionAborted()
+				return
+			}
+			fatal(fmt.Errorf("state engine: %w", err))
+		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			// info.String would add Pebble's stack of over fifty lines, which hides the message.
 			fatal(&disk.CorruptError{Cause: fmt.Errorf("state engine: corrupt file %s: %w", info.Path, info.Details)})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -119,28 +120,43 @@ func (c *compaction) mayFreeSpace() bool {
 	return c.deletes || c.bytes > c.upperBytes && c.upperBytes*overwriteShare >= c.bytes
 }
 
-// LimitCompactions tells the engine how much disk space it may use, and how large one compaction should be once that
-// is little. Call it regularly.
-func (e *Engine) LimitCompactions(spendableBytes, stepBytes int64) error {
-	f := &e.writer.fences
-	// Fences only shape new tables, so they go up well before a compaction of all data would not fit.
-	if spendableBytes > min(2*e.Metrics().DiskBytes, tightBytes) {
+// excessBytes returns by how much a compaction of level 0 is larger than fences should keep it. That happens when
+// tables were flushed before there were fences, or faster than they were compacted.
+func (c *compaction) excessBytes(stepBytes int64) int64 {
+	if !c.level0 {
+		return 0
+	}
+	return max(c.bytes-wideSteps*stepBytes, 0)
+}
+
+// PlanCompactions tells the engine how much disk space it may use, and how large one compaction should be once that is
+// little. It returns how much more than the usual reserve the largest pending compaction of level 0 needs. Call it
+// regularly.
+func (e *Engine) PlanCompactions(spendableBytes, stepBytes int64) (excessBytes int64, err error) {
+	f, m := &e.writer.fences, e.db.Metrics()
+	if spendableBytes > min(tightShare*int64(m.DiskSpaceUsage()), tightBytes) {
 		f.keys.Store(nil)
-		return nil
+		return 0, nil
 	}
 	t, err := e.tree()
-	if err == nil {
-		f.keys.Store(new(placeFences(f.all(), t[len(t)-1], stepBytes)))
+	if err != nil {
+		return 0, err
 	}
-	return err
+	f.keys.Store(new(placeFences(f.all(), t[len(t)-1], stepBytes)))
+	for _, c := range t.compactions() {
+		excessBytes = max(excessBytes, c.excessBytes(stepBytes))
+	}
+	// What running compactions have written is already missing from the free space, and will be returned.
+	return max(excessBytes-m.Compact.InProgressBytes, 0), nil
 }
 
 // Reclaim runs the compaction that frees the most space for its cost, of those whose output fits into spendableBytes.
-// It returns false if there is none. Deletions count once they are flushed.
+// It also runs those that [Engine.PlanCompactions] needs extra space for. It returns false if there is none, or if the
+// compaction was aborted. Deletions count once they are flushed.
 //
 // If a compaction of level 0 does not fit, Pebble's own compactions are suspended, since they would fill the disk. They
 // continue with [Engine.ResumeCompactions].
-func (e *Engine) Reclaim(ctx context.Context, spendableBytes int64) (compacted bool, err error) {
+func (e *Engine) Reclaim(ctx context.Context, spendableBytes, stepBytes int64) (compacted bool, err error) {
 	t, err := e.tree()
 	if err != nil {
 		return false, err
@@ -150,24 +166,28 @@ func (e *Engine) Reclaim(ctx context.Context, spendableBytes int64) (compacted b
 		if !c.mayFreeSpace() && !c.level0 {
 			continue
 		}
-		fits, err := e.fits(&c, spendableBytes)
+		fits, err := e.fits(&c, max(spendableBytes-e.memtables.Bytes(), 0))
 		if err != nil {
 			return false, err
 		}
-		if tooLarge = tooLarge || !fits && c.level0; fits && c.mayFreeSpace() {
-			return true, e.compact(ctx, &c)
+		if fits && (c.mayFreeSpace() || c.excessBytes(stepBytes) > 0) {
+			return e.compact(ctx, &c)
 		}
+		tooLarge = tooLarge || !fits && c.level0
 	}
 	// Flushes would block for ever on a level 0 that is too deep, so from some depth on Pebble has to try.
 	e.writer.suspended.Store(tooLarge && e.db.Metrics().Levels[0].Sublevels < bulkLayers)
 	return false, nil
 }
 
-// ResumeCompactions ends the suspension that [Engine.Reclaim] may have begun.
+// ResumeCompactions ends the suspension that [Engine.Reclaim] or an aborted compaction may have begun.
 func (e *Engine) ResumeCompactions() { e.writer.suspended.Store(false) }
 
 // CompactionsSuspended reports whether each flush makes level 0 deeper for now.
 func (e *Engine) CompactionsSuspended() bool { return e.writer.suspended.Load() }
+
+// Compacting reports whether a compaction is running.
+func (e *Engine) Compacting() bool { return e.db.Metrics().Compact.NumInProgress > 0 }
 
 // fits reports whether the output of a compaction is at most limit bytes. It is no larger than the input, nor than the
 // keys and values that are still live in its range.
@@ -189,14 +209,26 @@ func (e *Engine) fits(c *compaction, limit int64) (bool, error) {
 	return limit >= 0, nil
 }
 
-// compact moves the tables that contain the seed of a compaction to the bottom level.
-func (e *Engine) compact(ctx context.Context, c *compaction) error {
-	defer e.writer.suspended.Store(e.writer.suspended.Swap(false))
-	defer e.writer.budget.unlimited.Store(e.writer.budget.unlimited.Swap(true)) // writes are waiting for it
-	if err := e.db.Compact(ctx, c.seed, successor(c.seed), false); err != nil {
-		return fmt.Errorf("compact the state engine: %w", err)
+// compact moves the tables that contain the seed of a compaction to the bottom level. It returns false if that, or a
+// compaction that Pebble ran first, was aborted for lack of space.
+func (e *Engine) compact(ctx context.Context, c *compaction) (bool, error) {
+	w := e.writer
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	w.cancelManual.Store(&cancel) // before the suspension ends, so that every later one cancels the wait
+	suspended := w.suspended.Swap(false)
+	defer w.budget.unlimited.Store(w.budget.unlimited.Swap(true)) // writes are waiting for it
+	err := e.db.Compact(ctx, c.seed, successor(c.seed), false)
+	if errors.Is(err, errNoSpace) || errors.Is(context.Cause(ctx), errNoSpace) {
+		return false, nil
 	}
-	return e.removeObsolete()
+	if err != nil {
+		return false, fmt.Errorf("compact the state engine: %w", err)
+	}
+	if suspended {
+		w.suspended.Store(true)
+	}
+	return true, e.removeObsolete()
 }
 
 // successor returns the smallest key above key.

@@ -31,7 +31,8 @@ func TestReclaimWithinBudget(t *testing.T) {
 		check(e.Flush())
 		check(e.db.Compact(t.Context(), key(0), key(keys), false))
 		if fenced {
-			check(e.LimitCompactions(budget, step))
+			_, err = e.PlanCompactions(budget, step)
+			check(err)
 		}
 		for i := 0; i < keys; i += 2 {
 			b.Delete(key(i))
@@ -39,7 +40,7 @@ func TestReclaimWithinBudget(t *testing.T) {
 		check(e.Commit(b))
 		check(e.Flush())
 		for compacted := true; compacted; {
-			compacted, err = e.Reclaim(t.Context(), budget)
+			compacted, err = e.Reclaim(t.Context(), budget, step)
 			check(err)
 		}
 		size := e.db.Metrics().Total().TablesSize

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,8 @@ type tableWriter struct {
 	fences fences
 	// suspended is set while compactions must wait for disk space.
 	suspended atomic.Bool
+	// cancelManual ends the wait for the last compaction that Reclaim has asked for.
+	cancelManual atomic.Pointer[context.CancelCauseFunc]
 
 	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
 	slots      chan struct{}
