@@ -107,7 +107,7 @@ func (n *Node) openEngine(m *backend) error {
 		CacheBytes:     n.cfg.CacheBytes,
 		MemTableBytes:  n.cfg.MemTableBytes,
 		StepBytes:      n.disk.fixedStep(),
-		SpendableBytes: n.measureSpendable,
+		SpendableBytes: n.measureCompactable,
 		MachineBytes:   n.cfg.MachineBytes,
 		MustExist:      true, // since the node became a member
 		ReadsYield:     true,

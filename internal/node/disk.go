@@ -89,14 +89,13 @@ func (n *Node) measureDisk() bool {
 	return true
 }
 
-// measureSpendable is [diskWatch.spendable] with a new measurement, for compactions, which write too fast for the last
-// one.
-func (n *Node) measureSpendable() int64 {
+// measureCompactable returns how much compactions may write. They are too fast to rely on the last measurement.
+func (n *Node) measureCompactable() int64 {
 	free, _, err := disk.Space(n.dir.Path())
 	if err != nil { // watchDisk logs it
 		return n.disk.spendable()
 	}
-	return n.disk.marks().Spendable(int64(min(free, math.MaxInt64)))
+	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
 }
 
 // judgeSpace derives the status of the disk from the last measurement, and reports whether it has changed. If almost

@@ -72,10 +72,11 @@ func (r *reclaimer) round(ctx context.Context) error {
 		}
 	}
 	d.compacted.Store(false)
+	step := d.marks().Step()
 	for began, first := clock.Monotonic(), true; clock.Monotonic()-began < longestReclaim; first = false {
-		if compacted, err := e.Reclaim(ctx, d.spendable(), d.marks().Step()); !compacted || err != nil {
+		if compacted, err := e.Reclaim(ctx, d.marks().Compactable(d.freeBytes.Load()), step); !compacted || err != nil {
 			// Unless this is the first attempt, the files of the last compaction may not be removed yet.
-			d.compacted.Store(first && !e.Compacting())
+			d.compacted.Store(first && !e.HoldsTemporarySpace(step))
 			return err
 		}
 	}

@@ -123,6 +123,9 @@ func TestFastFillLeavesRoomForCompactions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		if err := c.conn.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		for i := range pipeline {
 			_, err := c.conn.Receive(t.Context())
 			if err == nil {

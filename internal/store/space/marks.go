@@ -36,3 +36,6 @@ func (m Marks) Step() int64 { return max(m.Low/8, minStepBytes) }
 
 // Spendable returns how much of the free space may be used without coming close to Stop.
 func (m Marks) Spendable(freeBytes int64) int64 { return max(freeBytes-m.Stop()-m.Low/16, 0) }
+
+// Compactable returns how much of the free space compactions may use. It leaves one step for new log segments.
+func (m Marks) Compactable(freeBytes int64) int64 { return max(m.Spendable(freeBytes)-m.Step(), 0) }

@@ -186,8 +186,12 @@ func (e *Engine) ResumeCompactions() { e.writer.suspended.Store(false) }
 // CompactionsSuspended reports whether each flush makes level 0 deeper for now.
 func (e *Engine) CompactionsSuspended() bool { return e.writer.suspended.Load() }
 
-// Compacting reports whether a compaction is running.
-func (e *Engine) Compacting() bool { return e.db.Metrics().Compact.NumInProgress > 0 }
+// HoldsTemporarySpace reports whether a compaction is running, or scans keep more than stepBytes of compacted tables
+// from being deleted.
+func (e *Engine) HoldsTemporarySpace(stepBytes int64) bool {
+	m := e.db.Metrics()
+	return m.Compact.NumInProgress > 0 || int64(m.Table.ZombieSize+m.Table.ObsoleteSize) > stepBytes
+}
 
 // fits reports whether the output of a compaction is at most limit bytes. It is no larger than the input, nor than the
 // keys and values that are still live in its range.
