@@ -14,3 +14,8 @@ func mountReadOnly(t *testing.T, _ string) {
 }
 
 func allocate(*os.File, int64) error { return errors.ErrUnsupported }
+
+func mountMemoryDisk(t *testing.T, _ string, _ int) {
+	t.Helper()
+	t.Skip("needs tmpfs")
+}

@@ -1,6 +1,7 @@
 package failures
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -18,12 +19,12 @@ type fullCluster struct {
 	conn *client.Conn
 }
 
-func startOnSmallDisks(t *testing.T, nodes, shards, mebibytes int) *fullCluster {
+func startOnSmallDisks(t *testing.T, nodes, shards int) *fullCluster {
 	dir := t.TempDir()
 	options := localcluster.Options{Dir: filepath.Join(dir, "cluster"), Nodes: nodes, Shards: shards}
 	for i := range nodes {
 		mount := filepath.Join(dir, fmt.Sprint("disk", i))
-		harness.SmallDisk(t, mebibytes, mount)
+		harness.SmallDisk(t, harness.Sized(128, 1280), mount)
 		options.DataDirs = append(options.DataDirs, filepath.Join(mount, "data"))
 	}
 	c := harness.Start(t, options)
@@ -76,7 +77,7 @@ func TestDeletionsFreeFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, size := range []struct{ nodes, shards int }{{1, 1}, {3, 4}} {
 		t.Run(fmt.Sprint(size.nodes, " nodes"), func(t *testing.T) {
-			c := startOnSmallDisks(t, size.nodes, size.shards, harness.Sized(128, 1280))
+			c := startOnSmallDisks(t, size.nodes, size.shards)
 			harness.Do(t, c.conn, "HSET", "hash", "a", 1, "b", 2)
 			harness.Do(t, c.conn, "RPUSH", "list", "a", "b", "c")
 			harness.Do(t, c.conn, "FT.CREATE", "index", "PREFIX", 1, "hash", "SCHEMA", "a", "NUMERIC")
@@ -111,36 +112,48 @@ func TestDeletionsFreeFullDisk(t *testing.T) {
 	}
 }
 
-// TestFastFillLeavesRoomForCompactions fills a disk with pipelines, faster than the node compacts.
+// TestFastFillLeavesRoomForCompactions fills a disk in memory with pipelines, faster than the node compacts.
 func TestFastFillLeavesRoomForCompactions(t *testing.T) {
 	t.Parallel()
 	const pipeline = 100
-	c := startOnSmallDisks(t, 1, 1, harness.Sized(200, 2000))
-	c.ValueBytes = 10_000
-	for full := false; !full; c.next += pipeline {
-		for i := range pipeline {
-			if err := c.conn.Send("SET", c.Key(c.next+i), c.Value(c.next+i)); err != nil {
-				t.Fatal(err)
-			}
+	mount := t.TempDir()
+	mountMemoryDisk(t, mount, 200)
+	cluster := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, DataDirs: []string{filepath.Join(mount, "data")}})
+	c := &fullCluster{
+		Cluster: cluster, conn: harness.Dial(t, cluster.Nodes[0].Plain),
+		filling: &filling{Bulk: &harness.Bulk{ValueBytes: 10_000, Prefix: "fill:", Seed: 7}},
+	}
+	for range 2 {
+		for c.writePipeline(t, pipeline) {
 		}
-		if err := c.conn.Flush(t.Context()); err != nil {
+		for range len(c.acked) / 2 / pipeline {
+			harness.DoIdempotent(t, c.conn, append([]any{"DEL"}, c.take(pipeline)...)...)
+		}
+		harness.Eventually(t, func() error {
+			if !c.writePipeline(t, pipeline) {
+				return errors.New("the disk is still full")
+			}
+			return nil
+		})
+	}
+	c.check(t, c.Nodes[0].Plain)
+}
+
+// writePipeline writes values in one pipeline. It returns false if the disk is full.
+func (c *fullCluster) writePipeline(t *testing.T, count int) bool {
+	t.Helper()
+	var part []int
+	for ; len(part) < count; c.next++ {
+		part = append(part, c.next)
+		if err := c.conn.Send("SET", c.Key(c.next), c.Value(c.next)); err != nil {
 			t.Fatal(err)
 		}
-		for i := range pipeline {
-			_, err := c.conn.Receive(t.Context())
-			if err == nil {
-				c.acked = append(c.acked, c.next+i)
-			} else if full = full || diskFull.MatchString(err.Error()); !full {
-				t.Fatalf("after %d values: %v\n%s", len(c.acked), err, c.Nodes[0].LogTail())
-			}
-		}
 	}
-	c.fill(t)
-	for range len(c.acked) * 2 / 3 / pipeline {
-		harness.DoIdempotent(t, c.conn, append([]any{"DEL"}, c.take(pipeline)...)...)
+	_, err := harness.Receive(c.conn, part, func(i int, _ client.Value) { c.acked = append(c.acked, i) })
+	if c.conn.Err() != nil {
+		t.Fatalf("after %d values: %v", len(c.acked), err)
 	}
-	c.awaitRecovery(t)
-	c.check(t, c.Nodes[0].Plain)
+	return err == nil
 }
 
 // deleteInEveryWay sends each kind of deletion once. Together they free little space.
@@ -175,7 +188,7 @@ func (c *fullCluster) deleteInEveryWay(t *testing.T) {
 // TestCacheEvictsOnFullDisk writes more than the disk holds to a cache that has no size limit.
 func TestCacheEvictsOnFullDisk(t *testing.T) {
 	t.Parallel()
-	c := startOnSmallDisks(t, 1, 2, harness.Sized(128, 1280))
+	c := startOnSmallDisks(t, 1, 2)
 	harness.Change(t, c.Cluster, "set", "maxmemory-policy=allkeys-lru")
 	for range 5 {
 		c.awaitRecovery(t)

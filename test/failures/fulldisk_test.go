@@ -203,10 +203,14 @@ func fullDiskOfOne(t *testing.T) {
 	poor, rich := c.Nodes[0], c.Nodes[1]
 	free := takeSpace(t, home, 150<<20)
 	f := &filling{Bulk: &harness.Bulk{Count: 1 << 20, ValueBytes: 16 << 10, Prefix: "fill:", Seed: 4}}
-	f.until(t, rich.Plain, func() bool { return standing(t, rich, poor).DiskNearlyFull })
+	full := func() bool { return standing(t, rich, poor).DiskNearlyFull }
+	f.until(t, rich.Plain, full)
 	harness.Figure(t, "values of 16 KiB until the disk of one was full", float64(len(f.acked)), "")
 	for _, n := range c.Nodes {
 		harness.Eventually(t, func() error {
+			if !full() { // the node has made room by flushing and compacting
+				f.until(t, rich.Plain, full)
+			}
 			if row := standing(t, n, poor); !row.DiskNearlyFull || row.Leads > 0 {
 				return fmt.Errorf("node %d says of the one with the full disk: %+v", n.ID, row)
 			}
