@@ -1,7 +1,6 @@
 package failures
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -123,24 +122,21 @@ func TestFastFillLeavesRoomForCompactions(t *testing.T) {
 		Cluster: cluster, conn: harness.Dial(t, cluster.Nodes[0].Plain),
 		filling: &filling{Bulk: &harness.Bulk{ValueBytes: 10_000, Prefix: "fill:", Seed: 7}},
 	}
-	for range 2 {
-		for c.writePipeline(t, pipeline) {
+	grow := func(values int) { // the first refusal comes at about half of the disk, until logs are deleted
+		for len(c.acked) < values {
+			harness.Eventually(t, func() error { return c.writePipeline(t, pipeline) })
 		}
-		for range len(c.acked) / 2 / pipeline {
-			harness.DoIdempotent(t, c.conn, append([]any{"DEL"}, c.take(pipeline)...)...)
-		}
-		harness.Eventually(t, func() error {
-			if !c.writePipeline(t, pipeline) {
-				return errors.New("the disk is still full")
-			}
-			return nil
-		})
 	}
+	grow(13_000)
+	for range len(c.acked) / 2 / pipeline {
+		harness.DoIdempotent(t, c.conn, append([]any{"DEL"}, c.take(pipeline)...)...)
+	}
+	grow(10_000)
 	c.check(t, c.Nodes[0].Plain)
 }
 
-// writePipeline writes values in one pipeline. It returns false if the disk is full.
-func (c *fullCluster) writePipeline(t *testing.T, count int) bool {
+// writePipeline writes values in one pipeline. It returns the last refusal.
+func (c *fullCluster) writePipeline(t *testing.T, count int) error {
 	t.Helper()
 	var part []int
 	for ; len(part) < count; c.next++ {
@@ -153,7 +149,7 @@ func (c *fullCluster) writePipeline(t *testing.T, count int) bool {
 	if c.conn.Err() != nil {
 		t.Fatalf("after %d values: %v", len(c.acked), err)
 	}
-	return err == nil
+	return err
 }
 
 // deleteInEveryWay sends each kind of deletion once. Together they free little space.
