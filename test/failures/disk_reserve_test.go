@@ -117,14 +117,21 @@ func TestFastFillLeavesRoomForCompactions(t *testing.T) {
 	const pipeline = 100
 	mount := t.TempDir()
 	mountMemoryDisk(t, mount, 200)
-	cluster := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, DataDirs: []string{filepath.Join(mount, "data")}})
+	dirs := []string{filepath.Join(mount, "data")}
+	cluster := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, DataDirs: dirs})
 	c := &fullCluster{
 		Cluster: cluster, conn: harness.Dial(t, cluster.Nodes[0].Plain),
 		filling: &filling{Bulk: &harness.Bulk{ValueBytes: 10_000, Prefix: "fill:", Seed: 7}},
 	}
 	grow := func(values int) { // the first refusal comes at about half of the disk, until logs are deleted
 		for len(c.acked) < values {
-			harness.Eventually(t, func() error { return c.writePipeline(t, pipeline) })
+			harness.Eventually(t, func() error {
+				err := c.writePipeline(t, pipeline)
+				if err != nil {
+					harness.Do(t, c.conn, "DBSIZE") // its scan keeps compacted tables from being deleted
+				}
+				return err
+			})
 		}
 	}
 	grow(13_000)
