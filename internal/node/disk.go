@@ -108,7 +108,8 @@ func (n *Node) judgeSpace() (changed bool) {
 		return false
 	}
 	now := marks.Judge(before, space.Usage{
-		FreeBytes: free, DataBytes: d.dataBytes.Load(), ExcessBytes: d.excessBytes.Load(), Compacted: d.compacted.Load(),
+		FreeBytes: free, DataBytes: d.dataBytes.Load(), ExcessBytes: d.excessBytes.Load(),
+		Compacted: d.compacted.Load(),
 	})
 	d.current.Store(&now)
 	switch {
