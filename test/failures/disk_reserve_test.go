@@ -164,7 +164,9 @@ func (c *fullCluster) deleteInEveryWay(t *testing.T) {
 	t.Helper()
 	const script = "for _, key in ipairs(KEYS) do redis.call('del', key) end return #KEYS"
 	for _, args := range [][]any{
-		{"HDEL", "hash", "a"}, {"LPOP", "list"}, {"LTRIM", "list", 0, 0},
+		{"HDEL", "hash", "a"},
+		{"LPOP", "list"},
+		{"LTRIM", "list", 0, 0},
 		append([]any{"EVAL", script, 3}, c.take(3)...),
 	} {
 		harness.DoIdempotent(t, c.conn, args...)
