@@ -71,7 +71,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
 		Lock: &sync.Mutex{},
-		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(),
+		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
 	})
 }
 

@@ -71,6 +71,10 @@ type Config struct {
 	// Without it nothing is encrypted.
 	ArchiveKeyFile string
 
+	// LoadTime is set for a new node that only loads Redis's files: it is the present, in milliseconds since 1970.
+	// As in a Redis that loads, nothing expires. The clocks of the shards start when the directory is opened again.
+	LoadTime int64
+
 	// Follow is for another cluster, if the own one follows it.
 	Follow link.Access
 

@@ -34,8 +34,8 @@ func (host) Monotonic() time.Duration { return clock.Monotonic() }
 func (host) Boot() time.Duration { return clock.Boot() }
 
 // Time reads the clocks.
-func (host) Time() replica.Time {
-	return replica.Time{Monotonic: clock.Boot(), Wall: clock.Wall().UnixMilli()}
+func (h host) Time() replica.Time {
+	return replica.Time{Monotonic: clock.Boot(), Wall: clock.Wall().UnixMilli(), LoadTime: h.cfg.LoadTime}
 }
 
 // Send hands a message to the transport.

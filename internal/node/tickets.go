@@ -58,6 +58,9 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	defer m.tickets.reading.RUnlock()
 	n.readAhead(m, batch)
 	now := replica.Time{Monotonic: clock.BootAt(wall), Wall: wall.UnixMilli()}
+	if n.cfg.LoadTime != 0 {
+		now.Wall = 0
+	}
 	r := w.reading
 	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
 		return false

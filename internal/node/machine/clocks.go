@@ -47,6 +47,9 @@ func (m *Machine) ClusterTime() (now int64, agreed bool) {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
 	t := m.host.Time().Judged(m.walls.state, m.walls.ahead)
+	if t.LoadTime != 0 {
+		return 0, false
+	}
 	return t.Wall, t.Walls == replica.WallsAgree
 }
 

@@ -32,6 +32,9 @@ func (c *Core) SetTime(now replica.Time) {
 	c.now = now.Judged(c.walls.judged, c.walls.ahead)
 	c.now.Holding = c.walls.holding
 	c.alarm(now.WallAhead() - c.now.WallAhead())
+	if now.LoadTime != 0 {
+		c.now.Wall, c.now.Latest = 0, 0
+	}
 }
 
 // SetWalls sets what this node knows of the wall clocks of a majority, and how far the accepted wall clock is ahead of

@@ -56,6 +56,9 @@ type Tx interface {
 
 	// Now returns the time of the shard's clock, in milliseconds since 1970.
 	Now() int64
+	// Present returns the time from which relative TTLs count, and which streams record. It differs from Now only
+	// while Redis's files are loaded: then Now is zero, so that nothing expires.
+	Present() int64
 
 	// Set stores a string under the key, replaces any value of any type, and returns the new revision. expireAt is as
 	// in KeyInfo; if it has passed, the key is absent afterwards.

@@ -65,7 +65,7 @@ func (e *Expiry) At(tx command.Tx, command []byte) (int64, *katakv.Error) {
 	}
 	now := int64(0)
 	if e.Option.Relative && tx != nil {
-		now = tx.Now()
+		now = tx.Present()
 	}
 	if n <= 0 || n > (math.MaxInt64-now)/e.Option.Unit {
 		return 0, syntax.ErrExpireTime(command)

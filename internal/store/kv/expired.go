@@ -13,7 +13,12 @@ type expiryClock struct {
 	needsLater bool
 	// present is the approximate present time, from which commands compute TTLs; zero means the time in the state.
 	present int64
+	// loadTime is the present time while the shard's clock has not started; zero otherwise.
+	loadTime int64
 }
+
+// SetLoadTime sets what [command.Tx.Present] returns while the shard's clock has not started.
+func (e *Evaluator) SetLoadTime(at int64) { e.tx.clock.loadTime = at }
 
 // time returns the shard's time, which decides whether keys have expired.
 func (c *expiryClock) time() int64 {

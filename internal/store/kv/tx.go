@@ -228,6 +228,9 @@ func (t *tx) Now() int64 {
 	return max(t.clock.time(), t.clock.present)
 }
 
+// Present implements [command.Tx].
+func (t *tx) Present() int64 { return max(t.Now(), t.clock.loadTime) }
+
 // gone reports whether a stored record counts as absent, because it or all fields of its hash have expired.
 func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
 	return t.clock.expired(r) || t.allFieldsExpired(key, s, r)

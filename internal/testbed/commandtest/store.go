@@ -213,6 +213,9 @@ const Noon = 1_000_000_000_000
 // Now implements [command.Tx].
 func (s *Store) Now() int64 { return Noon }
 
+// Present implements [command.Tx].
+func (s *Store) Present() int64 { return Noon }
+
 // Expire implements [command.Tx].
 func (s *Store) Expire(key []byte, expireAt int64) {
 	s.t.Helper()

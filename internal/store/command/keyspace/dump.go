@@ -130,10 +130,10 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 	}
 	expireAt, _ := syntax.ParseInt(args[2])
 	if expireAt != 0 && !o.absolute {
-		if expireAt > math.MaxInt64-tx.Now() {
+		if expireAt > math.MaxInt64-tx.Present() {
 			return command.ErrorReply(syntax.ErrExpireTime(args[0]))
 		}
-		expireAt += tx.Now()
+		expireAt += tx.Present()
 	}
 	expired := expireAt != 0 && expireAt <= tx.Now() || value.Expire(tx.Now())
 	if exists && !expired { // it is replaced by another one, not changed

@@ -100,10 +100,10 @@ func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
 	at, _ := syntax.ParseInt(args[2])
 	at *= m.unit
 	if m.fromNow {
-		if at > math.MaxInt64-tx.Now() {
+		if at > math.MaxInt64-tx.Present() {
 			return command.ErrorReply(syntax.ErrExpireTime(args[0]))
 		}
-		at += tx.Now()
+		at += tx.Present()
 	}
 	o, _ := parseExpireOptions(args[3:])
 	over := at <= tx.Now()
@@ -156,7 +156,7 @@ func ttl(tx command.Tx, key []byte, m timeFormat) command.Reply {
 	}
 	at := v.ExpireAt
 	if m.fromNow {
-		at = max(at-tx.Now(), 0)
+		at = max(at-tx.Present(), 0)
 	}
 	if m.unit > 1 { // rounded, as in Redis; the highest number must not overflow
 		return command.IntReply(at/m.unit + at%m.unit*2/m.unit)

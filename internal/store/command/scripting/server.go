@@ -22,10 +22,10 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 	},
 	"echo": func(_ *scriptRun, args [][]byte) command.Reply { return command.BulkReply(args[1]) },
 	"time": func(r *scriptRun, _ [][]byte) command.Reply {
-		now := r.tx.Now()
+		now := r.tx.Present()
 		return command.TextsReply([][]byte{syntax.Number(uint64(now / 1000)), syntax.Number(uint64(now % 1000 * 1000))})
 	},
-	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Now() / 1000) },
+	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Present() / 1000) },
 	"info":     scriptInfo,
 	"select":   (*scriptRun).selectDatabase,
 	"flushall": (*scriptRun).flushAll,

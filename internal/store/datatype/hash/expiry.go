@@ -65,7 +65,7 @@ func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool
 		return 0, syntax.ErrExpireTime(command)
 	}
 	if at *= unit; !absolute && tx != nil {
-		at += tx.Now()
+		at += tx.Present()
 	}
 	if at > maxFieldExpiry {
 		return 0, syntax.ErrExpireTime(command)
@@ -222,7 +222,7 @@ func hashExpiry(tx command.Tx, args [][]byte, unit int64, absolute bool) command
 		case at == 0:
 			return fieldForever
 		case !absolute:
-			at = max(at-tx.Now(), 0)
+			at = max(at-tx.Present(), 0)
 		}
 		return (at + unit - 1) / unit
 	})

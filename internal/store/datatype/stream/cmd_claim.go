@@ -91,7 +91,7 @@ type claimer struct {
 }
 
 func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) *claimer {
-	c := &claimer{stream: s, group: g, now: tx.Now(), justID: justID, reply: command.Reply{Kind: command.ReplyArray}}
+	c := &claimer{stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray}}
 	if c.to = g.Consumer(args[3]); c.to == nil {
 		c.to = createConsumer(tx, args[1], g, args[3])
 	}
@@ -129,7 +129,7 @@ var _ = commands.Add(&command.Spec{
 })
 
 func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
-	o, err := parseClaim(args, tx.Now())
+	o, err := parseClaim(args, tx.Present())
 	if err != nil {
 		return command.ErrorReply(err)
 	}

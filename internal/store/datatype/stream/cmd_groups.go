@@ -167,7 +167,7 @@ func createConsumerAlone(tx command.Tx, args [][]byte, s *Stream, g *Group) comm
 // createConsumer creates a consumer, and reports that.
 func createConsumer(tx command.Tx, key []byte, g *Group, name []byte) *Consumer {
 	tx.Event(keyevent.Stream, "xgroup-createconsumer", key)
-	return g.CreateConsumer(name, tx.Now())
+	return g.CreateConsumer(name, tx.Present())
 }
 
 var _ = commands.Add(&command.Spec{

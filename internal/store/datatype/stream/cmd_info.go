@@ -63,7 +63,7 @@ func describeConsumers(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	if g == nil {
 		return command.ErrorReply(errNoGroupOf(args[2], args[3]))
 	}
-	now := tx.Now()
+	now := tx.Present()
 	reply := command.Reply{Kind: command.ReplyArray}
 	g.EachConsumer(func(c *Consumer) bool {
 		inactive := int64(-1)

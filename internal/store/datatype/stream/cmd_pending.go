@@ -113,7 +113,7 @@ func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Repl
 	if o.count <= 0 {
 		return reply
 	}
-	now := tx.Now()
+	now := tx.Present()
 	if o.minIdle <= 0 {
 		measurePending(s, g, owner, o.from, o.to, o.count)
 	}

@@ -105,7 +105,7 @@ func (r *groupRead) check(tx command.Tx, id []byte) *katakv.Error {
 // read returns entries, and marks them as delivered. found is false if there are no new ones.
 func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 	s := r.stream
-	g, now := s.Group(r.Group), tx.Now()
+	g, now := s.Group(r.Group), tx.Present()
 	if g == nil { // the command read too much, and is refused whatever it returns
 		return entries, false
 	}

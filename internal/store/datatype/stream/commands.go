@@ -84,7 +84,7 @@ func streamAdd(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	if s.LastID() == MaxID {
 		return command.ErrorReply(errLastID)
 	}
-	id, ok := o.newID(s.LastID(), tx.Now())
+	id, ok := o.newID(s.LastID(), tx.Present())
 	if !ok {
 		return command.ErrorReply(errLowID)
 	}
