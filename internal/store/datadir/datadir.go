@@ -48,7 +48,7 @@ func open(path string, sync func(*os.File) error) (*Dir, error) {
 	d := &Dir{path: path, sync: sync}
 	created, err := d.create()
 	if err != nil {
-		return nil, fmt.Errorf("create data directory: %w%s", err, permissionAdvice(err))
+		return nil, fmt.Errorf("create data directory: %w%s", err, d.permissionAdvice(err))
 	}
 	if err := d.lockOrFail(); err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (d *Dir) syncParent() error {
 func (d *Dir) lockOrFail() error {
 	lock, err := os.OpenFile(d.file(lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("open lock of data directory %s: %w%s", d.path, err, permissionAdvice(err))
+		return fmt.Errorf("open lock of data directory %s: %w%s", d.path, err, d.permissionAdvice(err))
 	}
 	if err := filelock.Try(lock); err != nil {
 		_ = lock.Close()
@@ -118,11 +118,19 @@ func (d *Dir) lockOrFail() error {
 }
 
 // permissionAdvice returns what to do if err means that a directory is not writable; else it is empty.
-func permissionAdvice(err error) string {
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		return ": make it writable for the user who runs katakv, or choose another --data"
+func (d *Dir) permissionAdvice(err error) string {
+	const advice = ": make it writable for the user who runs katakv, or choose another --data"
+	switch {
+	case errors.Is(err, syscall.EROFS):
+		return advice
+	case !errors.Is(err, fs.ErrPermission):
+		return ""
 	}
-	return ""
+	command := fmt.Sprintf("chown -R %d:%d %s", os.Geteuid(), os.Getegid(), d.path)
+	if _, err := os.Stat(d.path); err != nil {
+		command = "mkdir -p " + d.path + " && " + command
+	}
+	return advice + ". As root, run '" + command + "'; for a container, run it on the host with the mount's source path"
 }
 
 // check returns an error if the directory must not be used, and reads its identity.
