@@ -18,7 +18,7 @@ func (p *Parser) inline() ([][]byte, error) {
 		return nil, ErrIncomplete
 	}
 	p.in.consume(len(line) + 1)
-	args, ok := splitLine(bytes.TrimSuffix(line, []byte("\r")))
+	args, ok := SplitLine(bytes.TrimSuffix(line, []byte("\r")))
 	switch {
 	case isHTTP(args):
 		return nil, &ForeignError{Protocol: "HTTP"}
@@ -67,10 +67,10 @@ func isHTTP(args [][]byte) bool {
 	return len(args) == 3 && bytes.HasPrefix(args[2], []byte("HTTP/")) && httpMethods[string(args[0])]
 }
 
-// splitLine splits a line at white space. A part in double quotes may hold white space and the escapes \n \r \t
+// SplitLine splits a line at white space. A part in double quotes may hold white space and the escapes \n \r \t
 // \b \a \xHH and \ before any other byte; a part in single quotes only \'. A closing quote ends the argument. ok
 // is false, and the arguments are those before the fault, when a quote is not closed or something follows it.
-func splitLine(line []byte) (args [][]byte, ok bool) {
+func SplitLine(line []byte) (args [][]byte, ok bool) {
 	// One block for all: unescaping never lengthens.
 	data := make([]byte, 0, len(line))
 	for {

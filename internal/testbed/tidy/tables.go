@@ -233,7 +233,10 @@ var Packages = map[string]Rule{
 
 	"cmd/katakv":        {Goroutines: true},
 	"cmd/katakv/daemon": {Goroutines: true},
-	"cmd/katasim":       {Goroutines: true},
+
+	"cmd/katakv/rediscli": {Goroutines: true},
+
+	"cmd/katasim": {Goroutines: true},
 
 	"bench":              {Goroutines: true, TestHelp: true, OnlyFrom: []string{"bench/compare"}},
 	"bench/compare":      {TestHelp: true},
@@ -270,6 +273,7 @@ var osOwners = []string{
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
+	"cmd/katakv/privileges",
 }
 
 // kernelOwners make system calls, but use no processes or files. The clock reads CLOCK_BOOTTIME, the admin interface
@@ -278,6 +282,7 @@ var osOwners = []string{
 var kernelOwners = []string{
 	"internal/testbed/sim", "internal/base/clock", "internal/base/socket", "internal/api/admin",
 	"internal/raft/transport", "internal/api/server", "internal/api/server/monitoring", "internal/store/disk",
+	"cmd/katakv/rediscli",
 }
 
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
@@ -334,6 +339,7 @@ var Owners = []Owner{
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
+		"cmd/katakv/rediscli",
 	}},
 	{"net/http", []string{
 		"examples/cdc", "cmd/katakv/kubernetes",
@@ -350,6 +356,7 @@ var Owners = []Owner{
 	// These pass pointers to system calls, or to an instruction of the processor.
 	{"unsafe", []string{
 		"internal/base/clock", "internal/base/socket", "internal/store/disk", "internal/base/prefetch",
+		"cmd/katakv/privileges",
 	}},
 	{"C", nil}, // the product is one static binary
 	{"plugin", nil},

@@ -1,0 +1,151 @@
+package rediscli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv/internal/base/secure"
+)
+
+// options are the parsed command line.
+type options struct {
+	host, port, socket string
+	timeoutSeconds     float64 // for connecting; zero: none
+	user, password     string
+	hasPassword        bool // an empty password is sent, too
+	noAuthWarning      bool
+	database           int
+	resp3              bool
+	followRedirects    bool
+
+	tls, insecure bool
+	files         secure.Files
+	serverName    string
+
+	repeat           int // negative: forever
+	intervalSeconds  float64
+	lastArgFromStdin bool
+	failOnError      bool
+	raw              bool
+	scan             bool
+	pattern          string
+	count            int
+	version          bool
+}
+
+// flags returns a flag set that fills o. Like the original, it stops at the first argument that is no option.
+func (o *options) flags() *flag.FlagSet {
+	f := flag.NewFlagSet("", flag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	f.StringVar(&o.host, "h", "127.0.0.1", "`host`")
+	f.StringVar(&o.port, "p", "6379", "`port`")
+	f.StringVar(&o.socket, "s", "", "Unix `socket`, instead of host and port")
+	f.Func("u", "`URL`: redis[s]://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE]", o.setURL)
+	f.Float64Var(&o.timeoutSeconds, "t", 0, "connection timeout in `seconds`")
+	f.StringVar(&o.user, "user", "", "ACL `user`")
+	f.Func("a", "`password` [$REDISCLI_AUTH, $VALKEYCLI_AUTH]", o.setPassword)
+	f.Func("pass", "same as -a `password`", o.setPassword)
+	f.BoolVar(&o.noAuthWarning, "no-auth-warning", false, "do not warn about a password on the command line")
+	f.IntVar(&o.database, "n", 0, "`database` number")
+	f.BoolFunc("2", "use RESP2", func(string) error { o.resp3 = false; return nil })
+	f.BoolVar(&o.resp3, "3", false, "use RESP3")
+	f.BoolVar(&o.followRedirects, "c", false, "follow MOVED redirections")
+	f.BoolVar(&o.tls, "tls", false, "use TLS")
+	f.BoolVar(&o.insecure, "insecure", false, "do not verify the server's certificate")
+	f.StringVar(&o.files.CA, "cacert", "", "CA certificate `file`")
+	f.StringVar(&o.files.Cert, "cert", "", "client certificate `file`")
+	f.StringVar(&o.files.Key, "key", "", "private key `file`")
+	f.StringVar(&o.serverName, "sni", "", "server `name` for TLS")
+	f.IntVar(&o.repeat, "r", 1, "run the command `n` times; -1: forever")
+	f.Float64Var(&o.intervalSeconds, "i", 0, "`seconds` between repetitions")
+	f.BoolVar(&o.lastArgFromStdin, "x", false, "read the last argument from standard input")
+	f.BoolVar(&o.failOnError, "e", false, "exit with 1 after an error reply")
+	f.BoolVar(&o.raw, "raw", o.raw, "print replies unformatted, as when the output is no terminal")
+	f.BoolFunc("no-raw", "format replies, as on a terminal", func(string) error { o.raw = false; return nil })
+	f.BoolVar(&o.scan, "scan", false, "list keys with SCAN")
+	f.StringVar(&o.pattern, "pattern", "*", "with --scan: key `pattern`")
+	f.IntVar(&o.count, "count", 10, "with --scan: `keys` per request")
+	f.BoolVar(&o.version, "version", false, "print the version")
+	f.BoolVar(&o.version, "v", false, "same as --version")
+	return f
+}
+
+func (o *options) setPassword(password string) error {
+	o.password, o.hasPassword = password, true
+	return nil
+}
+
+func (o *options) setURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil {
+		return errors.New("not a URL")
+	}
+	switch u.Scheme {
+	case "redis", "valkey":
+	case "rediss", "valkeys":
+		o.tls = true
+	default:
+		return errors.New("the scheme must be redis or rediss")
+	}
+	o.host, o.port = cmp.Or(u.Hostname(), o.host), cmp.Or(u.Port(), o.port)
+	if password, ok := u.User.Password(); ok {
+		o.user, o.password, o.hasPassword = u.User.Username(), password, true
+	} else if u.User != nil { // without a colon, it is the password
+		o.password, o.hasPassword = u.User.Username(), true
+	}
+	if database := strings.TrimPrefix(u.Path, "/"); database != "" {
+		if o.database, err = strconv.Atoi(database); err != nil {
+			return fmt.Errorf("%q is not a database number", database)
+		}
+	}
+	return nil
+}
+
+// endpoint returns the arguments for dialing the server.
+func (o *options) endpoint() (network, address string) {
+	if o.socket != "" {
+		return "unix", o.socket
+	}
+	return "tcp", net.JoinHostPort(o.host, o.port)
+}
+
+// readTLSConfig returns nil for a connection without TLS. Without --tls it uses the node's own files, if there are any,
+// so that enabling TLS on a node breaks no health check.
+func (o *options) readTLSConfig(node secure.Files) (*tls.Config, error) {
+	if !o.tls {
+		if node.CA == "" || o.socket != "" {
+			return nil, nil
+		}
+		return secure.ReadClientConfig(node, "tls-")
+	}
+	config, err := secure.ReadClientConfig(o.files, "")
+	if err != nil {
+		return nil, err
+	}
+	config.ServerName = cmp.Or(o.serverName, o.host)
+	// The original verifies the certificate chain but not the host name. Health checks rely on that: they connect to
+	// 127.0.0.1, which few certificates name. Go can only turn off both checks, so verifyChain repeats the first.
+	config.InsecureSkipVerify = true
+	if !o.insecure {
+		config.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state, config.RootCAs) }
+	}
+	return config, nil
+}
+
+func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
+	intermediates := x509.NewCertPool()
+	for _, certificate := range state.PeerCertificates[1:] {
+		intermediates.AddCert(certificate)
+	}
+	_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
+	return err
+}

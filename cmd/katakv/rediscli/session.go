@@ -1,0 +1,365 @@
+package rediscli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/secure"
+)
+
+// maxRedirects ends a loop of redirections, which a cluster may produce during a failover.
+const maxRedirects = 16
+
+// errReported ends the program with exit code 1. Its cause has been printed.
+var errReported = errors.New("failed")
+
+// Process is the environment in which the program runs.
+type Process struct {
+	Name    string // redis-cli or valkey-cli
+	Version string
+
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// StdinIsTerminal enables the prompt, and StdoutIsTerminal formatted replies.
+	StdinIsTerminal, StdoutIsTerminal bool
+
+	Getenv func(name string) string
+	// NodeTLS are the TLS files of the node in the same container, if it has any.
+	NodeTLS secure.Files
+}
+
+// Run runs the command in args, or else those on standard input, and returns the exit code.
+func Run(ctx context.Context, p Process, args []string) int {
+	s := &session{Process: p, options: options{raw: !p.StdoutIsTerminal}}
+	done := make(chan error, 1)
+	go func() { done <- s.run(args) }() // a read from standard input cannot be canceled
+	select {
+	case err := <-done:
+		if err == nil {
+			return 0
+		}
+		if !errors.Is(err, errReported) {
+			s.warnf("%v", err)
+		}
+	case <-ctx.Done():
+	}
+	return 1
+}
+
+// session is the state of one run.
+type session struct {
+	Process
+	options
+	tlsConfig *tls.Config
+	conn      *conn // nil: not connected
+}
+
+func (s *session) run(args []string) (err error) {
+	flags := s.flags()
+	switch err := flags.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		_, _ = fmt.Fprintf(s.Stdout, "Usage: %s [OPTIONS] [COMMAND [ARG ...]]\n"+
+			"KataKV's substitute for %[1]s. Without a command, it reads commands from standard input.\n", s.Name)
+		flags.SetOutput(s.Stdout)
+		flags.PrintDefaults()
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w\nThis is KataKV's substitute for %s: --help lists its options", err, s.Name)
+	case s.version:
+		_, err = fmt.Fprintln(s.Stdout, s.Name, s.Version)
+		return err
+	}
+	s.choosePassword()
+	if s.tlsConfig, err = s.readTLSConfig(s.NodeTLS); err != nil {
+		return err
+	}
+	defer s.disconnect()
+	command := flags.Args()
+	switch {
+	case s.scan:
+		return s.listKeys()
+	case len(command) == 0:
+		return s.readCommands()
+	case s.lastArgFromStdin:
+		last, err := io.ReadAll(s.Stdin)
+		if err != nil {
+			return fmt.Errorf("read standard input: %w", err)
+		}
+		command = append(command, string(last))
+	}
+	return s.repeatCommand(command, s.repeat)
+}
+
+// choosePassword falls back to the environment if the command line has no password.
+func (s *session) choosePassword() {
+	if s.hasPassword && !s.noAuthWarning {
+		s.warnf("Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
+	}
+	variables := []string{"REDISCLI_AUTH", "VALKEYCLI_AUTH"}
+	if s.Name == "valkey-cli" {
+		slices.Reverse(variables)
+	}
+	for _, name := range variables {
+		if password := s.Getenv(name); password != "" && !s.hasPassword {
+			s.password, s.hasPassword = password, true
+		}
+	}
+}
+
+// readCommands runs the lines of standard input. Failed commands do not affect the exit code, even with -e.
+func (s *session) readCommands() error {
+	s.failOnError = false
+	_ = s.connect() // each command tries again
+	in := bufio.NewReader(s.Stdin)
+	for {
+		s.prompt()
+		line, err := in.ReadBytes('\n')
+		words, ok := resp.SplitLine(line)
+		var command []string
+		for _, word := range words {
+			command = append(command, string(word))
+		}
+		switch {
+		case !ok:
+			_, _ = fmt.Fprintln(s.Stdout, "Invalid argument(s)")
+		case is(command, "quit"), is(command, "exit"):
+			return nil
+		case len(command) > 0:
+			times := 1
+			if n, err := strconv.Atoi(command[0]); err == nil && n > 0 && len(command) > 1 {
+				times, command = n, command[1:]
+			}
+			_ = s.repeatCommand(command, times)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read standard input: %w", err)
+		}
+	}
+}
+
+func (s *session) prompt() {
+	if !s.StdinIsTerminal {
+		return
+	}
+	_, prompt := s.endpoint()
+	if s.conn == nil {
+		prompt = "not connected"
+	} else if s.database != 0 {
+		prompt += fmt.Sprintf("[%d]", s.database)
+	}
+	_, _ = fmt.Fprint(s.Stdout, prompt, "> ")
+}
+
+// repeatCommand runs a command and prints its reply, forever if times is negative.
+func (s *session) repeatCommand(command []string, times int) error {
+	for i := 0; i != times; i++ {
+		if i > 0 {
+			time.Sleep(seconds(s.intervalSeconds))
+		}
+		if err := s.runCommand(command); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) runCommand(command []string) error {
+	reply, err := s.send(command...)
+	switch {
+	case errors.Is(err, io.EOF) && is(command, "shutdown"):
+		return nil
+	case err != nil:
+		return s.report(err)
+	case reply.Kind == resp.KindError && s.failOnError:
+		s.warnf("%s", reply.Bytes)
+		return errReported
+	}
+	s.print(command, reply)
+	if reply.Kind == resp.KindError {
+		return nil
+	}
+	switch strings.ToLower(command[0]) {
+	case "select": // a new connection must have the same database and user
+		s.database, _ = strconv.Atoi(command[len(command)-1])
+	case "auth":
+		s.user, s.password, s.hasPassword = "", command[len(command)-1], true
+		if len(command) > 2 {
+			s.user = command[1]
+		}
+	case "subscribe", "psubscribe", "ssubscribe", "monitor":
+		return s.printMessages(command)
+	}
+	return nil
+}
+
+// printMessages prints what the server sends, until the connection ends.
+func (s *session) printMessages(command []string) error {
+	for {
+		message, err := s.conn.receive()
+		if err != nil {
+			s.disconnect()
+			return s.report(err)
+		}
+		s.print(command, message)
+	}
+}
+
+// listKeys implements --scan.
+func (s *session) listKeys() error {
+	for cursor := "0"; ; {
+		command := []string{"SCAN", cursor, "MATCH", s.pattern, "COUNT", strconv.Itoa(s.count)}
+		reply, err := s.send(command...)
+		if err != nil {
+			return s.report(err)
+		}
+		if len(reply.Elems) != 2 {
+			return fmt.Errorf("SCAN error: %s", reply.Bytes)
+		}
+		for _, key := range reply.Elems[1].Elems {
+			s.print(command, key)
+		}
+		if cursor = string(reply.Elems[0].Bytes); cursor == "0" {
+			return nil
+		}
+	}
+}
+
+// send returns the reply to a command. It connects if necessary, and follows redirections with -c.
+func (s *session) send(command ...string) (resp.Value, error) {
+	for redirects := 0; ; redirects++ {
+		if err := s.connect(); err != nil {
+			return resp.Value{}, err
+		}
+		reply, err := s.conn.do(command...)
+		if err != nil {
+			s.disconnect()
+			return reply, err
+		}
+		if !s.followRedirects || redirects == maxRedirects || !s.redirect(reply) {
+			return reply, nil
+		}
+	}
+}
+
+// redirect changes the server if reply is "MOVED SLOT HOST:PORT", and reports whether it did.
+func (s *session) redirect(reply resp.Value) bool {
+	if reply.Kind != resp.KindError || !bytes.HasPrefix(reply.Bytes, []byte("MOVED ")) {
+		return false
+	}
+	host, port, err := net.SplitHostPort(string(reply.Bytes[bytes.LastIndexByte(reply.Bytes, ' ')+1:]))
+	if err != nil {
+		return false
+	}
+	s.disconnect()
+	s.host, s.port, s.socket = host, port, ""
+	return true
+}
+
+// connect opens a connection unless there is one. If the server rejects the password or the database, it warns and
+// keeps the connection, as the original does: the command then gets its own error reply.
+func (s *session) connect() (err error) {
+	if s.conn != nil {
+		return nil
+	}
+	if s.conn, err = dial(&s.options, s.tlsConfig); err != nil {
+		_, address := s.endpoint()
+		s.warnf("Could not connect to Redis at %s: %s", address, describe(err))
+		return errReported
+	}
+	for _, step := range s.handshake() {
+		reply, err := s.conn.do(step.command...)
+		if err != nil {
+			s.disconnect()
+			return s.report(err)
+		}
+		if reply.Kind == resp.KindError {
+			s.warnf("%s failed: %s", step.name, reply.Bytes)
+			break
+		}
+	}
+	return nil
+}
+
+// step is a command that prepares a connection. Its name appears in messages, so it has no password.
+type step struct {
+	name    string
+	command []string
+}
+
+func (o *options) handshake() (steps []step) {
+	if o.hasPassword && o.user != "" {
+		steps = append(steps, step{"AUTH", []string{"AUTH", o.user, o.password}})
+	} else if o.hasPassword {
+		steps = append(steps, step{"AUTH", []string{"AUTH", o.password}})
+	}
+	if database := strconv.Itoa(o.database); o.database != 0 {
+		steps = append(steps, step{"SELECT " + database, []string{"SELECT", database}})
+	}
+	if o.resp3 {
+		steps = append(steps, step{"HELLO 3", []string{"HELLO", "3"}})
+	}
+	return steps
+}
+
+func (s *session) disconnect() {
+	if s.conn != nil {
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}
+
+// reports are the commands whose reply is text for people. It is printed as it is, also on a terminal.
+var reports = [][]string{
+	{"info"},
+	{"lolwut"},
+	{"client", "list"},
+	{"client", "info"},
+	{"cluster", "nodes"},
+	{"cluster", "info"},
+	{"memory", "doctor"},
+	{"latency", "doctor"},
+}
+
+func (s *session) print(command []string, reply resp.Value) {
+	var text []byte
+	switch {
+	case slices.ContainsFunc(reports, func(name []string) bool { return is(command, name...) }):
+		text = appendRaw(nil, reply)
+	case s.raw:
+		text = append(appendRaw(nil, reply), '\n')
+	default:
+		text = append(appendFormatted(nil, reply, ""), '\n')
+	}
+	_, _ = s.Stdout.Write(text) // SIGPIPE ends the process if nobody reads
+}
+
+// report prints a connection error, unless that has been done, and returns errReported.
+func (s *session) report(err error) error {
+	if !errors.Is(err, errReported) {
+		s.warnf("Error: %s", describe(err))
+	}
+	return errReported
+}
+
+func (s *session) warnf(format string, args ...any) {
+	_, _ = fmt.Fprintf(s.Stderr, format+"\n", args...)
+}
+
+// is reports whether a command begins with these words, in any case.
+func is(command []string, words ...string) bool {
+	return len(command) >= len(words) && slices.EqualFunc(command[:len(words)], words, strings.EqualFold)
+}
